@@ -73,7 +73,7 @@ class Control:
     def withdraw(self, service, timeout_ms=10000):
         self.send(WITHDRAW, name(service) + varint(0) + varint(timeout_ms))
 
-    def ask_role(self, role, node_id, number, body, timeout_ms=9000):
+    def send_role_request(self, role, node_id, number, body, timeout_ms=9000):
         """Sends a request to a role. `node_id` is a hexadecimal string."""
         self.send(ROLE_ASK, name(role) + bytes.fromhex(node_id) + varint(timeout_ms) + varint(number) + sized(body) +
                   b"\0")  # source: a client

@@ -35,9 +35,9 @@ def update(label, data, secret=None, number=0):
     return dnsupdate.sign(message, KEY, secret) if secret else message
 
 
-def add_by_update(asked, label, data, secret=None):
+def add_by_update(client, label, data, secret=None):
     """Sends an UPDATE through the socket of the queries, which ignores the response because its ID is 0."""
-    asked.socket.send(update(label, data, secret))
+    client.socket.send(update(label, data, secret))
 
 
 def add_by_node(control, label, data):
@@ -53,13 +53,13 @@ def measure(port, add, added=lambda: None):
     """Returns the milliseconds from sending each change until the server returns the new record."""
     took = []
     for number in range(CHANGES + WARM_UP):
-        asked = Dns("127.0.0.1", port, f"change-{number}.{ZONE}", A)
+        client = Dns("127.0.0.1", port, f"change-{number}.{ZONE}", A)
         start = time.monotonic()
-        add(asked, f"change-{number}", address(number))
-        times, _ = race({"answered": lambda a=asked, n=number: address(n) in a.ask()}, start)
+        add(client, f"change-{number}", address(number))
+        times, _ = race({"answered": lambda a=client, n=number: address(n) in a.query()}, start)
         took.append(1000 * times["answered"])
         added()
-        asked.close()
+        client.close()
     return took[WARM_UP:]
 
 
@@ -102,10 +102,10 @@ def updated_nodes(count):
             nodes.append(cluster.add(f"dns-{i}", node_ports[i], roles, text + (
                 f"dns: {{listen: ['127.0.0.1:{ports[i]}'], threads: 1, zones: [{{name: {ZONE}, update: {{tsig: {KEY}}}}}]}}\n")).start())
             until("the node is ready", nodes[-1].is_healthy)
-        until("the node accepts a key", lambda: nodes[0].ask("dns key add", KEY).returncode == 0)
+        until("the node accepts a key", lambda: nodes[0].cli("dns key add", KEY).returncode == 0)
         secret = nodes[0].json("dns key export", KEY)["secret"]
         for port in ports:
-            until("the server accepts updates", lambda p=port: dnsupdate.ask(
+            until("the server accepts updates", lambda p=port: dnsupdate.send_update(
                 ("127.0.0.1", p), dnsupdate.sign(dnsupdate.message(ZONE), KEY, secret)) == "NOERROR")
         yield ports, secret
 
@@ -113,7 +113,7 @@ def updated_nodes(count):
 def of_updated_node():
     """Returns the latencies of UPDATEs in milliseconds, and the updates per second."""
     with updated_nodes(1) as (ports, secret):
-        return (measure(ports[0], lambda asked, label, data: add_by_update(asked, label, data, secret)),
+        return (measure(ports[0], lambda client, label, data: add_by_update(client, label, data, secret)),
                 measure_update_rate(ports[0], secret))
 
 
@@ -122,12 +122,12 @@ def of_updated_nodes(count):
     took = []
     with updated_nodes(count) as (ports, secret):
         for number in range(CHANGES + WARM_UP):
-            asked = [Dns("127.0.0.1", port, f"change-{number}.{ZONE}", A) for port in ports]
+            client = [Dns("127.0.0.1", port, f"change-{number}.{ZONE}", A) for port in ports]
             start = time.monotonic()
-            add_by_update(asked[0], f"change-{number}", address(number), secret)
-            times, _ = race({i: lambda a=one, n=number: address(n) in a.ask() for i, one in enumerate(asked)}, start)
+            add_by_update(client[0], f"change-{number}", address(number), secret)
+            times, _ = race({i: lambda a=one, n=number: address(n) in a.query() for i, one in enumerate(client)}, start)
             took.append(1000 * max(times.values()))
-            for one in asked:
+            for one in client:
                 one.close()
     return took[WARM_UP:]
 
@@ -137,7 +137,7 @@ def of_node():
         node_port, port = free_ports(2)
         node = cluster.add("dns", node_port, "control, dns", "control: {bootstrap: true}\n"
                            f"dns: {{listen: ['127.0.0.1:{port}'], zones: [{{name: {ZONE}}}]}}\n").start()
-        until("the zone accepts records", lambda: node.ask("dns add", ZONE, "first", 5, "A", "10.0.0.1").returncode == 0)
+        until("the zone accepts records", lambda: node.cli("dns add", ZONE, "first", 5, "A", "10.0.0.1").returncode == 0)
         control = Control(node.socket)
         try:
             return measure(port, lambda _, label, data: add_by_node(control, label, data),

@@ -12,7 +12,7 @@ class MissingOutput(Failed):
     """A process did not print the expected output before the deadline."""
 
 
-class Voices:
+class OutputMonitor:
     def __init__(self):
         self.processes = {}
         self.lines = {}  # the output of each process since `forget`
@@ -29,15 +29,15 @@ class Voices:
 
     def listen(self, seconds):
         """Reads the available output, waiting up to `seconds`. Returns the numbers of the processes that had output."""
-        spoke = set()
+        active = set()
         for key, _ in self.selector.select(max(0, seconds)):
-            said = key.fileobj.read()
-            if said:
-                self.lines[key.data] += said.decode(errors="replace")
-                spoke.add(key.data)
-            elif said == b"":
+            output = key.fileobj.read()
+            if output:
+                self.lines[key.data] += output.decode(errors="replace")
+                active.add(key.data)
+            elif output == b"":
                 self.selector.unregister(key.fileobj)
-        return spoke
+        return active
 
     def wait(self, numbers, is_complete, what, seconds=60):
         """Waits until `is_complete` is true for the output of each process in `numbers` since `forget`."""

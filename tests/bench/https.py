@@ -23,9 +23,9 @@ def main():
         backend, (port,) = start_backend(), free_ports(1)
         all_nginx = []
         for i in range(NGINX):
-            place = pathlib.Path(directory, str(i))
-            place.mkdir()
-            all_nginx.append(one := Nginx(place))
+            folder = pathlib.Path(directory, str(i))
+            folder.mkdir()
+            all_nginx.append(one := Nginx(folder))
             one.values.update(zip(("https", "proof"), free_ports(2)), join=f"localhost:{port}")
             one.write(CONFIG.replace("test-nginx", f"nginx-{i}").rstrip()[:-1] + SERVERS + PROOF + "}\n")
         cluster = Cluster(all_nginx[0].dir, port)

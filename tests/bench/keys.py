@@ -8,7 +8,7 @@ from polling_clients import A, Dns, race
 from cluster import BUILD, until
 from commands import Control
 from figures import Figures, percentile
-from secure import Secure, done
+from secure import Secure, run_ok
 
 SERVERS, CHANGES, REVOCATIONS = 7, 300, 10
 LOSS = """table ip bench {{ chain input {{ type filter hook input priority 0;
@@ -22,7 +22,7 @@ def spreads(host, servers, prefix):
         name = f"{prefix}{number}.home.arpa"
         clients = [Dns("127.0.0.1", server.dns_port, name, A) for server in servers]
         control.announce("bench", 8080, name)
-        times, _ = race({i: lambda c=c: bool(c.ask()) for i, c in enumerate(clients)}, time.monotonic())
+        times, _ = race({i: lambda c=c: bool(c.query()) for i, c in enumerate(clients)}, time.monotonic())
         took.append((max(times.values()) - min(times.values())) * 1000)
         control.reported()
         for client in clients:
@@ -37,10 +37,10 @@ def revocations(cluster, servers):
     for number in range(REVOCATIONS):
         host = cluster.admit(f"revoked-{number}", "host")
         clients = [Dns("127.0.0.1", server.dns_port, f"{host.name}.host.home.arpa", A) for server in servers]
-        until("the host resolves", lambda: all(client.ask() for client in clients))
+        until("the host resolves", lambda: all(client.query() for client in clients))
         start = time.monotonic()
-        done(cluster.nodes["c1"], "revoke", host.name)
-        times, _ = race({i: lambda c=c: not c.ask() for i, c in enumerate(clients)}, start)
+        run_ok(cluster.nodes["c1"], "revoke", host.name)
+        times, _ = race({i: lambda c=c: not c.query() for i, c in enumerate(clients)}, start)
         took.append(max(times.values()) * 1000)
         host.kill()
         for client in clients:

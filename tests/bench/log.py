@@ -56,10 +56,10 @@ def command_of(side, verb, clients, seconds, run, *more):
             *side.targets(verb)]
 
 
-def outcome(side, done, said):
+def outcome(side, done, output):
     if done.returncode:
         raise Failed(f"{side.name}: {pathlib.Path(done.args[0]).name} exited with status {done.returncode}")
-    found = json.loads(said)
+    found = json.loads(output)
     if found["failures"]:
         raise Failed(f"{side.name}: {found['failures']} of {found['all_answers']} requests failed")
     return found
@@ -84,8 +84,8 @@ def gap(side, verb, run):
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as writer:
         time.sleep(WARM_UP_S + KILL_AFTER_S)
         dead = side.kill_leader()
-        said, _ = writer.communicate()
-    found = outcome(side, subprocess.CompletedProcess(command, writer.returncode), said)
+        output, _ = writer.communicate()
+    found = outcome(side, subprocess.CompletedProcess(command, writer.returncode), output)
     side.start(dead)
     side.settled()
     return found["gap_ms"] / 1000
@@ -154,9 +154,9 @@ def throughput(sides, figures, options):
 def memory(sides, figures, when, goal=None):
     """Adds the memory rows. Returns Hivemind's private memory in MiB."""
     ours, peers = (worst_mib(side.pids()) for side in sides)
-    for what, here, there in zip(("private memory", "PSS"), ours, peers):
+    for what, here, theirs in zip(("private memory", "PSS"), ours, peers):
         figures.add(f"{what} per node, {when}", here, "MiB", goal if what != "PSS" else None, "etcd",
-                    there)
+                    theirs)
     return ours[0]
 
 

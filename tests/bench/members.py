@@ -63,21 +63,21 @@ def join(side, count):
     start = time.monotonic()
     for number in new:
         side.start(number)
-        side.voices.listen(0)  # drain the pipes, so that no node blocks on its output
+        side.monitor.listen(0)  # drain the pipes, so that no node blocks on its output
     started = time.monotonic() - start
-    side.wait_whole(count, new)
+    side.wait_for_members(count, new)
     return time.monotonic() - start, started
 
 
 def memory(side):
-    sizes = [memory_kib(side.voices.pid(n)) for n in side.numbers() if n > FIRST]
+    sizes = [memory_kib(side.monitor.pid(n)) for n in side.numbers() if n > FIRST]
     return [statistics.mean(one[i] for one in sizes) / 1024 for i in (0, 1)]
 
 
 def idle(side):
     """Returns the bytes per second sent by an ordinary node and by an initial node. Hivemind's initial nodes are the
     control nodes, which also send Raft heartbeats. Requires that nothing else uses the network."""
-    first = set().union(*(ports_of(side.voices.pid(n)) for n in range(1, FIRST + 1)))
+    first = set().union(*(ports_of(side.monitor.pid(n)) for n in range(1, FIRST + 1)))
     sent, took = capture(IDLE_S)
     by_first = sum(count for port, count in sent.items() if port in first)
     return ((sum(sent.values()) - by_first) / took / (len(side.numbers()) - FIRST),
@@ -95,7 +95,7 @@ def events(side, rounds, own_network):
     for number in range(WARM_UP + 2 * rounds):
         timed = number < WARM_UP + rounds  # the remaining rounds count packets
         wire = None if timed or not own_network else Wire(256 << 20)
-        side.voices.forget()
+        side.monitor.forget()
         start = time.monotonic()
         side.emit(f"bench-{number}", data, random.choice(side.numbers()))
         try:
@@ -104,7 +104,7 @@ def events(side, rounds, own_network):
                 took.append((time.monotonic() - start) * 1000)
         except MissingOutput:
             lost += 1
-        side.voices.listen_for(0.3)  # wait for late copies, and keep consecutive events apart
+        side.monitor.listen_for(0.3)  # wait for late copies, and keep consecutive events apart
         if wire:
             payloads.append(sum(size >= DATA_BYTES for _, size in wire.queued()))
             wire.close()
@@ -116,18 +116,18 @@ def dies(side, number, how):
     removed the node, or None if the removal or the rejoin timed out. A stopped process does not reject packets, like a
     machine that has lost power."""
     others = [other for other in side.numbers() if other != number]
-    side.voices.listen_for(random.uniform(1, 2))
-    side.voices.forget()
+    side.monitor.listen_for(random.uniform(1, 2))
+    side.monitor.forget()
     start = time.monotonic()
-    side.voices.send(number, how)
+    side.monitor.send(number, how)
     took = None
     try:
         side.wait_failed(number, others)
         took = time.monotonic() - start
     except MissingOutput as missing_output:
         progress(f"{side.name}: {missing_output}")
-    side.voices.end(number)
-    side.voices.forget()
+    side.monitor.end(number)
+    side.monitor.forget()
     side.start(number)
     try:
         side.wait_joined(number, others)
@@ -152,19 +152,19 @@ def middle_and_worst(values):
 
 def stalls(side):
     """Repeatedly pauses every third node, including one control node. Returns the number of removed nodes."""
-    side.voices.forget()
+    side.monitor.forget()
     end = time.monotonic() + STALLING_S
     turns = [(time.monotonic() + random.uniform(0, 2 * STALL_S), number, False)
              for number in side.numbers() if number % 3 == 0]
     heapq.heapify(turns)
     while turns:
         at, number, stopped = heapq.heappop(turns)
-        side.voices.listen_for(at - time.monotonic())
-        side.voices.send(number, signal.SIGCONT if stopped else signal.SIGSTOP)
+        side.monitor.listen_for(at - time.monotonic())
+        side.monitor.send(number, signal.SIGCONT if stopped else signal.SIGSTOP)
         pause = random.uniform(0.7, 1.3) * STALL_S if stopped else STALL_S
         if not stopped or at + pause < end:
             heapq.heappush(turns, (at + pause, number, not stopped))
-    side.voices.listen_for(5)
+    side.monitor.listen_for(5)
     return len(side.failed())
 
 
@@ -177,7 +177,7 @@ def measure_side(side, count, options, found):
     took, found["payloads"], found["lost"] = events(side, options.rounds, options.own_network)
     found["event"], found["event_worst"] = middle_and_worst(took)
     progress(f"{side.name}, {count} nodes: idle")
-    side.voices.listen_for(CALM_S)
+    side.monitor.listen_for(CALM_S)
     found["idle"], found["idle_first"] = idle(side) if options.own_network else (None, None)
     found["private"], found["pss"] = memory(side)
     found["unmeasured"] = 0
@@ -236,29 +236,29 @@ def start_alone_ms(side):
 def crowd(figures, side, count, options):
     progress(f"{count} nodes: join")
     alone_ms = start_alone_ms(side)
-    whole, started = join(side, count)
-    cpu = cpu_seconds(side.voices.pids())
-    figures.add(f"time until {count} nodes have joined (control nodes already running)", whole, "s",
+    join_time, started = join(side, count)
+    cpu = cpu_seconds(side.monitor.pids())
+    figures.add(f"time until {count} nodes have joined (control nodes already running)", join_time, "s",
                 10 if count >= 1000 else None)
     figures.add("time until the last process was started", started, "s")
     figures.add("startup time of a single process, before joining", alone_ms, "ms")
     figures.add(f"total CPU time of all nodes, divided by {os.cpu_count()} CPUs",
                 cpu / os.cpu_count(), "s")
     progress("idle")
-    side.voices.listen_for(CALM_S)
-    before, start = cpu_seconds(side.voices.pids()), time.monotonic()
+    side.monitor.listen_for(CALM_S)
+    before, start = cpu_seconds(side.monitor.pids()), time.monotonic()
     if options.own_network:
         host, control = idle(side)
         figures.add("idle traffic per node", host, "B/s", 200)
         figures.add("idle traffic per control node", control, "B/s")
     else:
-        side.voices.listen_for(IDLE_S)
-    used = (cpu_seconds(side.voices.pids()) - before) / (time.monotonic() - start)
+        side.monitor.listen_for(IDLE_S)
+    used = (cpu_seconds(side.monitor.pids()) - before) / (time.monotonic() - start)
     figures.add("idle CPU usage per node", used / count * 100, "%")
     private, pss = memory(side)
     figures.add("private memory per node", private, "MiB", 0.7)
     figures.add("PSS per node", pss, "MiB", 0.7)
-    private, pss = memory_kib(side.voices.pid(1))
+    private, pss = memory_kib(side.monitor.pid(1))
     figures.add(f"private memory, {name_of(1)}", private / 1024, "MiB")
     figures.add(f"PSS, {name_of(1)}", pss / 1024, "MiB")
     took, others = deaths(side, count, options.rounds, signal.SIGKILL)
@@ -314,8 +314,8 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     signal.signal(signal.SIGALRM, too_late)
     signal.alarm(60 * options.minutes)
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
     figures, busy = Figures(), busy_percent()
     try:
         if options.count:

@@ -22,7 +22,7 @@ class Hivemind(Cluster):
         for node in CONTROLS:
             self.start(node)
         until("three voters", lambda: self.voters() == 3)
-        self.ask(CONTROLS[0], "log", "create", LOG)
+        self.cli(CONTROLS[0], "log", "create", LOG)
         self.settled()
 
     def socket(self, node):
@@ -34,14 +34,14 @@ class Hivemind(Cluster):
             until(f"log {log} has a leader", lambda log=log: self.leader_of_log(log))
         for node in CONTROLS:
             until(f"{node} is healthy",
-                  lambda n=node: self.ask(n, "status", check=False).returncode == 0)
+                  lambda n=node: self.cli(n, "status", check=False).returncode == 0)
 
     def leader_of_log(self, log=LOG):
         """Returns the leader's name if all running nodes agree on the leader, and otherwise None."""
         found = set()
         for node in self.processes:
-            told = self.ask(node, "log", "list", "--format", "json", check=False)
-            logs = json.loads(told.stdout) if told.returncode == 0 else []
+            result = self.cli(node, "log", "list", "--format", "json", check=False)
+            logs = json.loads(result.stdout) if result.returncode == 0 else []
             found.update(one["leader"] for one in logs if one["name"] == log)
         leader = found.pop() if len(found) == 1 else None
         return leader if leader in self.processes else None

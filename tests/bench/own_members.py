@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 
 from demo import SANITIZERS, until
-from event_readers import Voices
+from event_readers import OutputMonitor
 
 NET = "127.79."
 FIRST = 3  # the control plane
@@ -47,8 +47,8 @@ class Hivemind:
                                                  dir=MEMORY if MEMORY.is_dir() else None))
         self.environment = {**os.environ, **SANITIZERS,
                             "HIVEMIND_MODULES": str(self.build / "modules")}
-        self.voices = Voices()
-        self.whole = re.compile(r"^whole$", re.M)
+        self.monitor = OutputMonitor()
+        self.complete_pattern = re.compile(r"^whole$", re.M)
         self.run("keygen", "--cluster", self.dir)
         (self.dir / "member.token").touch(mode=0o600)
         (self.dir / "member.token").write_text(
@@ -77,51 +77,51 @@ class Hivemind:
         return subprocess.run([self.binary, *map(str, arguments)], capture_output=True, text=True,
                               check=True, env=self.environment, timeout=60).stdout
 
-    def ask(self, number, *arguments):
+    def cli(self, number, *arguments):
         return self.run(*arguments, "--socket", self.dir / f"{name_of(number)}.sock")
 
     def numbers(self):
-        return list(self.voices.processes)
+        return list(self.monitor.processes)
 
     def start(self, number):
-        self.voices.start(number, [self.binary, "run", "-c", self.file(number)], self.environment)
+        self.monitor.start(number, [self.binary, "run", "-c", self.file(number)], self.environment)
 
     def start_first(self):
         """Starts a control plane of three voters."""
         for number in range(1, FIRST + 1):
             self.start(number)
-        self.voices.wait(self.numbers(), lambda said: 'msg="ready"' in said, "ready")
+        self.monitor.wait(self.numbers(), lambda output: 'msg="ready"' in output, "ready")
         until("three voters", lambda: sum("voter" in m["state"] for m in self.members()) == FIRST)
 
     def members(self):
-        return json.loads(self.ask(1, "members", "--all", "--format", "json"))["members"]
+        return json.loads(self.cli(1, "members", "--all", "--format", "json"))["members"]
 
-    def wait_whole(self, count, new=()):
+    def wait_for_members(self, count, new=()):
         """Waits until the nodes in `new` are ready, and every node has `count` members in its member list."""
-        self.voices.wait(new, lambda said: 'msg="ready"' in said, "ready")
-        self.voices.wait(self.numbers(), self.whole.search, f"{count} members")
+        self.monitor.wait(new, lambda output: 'msg="ready"' in output, "ready")
+        self.monitor.wait(self.numbers(), self.complete_pattern.search, f"{count} members")
         until(f"{count} members", lambda: len(self.members()) == count)
 
     def wait_joined(self, number, by):
-        self.voices.wait([number, *by], self.whole.search, f"that {name_of(number)} rejoined")
+        self.monitor.wait([number, *by], self.complete_pattern.search, f"that {name_of(number)} rejoined")
 
     def wait_failed(self, number, by):
-        self.voices.wait(by, lambda said: f"failed {name_of(number)}\n" in said,
-                         f"that {name_of(number)} failed")
+        self.monitor.wait(by, lambda output: f"failed {name_of(number)}\n" in output,
+                          f"that {name_of(number)} failed")
 
     def emit(self, event, data, by):
-        self.ask(by, "emit", event, data)
+        self.cli(by, "emit", event, data)
 
     def wait_event(self, event, seconds=60):
-        self.voices.wait(self.numbers(), lambda said: f"event {event}\n" in said, f"event {event}",
-                         seconds)
+        self.monitor.wait(self.numbers(), lambda output: f"event {event}\n" in output, f"event {event}",
+                          seconds)
 
     def failed(self):
         """Returns the names of the nodes that were removed since the last `forget`."""
-        return {name for said in self.voices.lines.values()
-                for name in re.findall(r"^failed (\S+)$", said, re.M)}
+        return {name for expected in self.monitor.lines.values()
+                for name in re.findall(r"^failed (\S+)$", expected, re.M)}
 
     def stop(self):
-        self.voices.stop()
+        self.monitor.stop()
         for directory in (self.dir, self.disk):
             shutil.rmtree(directory, ignore_errors=True)

@@ -28,7 +28,7 @@ class Redis:
         self.ports = free_ports(3)
         self.processes = []
 
-    def ask(self, port, *words):
+    def query(self, port, *words):
         try:
             with socket.create_connection(("127.0.0.1", port), timeout=1) as link:
                 link.sendall((" ".join(words) + "\r\n").encode())
@@ -38,14 +38,14 @@ class Redis:
 
     def bring_up(self):
         for port in self.ports:
-            place = self.dir / f"redis-{port}"
-            place.mkdir()
+            directory = self.dir / f"redis-{port}"
+            directory.mkdir()
             replica = [] if port == self.ports[0] else ["--replicaof", "127.0.0.1", str(self.ports[0])]
-            command = [self.program, "--port", str(port), "--bind", "127.0.0.1", "--dir", str(place), "--save", "",
+            command = [self.program, "--port", str(port), "--bind", "127.0.0.1", "--dir", str(directory), "--save", "",
                        "--appendonly", "yes", "--appendfsync", "always", *replica]
-            with open(place / "log", "w", encoding="utf-8") as log:
+            with open(directory / "log", "w", encoding="utf-8") as log:
                 self.processes.append(subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL))
-        until("two replicas are online", lambda: self.ask(self.ports[0], "INFO", "replication").count("state=online") == 2)
+        until("two replicas are online", lambda: self.query(self.ports[0], "INFO", "replication").count("state=online") == 2)
 
     def targets(self, _):
         return [f"127.0.0.1:{self.ports[0]}"]

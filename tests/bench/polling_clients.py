@@ -23,7 +23,7 @@ class Dns:
     def close(self):
         self.socket.close()
 
-    def ask(self):
+    def query(self):
         """Returns the set of ports for an SRV query, or the set of addresses for an A query. The set may be empty."""
         self.number = (self.number + 1) & 0xffff
         number = struct.pack("!H", self.number)
@@ -67,7 +67,7 @@ class Http:
                 raise Failed(f"nginx at {self.address} closed the connection before the end of the response")
             self.rest += more
 
-    def ask(self):
+    def query(self):
         """Sends the request, and returns the status code."""
         if not self.socket:
             self.socket = socket.create_connection(self.address, 2)
@@ -84,17 +84,17 @@ class Http:
         return int(head.split()[1])
 
 
-def race(asks, start, seconds=30, pause=0.0):
+def race(queries, start, seconds=30, pause=0.0):
     """Calls each function in the dictionary `asks` in turn until it returns true. Returns the seconds from `start`
     for each key, and the number of polling cycles. A time is too long by at most one cycle, and never too short."""
     took, turns = {}, 0
-    while len(took) < len(asks):
+    while len(took) < len(queries):
         turns += 1
-        for what, ask in asks.items():
-            if what not in took and ask():
+        for what, query in queries.items():
+            if what not in took and query():
                 took[what] = time.monotonic() - start
         if time.monotonic() - start > seconds:
-            raise Failed(f"timed out after {seconds} s waiting for: {sorted(set(asks) - set(took))}")
+            raise Failed(f"timed out after {seconds} s waiting for: {sorted(set(queries) - set(took))}")
         if pause:
             time.sleep(pause)
     return took, turns

@@ -35,11 +35,11 @@ def cpu_seconds(pids, thread=None):
 
 def busy_percent():
     """Returns the utilization of all CPUs during one second."""
-    def look():
+    def sample():
         with open("/proc/stat", encoding="ascii") as file:
             ticks = [int(word) for word in file.readline().split()[1:9]]
         return sum(ticks), ticks[3] + ticks[4]
-    (all_before, idle_before) = look()
+    (all_before, idle_before) = sample()
     time.sleep(1)
-    (all_after, idle_after) = look()
+    (all_after, idle_after) = sample()
     return 100 * (1 - (idle_after - idle_before) / max(1, all_after - all_before))

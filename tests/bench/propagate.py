@@ -92,7 +92,7 @@ class Bench(Cluster):
         until("a leader", self.leader)
         for node in [*CONTROLS, *SERVERS, *ADDRESSES]:
             until(f"{node} is healthy",
-                  lambda n=node: self.ask(n, "status", check=False).returncode == 0)
+                  lambda n=node: self.cli(n, "status", check=False).returncode == 0)
 
     def dns_client(self, server, name, kind):
         return Dns(self.net + ("11" if server == "dns-1" else "12"), 5353, name, kind)
@@ -110,25 +110,25 @@ def announcements(cluster, figures, changes):
                for server in SERVERS}
     routes = {"nginx": cluster.http_client("bench"),
               "nginx, virtual host": Http(cluster.net + "21", 8080, VHOST)}
-    here = {s: lambda c=c: BACKEND_PORT in c.ask() for s, c in servers.items()}
-    here.update({r: lambda c=c: c.ask() == 200 for r, c in routes.items()})
-    gone = {s: lambda c=c: not c.ask() for s, c in servers.items()}
-    gone.update({r: lambda c=c: c.ask() != 200 for r, c in routes.items()})
-    came, went, reported, turns, asked = {w: [] for w in here}, {w: [] for w in gone}, [], 0, 0.0
+    here = {s: lambda c=c: BACKEND_PORT in c.query() for s, c in servers.items()}
+    here.update({r: lambda c=c: c.query() == 200 for r, c in routes.items()})
+    gone = {s: lambda c=c: not c.query() for s, c in servers.items()}
+    gone.update({r: lambda c=c: c.query() != 200 for r, c in routes.items()})
+    came, went, reported, turns, query_time = {w: [] for w in here}, {w: [] for w in gone}, [], 0, 0.0
     for number in range(changes + WARM_UP):
         start = time.monotonic()
         control.announce("bench", BACKEND_PORT, VHOST)
         took, some = race(here, start)
         control.reported()
-        said = time.monotonic() - start
+        output = time.monotonic() - start
         start = time.monotonic()
         control.withdraw("bench")
         left, _ = race(gone, start)
         control.reported()
         if number < WARM_UP:
             continue
-        turns, asked = turns + some, asked + max(took.values())
-        reported.append(said * 1000)
+        turns, query_time = turns + some, query_time + max(took.values())
+        reported.append(output * 1000)
         for what in here:
             came[what].append(took[what] * 1000)
             went[what].append(left[what] * 1000)
@@ -140,7 +140,7 @@ def announcements(cluster, figures, changes):
     for what, values in went.items():
         figures.add_percentiles(f"deregistration to {what}", values, "ms")
     figures.add("polling cycle (mean resolution of the times above)",
-                asked / turns * 1000, "ms")
+                query_time / turns * 1000, "ms")
 
 
 # ---- node failures ----
@@ -161,10 +161,10 @@ class Victim:
             self.dns[f"{server} SRV"] = self.cluster.dns_client(server, "_victim._tcp.demo.test", SRV)
             self.dns[f"{server} host"] = self.cluster.dns_client(server, f"{name}.host.demo.test", A)
         self.http = self.cluster.http_client("victim")
-        self.here = {what: lambda c=c: bool(c.ask()) for what, c in self.dns.items()}
-        self.here["nginx"] = lambda: self.http.ask() == 200
-        self.gone = {what: lambda c=c: not c.ask() for what, c in self.dns.items()}
-        self.gone["nginx"] = lambda: self.http.ask() != 200
+        self.here = {what: lambda c=c: bool(c.query()) for what, c in self.dns.items()}
+        self.here["nginx"] = lambda: self.http.query() == 200
+        self.gone = {what: lambda c=c: not c.query() for what, c in self.dns.items()}
+        self.gone["nginx"] = lambda: self.http.query() != 200
         race(self.here, time.monotonic(), pause=0.001)
 
     def close(self):

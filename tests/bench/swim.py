@@ -36,8 +36,8 @@ def slope(points, of=math.log):
             sum((x - mean_x) ** 2 for x in xs))
 
 
-def measure(figures, build, most):
-    sizes = [n for n in SIZES if n <= most]
+def measure(figures, build, limit):
+    sizes = [n for n in SIZES if n <= limit]
     found = {}
     for n in sizes:
         print(f"-- {n} nodes", file=sys.stderr, flush=True)

@@ -89,8 +89,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
                 "status": "valid" if self.of.valid else "pending"}
 
     def do_POST(self):
-        told = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        payload = json.loads(_decode(told["payload"]) or "{}")
+        report = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        payload = json.loads(_decode(report["payload"]) or "{}")
         if self.path == "/account":
             self.reply({"status": "valid"}, 201, Location=f"{self.of.url}/account/1")
         elif self.path == "/order":

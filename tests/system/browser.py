@@ -69,14 +69,14 @@ class Browser:
         return message
 
     def note(self, message):
-        method, told = message.get("method"), message.get("params", {})
+        method, report = message.get("method"), message.get("params", {})
         self.loaded = self.loaded or method == "Page.loadEventFired"
         if method == "Runtime.exceptionThrown":
-            self.complaints.append(told["exceptionDetails"].get("exception", {}).get("description"))
-        elif method == "Log.entryAdded" and told["entry"]["source"] in ("security", "violation"):
-            self.complaints.append(told["entry"]["text"])
+            self.complaints.append(report["exceptionDetails"].get("exception", {}).get("description"))
+        elif method == "Log.entryAdded" and report["entry"]["source"] in ("security", "violation"):
+            self.complaints.append(report["entry"]["text"])
         elif method == "Network.requestWillBeSent":
-            self.requests.append(told["request"]["url"])
+            self.requests.append(report["request"]["url"])
 
     def call(self, method, **params):
         self.last_id += 1
@@ -100,13 +100,13 @@ class Browser:
 
     def open(self, url):
         """Another page, and nothing of the one before."""
-        for place in ("about:blank", url):
+        for target in ("about:blank", url):
             self.loaded = False
-            self.call("Page.navigate", url=place)
+            self.call("Page.navigate", url=target)
             end = time.monotonic() + DEADLINE_S
             while not self.loaded:
-                assert self.read(end - time.monotonic()), f"{place} does not load within {DEADLINE_S} s"
-            if place != url:
+                assert self.read(end - time.monotonic()), f"{target} does not load within {DEADLINE_S} s"
+            if target != url:
                 self.complaints.clear()
                 self.requests.clear()
 
@@ -134,7 +134,7 @@ class Browser:
         for kind in ("keyDown", "keyUp"):
             self.call("Input.dispatchKeyEvent", type=kind, key=key, **({"text": text} if text else {}))
 
-    def screenshot(self, path, whole=False):
-        shot = self.call("Page.captureScreenshot", format="png", captureBeyondViewport=whole)
+    def screenshot(self, path, full_page=False):
+        shot = self.call("Page.captureScreenshot", format="png", captureBeyondViewport=full_page)
         with open(path, "wb") as file:
             file.write(base64.b64decode(shot["data"]))

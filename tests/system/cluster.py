@@ -181,29 +181,29 @@ class Node:
     def logged(self, text):
         return self.log.exists() and text in self.log.read_text()
 
-    def ask(self, command, *arguments):
+    def cli(self, command, *arguments):
         return hivemind(*command.split(), "--socket", self.socket, *arguments, program=self.program)
 
     def json(self, command, *arguments):
         """The output of a command, parsed; None if it printed nothing."""
-        done = self.ask(command, *arguments, "--format", "json")
+        done = self.cli(command, *arguments, "--format", "json")
         return json.loads(done.stdout) if done.stdout else None
 
     def is_healthy(self):
         assert self.alive(), f"{self.name} ended with {self.process.poll()}"
-        return self.ask("status").returncode == 0
+        return self.cli("status").returncode == 0
 
     def members(self):
-        told = self.json("members", "--all")
-        return sorted(m["name"] for m in told["members"]) if told else []
+        report = self.json("members", "--all")
+        return sorted(m["name"] for m in report["members"]) if report else []
 
     def leader(self):
-        told = self.json("status")
-        return told and told["details"].get("control.leader")
+        report = self.json("status")
+        return report and report["details"].get("control.leader")
 
     def facts(self):
-        told = self.json("status")
-        return told["details"] if told else {}
+        report = self.json("status")
+        return report["details"] if report else {}
 
 
 class Cluster:

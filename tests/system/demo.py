@@ -156,7 +156,7 @@ class Cluster:
                          f"{done.stderr.strip()}")
         return done
 
-    def ask(self, node, *arguments, check=True):
+    def cli(self, node, *arguments, check=True):
         return self.hivemind(*arguments, "--socket", self.dir / f"{node}.sock", check=check)
 
     def start(self, node):
@@ -220,7 +220,7 @@ class Cluster:
         return {self.net + str(HOSTS[host]) for host in hosts}
 
     def members(self, node="control-1"):
-        reply = self.ask(node, "members", "--all", "--format", "json", check=False)
+        reply = self.cli(node, "members", "--all", "--format", "json", check=False)
         return json.loads(reply.stdout)["members"] if reply.returncode == 0 else []
 
     def names(self, node="control-1"):
@@ -310,7 +310,7 @@ def a_host_comes_and_dies(cluster, story, has_nginx):
 
 
 def announce(cluster, service, port, *options, check=True):
-    return cluster.ask("web-1", "announce", service, port, *options, check=check)
+    return cluster.cli("web-1", "announce", service, port, *options, check=check)
 
 
 def the_leader_dies(cluster, story):
@@ -323,7 +323,7 @@ def the_leader_dies(cluster, story):
     announce(cluster, "after", 7002)
     story.took("leader failover, until the next commit", time.monotonic() - start)
     alive = next(node for node in CONTROLS if node in cluster.processes)
-    events = cluster.ask(alive, "events", "--format", "json").stdout
+    events = cluster.cli(alive, "events", "--format", "json").stdout
     for service in ("before", "after"):
         until(f"{service} is served", lambda s=service: cluster.dns("dns-1", f"{s}.demo.test"))
     if "web-3" not in events:
@@ -339,8 +339,8 @@ def without_quorum(cluster, story, has_nginx):
     for node in stopped:
         cluster.kill(node)
     alive = next(node for node in CONTROLS if node in cluster.processes)
-    until("the remaining control node reports no quorum", lambda: cluster.ask(alive, "status", check=False).returncode == 5)
-    story.fact(cluster.ask(alive, "status", check=False).stdout.splitlines()[0])
+    until("the remaining control node reports no quorum", lambda: cluster.cli(alive, "status", check=False).returncode == 5)
+    story.fact(cluster.cli(alive, "status", check=False).stdout.splitlines()[0])
     before = cluster.names(alive)
     cluster.start("web-3")
     cluster.kill("web-2")
@@ -378,28 +378,28 @@ class Watcher(threading.Thread):
         super().__init__(daemon=True)
         self.cluster, self.has_nginx = cluster, has_nginx
         self.finished = threading.Event()
-        self.asked = 0
+        self.requests = 0
         self.bad = []
 
-    def look(self):
+    def poll_servers(self):
         for server in SERVERS:
             try:
                 found = self.cluster.dns(server)
             except OSError:
                 continue
-            self.asked += 1
+            self.requests += 1
             if found is not None and not found:
                 self.bad.append(f"{server} answered without an address")
         if self.has_nginx:
             status, _ = http_get(self.cluster.net + "21", "/app/")
-            self.asked += 1
+            self.requests += 1
             if status != 200:
                 self.bad.append(f"nginx answered {status}")
 
     def run(self):
         while not self.finished.wait(0.005):
             try:
-                self.look()
+                self.poll_servers()
             except (OSError, http.client.HTTPException) as error:
                 self.bad.append(f"nginx: {error}")
 
@@ -414,7 +414,7 @@ def rolling_restart(cluster, story, has_nginx):
         if status:
             raise Failed(f"{node} ended with {status} on SIGTERM")
         cluster.start(node)
-        until(f"{node} is ready", lambda n=node: cluster.ask(n, "status", check=False).returncode
+        until(f"{node} is ready", lambda n=node: cluster.cli(n, "status", check=False).returncode
               == 0)
     if has_nginx:
         cluster.nginx.send_signal(signal.SIGHUP)
@@ -422,7 +422,7 @@ def rolling_restart(cluster, story, has_nginx):
     watcher.finished.set()
     watcher.join()
     story.took("rolling restart of all nodes", time.monotonic() - start)
-    story.fact(f"{watcher.asked} responses checked, {len(watcher.bad)} incorrect")
+    story.fact(f"{watcher.requests} responses checked, {len(watcher.bad)} incorrect")
     if watcher.bad:
         raise Failed(f"during the restart: {watcher.bad[:5]}")
 

@@ -65,7 +65,7 @@ def options(reply):
     return found
 
 
-def ask(server, name, kind, tcp=False, source=""):
+def lookup(server, name, kind, tcp=False, source=""):
     """The code and the (type, TTL, data) of an answer's records; None: no answer."""
     question = query(name, kind)
     reply = send(server, question, tcp, source=source)
@@ -77,7 +77,7 @@ def ask(server, name, kind, tcp=False, source=""):
 
 def serial(server, zone):
     """The serial of a zone; None: no answer, or none with an SOA."""
-    reply = ask(server, zone, SOA)
+    reply = lookup(server, zone, SOA)
     found = [data for kind, _, data in reply[1] if kind == SOA] if reply else []
     return struct.unpack("!I", found[0][-20:-16])[0] if found else None
 
@@ -95,7 +95,7 @@ def serial_after_start(server, zone):
 
 def ttl(server, name, kind=A):
     """The TTL of a name's records; None: it has none."""
-    reply = ask(server, name, kind)
+    reply = lookup(server, name, kind)
     found = {seconds for found, seconds, _ in reply[1] if found == kind} if reply else set()
     assert len(found) < 2, found
     return found.pop() if found else None

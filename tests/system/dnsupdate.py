@@ -40,7 +40,7 @@ def sign(unsigned, key, secret):
     return unsigned[:10] + struct.pack("!H", count) + unsigned[12:] + head + struct.pack("!H", len(data)) + data
 
 
-def ask(server, update, tcp=False, timeout=10):
+def send_update(server, update, tcp=False, timeout=10):
     """The response code; None: no answer."""
     reply = send(server, update, tcp, timeout)
     assert reply is None or reply[:2] == update[:2], "the answer to another update"

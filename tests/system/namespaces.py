@@ -11,7 +11,7 @@ import sys
 import requirements
 
 KINDS_VARIABLE = "HIVEMIND_NAMESPACES"
-NOWHERE = "02:00:00:00:00:99"  # nobody has this address: what is sent there is lost without a word
+UNUSED_MAC = "02:00:00:00:00:99"  # nobody has this address: what is sent there is lost without a word
 
 
 def _run(*command):
@@ -47,7 +47,7 @@ def enter(kinds=("net",)):
     os.execvp("unshare", [*unshare_command(kinds), sys.executable, *sys.argv])
 
 
-def cover(stack, directory, path, text):
+def override_file(stack, directory, path, text):
     """Until the stack ends, a file of the system has this text for all places; returns the file in
     the directory that can change it."""
     file = pathlib.Path(directory) / pathlib.Path(path).name
@@ -57,7 +57,7 @@ def cover(stack, directory, path, text):
     return file
 
 
-class Place:
+class Namespace:
     """A host: a network namespace at 10.9.0.NUMBER."""
 
     def __init__(self, net, number):
@@ -93,8 +93,8 @@ class Place:
         _run(*self.inside, "ip", "address", "add", "10.8.0.1/24", "dev", "sink")
         _run(*self.inside, "ip", "link", "set", "drain", "up")
         _run(*self.inside, "ip", "link", "set", "sink", "arp", "off", "up")
-        cover(stack, directory, "/etc/resolv.conf",
-              f"nameserver 10.8.0.53\noptions timeout:{seconds} attempts:1\n")
+        override_file(stack, directory, "/etc/resolv.conf",
+                      f"nameserver 10.8.0.53\noptions timeout:{seconds} attempts:1\n")
 
     def slow(self, rate="1mbit"):
         """From now on a line of this rate leads here, whose modem holds half a second of it."""
@@ -103,12 +103,12 @@ class Place:
 
     def received(self):
         """Bytes that have come here."""
-        told = subprocess.run(["ip", "-s", "-j", "link", "show", self.link], capture_output=True, check=True)
-        return json.loads(told.stdout)[0]["stats64"]["tx"]["bytes"]
+        result = subprocess.run(["ip", "-s", "-j", "link", "show", self.link], capture_output=True, check=True)
+        return json.loads(result.stdout)[0]["stats64"]["tx"]["bytes"]
 
     def lose(self, to):
         """Nothing that is sent from here arrives there."""
-        _run(*self.inside, "ip", "neighbour", "replace", to.address, "lladdr", NOWHERE, "dev", "eth0",
+        _run(*self.inside, "ip", "neighbour", "replace", to.address, "lladdr", UNUSED_MAC, "dev", "eth0",
              "nud", "permanent")
 
     def heal(self):
@@ -118,12 +118,12 @@ class Place:
 class Net:
     def __init__(self, count):
         self.bridge = "bridge0"
-        self.places = []
+        self.namespaces = []
         _run("ip", "link", "set", "lo", "up")
         _run("ip", "link", "add", self.bridge, "type", "bridge")
         _run("ip", "link", "set", self.bridge, "up")
         for number in range(1, count + 1):
-            self.places.append(Place(self, number))
+            self.namespaces.append(Namespace(self, number))
 
     def add(self, address):
         """An address of this process's own namespace."""
@@ -134,17 +134,17 @@ class Net:
 
     def cut(self, pairs):
         for one, other in pairs:
-            self.places[one].lose(self.places[other])
+            self.namespaces[one].lose(self.namespaces[other])
 
     def heal(self):
-        for place in self.places:
-            place.heal()
+        for netns in self.namespaces:
+            netns.heal()
 
     def close(self):
-        for place in self.places:
-            _run("ip", "link", "delete", place.link)  # with its namespace it would go some time later
-            place.holder.kill()
-            place.holder.wait()
+        for netns in self.namespaces:
+            _run("ip", "link", "delete", netns.link)  # with its namespace it would go some time later
+            netns.holder.kill()
+            netns.holder.wait()
         _run("ip", "link", "delete", self.bridge)
 
 

@@ -28,26 +28,26 @@ def _changes(lost):
     blob = path.read_bytes() if path.exists() else b""
     changes = []
     for at in range(0, len(blob) - CHANGE.size + 1, CHANGE.size):
-        magic, kind, kept, old, new = CHANGE.unpack_from(blob, at)
+        magic, kind, retained, old, new = CHANGE.unpack_from(blob, at)
         assert magic == MAGIC, f"{path} at {at}"
-        changes.append((kind, kept, old.split(b"\0")[0].decode(), new.split(b"\0")[0].decode()))
+        changes.append((kind, retained, old.split(b"\0")[0].decode(), new.split(b"\0")[0].decode()))
     return changes
 
 
 def _take_back(data, lost, change):
-    kind, kept, old, new = change
-    kept = lost / f"kept-{kept}"
+    kind, retained, old, new = change
+    retained = lost / f"kept-{retained}"
     if kind == CREATED:
         (data / old).unlink(missing_ok=True)
     elif kind == RENAMED and not (data / old).exists() and (data / new).exists():
         (data / new).rename(data / old)
-        if kept.exists():
-            kept.rename(data / new)
-    elif kind == EXCHANGED and kept.exists() and not kept.samefile(data / new):
+        if retained.exists():
+            retained.rename(data / new)
+    elif kind == EXCHANGED and retained.exists() and not retained.samefile(data / new):
         (data / new).rename(data / old)
-        kept.rename(data / new)
-    elif kind == REMOVED and not (data / old).exists() and kept.exists():
-        kept.rename(data / old)
+        retained.rename(data / new)
+    elif kind == REMOVED and not (data / old).exists() and retained.exists():
+        retained.rename(data / old)
 
 
 def _cut_file(path, undo, chance):
@@ -82,14 +82,14 @@ def _cut_file(path, undo, chance):
                     file.truncate(file_bytes)
 
 
-def cut(data, rng, kept=None):
+def cut(data, rng, retained=None):
     """The node is dead. Everything unsafe may be lost, or kept, or some of it: `kept` is the chance."""
     data = pathlib.Path(data)
     lost = pathlib.Path(f"{data}.lost")
-    kept = rng.choice([0.0, 0.0, 1.0, rng.random()]) if kept is None else kept
+    retained = rng.choice([0.0, 0.0, 1.0, rng.random()]) if retained is None else retained
 
     def chance():
-        return rng.random() < kept
+        return rng.random() < retained
     changes = _changes(lost)
     undone = 0
     while changes and not chance():

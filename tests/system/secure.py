@@ -33,30 +33,30 @@ class Secure(Cluster):
         return node
 
 
-def said(node):
-    return node.ask("status").stdout.split("\n")[0]
+def status_line(node):
+    return node.cli("status").stdout.split("\n")[0]
 
 
-def done(node, command, *arguments):
-    result = node.ask(command, *arguments)
+def run_ok(node, command, *arguments):
+    result = node.cli(command, *arguments)
     assert result.returncode == 0, result
     return result.stdout
 
 
-def refused(node, command, *arguments):
-    result = node.ask(command, *arguments)
+def run_refused(node, command, *arguments):
+    result = node.cli(command, *arguments)
     assert result.returncode != 0, result
     return result.stderr
 
 
-def allow_what_it_says(control, node):
-    words = until(f"{node.name} waits", lambda: re.search(r"hivemind allow ([-\w ]+)", said(node)))[1].split()
-    until("it is allowed", lambda: control.ask("allow", *words).returncode == 0)
+def allow_pending_node(control, node):
+    words = until(f"{node.name} waits", lambda: re.search(r"hivemind allow ([-\w ]+)", status_line(node)))[1].split()
+    until("it is allowed", lambda: control.cli("allow", *words).returncode == 0)
 
 
 def roles_of(control, name):
-    told = control.json("members", "--all") or {"members": []}
-    return next((sorted(m["roles"]) for m in told["members"] if m["name"] == name), None)
+    report = control.json("members", "--all") or {"members": []}
+    return next((sorted(m["roles"]) for m in report["members"] if m["name"] == name), None)
 
 
 def set_roles(node, roles, more=""):
@@ -68,10 +68,10 @@ def set_roles(node, roles, more=""):
 
 
 def voters(control):
-    rows = [line.split() for line in control.ask("control status").stdout.splitlines()]
+    rows = [line.split() for line in control.cli("control status").stdout.splitlines()]
     return sorted(row[0] for row in rows if row[2:3] == ["yes"])
 
 
 def is_served(server, service):
-    reply = dnsquery.ask(("127.0.0.1", server.dns_port), f"{service}.home.arpa", dnsquery.A)
+    reply = dnsquery.lookup(("127.0.0.1", server.dns_port), f"{service}.home.arpa", dnsquery.A)
     return bool(reply and reply[1])

@@ -15,9 +15,9 @@ STYLE = ("text { font: 12px ui-monospace, SFMono-Regular, Menlo, Consolas, 'Deja
 def draw(session):
     """The picture of a list of (command, what it said)."""
     rows = []
-    for command, said in session:
+    for command, expected in session:
         rows.append(f'<tspan class="prompt">$</tspan> <tspan class="typed">{escape(command)}</tspan>')
-        for line in said.rstrip("\n").split("\n"):
+        for line in expected.rstrip("\n").split("\n"):
             rows += map(escape, textwrap.wrap(line, COLUMNS, subsequent_indent=" " * 19, break_on_hyphens=False) or [""])
         rows.append("")
     width, height = round(COLUMNS * CHARACTER + 2 * EDGE), (len(rows) - 1) * LINE + 2 * EDGE

@@ -148,7 +148,7 @@ def test_readme_cluster():
         killed = servers.pop(leader)
         killed.kill()
         until("a new leader removes the killed leader", lambda: killed.name not in hosts[survivor].members())
-        announced = hosts[survivor].ask("announce", "api", "8080")
+        announced = hosts[survivor].cli("announce", "api", "8080")
         assert announced.returncode == 0, announced
         for server in servers:
             until(f"server {server} resolves api", lambda: cluster.resolve(server, "api") == {cluster.address(survivor)})

@@ -15,7 +15,7 @@ import urllib.parse
 import pytest
 
 from cluster import Cluster, free_ports, until
-from dnsquery import A, NOERROR, NXDOMAIN, SRV, ask, serial
+from dnsquery import A, NOERROR, NXDOMAIN, SRV, lookup, serial
 from test_checks import NAME, serve_tls
 from test_doctor import CLOCK_LIBRARY
 from test_http import ADMIN, TOKENS, Api, start_node
@@ -37,9 +37,9 @@ def start(cluster, tokens=False, **more):
 
 def index_of(api, path):
     """(X-Consul-Index, what it said)."""
-    status, headers, said = api.send("GET", path)
-    assert status == 200, (path, status, said)
-    return int(headers["X-Consul-Index"]), said
+    status, headers, response = api.send("GET", path)
+    assert status == 200, (path, status, response)
+    return int(headers["X-Consul-Index"]), response
 
 
 def test_tls_server_name():
@@ -90,8 +90,8 @@ def test_reads():
     with Cluster() as cluster:
         node, api = start(cluster)
         assert api.get("/v1/catalog/services") == {} and api.get("/v1/health/service/web") == []
-        assert node.ask("announce", "web", "8080", "--tag", "v1", "--tag", "meta.zone=b", "--weight", "3").returncode == 0
-        assert node.ask("announce", "web", "8081", "--tag", "id=web-2", "--tag", "v2").returncode == 0
+        assert node.cli("announce", "web", "8080", "--tag", "v1", "--tag", "meta.zone=b", "--weight", "3").returncode == 0
+        assert node.cli("announce", "web", "8081", "--tag", "id=web-2", "--tag", "v2").returncode == 0
         assert api.get("/v1/catalog/services") == {"web": ["v1", "v2"]}
         first, second = api.get("/v1/health/service/web")
         assert first["Node"]["Node"] == "a" and first["Node"]["Address"] == "127.0.0.1"
@@ -105,13 +105,13 @@ def test_reads():
         assert second["Service"]["ID"] == "web-2"
         assert [one["Service"]["Port"] for one in api.get("/v1/health/service/web?tag=v2&passing=1&stale=&dc=dc1")] == [8081]
         assert api.get("/v1/health/service/web?tag=v2&tag=v1") == []
-        assert node.ask("announce", "web", "8082", "--tag", 99 * "t").returncode == 0
+        assert node.cli("announce", "web", "8082", "--tag", 99 * "t").returncode == 0
         assert [len(api.get(f"/v1/health/service/web?tag={n * 't'}")) for n in (98, 99, 300)] == [0, 1, 0]
-        assert node.ask("withdraw", "web", "8082").returncode == 0
+        assert node.cli("withdraw", "web", "8082").returncode == 0
         assert [one["ServicePort"] for one in api.get("/v1/catalog/service/web")] == [8080, 8081]
         assert sorted(api.get("/v1/agent/services")) == ["web", "web-2"]
 
-        assert node.ask("drain", "web").returncode == 0
+        assert node.cli("drain", "web").returncode == 0
         until("it is drained", lambda: api.get("/v1/health/service/web?passing") == [])
         assert len(api.get("/v1/health/service/web")) == len(api.get("/v1/health/state/critical")) == 2
         # Its own checks stay as they are: schedulers restart programs whose checks fail.
@@ -142,8 +142,8 @@ def test_what_is_not_there():
         assert api.refusal("PUT", "/v1/agent/service/register", {"Name": "web", "Port": 80})[0] == 403
     with Cluster() as cluster:
         _, port = start_node(cluster)
-        status, said = Api(port).refusal("GET", "/v1/catalog/services")
-        assert status == 404 and "http: {consul: yes}" in said
+        status, output = Api(port).refusal("GET", "/v1/catalog/services")
+        assert status == 404 and "http: {consul: yes}" in output
 
 
 @contextlib.contextmanager
@@ -170,24 +170,24 @@ def test_blocking():
     """An answer comes when there is another one, and its index never falls."""
     with Cluster() as cluster:
         node, api = start(cluster)
-        assert node.ask("announce", "web", "8080").returncode == 0
-        index, said = index_of(api, "/v1/health/service/web")
-        assert index > 0 and len(said) == 1
-        assert index_of(api, "/v1/health/service/web?index=1") == (index, said)
+        assert node.cli("announce", "web", "8080").returncode == 0
+        index, response = index_of(api, "/v1/health/service/web")
+        assert index > 0 and len(response) == 1
+        assert index_of(api, "/v1/health/service/web?index=1") == (index, response)
         start_time = time.monotonic()
-        assert index_of(api, f"/v1/health/service/web?index={index}&wait=300ms") == (index, said)
+        assert index_of(api, f"/v1/health/service/web?index={index}&wait=300ms") == (index, response)
         assert time.monotonic() - start_time > 0.29
         every, _ = index_of(api, "/v1/catalog/services")
         with waiting(api, f"/v1/health/service/web?index={index}&wait=1m") as (web,), \
                 waiting(api, f"/v1/catalog/services?index={every}&wait=1m") as (services,):
             assert not is_answered(web) and not is_answered(services)
-            assert node.ask("announce", "db", "5432").returncode == 0
+            assert node.cli("announce", "db", "5432").returncode == 0
             assert b'"db"' in until("the list is told", lambda: is_answered(services))
             assert not is_answered(web)  # it is not about this one
-            assert node.ask("announce", "web", "8081").returncode == 0
+            assert node.cli("announce", "web", "8081").returncode == 0
             assert b"8081" in until("the service is told", lambda: is_answered(web))
-        later, said = index_of(api, "/v1/health/service/web")
-        assert later > index and len(said) == 2
+        later, response = index_of(api, "/v1/health/service/web")
+        assert later > index and len(response) == 2
         with waiting(api, f"/v1/health/service/web?index={later}&wait=1m") as (client,):
             api.get("/v1/catalog/services")
             assert node.stop() == 0
@@ -202,7 +202,7 @@ def test_index_without_clock():
     with Cluster() as cluster:
         node, api = start(cluster)
         path = "/v1/health/service/web"
-        assert node.ask("announce", "web", "8080").returncode == 0
+        assert node.cli("announce", "web", "8080").returncode == 0
         index, _ = index_of(api, path)
         for ends in (node.stop, node.kill):
             ends()
@@ -224,23 +224,23 @@ def test_many_wait():
     """1,000 wait, and others are answered as if they were not there; then each has its answer."""
     with Cluster() as cluster:
         node, api = start(cluster)
-        assert node.ask("announce", "web", "8080").returncode == 0
+        assert node.cli("announce", "web", "8080").returncode == 0
         index, _ = index_of(api, "/v1/health/service/web")
         with waiting(api, f"/v1/health/service/web?index={index}", 1000) as clients:
             until("they wait", lambda: int(node.facts()["http.connections"]) >= 1000)
             for _ in range(20):
                 assert len(api.get("/v1/catalog/services")) == 1
             assert not any(is_answered(client) for client in clients)
-            assert node.ask("announce", "web", "8081").returncode == 0
+            assert node.cli("announce", "web", "8081").returncode == 0
             for client in clients:
                 assert b"8081" in until("it is told", lambda at=client: is_answered(at))
             assert node.is_healthy()
 
 
 def put(api, path, body=None, status=200):
-    found, _, said = api.send("PUT", "/v1/agent/" + path, json.dumps(body) if body else None)
-    assert found == status, (path, found, said)
-    return said
+    found, _, report = api.send("PUT", "/v1/agent/" + path, json.dumps(body) if body else None)
+    assert found == status, (path, found, report)
+    return report
 
 
 def test_registration():
@@ -357,11 +357,11 @@ def test_checks():
                 check = {"HTTP": f"http://127.0.0.1:{program.getsockname()[1]}/", "Interval": "100ms", "Timeout": "5m", **more}
                 put(api, "service/register", {"Name": "web", "Port": 8080, "Check": check})
                 for number, code in enumerate([200] + failures * [503]):
-                    with program.accept()[0] as asker:
-                        asker.recv(4096)
+                    with program.accept()[0] as requester:
+                        requester.recv(4096)
                         if number > 0:
                             until(f"it is served before failure {number}", is_served)
-                        asker.sendall(b"HTTP/1.0 %d X\r\n\r\n" % code)
+                        requester.sendall(b"HTTP/1.0 %d X\r\n\r\n" % code)
                 until(f"it is critical after failure {failures}", lambda: not is_served())
 
         for scheme, port in ("http", 80), ("https", 443):
@@ -369,12 +369,12 @@ def test_checks():
             assert f":{port}/up" in str(node.json("services", "web")), node.json("services", "web")
 
         # Nobody says anything of it any more: it fails, and then it ends. A check that fails may be wrong.
-        told = {"ttl": "300ms", "status": "passing"}
-        put(api, "service/register", {"Name": "web", "Port": 8080, "Checks": [told]})
+        report = {"ttl": "300ms", "status": "passing"}
+        put(api, "service/register", {"Name": "web", "Port": 8080, "Checks": [report]})
         until("it is silent, and the only one", lambda: [(one["health"], one["served"]) for one in node.json("services", "web")] == [
             ("failing", True)])
-        told["DeregisterCriticalServiceAfter"] = "1s"
-        put(api, "service/register", {"Name": "web", "Port": 8080, "Checks": [told], "Check": {}})
+        report["DeregisterCriticalServiceAfter"] = "1s"
+        put(api, "service/register", {"Name": "web", "Port": 8080, "Checks": [report], "Check": {}})
         until("it fails", lambda: states() == {"service:web": ("critical", "TTL expired without a status update")})
         until("it ends", lambda: api.get("/v1/health/service/web") == [])
 
@@ -436,8 +436,8 @@ def test_tokens():
         assert stranger.refusal("PUT", "/v1/agent/service/deregister/db", **web)[0] == 403
         # One that is for a service alone has the node neither check nor advertise other machines.
         for far in {"Address": "198.51.100.1"}, {"Tags": ["own-address=198.51.100.1"]}:
-            status, said = stranger.refusal(*register, {"Name": "web", "Port": 1, **far}, **web)
-            assert status == 403 and said.endswith("must be an address of this machine"), said
+            status, output = stranger.refusal(*register, {"Name": "web", "Port": 1, **far}, **web)
+            assert status == 403 and output.endswith("must be an address of this machine"), output
         # The second tag reads as the end of the first one, which would be ::1 then.
         hidden = {"name": "web", "port": 1, "tags": ["own-address=::123", "\u20261"]}
         assert stranger.refusal("POST", "/services", hidden, **web)[0] == 403
@@ -446,8 +446,8 @@ def test_tokens():
         put(api, "service/register", {"ID": "pay-2", "Name": "pay", "Port": 9003, "Check": {"TTL": "30s"}})
         for taken in ("pay-1", "pay-2"):
             for check in ({}, {"Check": {"TTL": "30s"}}):
-                status, said = stranger.refusal(*register, {"ID": taken, "Name": "web", "Port": 9002, **check}, **web)
-                assert status == 403 and said.startswith("this token can modify only web"), said
+                status, output = stranger.refusal(*register, {"ID": taken, "Name": "web", "Port": 9002, **check}, **web)
+                assert status == 403 and output.startswith("this token can modify only web"), output
         put(api, "check/pass/service:pay-2")
         assert [one["ServicePort"] for one in api.get("/v1/catalog/service/pay")] == [9001, 9003]
         # An ID that is the name of a service is that service's, also when another one has taken it.
@@ -469,8 +469,8 @@ def test_tokens():
         # A check may ask what only this machine reaches, but for these.
         inside = {"HTTP": f"http://localhost:{api.port}/metrics", "Interval": "1s"}
         for path, body in ("service", {"Name": "web", "Port": 4, "Check": inside}), ("check", {"ServiceID": "web-c", "Name": "x", **inside}):
-            status, said = stranger.refusal("PUT", f"/v1/agent/{path}/register", body, **web)
-            assert status == 403 and "port of the service" in said, said
+            status, output = stranger.refusal("PUT", f"/v1/agent/{path}/register", body, **web)
+            assert status == 403 and "port of the service" in output, output
         put(api, "check/register", {"ServiceID": "web-c", "Name": "x", **inside})
         # Old programs change things with GET; a page of another site must not do so with a cookie.
         cookie = {"Cookie": f"hivemind={ADMIN}", "Host": "hive.example.org"}
@@ -512,8 +512,8 @@ def check_id_of_other_service(api, web):
     scoped = Api(api.port, web["X-Consul-Token"])
     put(api, "service/register", {"Name": "webshop", "ID": "webshop-1", "Port": 10})
     for tags in ["id=webshop-1"], ["id=web", "id=shop-1"]:
-        status, _, said = scoped.send("POST", "/services", {"name": "web", "port": 11, "tags": tags})
-        assert status == 403, said
+        status, _, output = scoped.send("POST", "/services", {"name": "web", "port": 11, "tags": tags})
+        assert status == 403, output
     joined = {"Name": "web", "ID": "webs", "Port": 11, "Tags": ["id=hop-1"]}
     assert scoped.send("PUT", "/v1/agent/service/register", joined)[0] in (400, 403)
     for _ in "free", "its own":
@@ -528,8 +528,8 @@ def check_id_of_container(api):
         ("PUT", "/v1/agent/check/register", {"ServiceID": "db", "Name": "x", **check}),
         ("POST", "/services", {"name": "box", "port": 7, "tags": ["check=told id=container x"]}),
     ):
-        status, said = api.refusal(method, path, body)
-        assert status == 400 and "reserved for containers" in said, said
+        status, response = api.refusal(method, path, body)
+        assert status == 400 and "reserved for containers" in response, response
 
 
 def check_port_of_other_machine(api, web):
@@ -537,8 +537,8 @@ def check_port_of_other_machine(api, web):
     put(api, "service/register", {"Name": "web", "ID": "web-far", "Port": 8, "Address": "198.51.100.1", "Check": {"TTL": "30s"}})
     scoped = Api(api.port, web["X-Consul-Token"])
     check = {"ServiceID": "web-far", "Name": "x", "TCP": "198.51.100.1:22", "Interval": "30s"}
-    status, said = scoped.refusal("PUT", "/v1/agent/check/register", check)
-    assert status == 403 and "port of the service" in said, said
+    status, output = scoped.refusal("PUT", "/v1/agent/check/register", check)
+    assert status == 403 and "port of the service" in output, output
     put(scoped, "check/register", {"ServiceID": "web-far", "Name": "x", "TTL": "30s"})
 
 
@@ -638,15 +638,15 @@ const assert = require("assert");
 
 def session(api, **body):
     """The id of a new session."""
-    status, _, said = api.send("PUT", "/v1/session/create", {"LockDelay": "0s", **body})
-    assert status == 200, said
-    return said["ID"]
+    status, _, report = api.send("PUT", "/v1/session/create", {"LockDelay": "0s", **body})
+    assert status == 200, report
+    return report["ID"]
 
 
 def set_key(api, path, value=b""):
-    status, _, said = api.send("PUT", f"/v1/kv/{path}", value)
-    assert status == 200, said
-    return said
+    status, _, response = api.send("PUT", f"/v1/kv/{path}", value)
+    assert status == 200, response
+    return response
 
 
 def test_keys():
@@ -781,8 +781,8 @@ def test_locks():
         apis = [Api(port, ADMIN) for port in listens]
 
         def holder(api, key):
-            status, _, said = api.send("GET", f"/v1/kv/{key}")
-            return said[0].get("Session") if status == 200 else None
+            status, _, response = api.send("GET", f"/v1/kv/{key}")
+            return response[0].get("Session") if status == 200 else None
         short, bound, free = session(apis[4], TTL="1s"), session(apis[4]), session(apis[4], TTL="2s", Checks=[])
         renewed = session(apis[4], TTL="300s")
         for key, one in (("short", short), ("bound", bound), ("free", free), ("renewed", renewed)):
@@ -792,9 +792,9 @@ def test_locks():
         assert holder(apis[0], "bound") == bound and apis[4].refusal("PUT", f"/v1/session/renew/{short}")[0] == 404
 
         leader = next(node for node in nodes if node.name == nodes[0].leader())
-        asked = next(api for node, api in zip(nodes, apis) if node is not leader)
+        target = next(api for node, api in zip(nodes, apis) if node is not leader)
         leader.kill()
-        until("there is another leader", lambda: asked.send("PUT", f"/v1/session/renew/{free}")[0] == 200, 30)
+        until("there is another leader", lambda: target.send("PUT", f"/v1/session/renew/{free}")[0] == 200, 30)
         assert holder(apis[3], "bound") == bound and set_key(apis[3], "new") is True
         nodes[4].kill()
         began = time.monotonic()
@@ -806,10 +806,10 @@ def test_locks():
         assert holder(apis[3], "renewed") == renewed
         # Without a quorum nobody is told that he has a lock.
         next(node for node in nodes[:3] if node.alive()).kill()
-        def asks():
+        def send_requests():
             began = time.monotonic()
             return apis[3].send("GET", "/v1/kv/new")[0], time.monotonic() - began
-        (first, _), (second, took) = asks(), asks()
+        (first, _), (second, took) = send_requests(), send_requests()
         assert (first, second) == (500, 500) and took < 4, f"who holds a lock has to learn of it soon, not after {took} s"
 
 
@@ -838,12 +838,12 @@ def test_dns_names():
         first = cluster.add("a", own, "control, host, dns", "control: {bootstrap: true}\n" +
                             section(servers[0], ", compat: consul")).start()
         until("the first one answers", lambda: serial(servers[0], "consul") is not None)
-        assert first.ask("announce", "web", "8080", "--tag", "v1").returncode == 0
+        assert first.cli("announce", "web", "8080", "--tag", "v1").returncode == 0
 
         def answers(name, kind=A):
             """What all servers say; None: they differ."""
-            said = [ask(server, name, kind) for server in servers if server]
-            return said[0] if all(one == said[0] for one in said) else None
+            response = [lookup(server, name, kind) for server in servers if server]
+            return response[0] if all(one == response[0] for one in response) else None
 
         def has_names():
             found = [answers(name) for name in ("web.service.consul", "v1.web.service.consul", "a.node.consul")]
@@ -852,10 +852,10 @@ def test_dns_names():
         servers[1], second = None, servers[1]
         until("it has the names", has_names)
         for name in ("web.service.consul", "v1.web.service.consul", "_web._tcp.service.consul"):
-            told = first.ask("dns query", name, "SRV", "--trace").stdout
-            assert "source: service web in zone consul\n" in told and re.search(r"\na +\S+:8080 +yes", told), told
-        assert "source: host in zone consul\n" in first.ask("dns query", "a.node.consul", "--trace").stdout
-        done = first.ask("dns add", "consul", "web.service", "1m", "SRV", "0 0 1 x")
+            output = first.cli("dns query", name, "SRV", "--trace").stdout
+            assert "source: service web in zone consul\n" in output and re.search(r"\na +\S+:8080 +yes", output), output
+        assert "source: host in zone consul\n" in first.cli("dns query", "a.node.consul", "--trace").stdout
+        done = first.cli("dns add", "consul", "web.service", "1m", "SRV", "0 0 1 x")
         assert "is a service of the cluster, which generates its SRV records" in done.stderr, done
         servers[1] = second
         node = cluster.add("b", other, "dns", f"join: ['127.0.0.1:{own}']\n" + section(second, "")).start()
@@ -876,14 +876,14 @@ def test_dns_names_stay():
             f"dns: {{listen: ['127.0.0.1:{port}'], zones: [{{name: consul, compat: consul, records: ['service 60 NS x.']}}]}}\n"
         node = cluster.add("a", own, "control, host, dns", text).start()
         until("it is a member", node.is_healthy)
-        assert node.ask("announce", "web", "8080").returncode == 0
+        assert node.cli("announce", "web", "8080").returncode == 0
         for name in ("web.service.consul", "a.node.consul"):
-            until(f"{name} is there", lambda n=name: (reply := ask(("127.0.0.1", port), n, A)) and reply[1])
+            until(f"{name} is there", lambda n=name: (reply := lookup(("127.0.0.1", port), n, A)) and reply[1])
         for name in ("web.service.consul", "_web._tcp.service.consul"):
             assert [one["returned"] for one in node.json("dns query", name, "SRV", "--trace")["instances"]] == [True]
         for name, what in (("web.service", "service"), ("a.node", "host")):
-            done = node.ask("dns add", "consul", name, 60, "A", "10.0.0.9")
+            done = node.cli("dns add", "consul", name, 60, "A", "10.0.0.9")
             assert done.returncode == 1 and f"is a {what} of the cluster" in done.stderr, done
         for name in ("service", "node", "web.service"):
-            done = node.ask("dns add", "consul", name, 60, "NS", "x.")
+            done = node.cli("dns add", "consul", name, 60, "NS", "x.")
             assert done.returncode == 1 and "reserved for the cluster's hosts and services" in done.stderr, done

@@ -18,11 +18,11 @@ class Engine(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
     def __init__(self, path):
         super().__init__(str(path), Calls)
         self.containers, self.processes, self.listeners, self.answers, self.streams = {}, [], [], {}, []
-        self.told, self.asked = [], set()
+        self.notifications, self.requests = [], set()
         self.stopped = False
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
-    def run(self, name, port, labels, ip="0.0.0.0", listens=True, network="bridge", protocol="tcp", address="", wish="", **state):
+    def run(self, name, port, labels, ip="0.0.0.0", listens=True, network="bridge", protocol="tcp", address="", requested_address="", **state):
         """Starts a container that listens on this port of the test's network, and has published it. `wish` is the port of the
         machine that was asked for."""
         process = subprocess.Popen(["sleep", "120"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
@@ -33,21 +33,21 @@ class Engine(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
         self.containers[name.ljust(64, "_")] = {
             "Name": f"/{name}", "State": {"Status": "running", "Pid": process.pid, "ExitCode": 0, **state},
             "Config": {"Labels": labels, "ExposedPorts": {f"{port}/{protocol}": {}}, "StopTimeout": 2},
-            "HostConfig": {"NetworkMode": network, "PortBindings": {f"{port}/{protocol}": [{"HostIp": "", "HostPort": str(wish)}]}},
+            "HostConfig": {"NetworkMode": network, "PortBindings": {f"{port}/{protocol}": [{"HostIp": "", "HostPort": str(requested_address)}]}},
             "NetworkSettings": {
                 "Ports": {f"{port}/{protocol}": bindings}, "Networks": {network: {"IPAddress": address}}}}
-        self.tell("start", name)
+        self.emit_event("start", name)
         return process
 
     def change(self, name, what, **state):
         self.containers[name.ljust(64, "_")]["State"].update(state)
-        self.tell(what, name)
+        self.emit_event(what, name)
 
     def remove(self, name):
-        self.tell("destroy", name)
+        self.emit_event("destroy", name)
         del self.containers[name.ljust(64, "_")]
 
-    def tell(self, what, name, **attributes):
+    def emit_event(self, what, name, **attributes):
         full = name.ljust(64, "_")
         labels = self.containers[full]["Config"]["Labels"]
         self.publish("container", what, full, {**labels, **attributes})
@@ -59,7 +59,7 @@ class Engine(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
 
     def publish(self, kind, what, of, attributes):
         event = {"Type": kind, "Action": what, "Actor": {"ID": of, "Attributes": attributes}}
-        self.told.append(event)
+        self.notifications.append(event)
         for stream in self.streams:
             stream.put(event)
 
@@ -89,7 +89,7 @@ class Calls(http.server.BaseHTTPRequestHandler):
         path = self.path.partition("?")[0]
         if path == "/events":
             return self.follow()
-        engine.asked.add(path)
+        engine.requests.add(path)
         found = engine.containers.get(path.split("/")[2])
         if path == "/containers/json":
             answer = [{"Id": key, "Names": [one["Name"]], "State": one["State"]["Status"], "Labels": one["Config"]["Labels"]}
@@ -109,7 +109,7 @@ class Calls(http.server.BaseHTTPRequestHandler):
         self.send_response(200)
         self.end_headers()
         self.server.streams.append(events)
-        for event in list(self.server.told):  # as `since` wants it
+        for event in list(self.server.notifications):  # as `since` wants it
             events.put(event)
         with contextlib.suppress(ConnectionError):  # a reader hangs up at an event that is too large
             while event := events.get():

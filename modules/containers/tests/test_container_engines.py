@@ -87,16 +87,16 @@ def daemon(directory, *command):
 
 def unpack_engine(stack, name, packages, directory):
     """The engine's files appear where they belong, for this test alone. What it writes is in memory."""
-    def mount(kind, place, *options):
-        run("mount", "-t", kind, "none", place, *options)
-        stack.callback(run, "umount", "-l", place)
-    for place in "/etc", "/usr":
+    def mount(kind, folder, *options):
+        run("mount", "-t", kind, "none", folder, *options)
+        stack.callback(run, "umount", "-l", folder)
+    for folder in "/etc", "/usr":
         for part in "changes", "work":
-            (directory / f"{part}{place}").mkdir(parents=True)
-        mount("overlay", place, "-o", f"lowerdir={UNPACKED}/{packages[0]}{place}:{place},"
-              f"upperdir={directory}/changes{place},workdir={directory}/work{place}")
-    for place in "/run", "/var/lib":
-        mount("tmpfs", place)
+            (directory / f"{part}{folder}").mkdir(parents=True)
+        mount("overlay", folder, "-o", f"lowerdir={UNPACKED}/{packages[0]}{folder}:{folder},"
+              f"upperdir={directory}/changes{folder},workdir={directory}/work{folder}")
+    for folder in "/run", "/var/lib":
+        mount("tmpfs", folder)
     os.mkdir("/var/lib/nginx")
     os.environ["PATH"] += ":/usr/sbin:/usr/bin"
     for program in "iptables", "ip6tables":
@@ -145,7 +145,7 @@ def machine(name, packages=None):
         yield node
 
 
-def ask():
+def fetch_site():
     """Status, and the container that answered."""
     connection = http.client.HTTPConnection(ADDRESS, 80, timeout=10)
     connection.request("GET", "/", headers={"Host": SITE})
@@ -160,7 +160,7 @@ def load():
 
     def go_on():
         while not is_over.is_set():
-            answers.append(ask())
+            answers.append(fetch_site())
     with concurrent.futures.ThreadPoolExecutor() as pool:
         clients = [pool.submit(go_on) for _ in range(3)]
         try:
@@ -186,7 +186,7 @@ def check_engine(name):
             if name == "podman":
                 for shop in shops:
                     subprocess.run([name, "healthcheck", "run", shop], capture_output=True, check=False)
-            return list(services(node).values()).count("served") == len(wanted) and {ask()[1] for _ in range(8)} == wanted
+            return list(services(node).values()).count("served") == len(wanted) and {fetch_site()[1] for _ in range(8)} == wanted
         until("both are served", lambda: serve(shops))
         with load():
             for shop in shops:

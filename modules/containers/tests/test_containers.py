@@ -38,8 +38,8 @@ def machine():
 
 def services(node, name="shop"):
     """Port and state of each instance of a service."""
-    told = node.json("services", name) or []
-    return {int(one["addr"].rpartition(":")[2]): "served" if one["served"] else one["reason"] for one in told}
+    report = node.json("services", name) or []
+    return {int(one["addr"].rpartition(":")[2]): "served" if one["served"] else one["reason"] for one in report}
 
 
 def test_site_settings_and_udp():
@@ -59,9 +59,9 @@ def test_labels():
     with machine() as (cluster, node, engine):
         engine.run("shop-1", ports[0], {"hivemind": "shop --vhost shop.corp.internal --tag blue --weight 2"})
         until("it is served", lambda: services(node) == {ports[0]: "served"})
-        told = node.json("services", "shop")[0]
-        assert told["vhosts"] == ["shop.corp.internal"] and "blue" in told["tags"] and told["weight"] == 2, told
-        refused = node.ask("withdraw", "shop")
+        report = node.json("services", "shop")[0]
+        assert report["vhosts"] == ["shop.corp.internal"] and "blue" in report["tags"] and report["weight"] == 2, report
+        refused = node.cli("withdraw", "shop")
         assert refused.returncode != 0 and f"service 'shop' on port {ports[0]} is managed by container shop-1" in refused.stderr
         assert "; stop the container, or change its label" in refused.stderr
         # The names of compose, as another project may have an `api`, too; a second service; no label at all.
@@ -76,16 +76,16 @@ def test_labels():
         assert services(node, "corp-api") == {ports[1]: "served"}, "`compose run` copies the labels, and makes no instance"
         # Compose creates a container with another name, and renames it before the start.
         process = engine.run("new", ports[6], {"hivemind": "web"}, Pid=0, Status="created")
-        until("it was asked for", lambda: "/containers/" + "new".ljust(64, "_") + "/json" in engine.asked)
+        until("it was asked for", lambda: "/containers/" + "new".ljust(64, "_") + "/json" in engine.requests)
         engine.containers["new".ljust(64, "_")]["Name"] = "/corp-web-1"
         engine.change("new", "start", Pid=process.pid, Status="running")
         until("it is served", lambda: services(node, "web") == {ports[6]: "served"})
-        assert "is managed by container corp-web-1" in node.ask("withdraw", "web").stderr
+        assert "is managed by container corp-web-1" in node.cli("withdraw", "web").stderr
         # A container that runs is renamed, as when a new one takes the place of an old one.
         engine.run("wiki-new", ports[11], {"hivemind": ""})
         until("it is served", lambda: services(node, "wiki-new") == {ports[11]: "served"})
         engine.containers["wiki-new".ljust(64, "_")]["Name"] = "/wiki"
-        engine.tell("rename", "wiki-new")
+        engine.emit_event("rename", "wiki-new")
         until("its service, too", lambda: services(node, "wiki") == {ports[11]: "served"} and not services(node, "wiki-new"))
         # Of two that have published the same port, the second gets the service as soon as the first is gone.
         engine.run("first", ports[9], {"hivemind": "turn"})
@@ -94,7 +94,7 @@ def test_labels():
         until("it is told", lambda: node.facts().get("failing container second", "").endswith("first "
               f"{cluster.dir}/engine.sock; # stop the container, or change its label"))
         engine.remove("first")
-        until("it has the service", lambda: "managed by container second" in node.ask("withdraw", "turn").stderr)
+        until("it has the service", lambda: "managed by container second" in node.cli("withdraw", "turn").stderr)
         engine.remove("second")
         until("it is gone", lambda: not services(node, "turn"))
         # The virtual host of another service, until it has no label for that.
@@ -117,7 +117,7 @@ def test_labels():
         engine.run("shell-1", ports[5], {"hivemind": f"shell --tag '; reboot # {300 * 'x'}'"}, listens=False)
         engine.run("sites-1", ports[5], {"hivemind": "Nginx-Sites"}, listens=False)
         for name in "open-1", "outer-1":
-            engine.tell("update", name)
+            engine.emit_event("update", name)
         facts = until("ten problems", lambda: (lambda found: len(found) == 10 and found)(
             {key: value for key, value in node.facts().items() if key.startswith("failing container")}))
         # A second engine has problems of its own.
@@ -147,7 +147,7 @@ def test_networks_of_their_own():
         for last in 7, 8:
             engine.run(f"shop-{last}", port, label, network="corp_lan", address=f"127.0.0.{last}", listens=last == 7)
         until("both are served", lambda: seen() == {"127.0.0.7": "served", "127.0.0.8": "served"})
-        engine.tell("kill", "shop-7", signal="15")
+        engine.emit_event("kill", "shop-7", signal="15")
         until("one is drained", lambda: seen() == {"127.0.0.7": "draining", "127.0.0.8": "served"})
         engine.remove("shop-7")
         until("it is gone", lambda: seen() == {"127.0.0.8": "served"})
@@ -161,9 +161,9 @@ def test_networks_of_their_own():
         # A container that runs gets a network, when all that its start had asked for is told.
         engine.run("late-1", port, label, address="127.0.0.9", listens=False)
         for _ in range(3):
-            engine.asked.clear()
-            engine.tell("update", "shop-8")
-            until("there is a list", lambda: "/containers/json" in engine.asked)
+            engine.requests.clear()
+            engine.emit_event("update", "shop-8")
+            until("there is a list", lambda: "/containers/json" in engine.requests)
         engine.connect("late-1", "lan", "127.0.0.6")
         until("it is served there", lambda: seen() == {"127.0.0.8": "served", "127.0.0.6": "served"})
         engine.remove("late-1")
@@ -171,7 +171,7 @@ def test_networks_of_their_own():
         node.stop()
         node.start()
         until("it is healthy", node.is_healthy)
-        assert node.ask("withdraw", "shop").returncode == 0  # as its engine may be gone
+        assert node.cli("withdraw", "shop").returncode == 0  # as its engine may be gone
 
 
 def test_a_refusal_ends():
@@ -186,10 +186,10 @@ def test_a_refusal_ends():
         until("it is refused", lambda: "is declared in" in node.facts().get("failing container shop-1", ""))
         node.file.write_text(config)
         node.signal(signal.SIGHUP)
-        until("the container has it", lambda: "managed by container shop-1" in node.ask("withdraw", "shop").stderr)
+        until("the container has it", lambda: "managed by container shop-1" in node.cli("withdraw", "shop").stderr)
         assert "failing container shop-1" not in node.facts()
-        said = node.ask("https list")
-        assert "install nginx and" in said.stderr, said
+        result = node.cli("https list")
+        assert "install nginx and" in result.stderr, result
 
 
 def test_a_check_has_a_port_of_the_container():
@@ -199,7 +199,7 @@ def test_a_check_has_a_port_of_the_container():
         engine.run("shop-1", port, {"hivemind": f"shop {port} --check tcp:{inner}"})
         engine.containers["shop-1".ljust(64, "_")]["NetworkSettings"]["Ports"][f"{inner}/tcp"] = [
             {"HostIp": "127.0.0.1", "HostPort": str(inner)}, {"HostIp": "", "HostPort": str(published)}]
-        engine.tell("update", "shop-1")
+        engine.emit_event("update", "shop-1")
         until("it is served", lambda: services(node) == {port: "served"})
         engine.change("shop-1", "pause", Status="paused")
         until("it fails", lambda: node.json("services", "shop")[0]["health"] == "failing")
@@ -226,7 +226,7 @@ def test_health_and_end():
         engine.change("shop-1", "health_status: healthy", Health={"Status": "healthy"})
         until("it is back", lambda: services(node)[ports[0]] == "served")
         # A stop: out of service with the signal, failing when the process has ended, gone with the container.
-        engine.tell("kill", "shop-2", signal="15")
+        engine.emit_event("kill", "shop-2", signal="15")
         until("it is drained", lambda: services(node)[ports[1]].startswith("draining"))
         process.kill()
         process.wait()
@@ -236,7 +236,7 @@ def test_health_and_end():
         # One that is restarted does not wait for the end of its stop timeout.
         engine.containers["shop-1".ljust(64, "_")]["Config"]["StopTimeout"] = 600
         engine.change("shop-1", "update")
-        until("it is drained", lambda: engine.tell("kill", "shop-1", signal="15") or
+        until("it is drained", lambda: engine.emit_event("kill", "shop-1", signal="15") or
               services(node)[ports[0]].startswith("draining"))
         engine.change("shop-1", "die", Status="exited", Pid=0)
         until("it has ended", lambda: {one["health"] for one in node.json("services", "shop")} == {"failing"})
@@ -246,7 +246,7 @@ def test_health_and_end():
         engine.remove("shop-2")
         until("it is gone", lambda: services(node) == {ports[0]: "served"})
         # A drain lasts while the only container is made anew, but does not wait at a port that the service has left.
-        assert node.ask("drain", "shop").returncode == 0
+        assert node.cli("drain", "shop").returncode == 0
         for old, new, port, state in (1, 3, 0, "draining"), (3, 4, 1, "served"), (4, 5, 0, "served"):
             engine.remove(f"shop-{old}")
             until("none is left", lambda: not services(node))
@@ -254,11 +254,11 @@ def test_health_and_end():
             until(f"shop-{new} is {state}", lambda port=port, state=state: services(node) == {ports[port]: state})
         # With fixed ports a drain lasts, also while another container of the service runs.
         def run_fixed(name, port):
-            engine.run(name, port, {"hivemind": "app"}, listens=False, wish=port, Health={"Status": "healthy"})
+            engine.run(name, port, {"hivemind": "app"}, listens=False, requested_address=port, Health={"Status": "healthy"})
         run_fixed("blue", ports[1])
         run_fixed("green", ports[2])
         until("both are served", lambda: services(node, "app") == {ports[1]: "served", ports[2]: "served"})
-        assert node.ask("drain", "app", str(ports[2])).returncode == 0
+        assert node.cli("drain", "app", str(ports[2])).returncode == 0
         engine.remove("green")
         until("one is left", lambda: services(node, "app") == {ports[1]: "served"})
         run_fixed("green-2", ports[2])
@@ -275,9 +275,9 @@ def test_fault_scenarios():
         both = {ports[0]: "served", ports[1]: "served"}
         until("both are served", lambda: services(node) == both)
         # It ignores the stop signal, and is paused. Another one needs longer to stop than it has.
-        engine.tell("kill", "late", signal="15")
+        engine.emit_event("kill", "late", signal="15")
         engine.listeners[0].close()
-        engine.tell("kill", "shop-0", signal="15")
+        engine.emit_event("kill", "shop-0", signal="15")
         until("it is drained", lambda: services(node)[ports[0]].startswith("draining"))
         until("it is served again after its stop timeout", lambda: services(node) == both)
         assert "is stopping" in services(node, "late")[ports[3]], services(node, "late")
@@ -303,7 +303,7 @@ def test_fault_scenarios():
         until("it is served", lambda: services(node) == {ports[2]: "served"})
         again.listeners[0].close()
         until("its port is closed", lambda: "Connection refused" in services(node)[ports[2]])
-        assert node.ask("withdraw", "shop").returncode == 0, "Docker may have been removed"
+        assert node.cli("withdraw", "shop").returncode == 0, "Docker may have been removed"
         assert not services(node)
         with reader(cluster, node, engine.server_address):
             until("the next list says why", lambda: f"nothing is listening on container port {ports[2]}" in services(node).get(ports[2], ""))
@@ -322,18 +322,18 @@ def test_bad_answers():
             engine.answers[path.format(name.ljust(64, "_"))] = answer
             engine.run(name, ports[1], {"hivemind": "bad"}, listens=False)
         until("the good one is served", lambda: services(node, "good") == {ports[0]: "served"})
-        told = until("what cannot be read", lambda: (lambda facts: len(facts) == 3 and facts)(
+        output = until("what cannot be read", lambda: (lambda facts: len(facts) == 3 and facts)(
             [key for key in node.facts() if key.startswith("failing container")]))
-        assert {key.split()[2].rstrip("_") for key in told} == {"cut", "broken", "large"}, told
+        assert {key.split()[2].rstrip("_") for key in output} == {"cut", "broken", "large"}, output
         # A container in a pod keeps its port when the engine does not say which ports the pod has.
         pod = "pod".ljust(64, "_")
         engine.run("pod", ports[2], {})
         engine.run("inner", 80, {"hivemind": ""}, listens=False, network=f"container:{pod}")
         until("it has the port of the pod", lambda: services(node, "inner") == {ports[2]: "served"})
         engine.answers[path.format(pod)] = (200, "{")
-        engine.asked.clear()
+        engine.requests.clear()
         engine.change("inner", "update")
-        until("the pod was asked for", lambda: path.format(pod) in engine.asked)
+        until("the pod was asked for", lambda: path.format(pod) in engine.requests)
         engine.run("last", ports[3], {"hivemind": ""})
         until("the next list has come", lambda: services(node, "last") == {ports[3]: "served"})
         assert services(node, "inner") == {ports[2]: "served"}
@@ -393,11 +393,11 @@ def test_many_open_ports():
             until("all are served", lambda: list(services(node).values()) == ["served"] * len(ports))
             # The reader reads this table line by line, up to the port.
             lines = pathlib.Path("/proc/net/tcp").read_text().splitlines()
-            one_look = sum(i + 1 for i, line in enumerate(lines) for port in ports if f" 00000000:{port:04X} " in line)
+            one_pass = sum(i + 1 for i, line in enumerate(lines) for port in ports if f" 00000000:{port:04X} " in line)
             before = reads()
             for what, status in 6 * [("pause", "paused"), ("unpause", "running")]:
                 engine.change("shop-0", what, Status=status)
                 until(status, lambda: (services(node)[ports[0]] == "served") == (status == "running"))
-            assert reads() - before < 8 * one_look, (reads() - before, one_look)
+            assert reads() - before < 8 * one_pass, (reads() - before, one_pass)
             engine.listeners[1].close()
             until("the closed port is left out", lambda: "nothing is listening" in services(node)[ports[1]])

@@ -15,13 +15,13 @@ class DC(cluster.Cluster):
 
     def __init__(self, net, number, count, federation, roles="control, dc", text=""):
         super().__init__()
-        self.places = net.places[3 * number:3 * number + count]
-        self.spare = net.places[3 * number + 2]  # for a host, where there are fewer than three
-        join = ", ".join(place.address for place in self.places)
-        for i, place in enumerate(self.places):
+        self.namespaces = net.namespaces[3 * number:3 * number + count]
+        self.spare = net.namespaces[3 * number + 2]  # for a host, where there are fewer than three
+        join = ", ".join(netns.address for netns in self.namespaces)
+        for i, netns in enumerate(self.namespaces):
             node = self.add(f"c{i}", PORT, roles, text + f"join: [{join}]\ndc: {{key_file: {federation}, near: [sto, typo]}}\n" +
-                            ("control: {bootstrap: true}\n" if i == 0 else ""), host=place.address)
-            node.inside = place.inside
+                            ("control: {bootstrap: true}\n" if i == 0 else ""), host=netns.address)
+            node.inside = netns.inside
             node.start()
 
     def node(self):
@@ -29,7 +29,7 @@ class DC(cluster.Cluster):
 
     def dc(self, *words):
         count = 2 if words[0] == "gip" else 1
-        return self.node().ask(" ".join(("dc", *words[:count])), *words[count:])
+        return self.node().cli(" ".join(("dc", *words[:count])), *words[count:])
 
     def rows(self):
         done = self.dc("list", "--format", "json")
@@ -51,8 +51,8 @@ def three(first=3, texts=("", "", ""), **more):
 
 
 def site(name, dc, number=0):
-    return f"{name},{dc.places[number].address},{PORT}"
+    return f"{name},{dc.namespaces[number].address},{PORT}"
 
 
-def says(done, text, code=0):
+def assert_output(done, text, code=0):
     assert done.returncode == code and text in done.stdout + done.stderr, done

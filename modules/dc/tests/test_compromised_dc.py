@@ -7,8 +7,8 @@ import pytest
 
 from cluster import until
 from commands import ANSWER, Control, Reader, Refused, name, sized, varint
-from secure import Secure, done
-from test_compromised_roles import (REQUEST_DC, LIST, MEMBER, READ, WRITE, Puppet, admit_puppet, answer, cpu_seconds,
+from secure import Secure, run_ok
+from test_compromised_roles import (REQUEST_DC, LIST, MEMBER, READ, WRITE, Attacker, admit_attacker, answer, cpu_seconds,
                                     dc_list, dc_record, found_dc, modules, site)
 
 pytestmark = pytest.mark.slow
@@ -31,35 +31,35 @@ def offers(dc, challenges=(), gips=()):
 def test_many_gips_and_long_offers():
     """A search of each offer for each GIP took seconds, again and again, and with it the quorum."""
     with Secure() as cluster:
-        node, puppet, others = found_dc(cluster), admit_puppet(cluster, "dc"), [f"n{i}" for i in range(49)]
+        node, attacker, others = found_dc(cluster), admit_attacker(cluster, "dc"), [f"n{i}" for i in range(49)]
         for i in range(255):
-            puppet.do(WRITE, "dc.gips", f"g{i}.home.arpa", "gone")
+            attacker.do(WRITE, "dc.gips", f"g{i}.home.arpa", "gone")
         # The list comes first, because the node deletes the offers of data centers that are not on the list.
-        puppet.do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), *[site(other, 9) for other in others])))
+        attacker.do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), *[site(other, 9) for other in others])))
         unused = [(f"g1{i:0220}", "203.0.113.1") for i in range(255)]
         for other in others[:-1]:
-            puppet.do(WRITE, "dc.state", f"offers {other}", offers(other, gips=unused))
+            attacker.do(WRITE, "dc.state", f"offers {other}", offers(other, gips=unused))
         before = cpu_seconds(node)
-        puppet.do(WRITE, "dc.state", f"offers {others[-1]}", offers(others[-1], gips=[("g9.home.arpa", "203.0.113.9"), *unused]))
-        done(node, "revoke", "evil-dc")  # or it may be the node that chooses the answers
+        attacker.do(WRITE, "dc.state", f"offers {others[-1]}", offers(others[-1], gips=[("g9.home.arpa", "203.0.113.9"), *unused]))
+        run_ok(node, "revoke", "evil-dc")  # or it may be the node that chooses the answers
         until("an offer is used", lambda: "203.0.113.9" in answer(node, "g9.home.arpa"), 60)
         assert cpu_seconds(node) - before < 2
 
 
 def test_a_plan_is_rewritten_while_a_dc_is_silent():
     with Secure() as cluster, contextlib.ExitStack() as stack:
-        node, puppet = found_dc(cluster), admit_puppet(cluster, "dc")
+        node, attacker = found_dc(cluster), admit_attacker(cluster, "dc")
         silent = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(3)]
         both = dc_list(2, site("own", node.port), site("x", *silent))
-        puppet.do(WRITE, "dc.state", "state", dc_record(MEMBER, both))
+        attacker.do(WRITE, "dc.state", "state", dc_record(MEMBER, both))
         control = stack.enter_context(contextlib.closing(Control(node.socket)))
-        control.ask_role("dc", node.facts()["id"], 3, b"0 x", 20000)  # dc remove x
-        behind_asker = until("there is a plan", lambda: puppet.do(READ, "dc.state", "state").partition(site("x", *silent) + name("own"))[2])
-        change = Reader(behind_asker).varint()
-        puppet.do(WRITE, "dc.state", "state", dc_record(REVIEW, both, "own", change, dc_list(1002, site("own", node.port))))
+        control.send_role_request("dc", node.facts()["id"], 3, b"0 x", 20000)  # dc remove x
+        after_requester = until("there is a plan", lambda: attacker.do(READ, "dc.state", "state").partition(site("x", *silent) + name("own"))[2])
+        change = Reader(after_requester).varint()
+        attacker.do(WRITE, "dc.state", "state", dc_record(REVIEW, both, "own", change, dc_list(1002, site("own", node.port))))
         with contextlib.suppress(Refused):
             control.answered(ANSWER)
-        assert node.ask("dc list").returncode == 0
+        assert node.cli("dc list").returncode == 0
 
 
 def test_what_the_federation_key_can_leave():
@@ -68,39 +68,39 @@ def test_what_the_federation_key_can_leave():
         node.stop()
         node.file.write_text(node.text.replace("{name: home.arpa}", "{name: home.arpa}, {name: bank.home.arpa}"))
         node.start()
-        until("it has both zones", lambda: "bank" in node.ask("dns zones").stdout)
-        text = f"dc: {{key_file: {cluster.dir}/federation.key}}\n" + modules(elsewhere, "puppet")
-        puppet, address = Puppet(elsewhere.found("control, dc, puppet", "evil", text), "puppet"), f"127.0.0.1:{node.port}"
+        until("it has both zones", lambda: "bank" in node.cli("dns zones").stdout)
+        text = f"dc: {{key_file: {cluster.dir}/federation.key}}\n" + modules(elsewhere, "attacker")
+        attacker, address = Attacker(elsewhere.found("control, dc, attacker", "evil", text), "attacker"), f"127.0.0.1:{node.port}"
 
         def send_list(number, *others):
             sites = dc_list(number, site("own", node.port), site("Evil", 9), *[site(other, 9) for other in others])
-            puppet.do(REQUEST_DC, address, bytes([DC_REQUEST]), b"\1" + name("Evil") + name("own") + b"\1" + sites + b"\0")
+            attacker.do(REQUEST_DC, address, bytes([DC_REQUEST]), b"\1" + name("Evil") + name("own") + b"\1" + sites + b"\0")
         send_list(2)
-        done(node, "dc gip add", "shop.home.arpa", "--service", "web", "--address", "203.0.113.1")
+        run_ok(node, "dc gip add", "shop.home.arpa", "--service", "web", "--address", "203.0.113.1")
         until("it is answered", lambda: "203.0.113.1" in answer(node, "shop.home.arpa"))
 
         def offer(dc, domains):
-            puppet.do(REQUEST_DC, address, bytes([DC_OFFERS]), offers(dc, [(domain, "proof") for domain in domains]))
+            attacker.do(REQUEST_DC, address, bytes([DC_OFFERS]), offers(dc, [(domain, "proof") for domain in domains]))
         offer("Evil", ["www.BANK.home.arpa", "www.home.arpa"])
-        until("a zone with a GIP has the proof", lambda: "proof" in done(node, "dns list", "home.arpa"))
-        assert "proof" not in done(node, "dns list", "bank.home.arpa")
+        until("a zone with a GIP has the proof", lambda: "proof" in run_ok(node, "dns list", "home.arpa"))
+        assert "proof" not in run_ok(node, "dns list", "bank.home.arpa")
 
         invented = [f"n{i}" for i in range(20)]  # each data center on the list has its own challenges
         send_list(3, *invented)
         for dc in invented:
             offer(dc, [f"{dc}-{i}.home.arpa" for i in range(100)])
-            until("it is committed", lambda: node.ask("emit", "next").returncode == 0)
-        assert 900 < done(node, "dns list", "home.arpa").count("_acme-challenge") <= 1100
+            until("it is committed", lambda: node.cli("emit", "next").returncode == 0)
+        assert 900 < run_ok(node, "dns list", "home.arpa").count("_acme-challenge") <= 1100
 
         send_list(4)
-        node.ask("dc remove", "Evil", "--lost")
-        assert "Evil" not in done(node, "dc list")
+        node.cli("dc remove", "Evil", "--lost")
+        assert "Evil" not in run_ok(node, "dc list")
 
 
 def test_another_federation_key_is_named():
     with Secure() as cluster, Secure() as elsewhere:
         node, other = found_dc(cluster), found_dc(elsewhere)
-        admit_puppet(cluster, "dc").do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), site("x", other.port))))
+        admit_attacker(cluster, "dc").do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), site("x", other.port))))
         assert "different federation key" in until("it is silent", lambda: node.facts().get("failing dc x"))
 
 
@@ -108,41 +108,41 @@ def test_proofs_of_an_nginx_leave_room_for_gips():
     with Secure() as cluster, Secure() as elsewhere:
         one = found_dc(cluster)
         other = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
-        done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
-        puppet = admit_puppet(cluster, "nginx")
-        puppet.do(WRITE, "nginx.challenges", "y", challenge("shop.home.arpa", "forged"))
+        run_ok(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
+        attacker = admit_attacker(cluster, "nginx")
+        attacker.do(WRITE, "nginx.challenges", "y", challenge("shop.home.arpa", "forged"))
         for i in range(15):
-            puppet.do(WRITE, "nginx.challenges", f"z{i}", challenge("x", "x" * 4000))
+            attacker.do(WRITE, "nginx.challenges", f"z{i}", challenge("x", "x" * 4000))
         for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
-            until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
+            until("it is a GIP", lambda: node.cli("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
         until("the DC without the service leads to the other", lambda: "203.0.113.1" in answer(other, "shop.home.arpa"))
-        puppet.do(WRITE, "nginx.challenges", "y", challenge("shop.home.arpa", "later"))
-        until("a proof is passed on", lambda: "later" in done(other, "dns list", "home.arpa"))
-        done(one, "revoke", "evil-nginx")
-        until("it ends with the revocation", lambda: "later" not in done(other, "dns list", "home.arpa"))
+        attacker.do(WRITE, "nginx.challenges", "y", challenge("shop.home.arpa", "later"))
+        until("a proof is passed on", lambda: "later" in run_ok(other, "dns list", "home.arpa"))
+        run_ok(one, "revoke", "evil-nginx")
+        until("it ends with the revocation", lambda: "later" not in run_ok(other, "dns list", "home.arpa"))
 
 
 def test_records_that_nobody_reads_leave_room_for_offers():
     with Secure() as cluster, Secure() as elsewhere:
         other = found_dc(cluster)
         one = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
-        done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
-        puppet = admit_puppet(elsewhere, "dc")
+        run_ok(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
+        attacker = admit_attacker(elsewhere, "dc")
         for i in range(300):
-            puppet.do(WRITE, "dc.state", f"junk {i}", "1")
-        puppet.do(WRITE, "dc.state", "offers b", "")
-        done(one, "revoke", "evil-dc")
+            attacker.do(WRITE, "dc.state", f"junk {i}", "1")
+        attacker.do(WRITE, "dc.state", "offers b", "")
+        run_ok(one, "revoke", "evil-dc")
         for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
-            until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
+            until("it is a GIP", lambda: node.cli("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
         until("the DC without the service leads to the other", lambda: "203.0.113.2" in answer(one, "shop.home.arpa"), 30)
 
 
 def test_a_removed_zone_loses_its_records():
     with Secure() as cluster:
-        node, puppet = found_dc(cluster), admit_puppet(cluster, "dc")
+        node, attacker = found_dc(cluster), admit_attacker(cluster, "dc")
         for zone in "home.arpa", "gone.arpa":
-            puppet.do(WRITE, "dc.dns", f"{zone} shop", "x")
-        done(node, "revoke", "evil-dc")  # otherwise the puppet may be the deciding node
-        reader = admit_puppet(cluster, "store")
+            attacker.do(WRITE, "dc.dns", f"{zone} shop", "x")
+        run_ok(node, "revoke", "evil-dc")  # otherwise the attacker may be the deciding node
+        reader = admit_attacker(cluster, "store")
         until("the record is deleted", lambda: b"gone.arpa" not in reader.do(LIST, "dc.dns"), 30)
         assert b"home.arpa shop" in reader.do(LIST, "dc.dns")

@@ -10,7 +10,7 @@ import pytest
 
 import cluster
 from cluster import until
-from federation_cluster import says, site, three
+from federation_cluster import assert_output, site, three
 
 pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net"), pytest.mark.needs("mounts", "uacme")]
 
@@ -40,50 +40,50 @@ def test_certificates():
     """An authority may ask any data centre: each answers for the orders of the others, as long as they run."""
     text = "dns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\nservices: [{name: web, port: 80, vhosts: [shop.example]}]\n"
     with contextlib.ExitStack() as stack:
-        place = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
         dcs = stack.enter_context(three(2, [text] * 2, roles="control, dc, dns, host"))
-        (place / "uacme").write_text(UACME % (place / "seen"))
-        (place / "uacme").chmod(0o755)
-        subprocess.run(["mount", "--bind", place / "uacme", "/usr/bin/uacme"], check=True)
+        (directory / "uacme").write_text(UACME % (directory / "seen"))
+        (directory / "uacme").chmod(0o755)
+        subprocess.run(["mount", "--bind", directory / "uacme", "/usr/bin/uacme"], check=True)
         until("sto is added", lambda: "list version 2" in dcs[0].dc("add", site("sto", dcs[1]), "--as", "ber").stdout)
         servers = []
         for number, dc in enumerate(dcs):
             until("it is a member", lambda dc=dc: len(dc.rows()) == 2)
-            says(dc.dc("gip", "add", "shop.example", "--service", "web"), "shop.example is a GIP")
-            own = place / str(number)
+            assert_output(dc.dc("gip", "add", "shop.example", "--service", "web"), "shop.example is a GIP")
+            own = directory / str(number)
             (own / "state").mkdir(parents=True)
-            (own / "conf").write_text(NGINX % {"build": cluster.BUILD, "dir": own, "key": dc.key, "token": dc.nginx_token, "join": dc.places[0].address})
-            server = subprocess.Popen([*dc.places[0].inside, "nginx", "-c", own / "conf", "-g", "daemon off;"])
+            (own / "conf").write_text(NGINX % {"build": cluster.BUILD, "dir": own, "key": dc.key, "token": dc.nginx_token, "join": dc.namespaces[0].address})
+            server = subprocess.Popen([*dc.namespaces[0].inside, "nginx", "-c", own / "conf", "-g", "daemon off;"])
             stack.callback(server.wait)
             stack.callback(server.terminate)
             servers.append(server)
 
         def proofs(token="TOKEN"):
-            return [subprocess.run([*dc.places[0].inside, "curl", "-s", "-H", "Host: shop.example", "http://127.0.0.1/.well-known/"
+            return [subprocess.run([*dc.namespaces[0].inside, "curl", "-s", "-H", "Host: shop.example", "http://127.0.0.1/.well-known/"
                                     f"acme-challenge/{token}"], capture_output=True, text=True, check=False).stdout for dc in dcs]
 
         def texts():
-            return ["TEXT" in dc.node().ask("dns query", "_acme-challenge.example", "TXT").stdout for dc in dcs]
-        ask = dcs[0].node().ask
-        until("certificates are ordered", lambda: "HTTPS is enabled" in ask("https on", "--yes", "--directory", "https://ca").stdout, 30)
+            return ["TEXT" in dc.node().cli("dns query", "_acme-challenge.example", "TXT").stdout for dc in dcs]
+        run_cli = dcs[0].node().cli
+        until("certificates are ordered", lambda: "HTTPS is enabled" in run_cli("https on", "--yes", "--directory", "https://ca").stdout, 30)
         until("both show the proof", lambda: proofs() == ["TOKEN.HASH"] * 2)
         assert proofs("OTHER") == [""] * 2
-        (place / "seen").touch()
+        (directory / "seen").touch()
         until("none does when the order is over", lambda: proofs() == [""] * 2)
-        (place / "seen").unlink()
-        says(ask("https on", "--yes", "--directory", "https://ca", "--wildcard", "example"), "HTTPS is enabled")
+        (directory / "seen").unlink()
+        assert_output(run_cli("https on", "--yes", "--directory", "https://ca", "--wildcard", "example"), "HTTPS is enabled")
         until("both have the record", lambda: texts() == [True] * 2)
-        (place / "seen").touch()
+        (directory / "seen").touch()
         until("none has it when the order is over", lambda: texts() == [False] * 2)
 
         def leads_to(dc, name, other):
-            said = dc.node().ask("dns list", "example").stdout
-            return re.findall(rf"^{name} .* (\S+)$", said, re.MULTILINE) == [other.places[0].address]
+            output = dc.node().cli("dns list", "example").stdout
+            return re.findall(rf"^{name} .* (\S+)$", output, re.MULTILINE) == [other.namespaces[0].address]
         until("visitors from the other data centre get to nginx, not to each machine of the service",
               lambda: leads_to(dcs[1], "_ber.shop", dcs[0]))
         assert not leads_to(dcs[0], "shop", dcs[1])
         servers[0].terminate()
         until("without an nginx the site is answered by the other one", lambda: leads_to(dcs[0], "shop", dcs[1]))
-        says(dcs[1].node().ask("revoke", "nginx"), "Revoked nginx")
+        assert_output(dcs[1].node().cli("revoke", "nginx"), "Revoked nginx")
         until("a data centre whose last nginx is revoked offers nothing",
-              lambda: not re.search(r"^_sto.shop .* A ", dcs[0].node().ask("dns list", "example").stdout, re.MULTILINE))
+              lambda: not re.search(r"^_sto.shop .* A ", dcs[0].node().cli("dns list", "example").stdout, re.MULTILINE))

@@ -19,7 +19,7 @@ def single_node():
 
 
 def expect_report(node, command, status, warning="", code=0):
-    done = node.ask(command, "--format", "json")
+    done = node.cli(command, "--format", "json")
     assert done.returncode == code and json.loads(done.stdout)["status"] == status and warning in done.stderr, done
 
 
@@ -43,8 +43,8 @@ def test_status_follows_the_first_check():
 def test_wait_healthy():
     with single_node() as node:
         port, = free_ports(1)
-        assert node.ask("announce web 80 --wait-healthy=soon").returncode == 2
-        assert node.ask("undrain --wait-healthy=soon").returncode == 2
+        assert node.cli("announce web 80 --wait-healthy=soon").returncode == 2
+        assert node.cli("undrain --wait-healthy=soon").returncode == 2
         expect_report(node, f"announce plain {port} --wait-healthy=300ms", "NOT_READY", "nothing listens", code=1)
         expect_report(node, "undrain plain --wait-healthy=300ms", "NOT_READY", "nothing listens", code=1)
         announce = f"announce web {port} --check tcp --wait-healthy"
@@ -63,7 +63,7 @@ def test_wait_healthy():
 def test_dropped_settings():
     with single_node() as node:
         def dropped_by(options):
-            done = node.ask("announce", "shop", 8080, *shlex.split(options), "--format", "json")
+            done = node.cli("announce", "shop", 8080, *shlex.split(options), "--format", "json")
             assert done.returncode == 0, done
             return done.stderr.partition("and add: ")[2].strip()
 
@@ -90,6 +90,6 @@ def test_host_with_the_token_of_another_role():
         until("the service is listed", lambda: control.json("services", "web"))
         until("the host is healthy", host.is_healthy)
         assert "hivemind allow h1 host" in host.json("status")["summary"]
-        assert control.ask("allow", "h1", "host").returncode == 0
+        assert control.cli("allow", "h1", "host").returncode == 0
         until("the advice disappears", lambda: host.json("status")["summary"] == "healthy")
         assert control.json("services", "web")

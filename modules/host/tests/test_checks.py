@@ -67,8 +67,8 @@ def start_two(cluster, services):
 
 
 def instance(node, service):
-    told = node.json("services", service)
-    return told[0] if told else {"served": False, "reason": ""}
+    report = node.json("services", service)
+    return report[0] if report else {"served": False, "reason": ""}
 
 
 def test_https():
@@ -90,7 +90,7 @@ def test_a_program_that_crashes():
         control, host = start_two(cluster, "- {name: other, port: 9}\n")
         program = socket.create_server(("127.0.0.1", 0))
         port = program.getsockname()[1]
-        assert host.ask("announce", "web", port).returncode == 0
+        assert host.cli("announce", "web", port).returncode == 0
         assert instance(control, "web")["health"] == "passing"
         program.close()
         until("it has failed", lambda: instance(control, "web")["health"] == "failing")
@@ -111,7 +111,7 @@ def test_command_of_a_node_without_its_unit():
     with Cluster() as cluster:
         node = cluster.add("a", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n").start()
         until("it is healthy", node.is_healthy)
-        done = node.ask("announce", "web", 80, "--tag=a", "--check=pg_isready -q")
+        done = node.cli("announce", "web", 80, "--tag=a", "--check=pg_isready -q")
         assert done.returncode == 2 and done.stderr.endswith(
             ":\nservices:\n  - name: web\n    port: 80\n    tags:\n      - a\n    check:\n"
             "      command: \"pg_isready -q\"\n"), done
@@ -135,7 +135,7 @@ def test_a_limit_for_the_size_of_files():
         node = cluster.add("a", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n")
         node.inside = ["prlimit", "--fsize=0"]
         node.start()
-        until("it names its disk", lambda: "disk" in node.ask("status").stdout)
+        until("it names its disk", lambda: "disk" in node.cli("status").stdout)
 
 
 @pytest.mark.needs("networks")
@@ -148,7 +148,7 @@ def test_a_closed_port_that_the_probe_gets():
                        "echo 40000 40000 > /proc/sys/net/ipv4/ip_local_port_range; exec \"$0\" \"$@\""]
         node.start()
         until("it is healthy", node.is_healthy)
-        until("it fails", lambda: "Connection refused" in node.ask("services", "web").stdout)
+        until("it fails", lambda: "Connection refused" in node.cli("services", "web").stdout)
 
 
 def test_drained_over_a_restart():
@@ -159,22 +159,22 @@ def test_drained_over_a_restart():
             cluster, f"- {{name: web, port: 80, check: {{command: 'test -e {up} || "
                      "{ echo closed; exit 1; }', interval: 200ms, fall: 1}}\n")
         until("it is served", lambda: instance(control, "web")["served"])
-        assert control.ask("announce", "web", 81).returncode == 0
-        done = control.ask("drain", "web")
+        assert control.cli("announce", "web", 81).returncode == 0
+        done = control.cli("drain", "web")
         assert done.returncode == 0 and not done.stderr, done
-        done = host.ask("drain", "web")
+        done = host.cli("drain", "web")
         assert done.returncode == 0 and "no instance of web is left" in done.stderr, done
-        assert control.ask("withdraw", "web").returncode == 0
+        assert control.cli("withdraw", "web").returncode == 0
         assert host.stop() == 0
         up.unlink()
         host.start()
         until("the host", host.is_healthy)
         assert instance(control, "web")["reason"].startswith("draining")
-        refused = host.ask("undrain", "web", "--timeout", "1s")
+        refused = host.cli("undrain", "web", "--timeout", "1s")
         assert refused.returncode != 0 and "closed" in refused.stderr, refused.stderr
         assert not instance(control, "web")["served"]
         up.touch()
-        assert host.ask("undrain", "web").returncode == 0
+        assert host.cli("undrain", "web").returncode == 0
         assert instance(control, "web")["served"]
 
 

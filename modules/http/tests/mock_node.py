@@ -74,18 +74,18 @@ class Mock(http.server.ThreadingHTTPServer):
     def serve(self, service, host, addr, reason="", served=True, health="passing", ago_s=3500.0):
         self.services.append({"service": service, "host": host, "addr": addr, "weight": 1, "health": health,
                               "served": served, "reason": reason})
-        self.tell_services(host, ago_s)
+        self.emit_service_events(host, ago_s)
 
-    def tell_services(self, host, ago_s):
-        told = [f"{one['service']}:{one['addr'].rsplit(':', 1)[1]} ({one['health']}){' (draining)' * (one['reason'] == 'draining')}"
-                for one in self.services if one["host"] == host]
-        self.happen("host_changed", host, f"{host} version 1.3 serves {', '.join(told)}", ago_s)
+    def emit_service_events(self, host, ago_s):
+        output = [f"{one['service']}:{one['addr'].rsplit(':', 1)[1]} ({one['health']}){' (draining)' * (one['reason'] == 'draining')}"
+                  for one in self.services if one["host"] == host]
+        self.happen("host_changed", host, f"{host} version 1.3 serves {', '.join(output)}", ago_s)
 
     def change(self, service, host, served, reason, health, ago_s):
         """An instance is as it was not before."""
         one = next(one for one in self.services if (one["service"], one["host"]) == (service, host))
         one.update(served=served, reason=reason, health=health)
-        self.tell_services(host, ago_s)
+        self.emit_service_events(host, ago_s)
 
     def fail(self, name, ago_s=0.0):
         gone = next(m for m in self.members if m["name"] == name)

@@ -27,25 +27,25 @@ class Api:
     def send(self, method, path, body=None, headers=None):
         """(status, headers, what it said: JSON as a value, else text)."""
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=20)
-        given = {"Authorization": f"Bearer {self.token}"} if self.token else {}
+        authorization = {"Authorization": f"Bearer {self.token}"} if self.token else {}
         text = json.dumps(body) if isinstance(body, dict | list) else body
-        connection.request(method, path, text, {**given, **(headers or {})})
+        connection.request(method, path, text, {**authorization, **(headers or {})})
         answer = connection.getresponse()
-        said = answer.read()
+        output = answer.read()
         connection.close()
         is_json = "json" in (answer.getheader("Content-Type") or "")
-        return answer.status, answer.headers, json.loads(said) if is_json and said else said.decode()
+        return answer.status, answer.headers, json.loads(output) if is_json and output else output.decode()
 
     def get(self, path, **headers):
-        status, _, said = self.send("GET", path, headers=headers)
-        assert status == 200, (path, status, said)
-        return said
+        status, _, output = self.send("GET", path, headers=headers)
+        assert status == 200, (path, status, output)
+        return output
 
     def refusal(self, method, path, body=None, **headers):
         """(status, the sentence)."""
-        status, _, said = self.send(method, path, body, headers)
-        assert status >= 400, (path, status, said)
-        return status, said["error"]
+        status, _, report = self.send(method, path, body, headers)
+        assert status >= 400, (path, status, report)
+        return status, report["error"]
 
 
 def start_node(cluster, text="", roles="control, host, http", http_text=""):
@@ -81,12 +81,12 @@ def test_reads():
         node, port = start_node(cluster)
         api = Api(port)
         assert api.get("/services") == []
-        assert node.ask("announce", "web", "8080", "--tag", "canary", "--vhost", "shop.test").returncode == 0
+        assert node.cli("announce", "web", "8080", "--tag", "canary", "--vhost", "shop.test").returncode == 0
         assert api.get("/services") == node.json("services")
         assert (one := api.get("/services")[0])["tags"] == ["canary"] and one["vhosts"] == ["shop.test"]
         assert api.get("/services/web") == node.json("services", "web")
         assert api.refusal("GET", "/services/wbe") == (404, "service wbe is not registered; did you mean web?")
-        assert node.ask("withdraw", "web").returncode == 0
+        assert node.cli("withdraw", "web").returncode == 0
         assert api.get("/services") == []
         assert api.get("/members") == node.json("members")
         assert api.get("/status")["summary"] == "healthy"
@@ -108,17 +108,17 @@ def test_a_start_hides_no_service():
     with Cluster() as cluster:
         control = cluster.add("a", port, "control, host", "control: {bootstrap: true}\n").start()
         until("the control node is ready", control.is_healthy)
-        assert control.ask("announce", "web", "8080").returncode == 0
+        assert control.cli("announce", "web", "8080").returncode == 0
         node = cluster.add("b", other, "http", f"join: ['127.0.0.1:{port}']\nhttp: {{listen: '127.0.0.1:{api}'}}\n")
         for _ in range(10):
             node.start()
 
             def listed():
                 with contextlib.suppress(OSError):
-                    status, _, said = Api(api).send("GET", "/services")
-                    return (status, said) if status == 200 else None
-            status, said = until("the services are told", listed)
-            assert len(said) == 1, said
+                    status, _, response = Api(api).send("GET", "/services")
+                    return (status, response) if status == 200 else None
+            status, response = until("the services are told", listed)
+            assert len(response) == 1, response
             assert node.stop() == 0
 
 
@@ -149,28 +149,28 @@ def test_answers_for_many():
     with Cluster() as cluster:
         node, port = start_node(cluster)
         api = Api(port)
-        status, headers, said = api.send("GET", "/services")
-        assert (status, said, headers["Content-Type"]) == (200, [], "application/json")
+        status, headers, response = api.send("GET", "/services")
+        assert (status, response, headers["Content-Type"]) == (200, [], "application/json")
         tag = headers["ETag"]
         for _ in range(2):
             assert api.send("GET", "/services", headers={"If-None-Match": tag})[::2] == (304, "")
-        assert node.ask("announce", "web", "8080").returncode == 0
+        assert node.cli("announce", "web", "8080").returncode == 0
         status, headers, _ = api.send("GET", "/services", headers={"If-None-Match": tag})
         assert status == 200 and headers["ETag"] != tag
         version = "application/vnd.hivemind.v1+json"
-        status, headers, said = api.send("GET", "/services", headers={"Accept": version})
-        assert headers["Content-Type"] == version and said == node.json("services")
+        status, headers, response = api.send("GET", "/services", headers={"Accept": version})
+        assert headers["Content-Type"] == version and response == node.json("services")
         assert api.refusal("GET", "/services", Accept=version.replace("v1", "v2"))[0] == 406
-        status, headers, said = api.send("HEAD", "/services")
-        assert status == 200 and int(headers["Content-Length"]) > 2 and said == ""
+        status, headers, response = api.send("HEAD", "/services")
+        assert status == 200 and int(headers["Content-Length"]) > 2 and response == ""
 
 
 def test_changes():
     with Cluster() as cluster:
         node, port, _ = start_with_tokens(cluster, roles="control, host, http, names")
         api = Api(port, ADMIN)
-        status, _, said = api.send("POST", "/services", {"name": "web", "port": 8080, "tags": ["v1"], "vhosts": ["a.b"]})
-        assert status == 200 and said["status"] == "OK" and said["addr"] == "127.0.0.1:8080", said
+        status, _, report = api.send("POST", "/services", {"name": "web", "port": 8080, "tags": ["v1"], "vhosts": ["a.b"]})
+        assert status == 200 and report["status"] == "OK" and report["addr"] == "127.0.0.1:8080", report
         assert len(api.get("/services/web")) == 1
         assert api.send("POST", "/services/web/drain")[0] == 200
         assert api.get("/services/web")[0]["served"] is False
@@ -186,8 +186,8 @@ def test_changes():
         assert api.get(f"/events?from={happened['next']}")["events"] == []
 
         until("names have a quorum", lambda: api.send("POST", "/names/user:ann", {"owner": "x"})[0] == 201)
-        status, _, said = api.send("POST", "/names/user:ann", {"owner": "y"})
-        assert (status, said["owner"]) == (409, "x")
+        status, _, report = api.send("POST", "/names/user:ann", {"owner": "y"})
+        assert (status, report["owner"]) == (409, "x")
         assert api.get("/names/user:ann")["owner"] == "x"
         assert [item["name"] for item in api.get("/names?prefix=user")] == ["user:ann"]
         assert api.refusal("GET", "/names/user%2Fbob")[0] == 404
@@ -230,8 +230,8 @@ def test_tokens():
         node, port, tokens = start_with_tokens(cluster)
         reader, web = Api(port, "reader-0123456789abcdef"), Api(port, "web-0123456789abcdefgh")
         service = {"name": "web", "port": 8080}
-        status, headers, said = Api(port).send("GET", "/services")
-        assert status == 401 and headers["WWW-Authenticate"].startswith("Bearer") and "Authorization" in said["error"]
+        status, headers, report = Api(port).send("GET", "/services")
+        assert status == 401 and headers["WWW-Authenticate"].startswith("Bearer") and "Authorization" in report["error"]
         assert Api(port).refusal("GET", "/nothing")[0] == Api(port, "wrong" + ADMIN).refusal("GET", "/services")[0] == 401
         assert Api(port).refusal("GET", f"/services?token={ADMIN}")[0] == 401
         assert Api(port).get("/livez") == "ok\n" and Api(port).get("/readyz?verbose") == "healthy\n"
@@ -242,8 +242,8 @@ def test_tokens():
         assert web.refusal("POST", "/services", {"name": "db", "port": 1}) == (403, "this token can modify only web, not db")
         assert web.refusal("POST", "/services", {**service, "tags": ["id=db"]})[0] == 403
         for site in ("login.home.arpa", "webmail.home.arpa", "web.evil.org"):
-            status, said = web.refusal("POST", "/services", {**service, "vhosts": [site]})
-            assert status == 403 and "virtual host" in said, said
+            status, report = web.refusal("POST", "/services", {**service, "vhosts": [site]})
+            assert status == 403 and "virtual host" in report, report
         # A cookie changes something from a page of this host alone.
         cookie = {"Cookie": f"a=b; hivemind={ADMIN}", "Host": "hive.example.org"}
         page = Api(port)
@@ -261,8 +261,8 @@ def test_tokens():
         node.signal(signal.SIGHUP)
         until("the file is refused", lambda: node.logged("chmod 600"))
         assert Api(port, "later-0123456789abcdef").get("/services") == []
-        said = node.log.read_text()
-        assert "0123456789abcdef" not in said, said
+        report = node.log.read_text()
+        assert "0123456789abcdef" not in report, report
 
 
 def test_a_scope_leaves_space():
@@ -271,8 +271,8 @@ def test_a_scope_leaves_space():
         _, port, _ = start_with_tokens(cluster)
         web = Api(port, "web-0123456789abcdefgh")
         with concurrent.futures.ThreadPoolExecutor(20) as pool:
-            said = list(pool.map(lambda i: web.send("POST", "/services", {"name": "web", "port": i})[0], range(1, 600)))
-        assert said.count(200) >= 512 and set(said) == {200, 429}, said
+            output = list(pool.map(lambda i: web.send("POST", "/services", {"name": "web", "port": i})[0], range(1, 600)))
+        assert output.count(200) >= 512 and set(output) == {200, 429}, output
         assert web.refusal("POST", "/services", {"name": "web", "port": 999}) == (
             429, "this host has reached the limit of 512 services for this token's scope; deregister unused services")
         assert web.send("POST", "/services", {"name": "web", "port": 1})[0] == 200
@@ -289,9 +289,9 @@ def test_long_names_block_no_other_client():
         def announce(number):
             vhosts = [f"{one}.{number}.{long}" for one in range(64)]
             return api.send("POST", "/services", {"name": f"s{number}", "port": 1000 + number, "vhosts": vhosts})[2]
-        refused = next(said for said in map(announce, range(64)) if "tags and virtual hosts" in str(said))
+        refused = next(expected for expected in map(announce, range(64)) if "tags and virtual hosts" in str(expected))
         assert "total size limit" in str(refused)
-        assert "committed (log index" in node.ask("announce", "other", "9000").stdout
+        assert "committed (log index" in node.cli("announce", "other", "9000").stdout
 
 
 def test_virtual_hosts_take_a_scope():
@@ -309,8 +309,8 @@ def test_virtual_hosts_take_a_scope():
         assert announce("web.shop.org")[0] == 403  # the first of all
         until("it may have its own name", lambda: announce("Web.home.arpa")[0] in (200, 202))
         for site in ("login.home.arpa", "web.dev.home.arpa", "web.login.home.arpa", "shop.org", "home.arpa"):
-            status, _, said = announce("web.home.arpa", site)
-            assert status == 403 and "virtual host" in said["error"], (site, said)
+            status, _, report = announce("web.home.arpa", site)
+            assert status == 403 and "virtual host" in report["error"], (site, report)
 
 
 def test_a_route_needs_the_scope_of_its_service():
@@ -380,8 +380,8 @@ def test_without_quorum():
         until("the other one is healthy", other.is_healthy)
         api = Api(ports[2], ADMIN)
         first.signal(signal.SIGSTOP)
-        status, headers, said = api.send("POST", "/services", {"name": "web", "port": 80, "wait": "100ms"})
-        assert (status, headers["Retry-After"]) == (503, "1") and said["error"], (status, said)
+        status, headers, report = api.send("POST", "/services", {"name": "web", "port": 80, "wait": "100ms"})
+        assert (status, headers["Retry-After"]) == (503, "1") and report["error"], (status, report)
         first.signal(signal.SIGCONT)
         until("it is committed", lambda: api.send("POST", "/services", {"name": "web", "port": 80})[0] == 200)
 
@@ -425,8 +425,8 @@ def test_too_much_at_once():
                 return client
             for _ in range(1024):
                 send("GET")
-            status, headers, said = Api(ports[2], ADMIN).send("GET", "/names/x")
-            assert (status, headers["Retry-After"]) == (429, "1"), (status, said)
+            status, headers, output = Api(ports[2], ADMIN).send("GET", "/names/x")
+            assert (status, headers["Retry-After"]) == (429, "1"), (status, output)
             assert Api(ports[2]).send("GET", "/livez")[0] == 200
             change = send("POST")
             first.signal(signal.SIGCONT)
@@ -456,9 +456,9 @@ def test_configuration():
             name = pathlib.Path("/proc/self/comm")  # any user chooses that of his processes
             before = name.read_text().strip()
             name.write_text("; evil #")
-            said = hivemind("doctor", "-c", node.file).stdout
+            output = hivemind("doctor", "-c", node.file).stdout
             name.write_text(before)
-            assert f"by , evil # (pid {os.getpid()}), stop that process, or choose another port\n    ss -ltnp sport = :{taken}\n" in said, said
+            assert f"by , evil # (pid {os.getpid()}), stop that process, or choose another port\n    ss -ltnp sport = :{taken}\n" in output, output
         until("the port is free", lambda: "http.listen" in node.facts())
         assert Api(taken).get("/services") == []
 
@@ -529,21 +529,21 @@ def test_behind_nginx():
             nginx.wait()
 
 
-def mismatch(schema, value, place="answer"):
+def mismatch(schema, value, location="answer"):
     """What of a value its JSON Schema does not allow, as far as our descriptions use JSON Schema; None: nothing."""
     names = {dict: "object", list: "array", str: "string", bool: "boolean", int: "integer", float: "number", type(None): "null"}
     types = schema.get("type", names[type(value)])
     if {"integer": "number"}.get(names[type(value)]) == types:
         return None
     if names[type(value)] not in ([types] if isinstance(types, str) else types):
-        return f"{place} is {value!r} and no {types}"
+        return f"{location} is {value!r} and no {types}"
     if isinstance(value, list):
-        found = [mismatch(schema.get("items", {}), item, f"{place}[{i}]") for i, item in enumerate(value)]
+        found = [mismatch(schema.get("items", {}), item, f"{location}[{i}]") for i, item in enumerate(value)]
     elif isinstance(value, dict) and "properties" in schema:
-        found = [f"{place} has no {key}" for key in schema["required"] if key not in value]
+        found = [f"{location} has no {key}" for key in schema["required"] if key not in value]
         varies = len(schema["required"]) < len(schema["properties"])
-        found += [mismatch(schema["properties"][key], item, f"{place}.{key}") if key in schema["properties"]
-                  else None if varies else f"{place}.{key} is not described" for key, item in value.items()]
+        found += [mismatch(schema["properties"][key], item, f"{location}.{key}") if key in schema["properties"]
+                  else None if varies else f"{location}.{key} is not described" for key, item in value.items()]
     else:
         found = []
     return next(filter(None, found), None)
@@ -572,11 +572,11 @@ def test_document():
         node, port, _ = start_with_tokens(cluster, roles="control, dc, host, http, names, dns, store, vip",
                                           text=f"dc: {{key_file: {cluster.dir / 'federation'}}}\ndns: {{listen: "
                                           f"['127.0.0.1:{free_ports(1)[0]}'], zones: [{{name: corp.internal}}]}}\n")
-        until("names have a quorum", lambda: node.ask("names list").returncode == 0)
-        assert node.ask("store create", "blog").returncode == 0
-        until("the dataset is there", lambda: node.ask("store set", "blog", "user:ann", "name=Ann").returncode == 0)
+        until("names have a quorum", lambda: node.cli("names list").returncode == 0)
+        assert node.cli("store create", "blog").returncode == 0
+        until("the dataset is there", lambda: node.cli("store set", "blog", "user:ann", "name=Ann").returncode == 0)
         for _ in range(6):
-            assert node.ask("emit", "deploy", "v2").returncode == 0
+            assert node.cli("emit", "deploy", "v2").returncode == 0
         described = Api(port, ADMIN).get("/openapi.json")
         names = [operation["operationId"] for path in described["paths"].values() for operation in path.values()]
         assert len(set(names)) == len(names), names
@@ -584,15 +584,15 @@ def test_document():
             if "$URL/nginx/" in example:  # needs nginx: see test_site_list in tests/system/nginx/test_site_settings.py
                 continue
             if example.startswith("-X DELETE $URL/services/web"):
-                node.ask("announce", "web", "8080")
+                node.cli("announce", "web", "8080")
             done = subprocess.run(["bash", "-c", f"curl -sS -H 'Authorization: Bearer {ADMIN}' {example}"], text=True,
                                   env={**ENVIRONMENT, "URL": f"http://127.0.0.1:{port}"}, capture_output=True, check=True)
             if answer.startswith(("{", "[")):
-                said = json.loads(done.stdout)
-                wrong = mismatch(schema_of(described, example), said)
+                report = json.loads(done.stdout)
+                wrong = mismatch(schema_of(described, example), report)
                 assert not wrong, (example, wrong)
                 # All checks pass, and there is no VIP. Role vip has a problem only without CAP_NET_ADMIN.
-                assert example.endswith("/problems") or bool(said) != example.endswith(("/checks", "/vip")), said
+                assert example.endswith("/problems") or bool(report) != example.endswith(("/checks", "/vip")), report
             else:
                 assert done.stdout.strip() == answer, (example, done.stdout)
 

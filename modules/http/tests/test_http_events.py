@@ -56,7 +56,7 @@ class Stream:
 
 def emit(node, *names):
     for name in names:
-        done = node.ask("emit", name)
+        done = node.cli("emit", name)
         assert done.returncode == 0, done
 
 
@@ -97,24 +97,24 @@ def test_page_by_page():
 def test_filters():
     with Cluster() as cluster:
         node, port = start_node(cluster)
-        assert node.ask("announce", "web", "8080").returncode == 0
+        assert node.cli("announce", "web", "8080").returncode == 0
         with Stream(port, "/events?service=web") as web, Stream(port, "/events?service=api") as api, \
-                Stream(port, "/events?host=nobody") as nobody:
+                Stream(port, "/events?host=nobody") as unmatched:
             until("all have begun", lambda: node.facts()["http.streams"] == "3")
-            assert node.ask("withdraw", "web").returncode == 0
-            assert node.ask("announce", "api", "8081").returncode == 0
+            assert node.cli("withdraw", "web").returncode == 0
+            assert node.cli("announce", "api", "8081").returncode == 0
             gone = web.read()["data"]
             assert gone["kind"] == "host_changed" and "web" not in gone["summary"], gone
             assert "api" in api.read()["data"]["summary"]
             page = Api(port).get(f"/events?service=web&from={gone['index']}")["events"]
             assert page == [gone], ("who reads page by page is told, too, though the host has web no more", page)
-            printed = node.ask("events", "--service", "web", "--from", str(gone["index"])).stdout
+            printed = node.cli("events", "--service", "web", "--from", str(gone["index"])).stdout
             assert printed.startswith(f"{gone['index']} "), printed
-            assert node.ask("announce", "web", "8080").returncode == 0
+            assert node.cli("announce", "web", "8080").returncode == 0
             assert "web" in web.read()["data"]["summary"]
-            nobody.connection.sock.settimeout(0.1)
+            unmatched.connection.sock.settimeout(0.1)
             try:
-                assert not nobody.read()
+                assert not unmatched.read()
             except TimeoutError:
                 pass
 
@@ -152,7 +152,7 @@ def test_another_node_continues():
         until("its host is gone", removed)
         index, = removed()
         assert removed(f"?host=b&from={index}") == [index], "its name is in events before that"
-        assert " b\n" in first.ask("events", "--from", str(index)).stdout.partition("host_removed")[2]
+        assert " b\n" in first.cli("events", "--from", str(index)).stdout.partition("host_removed")[2]
 
 
 def test_offline_for_too_long():
@@ -183,9 +183,9 @@ def test_after_a_recovery():
             epoch, index = map(int, stream.id.split("-"))
             for other in others:
                 other.kill()
-            until("the quorum is lost", lambda: first.ask("emit", "lost", "--timeout", "1s").returncode != 0)
-            assert first.ask("control recover", "--yes").returncode == 0
-            until("it goes on alone", lambda: first.ask("emit", "two").returncode == 0)
+            until("the quorum is lost", lambda: first.cli("emit", "lost", "--timeout", "1s").returncode != 0)
+            assert first.cli("control recover", "--yes").returncode == 0
+            until("it goes on alone", lambda: first.cli("emit", "two").returncode == 0)
             with Stream(port, **{"Last-Event-ID": f"{epoch}-{index + 500}"}) as ahead:
                 assert ahead.read()["event"] == "reset"
                 emit(first, "three")

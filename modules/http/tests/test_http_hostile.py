@@ -48,12 +48,12 @@ def connect(port, data=b"", source="127.0.0.1"):
 
 def talk(port, data):
     """What is said until the node closes the connection."""
-    said = b""
+    output = b""
     with connect(port) as client, contextlib.suppress(ConnectionError):
         client.sendall(data)
         while more := client.recv(65536):
-            said += more
-    return said
+            output += more
+    return output
 
 
 def request(line, *headers, body=b""):
@@ -69,7 +69,7 @@ POST = "POST /services HTTP/1.1"
 PIECES = b"".join(b"1\r\n%c\r\n" % byte for byte in WEB) + b"0\r\n\r\n"
 
 # What is sent; the status of the last answer; what it says.
-GOOD = [
+VALID_REQUESTS = [
     (request(POST, CHUNKED, body=PIECES), 200, "OK"),
     (request(POST, SIZE, "Expect: 100-continue", body=WEB), 200, "OK"),
     (b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n" * 100 + request("GET /services HTTP/1.1"), 200, "web"),
@@ -111,21 +111,21 @@ def test_requests():
     """What a good client may send is understood; what a bad one sends is refused, and changes nothing."""
     with Cluster() as cluster:
         node, port, _ = start_with_tokens(cluster)
-        for sent, status, part in GOOD + BAD:
+        for sent, status, part in VALID_REQUESTS + BAD:
             if (sent, status, part) == BAD[0]:
                 assert Api(port, ADMIN).send("DELETE", "/services/web")[0] == 200
-            said = talk(port, sent).decode()
-            answers = re.findall(r"^HTTP/1\.1 (\d+)", said, re.M)
-            assert answers and answers[-1] == str(status) and part in said, (sent[:200], status, part, said[-500:])
+            output = talk(port, sent).decode()
+            answers = re.findall(r"^HTTP/1\.1 (\d+)", output, re.M)
+            assert answers and answers[-1] == str(status) and part in output, (sent[:200], status, part, output[-500:])
             if status >= 400 and part:
-                assert part in json.loads(said.rpartition("\r\n\r\n")[2])["error"], said
+                assert part in json.loads(output.rpartition("\r\n\r\n")[2])["error"], output
         assert Api(port, ADMIN).get("/services") == []
         assert node.is_healthy()
 
 
 def allow_descriptors():
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
 
 
 def timed(what, done):
@@ -153,7 +153,7 @@ def test_crowd(stream_count):
         until("all are there", lambda: int(node.facts()["http.streams"]) == stream_count and
               int(node.facts()["http.connections"]) >= stream_count * 11 // 10, 60)
         for i in range(5):
-            timed("announce", lambda i=i: node.ask("announce", "web", 8000 + i).returncode == 0)
+            timed("announce", lambda i=i: node.cli("announce", "web", 8000 + i).returncode == 0)
             timed("GET /services", lambda: Api(port).get("/services"))
             timed("GET /metrics", lambda: Api(port).get("/metrics"))
         assert first.members() == node.members() == ["a", "b"]
@@ -168,7 +168,7 @@ def test_all_connections_taken():
         first, node, port = start_two(cluster, inside=["prlimit", "--nofile=512"])
         crowd = [stack.enter_context(connect(port)) for _ in range(300)]
         until("one address has all that it gets", lambda: node.facts()["http.connections"] == str(256 // 8 * 7))
-        assert node.ask("announce", "web", 80).returncode == 0
+        assert node.cli("announce", "web", 80).returncode == 0
         assert first.members() == ["a", "b"]
         with connect(port, b"GET /services/web HTTP/1.0\r\n\r\n", "127.0.0.2") as other:
             assert b'"service":"web"' in other.makefile("rb").read()
@@ -204,8 +204,8 @@ def test_odd_last_event():
         _, _, port = start_two(cluster)
         with connect(port, b"GET /events HTTP/1.0\r\nAccept: text/event-stream\r\n"
                      b"Last-Event-ID: 18446744073709551615-18446744073709551615\r\n\r\n") as client:
-            said = (line for line in client.makefile("rb") if line.startswith((b"event:", b"data:")))
-            assert next(said) == b"event: reset\n"
+            output = (line for line in client.makefile("rb") if line.startswith((b"event:", b"data:")))
+            assert next(output) == b"event: reset\n"
 
 
 def test_stop_and_reload_while_queried():
@@ -222,7 +222,7 @@ def test_stop_and_reload_while_queried():
         stream = stack.enter_context(connect(port, request("GET /events HTTP/1.1", "Accept: text/event-stream")))
         lines = stream.makefile("rb")
         assert b" 200 OK" in next(lines)
-        assert node.ask("emit", "now").returncode == 0
+        assert node.cli("emit", "now").returncode == 0
         assert any(b'"name":"now"' in line for line in lines), "a stream that began after the reload has ended"
         lines.close()
         stream.close()
@@ -236,8 +236,8 @@ def test_stop_and_reload_while_queried():
         assert node.stop() == 0
         for client in posts:
             with contextlib.suppress(ConnectionError):
-                said = client.makefile("rb").read()
-                assert not said or b" 503 " in said, said
+                output = client.makefile("rb").read()
+                assert not output or b" 503 " in output, output
         first.signal(signal.SIGCONT)
 
 
@@ -256,11 +256,11 @@ def test_bodies():
         _, node, port = start_two(cluster, write_tokens(cluster))
         before = memory_mib(node)
         for line in (POST, "PUT /v1/agent/service/register HTTP/1.1", "POST /livez HTTP/1.1", "POST /nothing HTTP/1.1"):
-            said = talk(port, f"{line}\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n".encode())
+            output = talk(port, f"{line}\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n".encode())
             status = b"HTTP/1.1 403 " if "/v1/" in line else b"HTTP/1.1 401 "  # as Consul's clients know it
-            assert said.startswith(status), said
-            said = talk(port, f"{line}\r\nHost: x\r\n{CHUNKED}\r\n\r\n".encode())
-            assert said.startswith(status), said
+            assert output.startswith(status), output
+            output = talk(port, f"{line}\r\nHost: x\r\n{CHUNKED}\r\n\r\n".encode())
+            assert output.startswith(status), output
         refused = 0
         for i in range(100):
             sent = request(POST, "Content-Length: 1000000", body=b"x" * 999990)
@@ -344,16 +344,16 @@ def test_clients_that_left():
 def refuses_at_once(port, path):
     """Says why, and when to ask again. Consul's clients do that after a 500 alone."""
     start = time.monotonic()
-    status, headers, said = Api(port, ADMIN).send("GET", path)
-    assert (status, headers["Retry-After"]) == (500 if "/v1/" in path else 503, "1") and said, (path, status, said)
+    status, headers, output = Api(port, ADMIN).send("GET", path)
+    assert (status, headers["Retry-After"]) == (500 if "/v1/" in path else 503, "1") and output, (path, status, output)
     assert time.monotonic() - start < 4, f"{path} waits for others, who take 5 s"
 
 
 def test_no_member_yet():
     """Whoever watches over a node can tell one that waits for its cluster from one that hangs."""
     with Cluster() as cluster:
-        own, port, nobody = free_ports(3)
-        node = cluster.add("b", own, "host, http", f"join: ['127.0.0.1:{nobody}']\nhttp: {{listen: '127.0.0.1:{port}'}}\n").start()
+        own, port, unused_port = free_ports(3)
+        node = cluster.add("b", own, "host, http", f"join: ['127.0.0.1:{unused_port}']\nhttp: {{listen: '127.0.0.1:{port}'}}\n").start()
         until("it asks to be let in", lambda: node.facts().get("phase", "").startswith("joining"))
         assert Api(port).get("/livez") == "ok\n"
         assert Api(port).get("/status")["details"]["phase"].startswith("joining")
@@ -365,12 +365,12 @@ def test_restart_without_control_plane():
     """A member that comes back while nobody is there to let it in lives, and says what it waits for."""
     with Cluster() as cluster:
         first, node, port = start_two(cluster, ", consul: yes")
-        assert first.ask("emit", "before").returncode == 0
-        assert node.ask("announce", "web", "80").returncode == 0
+        assert first.cli("emit", "before").returncode == 0
+        assert node.cli("announce", "web", "80").returncode == 0
         assert node.stop() == 0
         first.kill()
         node.start()
-        until("it answers", lambda: node.ask("status").stdout)
+        until("it answers", lambda: node.cli("status").stdout)
         assert Api(port).get("/livez") == "ok\n"
         # It does not know the services, so it must not say that there are none.
         for path in ("/readyz", "/sd/prometheus", "/v1/health/service/web?passing", "/v1/catalog/services", "/v1/agent/services"):
@@ -379,7 +379,7 @@ def test_restart_without_control_plane():
             assert Api(port).refusal("GET", path)[0] in ((500,) if "/v1/" in path else (503, 504)), path
         assert "hivemind_services{" not in Api(port).get("/metrics")
         for command in ("services", "members"):
-            done = node.ask(command)
+            done = node.cli(command)
             assert done.returncode and done.stderr and not done.stdout, (command, done)
         first.start()
         until("it is told again", lambda: Api(port).send("GET", "/sd/prometheus")[0] == 200)
@@ -395,8 +395,8 @@ def test_removed_node():
         until("it is removed", lambda: first.members() == ["a"])
         first.signal(signal.SIGSTOP)  # so that it does not come back at once
         node.signal(signal.SIGCONT)
-        status, headers, said = api.send("POST", "/services", {"name": "web", "port": 80, "wait": "100ms"})
-        assert (status, headers["Retry-After"]) == (503, "1") and said["error"], (status, said)
+        status, headers, report = api.send("POST", "/services", {"name": "web", "port": 80, "wait": "100ms"})
+        assert (status, headers["Retry-After"]) == (503, "1") and report["error"], (status, report)
         assert api.send("GET", "/livez")[0] == 200
         first.signal(signal.SIGCONT)
         until("it is back", lambda: api.send("POST", "/services", {"name": "web", "port": 80})[0] == 200)

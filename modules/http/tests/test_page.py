@@ -281,8 +281,8 @@ def test_a_dead_machine(node, browser):
     assert re.match("web\\s*2 of 3\\s*shop.example.org", browser.text("#services-list")), browser.text("#services-list")
     assert browser.run("document.querySelector('.site a').href") == "http://shop.example.org/"
     assert browser.run("$('find').placeholder") == "Search, or look up a DNS name such as web.corp.internal"
-    told = browser.text("#timeline")
-    assert "a3 failed; it served web:8080" in told and "nginx" not in told and "host_places" not in told, told
+    output = browser.text("#timeline")
+    assert "a3 failed; it served web:8080" in output and "nginx" not in output and "host_places" not in output, output
     browser.run("$('events-own').click()")
     assert "host_places" in browser.text("#timeline"), "the cluster's bookkeeping, when asked for"
 
@@ -291,11 +291,11 @@ def test_a_dead_machine(node, browser):
 def test_kinds_of_answers(node, browser):
     """Also one that only a later release knows."""
     browser.until(READY)
-    for kind, said in ("federation", "nearest data center"), ("secondary", "from its primary"), ("moon", "does not recognize: moon"):
+    for kind, expected in ("federation", "nearest data center"), ("secondary", "from its primary"), ("moon", "does not recognize: moon"):
         domain = f"{kind}.corp.internal"
         node.holder = lambda _, domain=domain, kind=kind: {"name": domain, "zone": "corp.internal", "holder": kind}
         browser.run(f"$('find').value = 'why {domain}'; $('find').dispatchEvent(new Event('input'))")
-        browser.until(f"$('why').innerText.includes({json.dumps(said)})")
+        browser.until(f"$('why').innerText.includes({json.dumps(expected)})")
     assert not browser.complaints, browser.complaints
 
 
@@ -448,11 +448,11 @@ def test_a_real_node():
                 assert answer.headers[name] == value, (name, answer.headers[name])
         browser.open(url)
         browser.until("$('link').innerText == 'live'")
-        assert node.ask("announce", "web", "8080", "--vhost", "shop.corp.internal").returncode == 0
+        assert node.cli("announce", "web", "8080", "--vhost", "shop.corp.internal").returncode == 0
         browser.until("$('services-list').innerText.includes('web')")
         browser.until("/sick is down[^]*waiting for its health check to pass .*refused/.test($('problems').innerText)")
         browser.until("$('timeline').innerText.includes('web:8080')")
-        assert node.ask("dns add", "corp.internal", "*.dev", "1m", "CNAME", "web").returncode == 0
+        assert node.cli("dns add", "corp.internal", "*.dev", "1m", "CNAME", "web").returncode == 0
         for name, why in {"web.corp.internal": "The name belongs to service web", "x.dev.corp.internal": "static records of *.dev.corp.internal",
                           "_web._tcp.corp.internal": "The name belongs to service web", "corp.internal": "The name is the zone apex", "shop.corp.internal": "The name is a virtual host of service web",
                           "node-1.host.corp.internal": "node-1 is a host", "other.corp.internal": "No host, service or virtual host",
@@ -460,19 +460,19 @@ def test_a_real_node():
             browser.run(f"$('find').value = '{name}'; $('find').dispatchEvent(new Event('input'))")
             browser.until(f"$('why').innerText.includes({json.dumps(why)})")
         browser.run("$('find').value = ''; $('find').dispatchEvent(new Event('input'))")
-        assert node.ask("withdraw", "web").returncode == 0
+        assert node.cli("withdraw", "web").returncode == 0
         browser.until("!$('services-list').innerText.includes('web')")
         assert browser.text("#verdict") == "sick is down", browser.text("#verdict")
-        assert node.ask("announce", "web", "8080").returncode == 0 and node.ask("drain").returncode == 0
+        assert node.cli("announce", "web", "8080").returncode == 0 and node.cli("drain").returncode == 0
         browser.until("!$('problems').innerText.includes('is down')")  # somebody wants that
         assert not browser.complaints, browser.complaints
 
 
 def fetch_axe():
     require("npm")  # it fetches axe-core
-    with tempfile.TemporaryDirectory() as place:
-        subprocess.run(["npm", "pack", "--silent", AXE], cwd=place, check=True, stdout=subprocess.DEVNULL)
-        archive = next(pathlib.Path(place).glob("*.tgz"))
+    with tempfile.TemporaryDirectory() as location:
+        subprocess.run(["npm", "pack", "--silent", AXE], cwd=location, check=True, stdout=subprocess.DEVNULL)
+        archive = next(pathlib.Path(location).glob("*.tgz"))
         return subprocess.run(["tar", "-xzOf", archive, "package/axe.min.js"], check=True, capture_output=True,
                               text=True).stdout
 
@@ -481,10 +481,10 @@ def fetch_axe():
 @with_page(night)
 def test_accessibility(node, browser):
     axe = fetch_axe()
-    for width, dark, place in ((1280, False, ""), (1280, True, "#member=web-3"), (360, False, "#find=api.corp.internal"),
-                               (360, True, "#service=web")):
+    for width, dark, location in ((1280, False, ""), (1280, True, "#member=web-3"), (360, False, "#find=api.corp.internal"),
+                                  (360, True, "#service=web")):
         browser.resize(width, 900, dark)
-        browser.open(node.url + place)
+        browser.open(node.url + location)
         browser.until(READY)
         browser.run(axe + ";0")
         found = browser.run("axe.run().then(done => done.violations)")

@@ -19,16 +19,16 @@ def names(node, verb, *arguments):
                           text=True, stdin=subprocess.DEVNULL, check=False)
 
 
-def good(node, verb, *arguments):
+def run_ok(node, verb, *arguments):
     done = names(node, verb, *arguments)
     assert done.returncode == 0, (node.name, verb, arguments, done.stdout, done.stderr)
     return done.stdout
 
 
-def refused(node, code, said, verb, *arguments):
+def refused(node, code, expected, verb, *arguments):
     done = names(node, verb, *arguments)
     assert done.returncode == code, (verb, arguments, done.returncode, done.stdout, done.stderr)
-    assert said in done.stderr, (verb, arguments, said, done.stderr)
+    assert expected in done.stderr, (verb, arguments, expected, done.stderr)
 
 
 def begin(cluster, controls, hosts=1, with_names=None):
@@ -82,36 +82,36 @@ def test_one_owner_a_name():
         nodes = begin(cluster, 3)
         host = nodes[3]
         until("three vote for names", lambda: voters(host) == ["c0", "c1", "c2"])
-        assert good(host, "register", "printer", "--owner", "alice") == \
+        assert run_ok(host, "register", "printer", "--owner", "alice") == \
             "'printer' belongs to 'alice'\n"
         for node in nodes:
-            good(node, "register", "printer", "--owner", "alice")
+            run_ok(node, "register", "printer", "--owner", "alice")
             refused(node, 1, "'printer' belongs to 'alice'", "register", "printer", "--owner",
                     "bob")
-            assert good(node, "check", "printer") == "alice\n"
-        told = names(host, "register", "printer", "--owner", "bob", "--format", "json")
-        assert told.returncode == 1, told
-        assert json.loads(told.stdout)["owner"] == "alice", told.stdout
+            assert run_ok(node, "check", "printer") == "alice\n"
+        result = names(host, "register", "printer", "--owner", "bob", "--format", "json")
+        assert result.returncode == 1, result
+        assert json.loads(result.stdout)["owner"] == "alice", result.stdout
         refused(host, 3, "'nothing' is not registered", "check", "nothing")
-        told = names(host, "check", "nothing", "--format", "json")
-        assert (told.returncode, json.loads(told.stdout)["owner"]) == (3, None), told
+        result = names(host, "check", "nothing", "--format", "json")
+        assert (result.returncode, json.loads(result.stdout)["owner"]) == (3, None), result
         refused(host, 1, "'printer' belongs to 'alice'", "release", "printer", "--owner", "bob")
-        good(nodes[1], "release", "printer", "--owner", "alice")
+        run_ok(nodes[1], "release", "printer", "--owner", "alice")
         refused(host, 3, "is not registered", "check", "printer")
         refused(host, 3, "is not registered", "release", "printer", "--owner", "alice")
-        good(nodes[2], "register", "printer", "--owner", "bob")
-        assert good(nodes[0], "check", "printer") == "bob\n"
+        run_ok(nodes[2], "register", "printer", "--owner", "bob")
+        assert run_ok(nodes[0], "check", "printer") == "bob\n"
         # What is no name, and what is not for everybody to do.
         refused(host, 2, "255 bytes of UTF-8", "register", "a\nb", "--owner", "x")
         refused(host, 2, "255 bytes of UTF-8", "register", "n" * 256, "--owner", "x")
         refused(host, 2, "expected NAME --owner", "release", "a")
         # Without an owner each command is one of its own.
-        told = json.loads(good(host, "register", "lock", "--format", "json"))
-        refused(host, 1, f"'lock' belongs to '{told['owner']}'", "register", "lock")
-        refused(nodes[0], 1, f"'lock' belongs to '{told['owner']}'", "register", "lock")
-        good(nodes[0], "release", "lock", "--owner", told["owner"])
-        good(host, "register", "Größe 🐝", "--owner", "ключ")
-        assert good(host, "check", "Größe 🐝") == "ключ\n"
+        result = json.loads(run_ok(host, "register", "lock", "--format", "json"))
+        refused(host, 1, f"'lock' belongs to '{result['owner']}'", "register", "lock")
+        refused(nodes[0], 1, f"'lock' belongs to '{result['owner']}'", "register", "lock")
+        run_ok(nodes[0], "release", "lock", "--owner", result["owner"])
+        run_ok(host, "register", "Größe 🐝", "--owner", "ключ")
+        assert run_ok(host, "check", "Größe 🐝") == "ключ\n"
         done = subprocess.run([str(HIVEMIND), "log", "delete", "role.names", "--socket",
                                str(nodes[0].socket)], env=ENVIRONMENT, capture_output=True, text=True,
                               timeout=60, check=False)
@@ -120,10 +120,10 @@ def test_one_owner_a_name():
                                str(host.socket)], env=ENVIRONMENT, capture_output=True, text=True,
                               timeout=60, check=False)
         assert done.returncode == 2 and "hivemind names" in done.stderr, done
-        listed = json.loads(good(host, "list", "--format", "json"))
+        listed = json.loads(run_ok(host, "list", "--format", "json"))
         assert [one["name"] for one in listed] == ["Größe 🐝", "printer"], listed
-        assert good(host, "list", "pri").split()[3:5] == ["printer", "bob"]
-        table = good(host, "list").splitlines()
+        assert run_ok(host, "list", "pri").split()[3:5] == ["printer", "bob"]
+        table = run_ok(host, "list").splitlines()
         assert len({line.index("20") if " 20" in line else line.index("SINCE") for line in table}) == 1, table
 
 
@@ -160,7 +160,7 @@ def test_leader_killed_and_no_quorum():
         assert len(won) == 1, won
         owners["after"] = won[0]
         for name, owner in owners.items():
-            assert good(host, "check", name) == f"{owner}\n"
+            assert run_ok(host, "check", name) == f"{owner}\n"
         second = next(node for node in controls if node.alive())
         second.kill()
         last = next(node for node in controls if node.alive())
@@ -178,7 +178,7 @@ def test_leader_killed_and_no_quorum():
 def test_an_image_from_when_it_alone_had_the_names():
     with Cluster() as cluster:
         first, *others, host = begin(cluster, 3, with_names=1)
-        good(host, "register", "early", "--owner", "alice")
+        run_ok(host, "register", "early", "--owner", "alice")
         first.stop()
         shutil.copytree(first.data, cluster.dir / "image")
         first.start()
@@ -213,7 +213,7 @@ def take_image_then_add_copy(cluster, first, second):
 def test_an_image_from_before_another_node_had_a_copy():
     with Cluster() as cluster:
         first, second, third, host = begin(cluster, 3, with_names=1)
-        good(host, "register", "early", "--owner", "alice")
+        run_ok(host, "register", "early", "--owner", "alice")
         take_image_then_add_copy(cluster, first, second)
         until("it is registered", lambda: names(host, "register", "late", "--owner", "alice").returncode == 0)
         until("the copy has both", lambda: second.facts().get("names.count") == "2")
@@ -232,13 +232,13 @@ def test_an_image_from_before_another_node_had_a_copy():
         until("that one is removed", lambda: len(first.members()) == 3, 60)
         first.stop()
         first.start()
-        until("it has a quorum", lambda: first.ask("emit", "on", "--timeout", "1s").returncode == 0)
+        until("it has a quorum", lambda: first.cli("emit", "on", "--timeout", "1s").returncode == 0)
         assert names(first, "register", "late", "--owner", "bob").returncode != 0
         first.stop()
         second.start()
         # The way out of docs/how-to/quorum-loss.md.
         third.stop()
-        until("recovered", lambda: second.ask("control recover", "--yes").returncode == 0)
+        until("recovered", lambda: second.cli("control recover", "--yes").returncode == 0)
         until("no name is lost", lambda: names(second, "check", "late").stdout == "alice\n")
 
 
@@ -246,7 +246,7 @@ def test_an_older_image_is_all_that_is_left():
     """`control recover` there makes what it has the log."""
     with Cluster() as cluster:
         first, second, third, host = begin(cluster, 3, with_names=1)
-        good(host, "register", "early", "--owner", "alice")
+        run_ok(host, "register", "early", "--owner", "alice")
         take_image_then_add_copy(cluster, first, second)
         until("the copy has it", lambda: second.facts().get("names.count") == "1")
         first.stop()
@@ -256,8 +256,8 @@ def test_an_older_image_is_all_that_is_left():
         until("it waits", (first.data / "outdated").exists)
         second.kill()
         third.kill()
-        until("it has no quorum", lambda: "quorum" in first.ask("status").stdout.split("\n")[0])
-        until("recovered", lambda: first.ask("control recover", "--yes").returncode == 0)
+        until("it has no quorum", lambda: "quorum" in first.cli("status").stdout.split("\n")[0])
+        until("recovered", lambda: first.cli("control recover", "--yes").returncode == 0)
         until("it leads", lambda: names(first, "check", "early").stdout == "alice\n")
         until("the file is gone", lambda: not (first.data / "outdated").exists())
 
@@ -266,7 +266,7 @@ def test_the_only_voter_is_gone():
     with Cluster() as cluster:
         first, second, third, host = begin(cluster, 3, with_names=2)
         until("one has a copy", lambda: len(members(host)) == 2)
-        good(host, "register", "printer", "--owner", "alice")
+        run_ok(host, "register", "printer", "--owner", "alice")
         voter, learner = (first, second) if voters(host) == ["c0"] else (second, first)
         until("the copy has it", lambda: learner.facts().get("names.count") == "1")
         assert "failing log role.names" not in learner.facts()
@@ -277,7 +277,7 @@ def test_the_only_voter_is_gone():
         # The way out of modules/names/README.md.
         voter.stop()
         third.stop()
-        until("recovered", lambda: learner.ask("control recover", "--yes").returncode == 0)
+        until("recovered", lambda: learner.cli("control recover", "--yes").returncode == 0)
         until("the names are back", lambda: names(learner, "check", "printer").stdout == "alice\n")
         assert "failing log role.names" not in learner.facts()
 
@@ -288,8 +288,8 @@ def test_some_control_nodes_have_the_role():
         host = nodes[3]
         assert voters(host) == ["c0"]
         for node in nodes:
-            good(node, "register", f"of {node.name}", "--owner", node.name)
-        left = nodes[0].ask("leave")
+            run_ok(node, "register", f"of {node.name}", "--owner", node.name)
+        left = nodes[0].cli("leave")
         assert left.returncode == 1 and "the data of role names is on no other machine" in left.stderr, left
         # The role comes to the others by a restart: they vote once there are three.
         for node in nodes[1:3]:
@@ -299,7 +299,7 @@ def test_some_control_nodes_have_the_role():
         until("three vote for names", lambda: voters(host) == ["c0", "c1", "c2"])
         nodes[0].kill()
         for node in nodes[1:]:
-            assert good(node, "check", "of h0") == "h0\n"
+            assert run_ok(node, "check", "of h0") == "h0\n"
         nodes[0].start()
         until("c0 is healthy", nodes[0].is_healthy)
         # And goes from one: it no longer votes. Back again, it does.
@@ -307,12 +307,12 @@ def test_some_control_nodes_have_the_role():
         change(nodes[2], "roles: [control, names]", "roles: [control]")
         nodes[2].start()
         until("c2 carries no names", lambda: "c2" not in members(host) and members(host))
-        good(nodes[2], "register", "asked elsewhere", "--owner", "c2")
+        run_ok(nodes[2], "register", "asked elsewhere", "--owner", "c2")
         nodes[2].stop()
         change(nodes[2], "roles: [control]", "roles: [control, names]")
         nodes[2].start()
         until("three vote again", lambda: voters(host) == ["c0", "c1", "c2"])
-        assert good(nodes[2], "check", "asked elsewhere") == "c2\n"
+        assert run_ok(nodes[2], "check", "asked elsewhere") == "c2\n"
 
 
 def test_a_list_that_breaks_off_is_json():
@@ -336,8 +336,8 @@ def test_a_list_that_breaks_off_is_json():
                     answer.read()
         with concurrent.futures.ThreadPoolExecutor() as pool:  # two pages, the first of which fills the pipe
             list(pool.map(register, [range(i, 560, 4) for i in range(4)]))
-        whole = good(node, "list", "--format", "json")
-        assert len(json.loads(whole)) == 560
+        listing = run_ok(node, "list", "--format", "json")
+        assert len(json.loads(listing)) == 560
         with subprocess.Popen([str(HIVEMIND), "names", "list", "--format", "json", "--socket",
                                str(node.socket)], env=ENVIRONMENT, stdout=subprocess.PIPE,
                               stderr=subprocess.DEVNULL, text=True) as reader:
@@ -360,12 +360,12 @@ def test_one_node_keeps_names_over_a_restart():
     with Cluster() as cluster:
         node = begin(cluster, 1, hosts=0)[0]
         for i in (0, 400, 800):
-            good(node, "register", f"name {i}", "--owner", "me")
+            run_ok(node, "register", f"name {i}", "--owner", "me")
         node.kill()
         node.start()
         until("it is healthy", node.is_healthy)
-        assert len(json.loads(good(node, "list", "--format", "json"))) == 3
-        good(node, "release", "name 400", "--owner", "me")
+        assert len(json.loads(run_ok(node, "list", "--format", "json"))) == 3
+        run_ok(node, "release", "name 400", "--owner", "me")
         node.kill()
         node.start()
         until("the names are there", lambda: names(node, "check", "name 0").returncode == 0)
@@ -377,15 +377,15 @@ def test_the_log_of_a_role_has_room():
     with Cluster() as cluster:
         node = begin(cluster, 1, hosts=0, with_names=0)[0]
         count = 0
-        while node.ask("log create", f"log-{count}").returncode == 0:
+        while node.cli("log create", f"log-{count}").returncode == 0:
             count += 1
         assert count == 60, count
-        assert node.ask("log append", "log-59", "kept").returncode == 0
+        assert node.cli("log append", "log-59", "kept").returncode == 0
         node.stop()
         change(node, "roles: [control]", "roles: [control, names]")
         node.start()
         until("names are registered", lambda: names(node, "register", "db", "--owner", "a").returncode == 0)
-        assert node.ask("log delete", "log-0").returncode == 0
-        assert "kept" in node.ask("log read", "log-59").stdout
-        assert node.ask("log create", "log-0").returncode != 0
-        good(node, "check", "db")
+        assert node.cli("log delete", "log-0").returncode == 0
+        assert "kept" in node.cli("log read", "log-59").stdout
+        assert node.cli("log create", "log-0").returncode != 0
+        run_ok(node, "check", "db")

@@ -37,7 +37,7 @@ def start(stack, cluster, addresses, insides=([], [], [])):
         stack.callback(blog.wait)
         stack.callback(blog.kill)
     until("all know each other", lambda: all(len(node.members()) == 3 for node in nodes))
-    until("there is a dataset", lambda: "site-3" in nodes[0].ask("store create", "blog").stdout)
+    until("there is a dataset", lambda: "site-3" in nodes[0].cli("store create", "blog").stdout)
     for address in addresses:
         until(f"{address} has pages", lambda address=address: Visitor().get(address)[0] == 200)
     return nodes
@@ -49,7 +49,7 @@ class Visitor:
     def __init__(self):
         self.cookies = {}
 
-    def ask(self, method, address, path, body=None, **headers):
+    def query(self, method, address, path, body=None, **headers):
         connection = http.client.HTTPConnection(address, 8080, timeout=20)
         cookies = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
         try:
@@ -63,12 +63,12 @@ class Visitor:
 
     def get(self, address, path="/"):
         """Status and text."""
-        status, answer, _ = self.ask("GET", address, path)
+        status, answer, _ = self.query("GET", address, path)
         return status, answer.read().decode() if status else answer
 
     def send(self, address, form, **fields):
         """Status, and where the browser is sent to, or the text."""
-        status, answer, where = self.ask("POST", address, f"/-/{form}", urllib.parse.urlencode(fields))
+        status, answer, where = self.query("POST", address, f"/-/{form}", urllib.parse.urlencode(fields))
         return status, where or answer.read().decode()
 
 

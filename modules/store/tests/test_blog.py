@@ -24,8 +24,8 @@ def titles(visitor, site, path):
 
 
 def check_wrong_input(site, ann):
-    nobody = Visitor()
-    for form, fields, status, says in (
+    anonymous = Visitor()
+    for form, fields, status, message in (
             ("post", {"title": "?!", "text": "x"}, 400, "contains a letter"), ("post", {"title": "x"}, 400, "needs a text"),
             ("post", {"title": "x", "text": "x", "slug": "../a"}, 400, "1 to 30 characters"),
             ("post", {"title": "x", "text": "x", "slug": "ann"}, 409, "ann is taken"),
@@ -33,15 +33,15 @@ def check_wrong_input(site, ann):
             ("login", {"name": "Ann<", "password": "x"}, 400, "1 to 30 characters"),
             ("login", {"name": "ann", "password": "x"}, 403, "Wrong password"),
             ("follow", {"name": "ann"}, 400, "Log in to follow"), ("nothing", {}, 400, "Unknown form")):
-        told = nobody.send(site, form, **fields)
-        assert told[0] == status and says in told[1], (form, fields, told)
+        output = anonymous.send(site, form, **fields)
+        assert output[0] == status and message in output[1], (form, fields, output)
     assert ann.send(site, "post", title="hello script alert 1 SCRIPT", text="x")[0] == 409
     for path in "/nobody/", "/%00/", "/%ff/", "/ann/" + "x" * 2000, "/-/inbox/", "/post:x/":
-        assert nobody.get(site, path)[0] == 404, path
-    assert nobody.get(site, "/?live=%0A%F0%9F%98%80")[0] == 503 and nobody.get(site, "/" + "x" * 9000)[0] == 503
-    nobody.cookies = {"session": "x", "version": "x", "a:b": "c=d"}
-    assert nobody.get(site)[0] == 200
-    assert nobody.send(site, "post", title="x", text="x")[0] == 403
+        assert anonymous.get(site, path)[0] == 404, path
+    assert anonymous.get(site, "/?live=%0A%F0%9F%98%80")[0] == 503 and anonymous.get(site, "/" + "x" * 9000)[0] == 503
+    anonymous.cookies = {"session": "x", "version": "x", "a:b": "c=d"}
+    assert anonymous.get(site)[0] == 200
+    assert anonymous.send(site, "post", title="x", text="x")[0] == 403
 
 
 @pytest.mark.namespaces("net")
@@ -51,15 +51,15 @@ def test_each_side_posts():
         net = namespaces.Net(3)
         stack.callback(net.close)
         net.add("10.9.0.100/24")
-        a, b, c = sites = [place.address for place in net.places]
-        start(stack, cluster, sites, [place.inside for place in net.places])
+        a, b, c = sites = [netns.address for netns in net.namespaces]
+        start(stack, cluster, sites, [netns.inside for netns in net.namespaces])
         ann, bob, reader = Visitor(), Visitor(), Visitor()
         assert ann.send(a, "login", name="ann", password="secret") == (303, "/ann/")
         assert bob.send(b, "login", name="bob", password="secret") == (303, "/bob/")
         assert "Unfollow" not in bob.get(c, "/ann/")[1]
         assert bob.send(c, "follow", name="ann") == (303, "/ann/") and "Unfollow" in bob.get(a, "/ann/")[1]
         version = re.search('data-version="(.*?)"', reader.get(c)[1])[1]
-        status, stream, _ = reader.ask("GET", c, f"/?live={version}")
+        status, stream, _ = reader.query("GET", c, f"/?live={version}")
         assert status == 200
         live = []
         threading.Thread(target=lambda: live.extend(iter(stream.readline, b"")), daemon=True).start()
@@ -70,8 +70,8 @@ def test_each_side_posts():
         check_wrong_input(b, ann)
 
         net.cut([(0, 2), (1, 2), (2, 0), (2, 1)])
-        told = ann.send(a, "post", title="Left", text="x")
-        assert told == (303, "/ann/left/"), told
+        output = ann.send(a, "post", title="Left", text="x")
+        assert output == (303, "/ann/left/"), output
         with concurrent.futures.ThreadPoolExecutor() as pool:  # each asks the registry in vain for some seconds
             chosen = pool.submit(reader.send, c, "post", title="Chosen", text="x", slug="chosen")
             drawn = pool.submit(Visitor().send, c, "post", title="Drawn", text="x")

@@ -33,7 +33,7 @@ CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "syst
 
 def three(cluster, net=None, http=None, data=None, env=None):
     """Three control nodes with role store, in namespaces of their own if there is a net. `http`: ports for role http."""
-    addresses = [place.address for place in net.places] if net else ["127.0.0.1"] * 3
+    addresses = [netns.address for netns in net.namespaces] if net else ["127.0.0.1"] * 3
     ports = [9610] * 3 if net else free_ports(3)
     joins = ", ".join(f"{address}:{port}" for address, port in zip(addresses, ports))
     text = f"join: [{joins}]\ncontrol: {{bootstrap: true}}\n"
@@ -46,7 +46,7 @@ def three(cluster, net=None, http=None, data=None, env=None):
         if http:
             node.file.write_text(node.text.replace("store]", "store, http]") +
                                  f"http: {{listen: '127.0.0.1:{http[i]}', tokens: {tokens}}}\n")
-        node.inside = net.places[i].inside if net else []
+        node.inside = net.namespaces[i].inside if net else []
         node.start(env)
     for node in nodes:
         until(f"{node.name} is healthy", node.is_healthy)
@@ -55,13 +55,13 @@ def three(cluster, net=None, http=None, data=None, env=None):
 
 
 def run(node, command, *arguments, code=0):
-    done = node.ask(f"store {command}", *arguments)
+    done = node.cli(f"store {command}", *arguments)
     assert done.returncode == code, (command, arguments, done)
     return done.stdout if code == 0 else done.stderr
 
 
 def row(node, key, dataset="blog"):
-    done = node.ask("store get", dataset, key, "--format", "json")
+    done = node.cli("store get", dataset, key, "--format", "json")
     return json.loads(done.stdout)["row"] if done.returncode == 0 else None
 
 
@@ -100,8 +100,8 @@ def test_a_row_is_on_all():
         photo = subprocess.run([HIVEMIND, "store", "get", "blog", "user:ann", "photo", "--socket", c.socket],
                                capture_output=True, env=ENVIRONMENT, check=True)
         assert photo.stdout == file.read_bytes()
-        told = run(b, "set", "blog", "user:ann", "name=Anna")
-        assert "saved on" in told and "of 3 replicas" in told, told
+        output = run(b, "set", "blog", "user:ann", "name=Anna")
+        assert "saved on" in output and "of 3 replicas" in output, output
         until("the field is everywhere", lambda: all(row(n, "user:ann")["name"] == "Anna" for n in (a, b, c)))
         assert row(c, "user:ann")["age"] == 33
         assert json.loads(run(c, "get", "blog", "user:ann"))["age"] == 33
@@ -110,8 +110,8 @@ def test_a_row_is_on_all():
         run(c, "delete", "blog", "user:ann", "age")
         until("the field is gone", lambda: all("age" not in row(n, "user:ann") for n in (a, b, c)))
         assert "valid UTF-8" in run(c, "delete", "blog", "user:ann", "\udcff", code=2)
-        for key, place in ("todo:a", 2), ("todo:b", 1):
-            run(a, "set", "blog", key, f"place:={place}")
+        for key, location in ("todo:a", 2), ("todo:b", 1):
+            run(a, "set", "blog", key, f"place:={location}")
         listed = run(a, "list", "blog", "todo:", "--by", "place")
         assert 0 < listed.find("todo:b") < listed.find("todo:a"), listed
 
@@ -120,8 +120,8 @@ def test_a_row_is_on_all():
                                   input="\n".join(lines), env=ENVIRONMENT, check=False).stderr
         assert "too big integer" in take('{"put": "c", "row": {"n": 12345678901234567890}}')
         assert "line 3 does not have the form" in take('{"put": "c", "row": {}}', "", '{"get": "c"}') and row(a, "c") == {}
-        told = take('{"put": "past", "row": {"until": 17}}', '{"put": "c", "row": {"x": 1}}', '{"put": "d", "row": {"": 1}}')
-        assert "skipped line 1: row past" in told and "row d: a field name" in told and "before line 2" in told, told
+        output = take('{"put": "past", "row": {"until": 17}}', '{"put": "c", "row": {"x": 1}}', '{"put": "d", "row": {"": 1}}')
+        assert "skipped line 1: row past" in output and "row d: a field name" in output and "before line 2" in output, output
         assert "use a different field name" in run(a, "set", "blog", "shop", "from:=9", "until:=17", code=2)
         numbers = {"price": 19.99, "at": 1767204123.5, "sum": 1234567.89, "odd": 0.1 + 0.2, "large": 1e300, "whole": 2.0, "text": "19.989999999999998"}
         run(a, "set", "blog", "cup", *[f"{name}:={json.dumps(value)}" for name, value in numbers.items()])
@@ -153,8 +153,8 @@ def test_a_row_is_on_all():
             assert "replicas on s4\n" in run(passes_on, "create", f"far{i}", "--replicas", "1")
         run(passes_on, "add", "far0", "s1")
         a.signal(signal.SIGSTOP)
-        assert passes_on.ask("store remove", "far0", "s4", "--timeout", "2s").returncode, "the other replica may have nothing yet"
-        assert "no other " in passes_on.ask("leave", "--timeout", "2s").stderr
+        assert passes_on.cli("store remove", "far0", "s4", "--timeout", "2s").returncode, "the other replica may have nothing yet"
+        assert "no other " in passes_on.cli("leave", "--timeout", "2s").stderr
         a.signal(signal.SIGCONT)
         until("all have a row", lambda: run(passes_on, "set", "blog", "k", "v:=1") and all(row(node, "k") for node in (a, b, c)))
         names = [replica["node"] for replica in a.json("store status", "blog")[0]["replicas"]]
@@ -171,17 +171,17 @@ def test_a_row_is_on_all():
             until("it is healthy", node.is_healthy)
             run(a, "add", "far0", node.name)
         for name in "s1", "s4":  # s1 may have removed s4 when it went on, as it had the request, and all rows
-            until("others have all", lambda name=name: a.ask("store remove", "far0", name).returncode == 0 or
+            until("others have all", lambda name=name: a.cli("store remove", "far0", name).returncode == 0 or
                   name not in (replica["node"] for replica in a.json("store status", "far0")[0]["replicas"]))
         until("both know that", lambda: all(str(node.json("store status", "far0")).count("ready'") == 2 for node in both))
         with ThreadPoolExecutor(2) as pool:
-            left = list(pool.map(lambda node: node.ask("leave"), both))
+            left = list(pool.map(lambda node: node.cli("leave"), both))
         assert sorted(done.returncode for done in left) == [0, 1], left
         stays = next(node for node, done in zip(both, left) if done.returncode)
         run(stays, "add", "far0", "s4")
         passes_on.kill()
         until("it is found gone", lambda: "s4" not in a.members() and "s4" not in stays.members())
-        assert "`hivemind store add far0 NODE`" in stays.ask("leave").stderr, "nobody has to wait for a machine that is gone"
+        assert "`hivemind store add far0 NODE`" in stays.cli("leave").stderr, "nobody has to wait for a machine that is gone"
         assert [node.stop() for node in (a, b, c)] == [0] * 3
 
 
@@ -193,20 +193,20 @@ def test_the_last_control_node_keeps_its_replicas():
         until("it is healthy", b.is_healthy)
         run(a, "create", "blog")
         until("both have all", lambda: str(b.json("store status", "blog")).count("ready'") == 2)
-        assert "node s1 is the whole control plane" in a.ask("leave").stderr
+        assert "node s1 is the whole control plane" in a.cli("leave").stderr
         assert "s1" in run(b, "status", "blog"), "a leave that is refused changes nothing"
 
 
 def exported(node):
     """All rows; of a node that starts, why there are none."""
-    done = node.ask("store export", "blog")
+    done = node.cli("store export", "blog")
     return sorted((done.stdout or done.stderr).splitlines())
 
 
 LATER = "hgIRAAAAAAABBQCAgICAgICAgEA"  # a version with a change of the far future
 
 
-def ask(port, method, path, body=None, token=TOKEN, accept="application/json"):
+def http_request(port, method, path, body=None, token=TOKEN, accept="application/json"):
     """The status of an answer, and its JSON or text."""
     request = urllib.request.Request(f"http://127.0.0.1:{port}/store{path}", method=method,
                                      data=body if body is None or isinstance(body, bytes) else json.dumps(body).encode(),
@@ -222,7 +222,7 @@ def ask(port, method, path, body=None, token=TOKEN, accept="application/json"):
 def test_the_role_is_taken_out_of_the_file():
     with Cluster() as cluster:
         node = cluster.add("s1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
-        until("a dataset is made", lambda: node.ask("store create", "blog").returncode == 0)
+        until("a dataset is made", lambda: node.cli("store create", "blog").returncode == 0)
         run(node, "set", "blog", "k", "v:=1")
         for roles, is_missed in ("control", True), ("control, store", False):
             node.stop()
@@ -235,13 +235,13 @@ def test_the_role_is_taken_out_of_the_file():
         node.stop()
         node.file.write_text(node.text.replace("control, store", "control"))
         node.start()
-        until("the dataset seems lost", lambda: " gone" in other.ask("store status", "blog").stdout)
-        until("it is dropped, as doctor proposes", lambda: other.ask("store drop", "blog", "--yes").returncode == 0)
+        until("the dataset seems lost", lambda: " gone" in other.cli("store status", "blog").stdout)
+        until("it is dropped, as doctor proposes", lambda: other.cli("store drop", "blog", "--yes").returncode == 0)
         node.stop()
         node.file.write_text(node.text)
         node.start()
-        until("the machine names its file", lambda: "a leftover file" in node.ask("status").stdout)
-        until("a write that follows the drop has arrived", lambda: node.ask("store create", "blog").returncode == 0)
+        until("the machine names its file", lambda: "a leftover file" in node.cli("status").stdout)
+        until("a write that follows the drop has arrived", lambda: node.cli("store create", "blog").returncode == 0)
         run(node, "set", "blog", "k", "v:=2")
         assert len(list((node.data / "store").glob("blog-*.db"))) == 2, "the only copy of its rows is deleted"
 
@@ -252,10 +252,10 @@ def test_over_http():
         nodes = three(cluster, http=ports)
         one, other = ports[:2]
         run(nodes[0], "create", "blog")
-        until("it is there", lambda: ask(one, "PUT", "/blog/user:ann", {"name": "Ann", "x": 1})[0] == 200)
-        status, saved = ask(one, "PATCH", "/blog/user:ann", {"bio": "hi", "x": None})
+        until("it is there", lambda: http_request(one, "PUT", "/blog/user:ann", {"name": "Ann", "x": 1})[0] == 200)
+        status, saved = http_request(one, "PATCH", "/blog/user:ann", {"bio": "hi", "x": None})
         assert status == 200 and saved["acks"] >= 2 and saved["key"] == "user:ann", saved
-        read = ask(other, "GET", f"/blog/user:ann?version={saved['version']}")
+        read = http_request(other, "GET", f"/blog/user:ann?version={saved['version']}")
         assert read[0] == 200 and read[1]["row"] == {"bio": "hi", "name": "Ann"}, read
         with contextlib.ExitStack() as stack:  # those who wait for a version that nobody has leave room for others
             waits = [stack.enter_context(socket.create_connection(("127.0.0.1", one))) for _ in range(600)]
@@ -265,59 +265,59 @@ def test_over_http():
             sent = time.monotonic()
             assert b" 504 " in waits[0].recv(100)
             assert time.monotonic() - start < 4 or sent - start > 1, "the first one waits to its end"
-        posts = [ask(one, "POST", "/blog/timeline:", {"post": i})[1]["key"] for i in range(5)]
+        posts = [http_request(one, "POST", "/blog/timeline:", {"post": i})[1]["key"] for i in range(5)]
         assert posts == sorted(posts) and posts[0].startswith("timeline:"), posts
-        ask(one, "PUT", "/blog/cup", b'{"price": 19.99}')
-        assert ask(one, "GET", "/blog/cup?field=price")[1] == 19.99
-        last = ask(one, "GET", "/blog?prefix=timeline:&last=2")[1]
+        http_request(one, "PUT", "/blog/cup", b'{"price": 19.99}')
+        assert http_request(one, "GET", "/blog/cup?field=price")[1] == 19.99
+        last = http_request(one, "GET", "/blog?prefix=timeline:&last=2")[1]
         assert [item["row"]["post"] for item in last["rows"]] == [3, 4], last
-        assert ask(one, "GET", "/blog/user:ann?field=name")[1] == "Ann"
-        ask(one, "DELETE", f"/blog/{posts[0]}")
-        changed = ask(one, "GET", f"/blog?since={last['version']}")[1]["rows"]
+        assert http_request(one, "GET", "/blog/user:ann?field=name")[1] == "Ann"
+        http_request(one, "DELETE", f"/blog/{posts[0]}")
+        changed = http_request(one, "GET", f"/blog?since={last['version']}")[1]["rows"]
         assert changed == [{"key": posts[0], "row": None}], changed
-        ask(one, "PUT", "/blog/photo", {"jpg": {"base64": "AAEC/w=="}})
-        assert ask(one, "GET", "/blog/photo?field=jpg")[1] == b"\x00\x01\x02\xff"
-        assert all(ask(one, "POST", "/blog", [{how: "k" * size, "row": {}}])[0] == 400 for how, size in (("append", 4090), ("put", 4097)))
-        assert ask(one, "POST", "/blog", [{"put": "a", "row": {"x": 1}}, {"delete": "photo"}])[0] == 200
-        assert ask(one, "GET", "/blog/photo")[0] == 404 and ask(one, "GET", "/blog/a")[1]["row"] == {"x": 1}
+        http_request(one, "PUT", "/blog/photo", {"jpg": {"base64": "AAEC/w=="}})
+        assert http_request(one, "GET", "/blog/photo?field=jpg")[1] == b"\x00\x01\x02\xff"
+        assert all(http_request(one, "POST", "/blog", [{how: "k" * size, "row": {}}])[0] == 400 for how, size in (("append", 4090), ("put", 4097)))
+        assert http_request(one, "POST", "/blog", [{"put": "a", "row": {"x": 1}}, {"delete": "photo"}])[0] == 200
+        assert http_request(one, "GET", "/blog/photo")[0] == 404 and http_request(one, "GET", "/blog/a")[1]["row"] == {"x": 1}
         for key, behind in ("b", ""), ("d", "todo:b"), ("c", "todo:b"), ("a", ""):
-            assert ask(one, "PUT", f"/blog/todo:{key}?by=place&behind={behind}", {"x": key})[0] == 200
-        assert ask(one, "PATCH", "/blog/todo:a?by=place&behind=todo:d")[0] == 200
+            assert http_request(one, "PUT", f"/blog/todo:{key}?by=place&behind={behind}", {"x": key})[0] == 200
+        assert http_request(one, "PATCH", "/blog/todo:a?by=place&behind=todo:d")[0] == 200
         odd = '$[a."é'
-        ask(one, "POST", "/blog", [{"put": f"odd:{i}", "row": {odd: -i}} for i in range(3)])
-        listed = ask(one, "GET", f"/blog?prefix=odd:&by={urllib.parse.quote(odd)}")[1]["rows"]
+        http_request(one, "POST", "/blog", [{"put": f"odd:{i}", "row": {odd: -i}} for i in range(3)])
+        listed = http_request(one, "GET", f"/blog?prefix=odd:&by={urllib.parse.quote(odd)}")[1]["rows"]
         assert [item["key"] for item in listed] == ["odd:2", "odd:1", "odd:0"], listed
-        assert ask(one, "PUT", f"/blog/odd:3?by={urllib.parse.quote(odd)}&behind=odd:2", {})[0] == 400, "positions are strings"
+        assert http_request(one, "PUT", f"/blog/odd:3?by={urllib.parse.quote(odd)}&behind=odd:2", {})[0] == 400, "positions are strings"
         for query, order in ("&first=9", "bcda"), ("&last=2", "da"), ("&first=2", "bc"):
-            listed = ask(one, "GET", f"/blog?prefix=todo:&by=place{query}")[1]["rows"]
+            listed = http_request(one, "GET", f"/blog?prefix=todo:&by=place{query}")[1]["rows"]
             assert "".join(item["row"]["x"] for item in listed) == order, listed
         for way, edge, order in ("first", "after", "bcda"), ("last", "before", "adcb"):  # page by page
             for at, key in enumerate(order[1:]):
-                page = ask(one, "GET", f"/blog?prefix=todo:&by=place&{way}=1&{edge}=todo:{order[at]}")[1]["rows"]
+                page = http_request(one, "GET", f"/blog?prefix=todo:&by=place&{way}=1&{edge}=todo:{order[at]}")[1]["rows"]
                 assert [item["key"] for item in page] == ["todo:" + key], (way, page)
-        ask(one, "DELETE", "/blog/todo:c")
-        assert "row todo:c does not exist" in ask(one, "GET", "/blog?prefix=todo:&by=place&after=todo:c")[1]["error"]
-        assert ask(one, "PUT", "/blog/todo:e?by=place&behind=todo:c", {})[0] == 404, "it would become the first"
+        http_request(one, "DELETE", "/blog/todo:c")
+        assert "row todo:c does not exist" in http_request(one, "GET", "/blog?prefix=todo:&by=place&after=todo:c")[1]["error"]
+        assert http_request(one, "PUT", "/blog/todo:e?by=place&behind=todo:c", {})[0] == 404, "it would become the first"
         sql = "SELECT key, row->>'x' AS x FROM rows WHERE key LIKE 'todo:%' ORDER BY key"
-        told = ask(one, "GET", f"/blog?sql={urllib.parse.quote(sql)}")[1]
-        assert told["columns"] == ["key", "x"] and told["rows"][0] == ["todo:a", "a"], told
+        report = http_request(one, "GET", f"/blog?sql={urllib.parse.quote(sql)}")[1]
+        assert report["columns"] == ["key", "x"] and report["rows"][0] == ["todo:a", "a"], report
         assert "todo:a  a" in run(nodes[1], "query", "blog", sql)
         for value, text in (("1e999", "Inf"), ("x'ff'", None), ("1.5", 1.5), ("''", ""), ("typeof(fts3_tokenizer('simple'))", "null"),
                             ("value FROM json_each('[7]')", 7)):
-            assert ask(one, "GET", f"/blog?sql=SELECT%20{urllib.parse.quote(value)}")[1]["rows"] == [[text]], value
+            assert http_request(one, "GET", f"/blog?sql=SELECT%20{urllib.parse.quote(value)}")[1]["rows"] == [[text]], value
         endless = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT max(x) FROM n"
-        for wrong, says in (("SELECT fields('', 1, 2, 3)", "wrong number"), ("DELETE FROM kept", "not authorized"), (endless, "time limit"), ("SELEC", "syntax"),
-                            ("SELECT length(hex(zeroblob(400000000)))", "limit of 64 MiB"),
-                            ("SELECT instr(hex(zeroblob(4000000)), hex(zeroblob(400000)) || '1')", "time limit"),
-                            ("WITH t0 AS (SELECT 1)" + "".join(f", t{i} AS (SELECT 1 FROM t{i-1} a, t{i-1} b)" for i in range(1, 25))
-                             + " SELECT 1 FROM t24 LIMIT 0", "the query exceeded"),
-                            ("ATTACH '/etc/passwd' AS p", "not authorized"), ("PRAGMA journal_mode=off", "not authorized")):
-            status, told = ask(one, "GET", f"/blog?sql={urllib.parse.quote(wrong)}")
-            assert status == 400 and says in told["error"], (wrong, told)
-        assert ask(one, "PUT", "/blog/until", {}, token=TOKEN)[0] == 200
-        ask(one, "PUT", "/blog/short?ttl=100ms", {"x": 1})
-        until("it has ended", lambda: ask(one, "GET", "/blog/short")[0] == 404)
-        for method, path, body, status, says in (
+        for wrong, message in (("SELECT fields('', 1, 2, 3)", "wrong number"), ("DELETE FROM kept", "not authorized"), (endless, "time limit"), ("SELEC", "syntax"),
+                               ("SELECT length(hex(zeroblob(400000000)))", "limit of 64 MiB"),
+                               ("SELECT instr(hex(zeroblob(4000000)), hex(zeroblob(400000)) || '1')", "time limit"),
+                               ("WITH t0 AS (SELECT 1)" + "".join(f", t{i} AS (SELECT 1 FROM t{i-1} a, t{i-1} b)" for i in range(1, 25))
+                                + " SELECT 1 FROM t24 LIMIT 0", "the query exceeded"),
+                               ("ATTACH '/etc/passwd' AS p", "not authorized"), ("PRAGMA journal_mode=off", "not authorized")):
+            status, report = http_request(one, "GET", f"/blog?sql={urllib.parse.quote(wrong)}")
+            assert status == 400 and message in report["error"], (wrong, report)
+        assert http_request(one, "PUT", "/blog/until", {}, token=TOKEN)[0] == 200
+        http_request(one, "PUT", "/blog/short?ttl=100ms", {"x": 1})
+        until("it has ended", lambda: http_request(one, "GET", "/blog/short")[0] == 404)
+        for method, path, body, status, message in (
                 ("PUT", "/blgo/a", {}, 404, "did you mean blog?"), ("PUT", "/blog/a", b'{"a": 1,}', 400, "column"),
                 ("PUT", "/blog/a", b'{"a": ' + b"[" * 2000 + b"]" * 2000 + b"}", 400, "32 levels"),
                 ("POST", "/blog", b'[{"put": "a", "row": {"a": 1, "\\u0061": 2}}]', 400, "duplicate"),
@@ -325,24 +325,24 @@ def test_over_http():
                 ("POST", "/blog", [{"put": "b", "row": {}}, {"get": "b"}], 400, "change 2"),
                 ("POST", "/blog", [{"delete": "a", "field": "x"}], 400, "change 1"),
                 ("GET", "/blog/a?version=no", None, 400, "version"), ("GET", "/blog/b", None, 404, "row b does not exist")):
-            told = ask(one, method, path, body)
-            assert told[0] == status and says in told[1]["error"], (method, path, told)
+            report = http_request(one, method, path, body)
+            assert report[0] == status and message in report[1]["error"], (method, path, report)
         # A row stays within its limits, however many changes it gets, and whatever else is in the request.
-        ask(one, "PUT", "/blog/full", {f"a{i}": i for i in range(1000)})
+        http_request(one, "PUT", "/blog/full", {f"a{i}": i for i in range(1000)})
         for changes in ([{"delete": "a"}, {"patch": "full", "row": {f"b{i}": i for i in range(1000)}}],
                         [{"delete": "a"}] + [{"patch": "a", "row": {f"x{i}": "x" * 250000}} for i in range(3)]):
-            status, told = ask(one, "POST", "/blog", changes)
-            assert status == 413 and "the limits are 1024 fields" in told["error"], told
-            assert ask(one, "GET", "/blog/a")[0] == 200 and len(ask(one, "GET", "/blog/full")[1]["row"]) == 1000
-        assert ask(one, "PUT", "/blog/full", b'{"x":[1e5' + b",1e5" * 120000 + b"]}")[0] == 413, "numbers that become longer"
-        assert ask(one, "PUT", "/blog/b?acks=3", {"x": 1})[0] == 200
-        assert ask(one, "PUT", "/blog/inbox:bob", {"x": 1}, token=BOB)[0] == 200
-        assert ask(one, "PUT", "/blog/user:ann", {"x": 1}, token=BOB)[0] == 403
-        assert ask(one, "PUT", "/blog/a", {"x": 1}, token="wrong")[0] == 401
-        assert [ask(one, method, "/blog/a", {"x": 1}, token=ONE_ROW)[0] for method in ("PUT", "POST")] == [200, 403]
+            status, report = http_request(one, "POST", "/blog", changes)
+            assert status == 413 and "the limits are 1024 fields" in report["error"], report
+            assert http_request(one, "GET", "/blog/a")[0] == 200 and len(http_request(one, "GET", "/blog/full")[1]["row"]) == 1000
+        assert http_request(one, "PUT", "/blog/full", b'{"x":[1e5' + b",1e5" * 120000 + b"]}")[0] == 413, "numbers that become longer"
+        assert http_request(one, "PUT", "/blog/b?acks=3", {"x": 1})[0] == 200
+        assert http_request(one, "PUT", "/blog/inbox:bob", {"x": 1}, token=BOB)[0] == 200
+        assert http_request(one, "PUT", "/blog/user:ann", {"x": 1}, token=BOB)[0] == 403
+        assert http_request(one, "PUT", "/blog/a", {"x": 1}, token="wrong")[0] == 401
+        assert [http_request(one, method, "/blog/a", {"x": 1}, token=ONE_ROW)[0] for method in ("PUT", "POST")] == [200, 403]
         assert not nodes[0].logged("changed over http"), "a line for each row"
         # A replica is removed while it takes writes: those that it has answered are with the others.
-        until("all have what it has", lambda: nodes[0].ask("store remove", "blog", "s2").returncode == 0)
+        until("all have what it has", lambda: nodes[0].cli("store remove", "blog", "s2").returncode == 0)
         run(nodes[0], "add", "blog", "s2")
         until("it is ready", lambda: nodes[1].facts().get("store.blog") == "ready")
         removed = threading.Event()
@@ -352,7 +352,7 @@ def test_over_http():
             for i in range(1000):
                 if removed.is_set():
                     break
-                if ask(other, "PUT", f"/blog/busy:{writer}:{i}", {})[0] == 200:
+                if http_request(other, "PUT", f"/blog/busy:{writer}:{i}", {})[0] == 200:
                     keys.append(f"busy:{writer}:{i}")
             return keys
 
@@ -360,11 +360,11 @@ def test_over_http():
             writers = [pool.submit(write_some, i) for i in range(8)]
             with contextlib.ExitStack() as stack:
                 stack.callback(removed.set)
-                until("others have its rows", lambda: nodes[0].ask("store remove", "blog", "s2").returncode == 0)
+                until("others have its rows", lambda: nodes[0].cli("store remove", "blog", "s2").returncode == 0)
             written = {(key,) for writer in writers for key in writer.result()}
         until("all are there", lambda: written <= set(own_keys(nodes[0])), 5)
         # SQL tools read the same rows from the file, and a start restores a missing view.
-        listed = {item["key"]: item["row"] for item in ask(one, "GET", "/blog")[1]["rows"]}
+        listed = {item["key"]: item["row"] for item in http_request(one, "GET", "/blog")[1]["rows"]}
         assert len(listed) > 15 and own_rows(nodes[0]) == listed
         nodes[0].stop()
         file, = (nodes[0].data / "store").glob("blog-*.db")
@@ -374,8 +374,8 @@ def test_over_http():
         until("the view is there again", lambda: own_rows(nodes[0]) == listed)
         run(nodes[1], "drop", "blog", "--yes")
         run(nodes[1], "create", "blog")
-        until("there is another one", lambda: ask(other, "GET", "/blog")[0] == 200)
-        assert "read all rows again" in ask(other, "GET", f"/blog?since={last['version']}")[1]["error"]
+        until("there is another one", lambda: http_request(other, "GET", "/blog")[0] == 200)
+        assert "read all rows again" in http_request(other, "GET", f"/blog?since={last['version']}")[1]["error"]
 
 
 class Stream:
@@ -409,21 +409,21 @@ def test_following():
         nodes = three(cluster, http=ports)
         one, other = ports[:2]
         run(nodes[0], "create", "blog")
-        until("it is there", lambda: ask(one, "PUT", "/blog/inbox:bob:1", {"x": 1})[0] == 200)
-        ask(one, "PUT", "/blog/inbox:eve:1", {"x": 1})
-        until("both have it", lambda: ask(other, "GET", "/blog/inbox:eve:1")[0] == 200)
+        until("it is there", lambda: http_request(one, "PUT", "/blog/inbox:bob:1", {"x": 1})[0] == 200)
+        http_request(one, "PUT", "/blog/inbox:eve:1", {"x": 1})
+        until("both have it", lambda: http_request(other, "GET", "/blog/inbox:eve:1")[0] == 200)
         bob, row_of_bob = Stream(other, "/blog?prefix=inbox:bob:"), Stream(other, "/blog/inbox:bob:1")
         assert [bob.next(), bob.next()] == [("inbox:bob:1", {"x": 1}), "live"]
         assert [row_of_bob.next(), row_of_bob.next()] == [("inbox:bob:1", {"x": 1}), "live"]
-        ask(one, "PUT", "/blog/inbox:eve:2", {"x": 2})
+        http_request(one, "PUT", "/blog/inbox:eve:2", {"x": 2})
         start = time.monotonic()
-        ask(one, "PUT", "/blog/inbox:bob:2", {"x": 2})
+        http_request(one, "PUT", "/blog/inbox:bob:2", {"x": 2})
         assert bob.next() == ("inbox:bob:2", {"x": 2})
         print(f"followed after {(time.monotonic() - start) * 1000:.1f} ms")
         last = bob.id
         bob.answer.close()
-        ask(one, "DELETE", "/blog/inbox:bob:1")
-        ask(one, "PUT", "/blog/inbox:bob:3", {"x": 3})
+        http_request(one, "DELETE", "/blog/inbox:bob:1")
+        http_request(one, "PUT", "/blog/inbox:bob:3", {"x": 3})
         assert row_of_bob.next() == ("inbox:bob:1", None)
         try:
             assert not Stream(one, "/blog", "x" * 4100), "no message has room for such an id"
@@ -434,16 +434,16 @@ def test_following():
         while (event := again.next()) != "live":
             seen.update([event])
         assert seen.get("inbox:bob:1", "") is None and seen["inbox:bob:3"] == {"x": 3}, seen
-        ask(other, "PUT", "/blog/inbox:bob:4", {"x": 4})
+        http_request(other, "PUT", "/blog/inbox:bob:4", {"x": 4})
         assert again.next() == ("inbox:bob:4", {"x": 4})
         nodes[2].kill()  # it may have prolonged the next row, which is not deleted before it is back
-        ask(other, "PUT", "/blog/inbox:bob:5?ttl=1s", {"x": 5})
+        http_request(other, "PUT", "/blog/inbox:bob:5?ttl=1s", {"x": 5})
         assert again.next()[0] == "inbox:bob:5" and again.next() == ("inbox:bob:5", None)
         # A long list begins with its end; a row has nothing to do with those whose keys begin like its own.
         for key, text in ("a", "x"), ("a1", "x" * 500000), ("a2", "x" * 500000):
-            ask(one, "PUT", f"/blog/{key}", {"x": text})
+            http_request(one, "PUT", f"/blog/{key}", {"x": text})
         def read_end():
-            end = ask(one, "GET", "/blog?prefix=a&last=2")[1]
+            end = http_request(one, "GET", "/blog?prefix=a&last=2")[1]
             return [item["key"] for item in end["rows"]] == ["a2"] and end["more"]
         until("of the end what is newest", read_end)  # another replica may have written it
         for path, last, wanted in (("/blog?prefix=inbox:bob:&last=1", None, ["inbox:bob:4", "live"]),
@@ -455,21 +455,21 @@ def test_following():
             assert not any(last for event, last in seen if event == "reset"), "who loses the stream now would miss the rows"
             stream.answer.close()
         # More than an answer has room for, or what a replica has lost: the client is told before the stream ends.
-        ask(one, "POST", "/blog", [{"put": f"large:{i}", "row": {"x": "x" * 480000}} for i in range(2)])
+        http_request(one, "POST", "/blog", [{"put": f"large:{i}", "row": {"x": "x" * 480000}} for i in range(2)])
         assert b"\nevent: reset\n" in again.answer.read()
         # The same where the last row that was looked at makes the answer larger than a message may be.
         for i in range(3):
-            version = ask(one, "PUT", f"/blog/photo:{i}?acks=2", {"x": "x" * 400000})[1]["version"]
+            version = http_request(one, "PUT", f"/blog/photo:{i}?acks=2", {"x": "x" * 400000})[1]["version"]
         photos = Stream(one, "/blog/a")
         assert [photos.next(), photos.next()] == [("a", {"x": "x"}), "live"]
-        ask(one, "POST", "/blog", [{"patch": f"photo:{i}", "row": {"seen": True}} for i in range(3)])
-        until("changes are refused as too many", lambda: ask(one, "GET", f"/blog?since={version}")[0] == 410)
+        http_request(one, "POST", "/blog", [{"patch": f"photo:{i}", "row": {"seen": True}} for i in range(3)])
+        until("changes are refused as too many", lambda: http_request(one, "GET", f"/blog?since={version}")[0] == 410)
         assert photos.next() == "reset"
         photos.answer.close()
         # While the rows of a first stream are sought, others are written, and another stream begins.
         fields = {f"f{i}": i for i in range(30)}
         for start in range(0, 10000, 1000):
-            ask(other, "POST", "/blog", [{"put": f"many:{i}", "row": fields | {"x": i}} for i in range(start, start + 1000)])
+            http_request(other, "POST", "/blog", [{"put": f"many:{i}", "row": fields | {"x": i}} for i in range(start, start + 1000)])
         for stream in again, row_of_bob:
             stream.answer.close()
         until("they have ended", lambda: nodes[1].facts()["http.connections"] == "0")
@@ -479,11 +479,11 @@ def test_following():
             start = time.monotonic()
             while time.monotonic() < start + 0.3 and not slow.done():
                 x += 1
-                ask(other, "PUT", "/blog/many:new", {"x": x})
+                http_request(other, "PUT", "/blog/many:new", {"x": x})
             second = Stream(other, "/blog/many:new")
             assert second.next() == ("many:new", {"x": x})
             first = slow.result()
-            ask(other, "PUT", "/blog/many:newer", {})
+            http_request(other, "PUT", "/blog/many:newer", {})
             seen = []
             while ("many:newer", {}) not in seen:
                 seen.append(first.next())
@@ -505,28 +505,28 @@ def test_faults_are_told():
             return subprocess.run([HIVEMIND, "store", "import", "blog", "--socket", nodes[0].socket], capture_output=True,
                                   text=True, input="".join(json.dumps(change) + "\n" for change in changes)).stderr
         run(nodes[0], "create", "blog")
-        until("it is there", lambda: "of 3" in nodes[0].ask("store set", "blog", "a", "x=1").stdout)
+        until("it is there", lambda: "of 3" in nodes[0].cli("store set", "blog", "a", "x=1").stdout)
         take([{"put": f"large{i}", "row": {"t": "x" * 400000}} for i in range(30)])
         with open(small / "filler", "wb") as file:
             file.write(bytes(os.statvfs(small).f_bavail * os.statvfs(small).f_frsize - (11 << 20)))
         until("it refuses writes", lambda: "disk of this replica is full"
-              in nodes[0].ask("store set", "blog", "a", "x=2").stderr)
+              in nodes[0].cli("store set", "blog", "a", "x=2").stderr)
         until("status says so", lambda: "no space left on disk" in run(nodes[0], "status", "blog"))
-        assert "the disk is full" in nodes[0].ask("status").stdout, nodes[0].ask("status")
+        assert "the disk is full" in nodes[0].cli("status").stdout, nodes[0].cli("status")
         assert not take([{"delete": f"large{i}"} for i in range(30)])
         assert "saved on" in run(nodes[0], "set", "blog", "a", "x=2")
-        until("there is room again", lambda: "the disk is full" not in nodes[0].ask("status").stdout)
+        until("there is room again", lambda: "the disk is full" not in nodes[0].cli("status").stdout)
         unknown = ([{"delete": f"{i}-{j}-" + "k" * 1000} for j in range(1000)] for i in range(99))
         until("deletions leave room for the log", lambda: "delete fewer rows" in take(next(unknown)))
         assert os.statvfs(small).f_bavail * os.statvfs(small).f_frsize > 2 << 20
         with contextlib.suppress(OSError), open(small / "rest", "wb", 0) as file:
             while file.write(bytes(4096)):
                 pass
-        assert ask(ports[1], "PUT", "/blog/b?acks=3", {"x": 2})[1]["acks"] == 2
+        assert http_request(ports[1], "PUT", "/blog/b?acks=3", {"x": 2})[1]["acks"] == 2
         assert row(nodes[0], "b"), "a replica that cannot save a row asks another one for it"
         os.truncate(small / "data" / "reserve.new", 10 << 20)  # as when the log needs a further segment
-        assert nodes[1].ask("emit", "any").returncode == 0
-        until("status names the log's reserve", lambda: "has used 6 of its 16 MiB" in nodes[0].ask("status").stdout)
+        assert nodes[1].cli("emit", "any").returncode == 0
+        until("status names the log's reserve", lambda: "has used 6 of its 16 MiB" in nodes[0].cli("status").stdout)
 
 
 @pytest.mark.namespaces("net")
@@ -537,11 +537,11 @@ def test_each_side_writes():
         stack.callback(net.close)
         a, b, c = three(cluster, net)
         run(a, "create", "blog")
-        until("it is there", lambda: "of 3" in a.ask("store set", "blog", "user:ann", "name=Ann", "mail=a@x").stdout)
+        until("it is there", lambda: "of 3" in a.cli("store set", "blog", "user:ann", "name=Ann", "mail=a@x").stdout)
         until("all have it", lambda: all(row(node, "user:ann") for node in (a, b, c)))
         around_c = [(0, 2), (1, 2), (2, 0), (2, 1)]
         net.cut(around_c)
-        until("one replica saves alone", lambda: "saved on 1 of 3" in c.ask("store set", "blog", "user:ann", "mail=c@x").stdout)
+        until("one replica saves alone", lambda: "saved on 1 of 3" in c.cli("store set", "blog", "user:ann", "mail=c@x").stdout)
         run(a, "set", "blog", "user:ann", "name=Anna")
         run(a, "set", "blog", "left", "x:=1")
         run(c, "set", "blog", "right", "x:=1")
@@ -556,7 +556,7 @@ def test_each_side_writes():
         assert row(b, "user:ann") == {"mail": "c@x", "name": "Anna"}
         assert row(a, "right") and row(c, "left") and row(b, "c2999") == {"i": 2999}
         net.cut(around_c)
-        until("one replica saves alone", lambda: "saved on 1 of 3" in c.ask("store set", "blog", "alone", "x=1").stdout)
+        until("one replica saves alone", lambda: "saved on 1 of 3" in c.cli("store set", "blog", "alone", "x=1").stdout)
         # `remove` lowers the replica count only if the node is a member, so it must not race with the failure detector.
         until("s3 has failed", lambda: a.members() == ["s1", "s2"])
         run(a, "remove", "blog", "s3")
@@ -569,13 +569,13 @@ def test_each_side_writes():
         net.heal()
         until("what it had alone is kept", lambda: any(
             '{"patch":"alone"' in file.read_text() for file in c.data.glob("store/*.aside")))
-        until("its status names that file", lambda: "&& hivemind store import blog" in c.ask("status").stdout)
+        until("its status names that file", lambda: "&& hivemind store import blog" in c.cli("status").stdout)
         until("it is one too many", lambda: not list(c.data.glob("store/blog-*.db")))
         run(a, "create", "few", "--replicas", "2")
         nodes = {node.name: (i, node) for i, node in enumerate((a, b, c))}
         (first, keeps), (_, other) = (nodes.pop(replica["node"]) for replica in a.json("store status", "few")[0]["replicas"])
         (third, passes_on), = nodes.values()
-        until("both have a row", lambda: "on 2 of 2" in passes_on.ask("store set", "few", "k", "v:=1").stdout)
+        until("both have a row", lambda: "on 2 of 2" in passes_on.cli("store set", "few", "k", "v:=1").stdout)
         net.cut([(first, third), (third, first)])
         run(passes_on, "set", "few", "k", "v:=2")  # another replica is asked when the first one does not answer
         run(other, "set", "few", "k", "v:=3")
@@ -595,11 +595,11 @@ def test_the_first_replica_starts_again():
         run(a, "set", "blog", "first", "x:=1")
         for node in b, c:
             node.start()
-            until(f"{node.name} has a copy", lambda node=node: a.ask("store add", "blog", node.name).returncode == 0)
-        until("all have it", lambda: "of 3" in a.ask("store set", "blog", "second", "x:=1").stdout and all(row(node, "second") for node in (b, c)))
+            until(f"{node.name} has a copy", lambda node=node: a.cli("store add", "blog", node.name).returncode == 0)
+        until("all have it", lambda: "of 3" in a.cli("store set", "blog", "second", "x:=1").stdout and all(row(node, "second") for node in (b, c)))
         until("there are three voters", lambda: [one["voter"] for one in b.json("control status")["nodes"]] == [True] * 3)
         a.kill()
-        until("the others go on", lambda: b.ask("store set", "blog", "late", "x:=1").returncode == 0)
+        until("the others go on", lambda: b.cli("store set", "blog", "late", "x:=1").returncode == 0)
         until("it is back", a.start().is_healthy)
         run(a, "set", "blog", "after", "x:=1")
         until("all have what came after", lambda: all(row(node, "after") for node in (b, c)))
@@ -623,18 +623,18 @@ def test_a_slow_line():
         stack.callback(net.close)
         a, b, c = three(cluster, net)
         run(a, "create", "blog")
-        until("all have it", lambda: "of 3" in a.ask("store set", "blog", "first", "x=1").stdout and own_keys(c))
+        until("all have it", lambda: "of 3" in a.cli("store set", "blog", "first", "x=1").stdout and own_keys(c))
         later = time.time() * 1000
         until("a follows all, and makes writes itself", lambda: all(
             replica["last_contact_ms"] > later for replica in a.json("store status", "blog")[0]["replicas"]))
-        net.places[2].slow()
+        net.namespaces[2].slow()
         photo = cluster.dir / "photo"
         photo.write_bytes(os.urandom(350000))
-        before = net.places[2].received()
+        before = net.namespaces[2].received()
         for i in range(2):
             run(a, "set", "blog", f"photo:{i}", f"jpg=@{photo}")
         until("the slow site has them", lambda: len(own_keys(c)) == 3)
-        received = net.places[2].received() - before
+        received = net.namespaces[2].received() - before
         assert received < 3 * photo.stat().st_size * 4 / 3, f"{received} bytes came, so a photo came twice"
         assert not a.logged("reported gone") and not b.logged("reported gone")
 
@@ -671,7 +671,7 @@ def test_a_disk_that_is_lost():
         a, b, c = three(cluster, env={"LD_PRELOAD": str(CLOCK_LIBRARY), "HIVEMIND_CLOCK": str(clock),
                                       "ASAN_OPTIONS": "verify_asan_link_order=0"})
         run(a, "create", "blog")
-        until("it is there", lambda: "of 3" in a.ask("store set", "blog", "first", "x:=1").stdout)
+        until("it is there", lambda: "of 3" in a.cli("store set", "blog", "first", "x:=1").stdout)
         until("all have it", lambda: all(row(node, "first") for node in (a, b, c)))
         c.kill()
         older = cluster.dir / "older"
@@ -683,8 +683,8 @@ def test_a_disk_that_is_lost():
         until("the other one has the question", lambda: "question" in run(b, "list", "blog", "timeline:"))
         clock.write_text("0")  # now they are slow, and who answers here still stands behind
         assert append(b, "answer")
-        told = run(b, "list", "blog", "timeline:")
-        assert 0 < told.find("question") < told.find("answer"), told
+        message = run(b, "list", "blog", "timeline:")
+        assert 0 < message.find("question") < message.find("answer"), message
         c.start()
         until("it has caught up", lambda: row(c, "second") and not row(c, "first"))
         run(c, "set", "blog", "third", "x:=3")
@@ -707,7 +707,7 @@ def test_a_disk_that_is_lost():
         with open(file, "r+b") as damaged:
             damaged.seek(4096)
             damaged.write(b"no database" * 300000)
-        until("that is seen while it runs", lambda: c.ask("store set", "blog", f"large:{time.time_ns() % 20}", "x=1")
+        until("that is seen while it runs", lambda: c.cli("store set", "blog", f"large:{time.time_ns() % 20}", "x=1")
               and file.with_name(f"{file.name}.damaged").stat().st_size > 5e6)
         until("its own reads have all rows", lambda: len(own_keys(c)) == len(own_keys(a)) and exported(a) == exported(c) != [])
         run(a, "remove", "blog", "s3")
@@ -724,13 +724,13 @@ def test_a_disk_that_is_lost():
         assert "dataset blog does not exist" in run(b, "get", "blog", "second", code=3)
         for name in ("d1", "d2", "d3", "d4"):  # whoever is slower hears what is there, not that his write was late
             with ThreadPoolExecutor(3) as pool:
-                said = sorted(done.stderr for done in pool.map(lambda node, name=name: node.ask("store create", name), (a, b, c)))
-            assert [f"dataset {name} already exists" in one for one in said] == [False, True, True], said
+                output = sorted(done.stderr for done in pool.map(lambda node, name=name: node.cli("store create", name), (a, b, c)))
+            assert [f"dataset {name} already exists" in one for one in output] == [False, True, True], output
         run(a, "create", "lone", "--replicas", "1")
         has_it = next(node for node in (a, b, c) if f" {node.name} " in run(node, "status", "lone"))
         other = next(node for node in (a, b, c) if node is not has_it)
         assert "dataset lone" not in hivemind("doctor", "-c", other.file).stdout
-        until("it is the last one", lambda: "dataset lone is on no other machine" in has_it.ask("leave").stderr)
+        until("it is the last one", lambda: "dataset lone is on no other machine" in has_it.cli("leave").stderr)
         run(has_it, "set", "lone", "k", "v:=1")
         for is_dropped in False, True:
             has_it.kill()
@@ -744,7 +744,7 @@ def test_a_disk_that_is_lost():
             until("the row is there", lambda: row(other, "k", "lone") or is_dropped)
         until("the machine names its file", lambda: "dataset lone: a leftover file" in hivemind("doctor", "-c", has_it.file).stdout)
         file, = (has_it.data / "store").glob("lone-*.db")
-        fix = next(line.partition("; ")[2] for line in has_it.ask("status").stdout.splitlines() if str(file) in line)
+        fix = next(line.partition("; ")[2] for line in has_it.cli("status").stdout.splitlines() if str(file) in line)
         (cluster.dir / "hivemind").write_text(f"#!/bin/sh\nexec {HIVEMIND} \"$@\" --socket {other.socket}\n")
         (cluster.dir / "hivemind").chmod(0o755)
         (cluster.dir / "rm").symlink_to(shutil.which("rm"))
@@ -761,7 +761,7 @@ def test_a_disk_that_is_lost():
 def test_damage_that_only_reads_meet():
     with Cluster() as cluster:
         a = cluster.add("s1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
-        until("it has a dataset", lambda: a.ask("store create", "blog").returncode == 0)
+        until("it has a dataset", lambda: a.cli("store create", "blog").returncode == 0)
         lines = "".join(json.dumps({"put": f"k{i}", "row": {"x": f"text {i}." * 20}}) + "\n" for i in range(500))
         subprocess.run([HIVEMIND, "store", "import", "blog", "--socket", a.socket], input=lines, text=True, env=ENVIRONMENT, check=True)
         a.kill()
@@ -777,7 +777,7 @@ def test_damage_that_only_reads_meet():
             until("it tells", lambda: "file is corrupt" in a.facts().get("failing dataset blog", ""))
             reader.kill()
         until("the file is put aside", file.with_name(f"{file.name}.damaged").exists)
-        dropped = a.ask("store drop", "blog", "--yes")
+        dropped = a.cli("store drop", "blog", "--yes")
         assert dropped.returncode == 0, dropped.stderr
 
 
@@ -786,9 +786,9 @@ def test_damage_while_the_other_replica_is_away():
         ports = free_ports(2)
         a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
         b = cluster.add("s2", ports[1], "store", f"join: [127.0.0.1:{ports[0]}]\n").start()
-        until("both are there", lambda: a.ask("members").stdout.count("alive") == 2)
-        until("they have a dataset", lambda: a.ask("store create", "blog").returncode == 0)
-        until("both have the row", lambda: "2 of 2" in a.ask("store set", "blog", "k", "x:=1").stdout)
+        until("both are there", lambda: a.cli("members").stdout.count("alive") == 2)
+        until("they have a dataset", lambda: a.cli("store create", "blog").returncode == 0)
+        until("both have the row", lambda: "2 of 2" in a.cli("store set", "blog", "k", "x:=1").stdout)
         b.kill()
         a.kill()
         file, = (a.data / "store").glob("blog-*.db")
@@ -802,7 +802,7 @@ def test_damage_while_the_other_replica_is_away():
         a.kill()
         a.start()
         until("it has the dataset", lambda: "store.blog" in a.facts())
-        assert "no replica" in a.ask("store get", "blog", "k").stderr
+        assert "no replica" in a.cli("store get", "blog", "k").stderr
         assert a.facts()["store.blog"] == "not ready", "the new file is empty, and must not answer"
         assert "waiting for a copy" in a.facts().get("failing dataset blog", "")
         b.start()
@@ -816,11 +816,11 @@ def test_names_of_files_are_no_commands():
     with Cluster() as cluster:
         data = cluster.dir / "a; b"
         node = cluster.add("s1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n", data=data).start()
-        until("a dataset is made", lambda: node.ask("store create", "blog").returncode == 0)
+        until("a dataset is made", lambda: node.cli("store create", "blog").returncode == 0)
         run(node, "set", "blog", "k", "v:=1")
         (data / "store" / "$(reboot)-1.aside").touch()
-        said = node.facts()["failing dataset $(reboot)"]
-        assert f"; f='{data}/store/$(reboot)-1.aside' && " in said and "import '$(reboot)' <" in said, said
+        output = node.facts()["failing dataset $(reboot)"]
+        assert f"; f='{data}/store/$(reboot)-1.aside' && " in output and "import '$(reboot)' <" in output, output
 
 
 def test_one_stands_in():
@@ -835,13 +835,13 @@ def test_one_stands_in():
             until("it is healthy", nodes[-1].is_healthy)
         run(nodes[0], "create", "blog")
         for node in nodes[0], *nodes[3:]:
-            node.ask("store add", "blog", node.name)
+            node.cli("store add", "blog", node.name)
 
         def replicas(since_ms=0):
-            told = nodes[0].json("store status", "blog")[0]["replicas"]
-            return [replica["node"] for replica in told if replica.get("last_contact_ms", since_ms) >= since_ms]
+            report = nodes[0].json("store status", "blog")[0]["replicas"]
+            return [replica["node"] for replica in report if replica.get("last_contact_ms", since_ms) >= since_ms]
         for node in nodes[1:3]:
-            until("others have all", lambda node=node: node.name not in replicas() or nodes[0].ask("store remove", "blog", node.name).returncode == 0)
+            until("others have all", lambda node=node: node.name not in replicas() or nodes[0].cli("store remove", "blog", node.name).returncode == 0)
         had = replicas()
         nodes[5].kill()
         for seconds in range(350, 1500, 350):
@@ -856,12 +856,12 @@ def test_a_clock_that_is_ahead():
     with Cluster() as cluster:
         a, _, c = three(cluster)
         run(a, "create", "blog")
-        until("it is there", lambda: "of 3" in a.ask("store set", "blog", "first", "x:=1").stdout)
+        until("it is there", lambda: "of 3" in a.cli("store set", "blog", "first", "x:=1").stdout)
         assert c.stop() == 0
         clock = cluster.dir / "clock"
         clock.write_text("3600")
         c.start({"LD_PRELOAD": str(CLOCK_LIBRARY), "HIVEMIND_CLOCK": str(clock), "ASAN_OPTIONS": "verify_asan_link_order=0"})
-        until("it is refused", lambda: "the other replicas reject" in c.ask("status").stdout)
-        until("it writes alone", lambda: "on 1 of 3" in c.ask("store set", "blog", "alone", "x:=1").stdout)
+        until("it is refused", lambda: "the other replicas reject" in c.cli("status").stdout)
+        until("it writes alone", lambda: "on 1 of 3" in c.cli("store set", "blog", "alone", "x:=1").stdout)
         until("that lasts", lambda: any(one["delay_ms"] > 12000 for one in a.json("store status", "blog")[0]["replicas"]))
         assert "not replicated yet" in run(a, "remove", "blog", "s3", code=1)

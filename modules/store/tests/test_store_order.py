@@ -5,7 +5,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
-from test_store import CLOCK_LIBRARY, TOKEN, ask, own_rows
+from test_store import CLOCK_LIBRARY, TOKEN, http_request, own_rows
 
 
 def start(node, clock_offset_s=0):
@@ -26,7 +26,7 @@ def write(node, *changes):
 
 
 def write_over_http(node, method, key, row=None):
-    until(f"{method} {key} is acknowledged", lambda: ask(node.http_port, method, f"/blog/{key}", row)[0] in (200, 202))
+    until(f"{method} {key} is acknowledged", lambda: http_request(node.http_port, method, f"/blog/{key}", row)[0] in (200, 202))
 
 
 def create_dataset(cluster, role="store"):
@@ -34,7 +34,7 @@ def create_dataset(cluster, role="store"):
     ports = free_ports(5)
     front = start(cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n"))
     replicas = [start(cluster.add(f"s{i}", ports[i], "store", f"join: [127.0.0.1:{ports[0]}]\n")) for i in (1, 2)]
-    until("the dataset exists", lambda: replicas[1].ask("store create", "blog", "--replicas", "2").returncode == 0)
+    until("the dataset exists", lambda: replicas[1].cli("store create", "blog", "--replicas", "2").returncode == 0)
     settings = f"join: [127.0.0.1:{ports[0]}]\n"
     if role == "http":
         tokens = front.dir / "tokens"
@@ -130,7 +130,7 @@ def test_a_discarded_write_does_not_block_its_row():
         # A third store node could become a temporary replica after the clock jump, and keep the write.
         _, node, other = create_dataset(cluster, "host")
         (node.dir / "clock").write_text("3600")
-        until("the replica is rejected", lambda: "the other replicas reject" in node.ask("status").stdout)
+        until("the replica is rejected", lambda: "the other replicas reject" in node.cli("status").stdout)
         write(node, {"put": "row", "row": {"v": 1}})
         (node.dir / "clock").write_text("0")
         until("the write is discarded", lambda: "row" not in own_rows(node))

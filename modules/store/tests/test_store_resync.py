@@ -17,7 +17,7 @@ def test_an_image_from_when_it_had_the_only_replica():
         ports = free_ports(3)
         a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
         b, c = (cluster.add(f"s{i + 1}", ports[i], "control, store", f"join: [127.0.0.1:{ports[0]}]\n") for i in (1, 2))
-        until("it has a dataset", lambda: a.ask("store create", "blog").returncode == 0)
+        until("it has a dataset", lambda: a.cli("store create", "blog").returncode == 0)
         run(a, "set", "blog", "early", "x:=1")
         a.stop()
         shutil.copytree(a.data, cluster.dir / "image")
@@ -26,26 +26,26 @@ def test_an_image_from_when_it_had_the_only_replica():
         until("three vote", lambda: all(node.facts().get("control.voters") == "3" for node in (b, c)))
         for node in b, c:
             run(a, "add", "blog", node.name)
-        until("it takes a write", lambda: a.ask("store set", "blog", "late", "x:=2").returncode == 0)
+        until("it takes a write", lambda: a.cli("store set", "blog", "late", "x:=2").returncode == 0)
         until("all have the rows", lambda: all("late" in own_rows(node) for node in (b, c)))
         a.kill()
         shutil.rmtree(a.data)
         shutil.move(cluster.dir / "image", a.data)
         a.start()
-        until("it goes on alone", lambda: a.ask("store set", "blog", "astray", "x:=3").returncode == 0)
-        until("it gives way", lambda: a.ask("control rejoin", "--yes").returncode == 0)
+        until("it goes on alone", lambda: a.cli("store set", "blog", "astray", "x:=3").returncode == 0)
+        until("it gives way", lambda: a.cli("control rejoin", "--yes").returncode == 0)
         until("all are equal", lambda: own_rows(a) == own_rows(b) == own_rows(c) != {})
         assert sorted(own_rows(a)) == ["early", "late"], own_rows(a)
         aside, = (a.data / "store").glob("*.aside")
         assert json.loads(aside.read_text()) == {"patch": "astray", "row": {"x": 3}}
         before, = (a.data / "store").glob("*.before")
         assert sorted(line.get("put") or line["patch"] for line in map(json.loads, before.read_text().splitlines())) == ["astray", "early"]
-        until("it gives its replica away", lambda: a.ask("store remove", "blog", a.name).returncode == 0)
+        until("it gives its replica away", lambda: a.cli("store remove", "blog", a.name).returncode == 0)
         until("its file goes", lambda: not list((a.data / "store").glob("*.db")))
         a.stop()  # a thread of its own removes the rest
         assert before.exists(), "so a machine that has returned goes, too, where the dataset has enough copies"
         a.start()
-        until("it is dropped", lambda: b.ask("store drop", "blog", "--yes").returncode == 0)
+        until("it is dropped", lambda: b.cli("store drop", "blog", "--yes").returncode == 0)
         until("it goes with the dataset", lambda: not before.exists())
 
 
@@ -55,19 +55,19 @@ def test_a_resync_waits_for_its_backup():
     with Cluster() as cluster, contextlib.closing(namespaces.Net(3)) as net:
         a, _, c = three(cluster, net)
         run(a, "create", "blog")
-        until("all replicas are ready", lambda: "of 3" in a.ask("store set", "blog", "shared", "x=1").stdout and own_rows(c))
+        until("all replicas are ready", lambda: "of 3" in a.cli("store set", "blog", "shared", "x=1").stdout and own_rows(c))
         file, = (c.data / "store").glob("blog-*.db")
         aside = file.with_name(f"{file.name}.aside")
         aside.mkdir()
         net.cut([(0, 2), (1, 2), (2, 0), (2, 1)])
-        until("one replica saves the row", lambda: "saved on 1 of 3" in c.ask("store set", "blog", "alone", "x=1").stdout)
+        until("one replica saves the row", lambda: "saved on 1 of 3" in c.cli("store set", "blog", "alone", "x=1").stdout)
         until("s3 has failed", lambda: a.members() == ["s1", "s2"])
         run(a, "remove", "blog", "s3")
         net.heal()
         until("the resync has started or failed", lambda: c.logged("cannot back up dataset") or list(own_rows(c)) == ["shared"])
         assert "alone" in own_rows(c), "the only copy of an acknowledged row was deleted"
-        assert "cannot be saved (Is a directory)" in c.ask("status").stdout, c.ask("status")
+        assert "cannot be saved (Is a directory)" in c.cli("status").stdout, c.cli("status")
         aside.rmdir()
         until("the resync has finished", lambda: "alone" not in own_rows(c))
         assert json.loads(aside.read_text()) == {"patch": "alone", "row": {"x": "1"}}
-        until("the error is cleared", lambda: "cannot be saved" not in c.ask("status").stdout)
+        until("the error is cleared", lambda: "cannot be saved" not in c.cli("status").stdout)

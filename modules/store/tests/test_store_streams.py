@@ -1,7 +1,7 @@
 """Role store: several followers of a dataset at one node."""
 
 from cluster import Cluster, free_ports, until
-from test_store import Stream, ask, run, three
+from test_store import Stream, http_request, run, three
 
 
 def test_client_that_does_not_read():
@@ -11,18 +11,18 @@ def test_client_that_does_not_read():
         nodes = three(cluster, http=ports)
         port = ports[0]
         run(nodes[0], "create", "news")
-        until("it is there", lambda: ask(port, "PUT", "/news/flag", {"x": 0})[0] == 200)
+        until("it is there", lambda: http_request(port, "PUT", "/news/flag", {"x": 0})[0] == 200)
         asleep = Stream(port, "/news")
         for x in 1, 2:
             awake, leaving = Stream(port, "/news/flag"), Stream(port, "/news/flag")
             assert [awake.next(), awake.next()] == [("flag", {"x": x - 1}), "live"]
             for i in range(20):  # more than the sockets hold
-                ask(port, "PUT", "/news/large", {"x": f"{x}{i:03}" * 75000})
-                ask(port, "PUT", "/news/flag", {"i": i})
+                http_request(port, "PUT", "/news/large", {"x": f"{x}{i:03}" * 75000})
+                http_request(port, "PUT", "/news/flag", {"i": i})
                 while awake.next() != ("flag", {"i": i}):
                     pass
             leaving.answer.close()
-            ask(port, "PUT", "/news/flag", {"x": x})
+            http_request(port, "PUT", "/news/flag", {"x": x})
             while awake.next() != ("flag", {"x": x}):
                 pass
             awake.answer.close()

@@ -46,10 +46,10 @@ class Observer:
         self.thread.start()
 
     def run(self):
-        asked = 0
+        last_request = 0
         while not self.ends:
-            if time.monotonic() >= asked + 0.01:
-                asked = time.monotonic()
+            if time.monotonic() >= last_request + 0.01:
+                last_request = time.monotonic()
                 self.socket.send(self.question)
             with contextlib.suppress(TimeoutError):
                 packet = self.socket.recv(100)
@@ -112,7 +112,7 @@ def addresses(node):
 
 
 def remove(node, address):
-    done = node.ask("vip remove", address)
+    done = node.cli("vip remove", address)
     assert done.returncode == 0, done
 
 
@@ -124,18 +124,18 @@ def serve(node, cluster, stack):
         stack.callback(node.web.kill)
 
 
-def begin(cluster, stack, count=3, barred=(), more="", roles="host, http, vip"):
+def begin(cluster, stack, count=3, unprivileged=(), more="", roles="host, http, vip"):
     """A control node, and hosts w1, w2 .. with the role, and `more` in their configurations."""
     net = namespaces.Net(count + 1)
     stack.callback(net.close)
     net.add("10.9.0.254/24")
-    control = cluster.add("c1", PORT, "control", "control: {bootstrap: true}\n", host=net.places[0].address)
-    text = f"join: [{net.places[0].address}]\nservices: [{{name: web, port: 80, check: {{http: /, interval: 500ms, fall: 1, rise: 1}}}}]\n{more}"
-    hosts = [cluster.add(f"w{i}", PORT, roles, text, host=net.places[i].address)
+    control = cluster.add("c1", PORT, "control", "control: {bootstrap: true}\n", host=net.namespaces[0].address)
+    text = f"join: [{net.namespaces[0].address}]\nservices: [{{name: web, port: 80, check: {{http: /, interval: 500ms, fall: 1, rise: 1}}}}]\n{more}"
+    hosts = [cluster.add(f"w{i}", PORT, roles, text, host=net.namespaces[i].address)
              for i in range(1, count + 1)]
-    for node, place in zip([control, *hosts], net.places):
-        node.inside = [*place.inside, "env", f"RUNTIME_DIRECTORY={cluster.dir}"] + (["setpriv", "--bounding-set=-net_admin"] if node.name in barred else [])
-        node.number = net.places.index(place)
+    for node, netns in zip([control, *hosts], net.namespaces):
+        node.inside = [*netns.inside, "env", f"RUNTIME_DIRECTORY={cluster.dir}"] + (["setpriv", "--bounding-set=-net_admin"] if node.name in unprivileged else [])
+        node.number = net.namespaces.index(netns)
         node.web = None
         serve(node, cluster, stack)
         node.start()
@@ -167,14 +167,14 @@ def test_holder_fails():
 
         for node in hosts:  # the first by hash may not be the one that has the network
             subprocess.run([*node.inside, "ip", "address", "add", f"10.7.{node.number}.1/24", "dev", "eth0"], check=True)
-            done = control.ask("vip add", f"10.7.{node.number}.9", "--service", "web")
+            done = control.cli("vip add", f"10.7.{node.number}.9", "--service", "web")
             assert f"is on {node.name} " in done.stdout, done
             remove(control, f"10.7.{node.number}.9")
-        assert control.ask("vip add", VIP, "--service", "web").returncode == 0
+        assert control.cli("vip add", VIP, "--service", "web").returncode == 0
         first = holder(control, hosts)
         until("all know who has it", lambda: all(listed(host) for host in hosts))
         for address in [f"10.9.0.10{i}" for i in range(1, 6)]:
-            assert f"is on {first.name} " not in control.ask("vip add", address, "--service", "web").stdout, "it has one"
+            assert f"is on {first.name} " not in control.cli("vip add", address, "--service", "web").stdout, "it has one"
             remove(control, address)
         remove(control, VIP)
 
@@ -183,7 +183,7 @@ def test_holder_fails():
             subprocess.run([*node.inside, "ip", "link", "add", "lan", "up", "type", "veth", "peer", "name", "cable"], check=True)
             subprocess.run([*node.inside, "ip", "link", "set", "cable", "up"], check=True)
             subprocess.run([*node.inside, "ip", "address", "add", f"10.6.0.{node.number}/24", "dev", "lan"], check=True)
-        assert control.ask("vip add", "10.6.0.100", "--service", "web").returncode == 0
+        assert control.cli("vip add", "10.6.0.100", "--service", "web").returncode == 0
         old = next(node for node in hosts if node.name == listed(control)["10.6.0.100"])
         client = subprocess.Popen([*old.inside, sys.executable, "-c", CLIENT], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         stack.callback(client.kill)
@@ -191,34 +191,34 @@ def test_holder_fails():
         subprocess.run([*old.inside, "ip", "link", "set", "cable", "down"], check=True)
         until("another host has it", lambda: listed(control)["10.6.0.100"] not in ("-", old.name))
         assert client.wait(5) is not None
-        done = control.ask("vip move", "10.6.0.100", old.name)
+        done = control.cli("vip move", "10.6.0.100", old.name)
         assert "link to that network is down" in done.stderr, done
         remove(control, "10.6.0.100")
 
         first.stop()
         start = time.monotonic()
-        done = control.ask("vip add", VIP, "--service", "web")
+        done = control.cli("vip add", VIP, "--service", "web")
         assert done.returncode == 0 and time.monotonic() < start + 2, done
         remove(control, VIP)
         first.start()
         until("it is back", first.is_healthy)
 
-        assert control.ask("vip add", VIP, "--service", "web").returncode == 0
+        assert control.cli("vip add", VIP, "--service", "web").returncode == 0
         for _ in range(10):
             with concurrent.futures.ThreadPoolExecutor() as pool:  # both write the record
-                pool.map(lambda node, host: node.ask("vip move", VIP, host.name), [control, hosts[0]], hosts[1:])
+                pool.map(lambda node, host: node.cli("vip move", VIP, host.name), [control, hosts[0]], hosts[1:])
         for host in hosts:
-            done = control.ask("vip move", VIP, host.name)
+            done = control.cli("vip move", VIP, host.name)
             assert done.returncode == 0, done
         remove(control, VIP)
 
-        done = control.ask("vip add", f"{VIP}/24", "--service", "web")
+        done = control.cli("vip add", f"{VIP}/24", "--service", "web")
         assert re.fullmatch(rf"{VIP} is on w\d \(eth0\), \d+ ms\n", done.stdout), done
         first = holder(hosts[0], hosts)
         assert done.stdout.split()[3] == first.name
         until("the holder has it", lambda: observer.holders() == {first.mac})
 
-        def falls_to_another(what, old, silence_most):
+        def falls_to_another(what, old, max_silence):
             """What happened just now took the address to another host; returns that one."""
             start = time.monotonic()
             what()
@@ -229,7 +229,7 @@ def test_holder_fails():
             until("only one has it", lambda: observer.holders() == {new.mac})
             silence, both = observer.since(start)
             print(f"{what.__name__}: silent for {silence:.2f} s, two have it for {both:.2f} s")
-            assert silence < silence_most and both < 4, (silence, both)
+            assert silence < max_silence and both < 4, (silence, both)
             until("the neighbours were told", lambda: new.mac in subprocess.run(
                 ["ip", "neighbour", "show", VIP], capture_output=True, text=True, check=True).stdout)
             return new
@@ -238,14 +238,14 @@ def test_holder_fails():
             client.connect_ex((VIP, 81))  # now this machine knows where the address is
         def move():
             other = next(host.name for host in hosts if host is not first)
-            assert re.fullmatch(rf"{VIP} is on {other} .*\n", control.ask("vip move", VIP, other).stdout)
+            assert re.fullmatch(rf"{VIP} is on {other} .*\n", control.cli("vip move", VIP, other).stdout)
         first = falls_to_another(move, first, 0.3)
 
         def drain():
-            assert first.ask("drain").returncode == 0
+            assert first.cli("drain").returncode == 0
         drained = first
         first = falls_to_another(drain, first, 0.3)
-        assert drained.ask("undrain").returncode == 0
+        assert drained.cli("undrain").returncode == 0
 
         def fail():
             first.web.kill()
@@ -276,7 +276,7 @@ def test_holder_fails():
         assert silence < 0.3 and {mac for when, mac in observer.answers if when > start} == {third.mac}, silence
 
         def leave():
-            assert third.ask("leave").returncode == 0
+            assert third.cli("leave").returncode == 0
         falls_to_another(leave, third, 1)
 
 
@@ -287,7 +287,7 @@ def test_cut_off():
                                     "restart_grace: 4s\ndns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\n")
         observer = Observer(net.bridge)
         stack.callback(observer.close)
-        assert control.ask("vip add", VIP, "--service", "web").returncode == 0
+        assert control.cli("vip add", VIP, "--service", "web").returncode == 0
         first = holder(hosts[0], hosts)
         # The control plane ends just when a machine that had the address before still claims it.
         observer.claim()
@@ -327,7 +327,7 @@ def test_cut_off():
         control.kill()
         before.start()
         start = time.monotonic()
-        until("it answers", lambda: before.ask("vip list").stdout + before.ask("vip list").stderr)
+        until("it answers", lambda: before.cli("vip list").stdout + before.cli("vip list").stderr)
         until("the address has outlived its lifetime, and its holder still tells the neighbours", lambda: any(
             when > start + 4 and mac == second.mac for when, mac in observer.claims))
         assert {mac for when, mac in observer.answers if when > start} == {second.mac}, "nobody else claims it"
@@ -341,7 +341,7 @@ def test_cut_off():
             third = second
             if is_slow:
                 (cluster.dir / "machine-ends").touch()  # as the unit does
-                third.ask("drain --timeout 2s")
+                third.cli("drain --timeout 2s")
             else:
                 third.web.kill()
             start = time.monotonic()
@@ -369,17 +369,17 @@ def test_cut_off():
 
 def test_requests():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        net, control, hosts = begin(cluster, stack, 2, barred=["w2"])
-        one, barred = hosts
+        net, control, hosts = begin(cluster, stack, 2, unprivileged=["w2"])
+        one, unprivileged = hosts
         observer = Observer(net.bridge)
         stack.callback(observer.close)
 
-        def refused(words, says, code=1):
-            done = one.ask(f"vip {words}")
-            assert done.returncode == code and re.search(says, done.stderr), done
+        def refused(words, message, code=1):
+            done = one.cli(f"vip {words}")
+            assert done.returncode == code and re.search(message, done.stderr), done
         other, = re.findall("link/ether (\\S+)", addresses(control))
-        for place in net.places:
-            subprocess.run([*place.inside, "ip", "address", "add", f"fd09::{place.address.rpartition('.')[2]}/64", "dev",
+        for netns in net.namespaces:
+            subprocess.run([*netns.inside, "ip", "address", "add", f"fd09::{netns.address.rpartition('.')[2]}/64", "dev",
                             "eth0", "nodad"], check=True)
         refused("add 10.9.0 --service web", "not a valid host address", 2)
         refused("add 10.9.0.100", "--service NAME or --sites", 2)
@@ -399,7 +399,7 @@ def test_requests():
         assert one.json("vip list") == []
 
         # All sites lead to a VIP only if that works, seen from another machine.
-        assert one.ask("announce", "nginx-sites", "80").returncode == 0
+        assert one.cli("announce", "nginx-sites", "80").returncode == 0
         done = subprocess.run([*one.inside, HIVEMIND, "vip", "add", VIP, "--sites", "--socket", one.socket],
                               capture_output=True, text=True, check=False)
         assert f"{VIP} was not added: only this machine" in done.stderr, done
@@ -409,29 +409,29 @@ def test_requests():
         refused(f"add {VIP} --sites --zone nowhere", "zone nowhere does not exist", 3)
         refused(f"add {VIP} --sites", "the dns or the control role.*role add vip")
         assert one.json("vip list") == []
-        assert one.ask("withdraw", "nginx-sites").returncode == 0
+        assert one.cli("withdraw", "nginx-sites").returncode == 0
 
         observer.lets_go = True  # as the holder of a VIP that another node has just removed
         assert one.json("vip add", f"{VIP}/24", "--service", "web") == {"address": VIP, "host": "w1", "interface": "eth0"}
         assert not observer.lets_go
-        assert one.ask("vip add", "fd09::100", "--service", "web").returncode == 0
+        assert one.cli("vip add", "fd09::100", "--service", "web").returncode == 0
         assert f"{VIP}/32" in addresses(one) and "fd09::100/128" in addresses(one)
         both = [{"address": address, "service": "web", "host": "w1"} for address in (VIP, "fd09::100")]
         assert sorted(control.json("vip list"), key=str) == both
-        told = subprocess.run([*one.inside, "curl", "-s", "http://127.0.0.1:8610/vip"], capture_output=True, check=True)
-        assert sorted(json.loads(told.stdout), key=str) == both
+        result = subprocess.run([*one.inside, "curl", "-s", "http://127.0.0.1:8610/vip"], capture_output=True, check=True)
+        assert sorted(json.loads(result.stdout), key=str) == both
         refused(f"add {VIP} --service web", "already a VIP of service web, held by w1")
         refused(f"move {VIP} w2", "w2 lacks the permission")
         refused(f"move {VIP} c1", "offline or lacks the vip role")
-        assert barred.ask("drain").returncode == 0
+        assert unprivileged.cli("drain").returncode == 0
         refused(f"move {VIP} w2", "that host has no healthy instance of service web")
-        assert barred.ask("undrain").returncode == 0
+        assert unprivileged.cli("undrain").returncode == 0
         assert "deprecated" in re.search("fd09::100/128.*", addresses(one)).group(), "for nobody's new connections"
-        assert "hivemind_vip_held 2" in one.ask("metrics").stdout
-        metrics_table.check(one.ask("metrics").stdout)
-        left = [*net.places[barred.number].inside, "ip", "address", "add", f"{VIP}/24", "dev", "eth0"]  # as of keepalived
+        assert "hivemind_vip_held 2" in one.cli("metrics").stdout
+        metrics_table.check(one.cli("metrics").stdout)
+        left = [*net.namespaces[unprivileged.number].inside, "ip", "address", "add", f"{VIP}/24", "dev", "eth0"]  # as of keepalived
         subprocess.run(left, check=True)
-        found = barred.ask("doctor", "-c", barred.file).stdout
+        found = unprivileged.cli("doctor", "-c", unprivileged.file).stdout
         assert "lacks CAP_NET_ADMIN or CAP_NET_RAW" in found, found
         assert f"{VIP}: the VIP is held by w1, but" in found, found
         subprocess.run(["del" if word == "add" else word for word in left], check=True)
@@ -476,20 +476,20 @@ def test_requests():
         one.inside = able
         one.start()
         until("it takes it again", lambda: set(listed(control).values()) == {"w1"})
-        done = one.ask("vip remove", VIP)
+        done = one.cli("vip remove", VIP)
         assert done.stdout.startswith(f"removed VIP {VIP}, "), done
         until("it is gone", lambda: VIP not in addresses(one) and "fd09::100/128" in addresses(one))
 
         # A command that comes right after another one may be there before what that one has changed.
         def remove_early():
             with concurrent.futures.ThreadPoolExecutor(1) as pool:
-                early = pool.submit(one.ask, f"vip remove {VIP}")
-                control.ask(f"vip add {VIP} --service web")
-            return early.result().returncode == 0 or control.ask(f"vip remove {VIP}").returncode < 0
+                early = pool.submit(one.cli, f"vip remove {VIP}")
+                control.cli(f"vip add {VIP} --service web")
+            return early.result().returncode == 0 or control.cli(f"vip remove {VIP}").returncode < 0
         until("a removal waits for its VIP", remove_early)
 
         # VIPs are removed while their holder restarts.
-        assert one.ask("vip add", VIP, "--service", "web").returncode == 0
+        assert one.cli("vip add", VIP, "--service", "web").returncode == 0
         one.stop()
         for address in VIP, "fd09::100":
             remove(control, address)
@@ -502,8 +502,8 @@ def test_requests():
         command = cluster.dir / "move-ip"
         command.write_text(f"#!/bin/sh\necho $VIP_ADDRESS $VIP_INTERFACE >>{command}.log\n[ $(wc -l <{command}.log) != 1 ]\n")
         command.chmod(0o755)
-        told = cluster.dir / "move-ip.log"
-        told.touch()
+        result = cluster.dir / "move-ip.log"
+        result.touch()
         one.file.write_text(f"{one.text}vip: {{command: {command}}}\n")
         one.stop()
         one.start()
@@ -512,27 +512,27 @@ def test_requests():
         command.chmod(0o644)
         assert "cannot run" in one.facts()["failing role vip"], "not only when the VIP comes"
         command.chmod(0o755)
-        assert one.ask("vip add", "203.0.113.7", "--service", "web").returncode == 0
-        until("it was repeated", lambda: told.read_text() == 2 * "203.0.113.7 eth0\n")
+        assert one.cli("vip add", "203.0.113.7", "--service", "web").returncode == 0
+        until("it was repeated", lambda: result.read_text() == 2 * "203.0.113.7 eth0\n")
 
 
 def begin_in_a_cloud(cluster, stack):
     """Returns the control node, the holder of a VIP, the file `phase`, and one to which the provider's command appends that and its VIP."""
-    command, phase, told = (cluster.dir / name for name in ("move-ip", "phase", "told"))
-    command.write_text(f"#!/bin/sh\necho $(cat {phase}) $VIP_ADDRESS >>{told}\n")
+    command, phase, output = (cluster.dir / name for name in ("move-ip", "phase", "told"))
+    command.write_text(f"#!/bin/sh\necho $(cat {phase}) $VIP_ADDRESS >>{output}\n")
     command.chmod(0o755)
-    told.touch()
+    output.touch()
     phase.write_text("added")
     _, control, (host,) = begin(cluster, stack, 1, more=f"vip: {{command: {command}}}\n")
-    until("it is added", lambda: control.ask("vip add", VIP, "--service", "web").returncode == 0)
-    until("the provider is told", told.read_text)
-    return control, host, phase, told
+    until("it is added", lambda: control.cli("vip add", VIP, "--service", "web").returncode == 0)
+    until("the provider is told", output.read_text)
+    return control, host, phase, output
 
 
 def test_a_restarted_holder_leaves_the_provider_alone_until_it_has_records():
     """Another host may have the VIP by now, and this one may be revoked."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        control, host, phase, told = begin_in_a_cloud(cluster, stack)
+        control, host, phase, output = begin_in_a_cloud(cluster, stack)
         control.kill()
         host.stop()
         phase.write_text("alone")
@@ -540,51 +540,51 @@ def test_a_restarted_holder_leaves_the_provider_alone_until_it_has_records():
         until("the address stays without a quorum", lambda: "valid_lft 3sec" in addresses(host))
         phase.write_text("confirmed")
         control.start()
-        until("the provider is told again", lambda: told.read_text().count(VIP) > 1)
-        assert "alone" not in told.read_text()
+        until("the provider is told again", lambda: output.read_text().count(VIP) > 1)
+        assert "alone" not in output.read_text()
 
 
 def test_a_holder_that_has_paused_leaves_the_provider_alone():
     """Runs for pauses came later and later, so also when the machine was cut off, and another one had the VIP."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        control, host, _, told = begin_in_a_cloud(cluster, stack)
+        control, host, _, output = begin_in_a_cloud(cluster, stack)
         until("the address has been renewed", lambda: "valid_lft 3sec" in addresses(host))
         host.signal(signal.SIGSTOP)
         until("two renewals are missed", lambda: re.search("valid_lft [01]sec", addresses(host)) or VIP not in addresses(host))
         host.signal(signal.SIGCONT)
         until("it is renewed again", lambda: "valid_lft 3sec" in addresses(host))
-        until("another one is added", lambda: control.ask("vip add", "10.9.0.101", "--service", "web").returncode == 0)
-        until("the provider is told of that one", lambda: "10.9.0.101" in told.read_text())
-        assert told.read_text().count(VIP) == 1
+        until("another one is added", lambda: control.cli("vip add", "10.9.0.101", "--service", "web").returncode == 0)
+        until("the provider is told of that one", lambda: "10.9.0.101" in output.read_text())
+        assert output.read_text().count(VIP) == 1
 
 
 def test_nobody_is_left():
     """The last host with the role loses it: no role vip is there to tell, so a control node does."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, control, (host,) = begin(cluster, stack, 1)
-        assert control.ask("vip add", f"{VIP}/24", "--service", "web").returncode == 0
+        assert control.cli("vip add", f"{VIP}/24", "--service", "web").returncode == 0
         assert not [key for key in control.facts() if key.startswith("failing ")]
-        assert "VIP" not in control.ask("doctor", "-c", control.file).stdout
+        assert "VIP" not in control.cli("doctor", "-c", control.file).stdout
         control.kill()
         host.stop()
         host.start()
         until("the address stays without a quorum", lambda: "valid_lft 3sec" in addresses(host))
         control.start()
         until("all are in", lambda: len(control.members()) == 2 and host.is_healthy())
-        told = lambda: control.facts().get(f"failing vip {VIP}", "")
+        output = lambda: control.facts().get(f"failing vip {VIP}", "")
         for name, what in ("shop", "no machine announces the VIP's service web"), ("web", ""):  # the service gets another name
             host.file.write_text(host.text.replace("name: web", f"name: {name}"))
             host.process.send_signal(signal.SIGHUP)
-            until("it is told", lambda what=what: what in told() and bool(what) == bool(told()))
+            until("it is told", lambda what=what: what in output() and bool(what) == bool(output()))
         host.web.kill()
         host.web.wait()
-        found = control.ask("doctor", "-c", control.file).stdout
+        found = control.cli("doctor", "-c", control.file).stdout
         assert f"VIP {VIP} does not accept connections on port 80, where w1" in found, found
         host.stop()
         host.file.write_text(host.text.replace("http, vip", "http"))
         host.start()
-        until("it is told", lambda: "no host of service web has the vip role" in told())
-        found = control.ask("doctor", "-c", control.file).stdout
+        until("it is told", lambda: "no host of service web has the vip role" in output())
+        found = control.cli("doctor", "-c", control.file).stdout
         assert f"vip {VIP}: no host holds the VIP" in found and "hivemind role add vip" in found, found
 
 
@@ -597,10 +597,10 @@ def test_a_long_name_of_the_interface():
         ip("link", "add", "enx00e04c680001", "up", "type", "veth", "peer", "name", "other")
         ip("link", "set", "other", "up")
         ip("address", "add", "10.8.0.2/24", "dev", "enx00e04c680001")
-        until("it is added", lambda: host.ask("vip add", "10.8.0.100", "--service", "web").returncode == 0)
-        assert "10.8.0.100" in ip("address") and host.ask("vip remove", "10.8.0.100").returncode == 0
+        until("it is added", lambda: host.cli("vip add", "10.8.0.100", "--service", "web").returncode == 0)
+        assert "10.8.0.100" in ip("address") and host.cli("vip remove", "10.8.0.100").returncode == 0
         assert "10.8.0.100" not in ip("address"), "it does not stay until its lifetime ends"
-        assert "of a control node" in host.ask("vip add", "10.9.0.1", "--service", "web").stderr
+        assert "of a control node" in host.cli("vip add", "10.9.0.1", "--service", "web").stderr
 
 
 MANY_CONNECTIONS = f"""import resource, socket, sys
@@ -619,7 +619,7 @@ def test_many_connections_are_closed_off_the_event_loop():
 
         def loop_cpu_s():
             return int(pathlib.Path(f"/proc/{host.process.pid}/schedstat").read_text().split()[0]) / 1e9
-        until("the VIP is added", lambda: host.ask("vip add", VIP, "--service", "web").returncode == 0)
+        until("the VIP is added", lambda: host.cli("vip add", VIP, "--service", "web").returncode == 0)
         for _ in range(2):
             clients = stack.enter_context(subprocess.Popen([*host.inside, sys.executable, "-c", MANY_CONNECTIONS],
                                                            stdin=subprocess.PIPE, stdout=subprocess.PIPE))
@@ -633,11 +633,11 @@ def test_many_connections_are_closed_off_the_event_loop():
 def test_forged_records():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net, control, (host,) = begin(cluster, stack, 1)
-        assert control.ask("vip add", VIP, "--service", "web").returncode == 0
+        assert control.cli("vip add", VIP, "--service", "web").returncode == 0
         for own in "10.9.0.77/32", "2001:db8::7/128":
             subprocess.run([*host.inside, "ip", "address", "add", own, "dev", "eth0"], check=True)
         build_forger(cluster)
-        cluster.add("evil", PORT, "vip, forger", f"join: [{net.places[0].address}]\nmodules: [{cluster.dir}/forger.so]\n",
+        cluster.add("evil", PORT, "vip, forger", f"join: [{net.namespaces[0].address}]\nmodules: [{cluster.dir}/forger.so]\n",
                     host="10.9.0.254").start()
         until("the last one is taken", lambda: "10.9.0.101/32" in addresses(host))
         has = addresses(host)
@@ -649,8 +649,8 @@ def test_name_server_is_not_at_a_vip():
     """The next holder may have no DNS server."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, control, (host,) = begin(cluster, stack, 1, more="dns: {zones: [{name: corp.internal}]}\n", roles="dns, host, vip")
-        assert control.ask("vip add", VIP, "--service", "web").returncode == 0
+        assert control.cli("vip add", VIP, "--service", "web").returncode == 0
         subprocess.run([*host.inside, "ip", "address", "add", "10.9.0.77/24", "dev", "eth0"], check=True)
-        answer = lambda: host.ask("dns query", "w1.ns.host.corp.internal").stdout
+        answer = lambda: host.cli("dns query", "w1.ns.host.corp.internal").stdout
         until("a later address is named", lambda: "10.9.0.77" in answer())
         assert VIP not in answer(), answer()

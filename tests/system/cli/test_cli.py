@@ -47,58 +47,58 @@ GROUPS = {
 }
 
 
-def expect(code, *arguments, said="", env=None):
+def expect(code, *arguments, expected="", env=None):
     done = hivemind(*arguments, env=env)
     assert done.returncode == code, (arguments, done.returncode, done.stdout, done.stderr)
-    assert said in done.stdout + done.stderr, (arguments, said, done.stdout, done.stderr)
+    assert expected in done.stdout + done.stderr, (arguments, expected, done.stdout, done.stderr)
     return done
 
 
 def test_help():
     for words, commands in GROUPS.items():
         path = " ".join(("hivemind", *words))
-        text = expect(0, *words, "--help", said=f"Usage: {path} COMMAND [OPTION...]").stdout
+        text = expect(0, *words, "--help", expected=f"Usage: {path} COMMAND [OPTION...]").stdout
         listed = re.findall(r"^  ([a-z-]+(?: [a-z]+)?)\b", text, re.MULTILINE)
         assert listed == commands, (path, listed)
         for same in ("help", "-h", "-?"):
             assert expect(0, *words, same).stdout == text, (path, same)
         for command in commands:
-            told = expect(0, *words, *command.split(), "--help", said=f"Usage: {path} {command} ").stdout
+            output = expect(0, *words, *command.split(), "--help", expected=f"Usage: {path} {command} ").stdout
         for same in ((*words, "help", *command.split()), ("help", *words, *command.split())):
             printed = expect(0, *same).stdout
             # A topic with the name of a command prints its page, which first refers to the command's usage.
-            assert printed == told or f"`hivemind {command} --help`" in printed.split("\n")[0], same
-        expect(0, *words, *command.split(), "--version", said="hivemind ")
-        expect(0, *words, "--version", said="hivemind ")
+            assert printed == output or f"`hivemind {command} --help`" in printed.split("\n")[0], same
+        expect(0, *words, *command.split(), "--version", expected="hivemind ")
+        expect(0, *words, "--version", expected="hivemind ")
         assert not expect(0, *words, "-V").stderr
     # The words that it takes, and what is common to those that ask a node.
-    told = expect(0, "log", "append", "--help").stdout
-    assert "NAME [DATA|-]" in told and "--seq=N" in told and "--socket=PATH" in told, told
+    output = expect(0, "log", "append", "--help").stdout
+    assert "NAME [DATA|-]" in output and "--seq=N" in output and "--socket=PATH" in output, output
     for alone in (("keygen",), ("check-config",)):
         assert "--socket" not in expect(0, *alone, "--help").stdout, alone
-        expect(2, *alone, "--socket", "/x", said="unrecognized option")
+        expect(2, *alone, "--socket", "/x", expected="unrecognized option")
 
 
 def test_groups_usage():
     for words, commands in GROUPS.items():
         path = " ".join(("hivemind", *words))
         # What is missing is told where errors are, and what is near is told.
-        done = expect(2, *words, said=f"Usage: {path} COMMAND [OPTION...]")
+        done = expect(2, *words, expected=f"Usage: {path} COMMAND [OPTION...]")
         assert not done.stdout, (path, done.stdout)
         meant = next(name for name in commands if len(name) > 2 and name[1] != name[2])
         slip = meant[0] + meant[2] + meant[1] + meant[3:]
-        expect(2, *words, slip, said=f"unknown command '{slip}': did you mean '{meant}'?")
-        expect(2, *words, "xyzzyxyzzy", said=f"'xyzzyxyzzy'. Run `{path} --help`")
-        expect(2, *words, "help", "xyzzyxyzzy", said="'xyzzyxyzzy'")
+        expect(2, *words, slip, expected=f"unknown command '{slip}': did you mean '{meant}'?")
+        expect(2, *words, "xyzzyxyzzy", expected=f"'xyzzyxyzzy'. Run `{path} --help`")
+        expect(2, *words, "help", "xyzzyxyzzy", expected="'xyzzyxyzzy'")
         expect(2, *words, "--socket", "/x", commands[0],
-               said=f"must come after the command: `{path} COMMAND")
-        said = expect(2, *words, "\x1b[31m").stderr
-        assert "\x1b" not in said, said
+               expected=f"must come after the command: `{path} COMMAND")
+        output = expect(2, *words, "\x1b[31m").stderr
+        assert "\x1b" not in output, output
 
 
 def test_words():
     # Too few and too many: what it takes, with an example.
-    for given, said in (
+    for options, expected in (
             (("announce",), "expected NAME PORT, for example `hivemind announce web 8080`"),
             (("announce", "web"), "expected NAME PORT, for example `hivemind announce web 8080`"),
             (("announce", "web", "1", "x"), "unexpected argument 'x'; expected NAME PORT"),
@@ -126,46 +126,46 @@ def test_words():
              "expected NAME --owner OWNER, for example `hivemind names release printer --owner alice`"),
             (("names", "register", "a", "b"), "unexpected argument 'b'; expected NAME [--owner OWNER]"),
             (("names", "list", "a", "b"), "unexpected argument 'b'; expected [PREFIX]")):
-        expect(2, *given, said=said)
+        expect(2, *options, expected=expected)
 
 
 def test_usage():
     expect(2, "status", "--nonsense")
-    expect(2, "run", said="missing -c FILE")
-    expect(2, "announce", "web", "0", said="from 1 to 65535")
-    expect(2, "announce", "web", "80x", said="from 1 to 65535")
-    expect(2, "announce", "0123456789abcdef" * 4, "80", said="'(hidden)' is not a valid service name")  # perhaps the cluster key
+    expect(2, "run", expected="missing -c FILE")
+    expect(2, "announce", "web", "0", expected="from 1 to 65535")
+    expect(2, "announce", "web", "80x", expected="from 1 to 65535")
+    expect(2, "announce", "0123456789abcdef" * 4, "80", expected="'(hidden)' is not a valid service name")  # perhaps the cluster key
     for name in "_web", "s" * 64, "80":
-        expect(2, "announce", name, "80", said=f"'{name}' is not a valid service name: use letters, ")
-    expect(2, "announce", "web", "80", "--check", "/bin/true", "--ttl", "1m", said="--ttl and --address cannot be combined with a check command")
-    expect(2, "announce", "web", "80", "--tag", "a\nb", said="is not a tag: use 1 to 255 bytes")
+        expect(2, "announce", name, "80", expected=f"'{name}' is not a valid service name: use letters, ")
+    expect(2, "announce", "web", "80", "--check", "/bin/true", "--ttl", "1m", expected="--ttl and --address cannot be combined with a check command")
+    expect(2, "announce", "web", "80", "--tag", "a\nb", expected="is not a tag: use 1 to 255 bytes")
     for ttl in "0", "8d", "1000d":
-        expect(2, "announce", "web", "80", "--ttl", ttl, said=f"--ttl must be between 1s and 7d, not '{ttl}'")
+        expect(2, "announce", "web", "80", "--ttl", ttl, expected=f"--ttl must be between 1s and 7d, not '{ttl}'")
     expect(4, "announce", "web", "80", "--ttl", "7d", env={"HIVEMIND_SOCKET": "/nowhere/node.sock"})
     for site in "", "https://web.home.arpa", "web.home.arpa:80":
-        expect(2, "announce", "web", "80", "--vhost", site, said=f"--vhost must be a domain name such as www.corp.internal, not '{site}'")
-    expect(2, "https", "on", "--yes", "--directory", "ca.example", said="--directory must be a URL such as https://")
-    expect(2, "https", "on", "--yes", "--zone", "a.example", "--zone", "b.example", said="--zone can be given only once")
+        expect(2, "announce", "web", "80", "--vhost", site, expected=f"--vhost must be a domain name such as www.corp.internal, not '{site}'")
+    expect(2, "https", "on", "--yes", "--directory", "ca.example", expected="--directory must be a URL such as https://")
+    expect(2, "https", "on", "--yes", "--zone", "a.example", "--zone", "b.example", expected="--zone can be given only once")
     tags = [f"--tag=t{i}" for i in range(33)]
-    expect(2, "announce", "web", "80", *tags, said="--tag t32: more than 32 tags")
+    expect(2, "announce", "web", "80", *tags, expected="--tag t32: more than 32 tags")
     for zone in "a/b", "", "...":
-        expect(2, "dev", "--zone", zone, said=f"--zone must be a domain name such as home.arpa, not '{zone}'")
-    expect(2, "status", "--format", "xml", said="table or json")
-    expect(2, "status", "--timeout", "soon", said="such as 500ms")
+        expect(2, "dev", "--zone", zone, expected=f"--zone must be a domain name such as home.arpa, not '{zone}'")
+    expect(2, "status", "--format", "xml", expected="table or json")
+    expect(2, "status", "--timeout", "soon", expected="such as 500ms")
 
 
 def test_unreachable():
     with tempfile.TemporaryDirectory() as directory:
-        nobody = f"{directory}/nobody.sock"
-        expect(4, "status", "--socket", nobody, said="hivemind init")
-        expect(4, "members", said=nobody, env={"HIVEMIND_SOCKET": nobody})
-        expect(4, "status", "--socket", directory + "x" * 200, said="socket path is longer than "
+        missing_socket = f"{directory}/nobody.sock"
+        expect(4, "status", "--socket", missing_socket, expected="hivemind init")
+        expect(4, "members", expected=missing_socket, env={"HIVEMIND_SOCKET": missing_socket})
+        expect(4, "status", "--socket", directory + "x" * 200, expected="socket path is longer than "
                "107 bytes")
         with socket.socket(socket.AF_UNIX) as hangs:
             hangs.bind(f"{directory}/hangs.sock")
             hangs.listen()
             expect(4, "status", "--socket", f"{directory}/hangs.sock", "--timeout", "50ms",
-                   said="the node did not respond within 50 ms")
+                   expected="the node did not respond within 50 ms")
 
 
 def test_a_busy_node_is_queried_again():
@@ -177,13 +177,13 @@ def test_a_busy_node_is_queried_again():
         def answer():
             statuses = [18, 18, 4]  # busy, busy, not found
             with node.accept()[0] as client:
-                while asked := client.recv(4096)[4:]:
-                    is_list = 122 in asked[-4:]  # role_call ends with the request number, the body and the source
+                while received := client.recv(4096)[4:]:
+                    is_list = 122 in received[-4:]  # role_call ends with the request number, the body and the source
                     text = bytes([statuses.pop(0)]) + b"\2so\0\0" if is_list else b"\0\0\0\2[]"
-                    client.sendall(bytes([len(text) + 3, 0, 0, 0, 80, len(text) + 1, asked[3]]) + text)
+                    client.sendall(bytes([len(text) + 3, 0, 0, 0, 80, len(text) + 1, received[3]]) + text)
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             answered = pool.submit(answer)
-            done = expect(3, "dns", "zones", "--socket", f"{directory}/node.sock", said="so")
+            done = expect(3, "dns", "zones", "--socket", f"{directory}/node.sock", expected="so")
             answered.result()
         assert done.stderr.count("\n") == 1, done
 
@@ -214,7 +214,7 @@ def test_several_sockets():
             for sock, name in (a, "a"), (b, "b"):
                 sock.bind(f"{directory}/hivemind/{name}.sock")
                 sock.listen()
-            done = expect(2, "status", said="several nodes are running",
+            done = expect(2, "status", expected="several nodes are running",
                           env={"XDG_RUNTIME_DIR": directory})
             assert f"{directory}/hivemind/a.sock" in done.stderr
             assert f"{directory}/hivemind/b.sock" in done.stderr
@@ -251,15 +251,15 @@ def test_the_daemon_is_meant():
                 if gone:
                     nginx.wait()
                 if name == "a":
-                    expect(4, "status", "--timeout", "50ms", said="did not respond within", env=where)
+                    expect(4, "status", "--timeout", "50ms", expected="did not respond within", env=where)
                     daemon.bind(f"{directory}/hivemind/m.sock")
                     daemon.listen()
                     daemon.settimeout(10)
-                expect(4, "status", "--timeout", "50ms", said="did not respond within", env=where)
-                asked = False
-                while not asked:  # a look is a connection, too, but says nothing
+                expect(4, "status", "--timeout", "50ms", expected="did not respond within", env=where)
+                received = False
+                while not received:  # a look is a connection, too, but says nothing
                     with daemon.accept()[0] as client:
-                        asked = client.recv(100) != b""
+                        received = client.recv(100) != b""
                 nginx.stdin.close()
 
 
@@ -268,14 +268,14 @@ def test_root_follows_no_link_at_shutdown():
     unit = (ROOT / "systemd/hivemind.service.in").read_text()
     stop = re.search(r"^ExecStop=[^/]*(.*)$", unit, re.M)[1]
     with tempfile.TemporaryDirectory() as directory:
-        place = pathlib.Path(directory)
-        (place / "hivemind").mkdir()
-        (place / "hivemind/machine-ends").symlink_to(place / "nologin")
-        (place / "systemctl").write_text("#!/bin/sh\necho stopping\n")
-        (place / "systemctl").chmod(0o755)
+        folder = pathlib.Path(directory)
+        (folder / "hivemind").mkdir()
+        (folder / "hivemind/machine-ends").symlink_to(folder / "nologin")
+        (folder / "systemctl").write_text("#!/bin/sh\necho stopping\n")
+        (folder / "systemctl").chmod(0o755)
         subprocess.run(["sh", "-c", stop.replace("%t", directory).replace("@bindir@/hivemind", "true").replace("$$", "$")],
                        env={"PATH": f"{directory}:{os.environ['PATH']}"}, capture_output=True, check=False)
-        assert not (place / "nologin").exists()
+        assert not (folder / "nologin").exists()
 
 
 def test_shutdown_logs_no_error_for_a_node_without_services():
@@ -300,7 +300,7 @@ def test_the_daemon_is_meant_while_it_is_down():
     """Where /etc/hivemind has a daemon's file nobody means nginx's node, or another daemon, instead."""
     enabled = "/etc/systemd/system/multi-user.target.wants"
     with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as other:
-        def ask(files, daemons=()):
+        def run_cli(files, daemons=()):
             script = (f"mount -t tmpfs none /etc; mkdir -p /etc/hivemind {enabled}; cd /etc/hivemind; "
                       + "".join(f"echo 'socket: {directory}/{name}' >{name}.yaml; " for name in files)
                       + "".join(f"touch {enabled}/hivemind@{name}.service; " for name in daemons)
@@ -314,31 +314,31 @@ def test_the_daemon_is_meant_while_it_is_down():
         with subprocess.Popen([sys.executable, "-c", NGINX, f"{directory}/hivemind/a.sock"],
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE) as nginx:
             nginx.stdout.readline()
-            assert "did not respond within" in ask([])[1]
+            assert "did not respond within" in run_cli([])[1]
             for name, unit in ("hivemind", "hivemind"), ("host", "hivemind@host"):
-                code, said = ask([name])
-                assert code == 4 and f"cannot connect to a node at {directory}/{name}: " in said, said
-                assert f"  systemctl start {unit}\n" in said, said
-                assert f"`--socket {directory}/hivemind/a.sock`" in said, said
+                code, response = run_cli([name])
+                assert code == 4 and f"cannot connect to a node at {directory}/{name}: " in response, response
+                assert f"  systemctl start {unit}\n" in response, response
+                assert f"`--socket {directory}/hivemind/a.sock`" in response, response
             nginx.stdin.close()
         other.bind(f"{directory}/hivemind/other.sock")
         other.listen()
-        assert "did not respond within" in ask(["old"])[1], "a file that nothing runs is no daemon"
+        assert "did not respond within" in run_cli(["old"])[1], "a file that nothing runs is no daemon"
         for files, daemons in (["hivemind"], []), (["host"], ["host"]):
-            code, said = ask(files, daemons)
-            assert code == 2 and "several nodes are running" in said, said
-            assert f"{directory}/{files[0]} (down)\n" in said, said
+            code, response = run_cli(files, daemons)
+            assert code == 2 and "several nodes are running" in response, response
+            assert f"{directory}/{files[0]} (down)\n" in response, response
 
 
 def test_no_core_dump():
     """Commands read the cluster key and keys of certificates."""
     with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as silent:
-        most = resource.getrlimit(resource.RLIMIT_CORE)[1]
+        limit = resource.getrlimit(resource.RLIMIT_CORE)[1]
         silent.bind(f"{directory}/node.sock")
         silent.listen()
         silent.settimeout(30)
         with subprocess.Popen([HIVEMIND, "status", "--socket", f"{directory}/node.sock"], cwd=directory) as command, silent.accept()[0]:
-            resource.prlimit(command.pid, resource.RLIMIT_CORE, (most, most))
+            resource.prlimit(command.pid, resource.RLIMIT_CORE, (limit, limit))
             command.send_signal(signal.SIGABRT)
             assert os.waitid(os.P_PID, command.pid, os.WEXITED | os.WNOWAIT).si_code == os.CLD_KILLED
 
@@ -349,8 +349,8 @@ def test_keygen():
         expect(0, "keygen", "-o", key)
         first = key.read_text()
         assert key.stat().st_mode & 0o777 == 0o600 and len(first) == 65
-        expect(1, "keygen", "-o", key, said=f"cannot create the key file {key}: File exists; key files are never overwritten")
-        expect(1, "keygen", "-o", f"{directory}/none/key", said="create its directory first")
+        expect(1, "keygen", "-o", key, expected=f"cannot create the key file {key}: File exists; key files are never overwritten")
+        expect(1, "keygen", "-o", f"{directory}/none/key", expected="create its directory first")
         assert key.read_text() == first
         assert expect(0, "keygen").stdout != first
 
@@ -392,7 +392,7 @@ def test_check_config_detects_conflicts():
         for free, taken, resource in ((other.data, running.data, "data directory"), (other.socket, running.socket, "control socket"),
                                       *((f":{ports[i + 3]}", f":{ports[i]}", "port") for i in range(3))):
             sibling.write_text(other.text.replace(str(free), str(taken)))
-            assert str(running.file) in expect(2, "check-config", sibling, said=f"cannot use {resource}").stderr
+            assert str(running.file) in expect(2, "check-config", sibling, expected=f"cannot use {resource}").stderr
         expect(0, "check-config", "--reload", running.process.pid, running.file)
         other.file.write_text(running.text)  # Ansible validates a copy in another directory
         expect(0, "check-config", other.file)
@@ -405,41 +405,41 @@ def test_check_config():
     with tempfile.TemporaryDirectory() as directory:
         file = pathlib.Path(directory) / "node.yaml"
         for command in ("check-config",), ("run", "-c"):
-            expect(2, *command, file, said=f"{file}: No such file or directory. For the configuration reference")
-            expect(2, *command, directory, said=f"{directory}: Is a directory. Specify a file")
+            expect(2, *command, file, expected=f"{file}: No such file or directory. For the configuration reference")
+            expect(2, *command, directory, expected=f"{directory}: Is a directory. Specify a file")
         file.write_text(f"key_file: {valid_key()}\nroles: [contrl, host]\nserve_joins: 7\njion: [a]\ndns: {{}}\n")
-        said = expect(2, "check-config", file).stderr.splitlines()
+        output = expect(2, "check-config", file).stderr.splitlines()
         for line in (f"{file}:2:9: unknown role 'contrl': did you mean 'control'?",
                      f"{file}:4:1: unknown key 'jion': did you mean 'join'?"):
-            assert line in said, (line, said)
-        assert any(line.startswith(f"{file}:3:14: ") for line in said), said
-        assert any(line.startswith(f"{file}:5:1: ") and "dns" in line for line in said), said
-        expect(2, "run", "-c", file, said=f"{file}:2:9")
+            assert line in output, (line, output)
+        assert any(line.startswith(f"{file}:3:14: ") for line in output), output
+        assert any(line.startswith(f"{file}:5:1: ") and "dns" in line for line in output), output
+        expect(2, "run", "-c", file, expected=f"{file}:2:9")
         # 'log' is near, but no role.
         file.write_text(f"key_file: {valid_key()}\nroles: [lgo]\nmiddlewares: [hots]\n")
-        said = expect(2, "check-config", file).stderr
-        assert f"{file}:2:9: unknown role 'lgo': valid values are " in said, said
-        assert "To load a custom module, set `modules: [DIRECTORY]`\n" in said, said
-        assert f"{file}:3:15: unknown middleware 'hots': valid values are " in said, said
+        output = expect(2, "check-config", file).stderr
+        assert f"{file}:2:9: unknown role 'lgo': valid values are " in output, output
+        assert "To load a custom module, set `modules: [DIRECTORY]`\n" in output, output
+        assert f"{file}:3:15: unknown middleware 'hots': valid values are " in output, output
         pool = "{service: web, min: 1, start: /start, stop: /stop}"
         file.write_text(f"key_file: {valid_key()}\nroles: [control, host, names, dns, http, store, vip, dc, autoscaler]\ndc: {{key_file: /f}}\n"
                         f"dns: {{zones: [{{name: corp.internal}}]}}\nautoscaler: {{pools: [{pool}]}}\n")
         expect(0, "check-config", file)  # of all roles
         file.write_text("key_file: [/k\n")
-        expect(2, "check-config", file, said=f"{file}:")
+        expect(2, "check-config", file, expected=f"{file}:")
         for address, ip in (("0.0.0.0", "0.0.0.0"), ('"[::]:9610"', "::"), ("224.0.0.1", "224.0.0.1"),
                             ("255.255.255.255", "255.255.255.255")):
             file.write_text(f"key_file: {valid_key()}\nroles: [host]\nadvertise: {address}\n")
-            expect(2, "check-config", file, said=f"{file}:3:1: advertise: {ip} is not a unicast address")
+            expect(2, "check-config", file, expected=f"{file}:3:1: advertise: {ip} is not a unicast address")
         file.write_text(f"key_file: {valid_key()}\nroles: [host]\n")
-        expect(0, "check-config", file, said="ok")
+        expect(0, "check-config", file, expected="ok")
         if os.geteuid() == 0:  # the node reads its files as another user
             secret = pathlib.Path(directory) / "federation.key"
             secret.touch(mode=0o600)
             key = shutil.copy(valid_key(), directory)
             shutil.chown(key, "daemon")
             file.write_text(f"key_file: {key}\nuser: daemon\nroles: [control, dc]\ndc: {{key_file: {secret}}}\n")
-            expect(2, "check-config", file, said=f"cannot read {secret}: chown daemon {secret}")
+            expect(2, "check-config", file, expected=f"cannot read {secret}: chown daemon {secret}")
             secret.chmod(0o640)  # the node's user may be in the file's group
             expect(0, "check-config", file)
 
@@ -450,46 +450,46 @@ def test_modules_are_queried():
         # The findings of all of them, in one go.
         file.write_text(f"key_file: {valid_key()}\nroles: [control, dns]\ncontrol: {{voters: 4}}\n"
                         "dns: {zones: [{name: a.test}, {name: A.test}]}\n")
-        said = expect(2, "check-config", file,
-                      said=f"{file}:3:11: voters is 4, but must be an odd number").stderr
-        assert f"{file}:4:31: duplicate zone 'a.test'" in said, said
+        output = expect(2, "check-config", file,
+                        expected=f"{file}:3:11: voters is 4, but must be an odd number").stderr
+        assert f"{file}:4:31: duplicate zone 'a.test'" in output, output
         file.write_text(f"key_file: {valid_key()}\nroles: [dns]\n")
-        expect(2, "check-config", file, said=f"{file}:2:1: the dns role requires a 'dns' section with "
+        expect(2, "check-config", file, expected=f"{file}:2:1: the dns role requires a 'dns' section with "
                "at least one zone, such as dns: {zones: [{name: corp.internal}]}")
         # The example is one.
         file.write_text(f"key_file: {valid_key()}\nroles: [dns]\ndns: {{zones: [{{name: corp.internal}}]}}\n")
         expect(0, "check-config", file)
         file.write_text(f"key_file: {valid_key()}\nroles: [host]\nservices:\n- {{name: a, port: 1}}\n"
                         "- {name: a, port: 1}\n")
-        expect(2, "check-config", file, said=f"{file}:5:3: service 'a' on port 1 is already declared")
+        expect(2, "check-config", file, expected=f"{file}:5:3: service 'a' on port 1 is already declared")
 
 
 def test_conf_d():
     with tempfile.TemporaryDirectory() as directory:
         file = pathlib.Path(directory) / "node.yaml"
-        beside = pathlib.Path(directory) / "conf.d"
-        beside.mkdir()
+        drop_in_directory = pathlib.Path(directory) / "conf.d"
+        drop_in_directory.mkdir()
         file.write_text(f"key_file: {valid_key()}\nroles: [host]\nname: a\n")
-        (beside / "10-web.yaml").write_text("services: [{name: web, port: 80}]\n")
+        (drop_in_directory / "10-web.yaml").write_text("services: [{name: web, port: 80}]\n")
         expect(0, "check-config", file)
         for ending in "yaml", "yml":
-            (beside / f"20-name.{ending}").write_text("name: b\n")
-            said = expect(2, "check-config", file).stderr
-            assert f"{beside}/20-name.{ending}:1:" in said and f"{file}:3" in said, said
-            (beside / f"20-name.{ending}").unlink()
+            (drop_in_directory / f"20-name.{ending}").write_text("name: b\n")
+            output = expect(2, "check-config", file).stderr
+            assert f"{drop_in_directory}/20-name.{ending}:1:" in output and f"{file}:3" in output, output
+            (drop_in_directory / f"20-name.{ending}").unlink()
         # A second node reads the same directory, until there is one of its own.
         second = pathlib.Path(directory) / "second.yaml"
         second.write_text(f"key_file: {valid_key()}\nroles: [vip]\nname: c\n")
-        said = f"{beside}/10-web.yaml:1:1: services belongs to module host, which this node does not load: add host to 'roles' or " \
+        output = f"{drop_in_directory}/10-web.yaml:1:1: services belongs to module host, which this node does not load: add host to 'roles' or " \
                "'middlewares', or create a directory NAME.d"
-        expect(2, "check-config", second, said=said)
+        expect(2, "check-config", second, expected=output)
         second.with_suffix(".d").mkdir()
         expect(0, "check-config", second)
         # Whoever may not read it must not begin without the roles that are there.
-        beside.chmod(0)
+        drop_in_directory.chmod(0)
         inside = ["setpriv", "--bounding-set=-all"] if os.geteuid() == 0 else []
         done = subprocess.run([*inside, HIVEMIND, "check-config", file], capture_output=True, text=True, check=False)
-        assert done.returncode == 2 and f"{beside}: Permission denied. Give this user" in done.stderr, done
+        assert done.returncode == 2 and f"{drop_in_directory}: Permission denied. Give this user" in done.stderr, done
 
 
 def test_modules():
@@ -505,16 +505,16 @@ def test_modules():
         shutil.copy(f"{directory}/odd.so", f"{directory}/even.so")
         (pathlib.Path(directory) / "none.so").write_bytes(
             next((BUILD / "modules").glob("log.so")).read_bytes().replace(b"hm_module\0", b"hm_nodule\0"))
-        for name, said in (("odd", "module odd has ABI 99, but"),
-                           ("odd", f"Rebuild {directory}/odd.so"),
-                           ("junk", f"cannot load module junk: {directory}/junk.so"),
-                           ("none", "none.so is not a Hivemind module: it does not export hm_module"),
-                           ("control", "module control is not a middleware: list it under 'roles'")):
+        for name, expected in (("odd", "module odd has ABI 99, but"),
+                               ("odd", f"Rebuild {directory}/odd.so"),
+                               ("junk", f"cannot load module junk: {directory}/junk.so"),
+                               ("none", "none.so is not a Hivemind module: it does not export hm_module"),
+                               ("control", "module control is not a middleware: list it under 'roles'")):
             file.write_text(f"key_file: {valid_key()}\nroles: [host]\nmiddlewares: [{name}]\n")
-            expect(2, "check-config", file, said=f"{file}:3:15: ", env={"HIVEMIND_MODULES": directory})
-            expect(2, "check-config", file, said=said, env={"HIVEMIND_MODULES": directory})
+            expect(2, "check-config", file, expected=f"{file}:3:15: ", env={"HIVEMIND_MODULES": directory})
+            expect(2, "check-config", file, expected=expected, env={"HIVEMIND_MODULES": directory})
         file.write_text(f"key_file: {valid_key()}\nroles: [host]\nmodules: [/nowhere/modules]\n")
-        expect(2, "check-config", file, said=f"{file}:3:11: modules: cannot use '/nowhere/modules': "
+        expect(2, "check-config", file, expected=f"{file}:3:11: modules: cannot use '/nowhere/modules': "
                "No such file or directory; create it")
         # A module runs as soon as it is loaded: that of a file which is only looked at does not.
         marker = pathlib.Path(directory) / "ran"
@@ -522,18 +522,18 @@ def test_modules():
                        input=f'#include <fcntl.h>\n__attribute__((constructor)) static void f(void)'
                        f'{{ open("{marker}", O_CREAT, 0600); }}\n')
         file.write_text(f"key_file: {valid_key()}\nroles: [host, http]\nmodules: [{directory}]\n")
-        expect(0, "check-config", file, said="ok")
+        expect(0, "check-config", file, expected="ok")
         assert not marker.exists(), "role http has looked for paths in it"
         file.write_text(f"key_file: {valid_key()}\nroles: [spy]\nmodules: [{directory}]\nspy: {{a: b}}\n")
         warning = expect(0, "check-config", file).stderr
         assert f"{file}:2:9: the third-party role 'spy' was not loaded" in warning and "--modules" in warning, warning
         assert not marker.exists()
-        expect(2, "check-config", "--modules", file, said="spy.so is not a Hivemind module")
+        expect(2, "check-config", "--modules", file, expected="spy.so is not a Hivemind module")
         assert marker.exists()
         # A directory that is found in two ways is one.
         file.write_text(f"key_file: {valid_key()}\nroles: [zzz]\n")
-        said = expect(2, "check-config", file, env={"HIVEMIND_MODULES": str(BUILD / "modules")}).stderr
-        assert said.count("host") == 1, said
+        expected = expect(2, "check-config", file, env={"HIVEMIND_MODULES": str(BUILD / "modules")}).stderr
+        assert expected.count("host") == 1, expected
         file.write_text(f"key_file: {valid_key()}\nroles: [host]\n")
         # A program that was moved away from its modules says where it looked.
         alone = pathlib.Path(directory) / "alone" / "bin"
@@ -542,59 +542,59 @@ def test_modules():
         done = subprocess.run([alone / "hivemind", "check-config", file], env=ENVIRONMENT, text=True,
                               capture_output=True, check=False)
         assert done.returncode == 2, done
-        for said in (f"{file}:2:9: cannot load role 'host': no modules found in ",
-                     f"{alone.parent}/lib/hivemind/modules", "`modules: [DIRECTORY]` or $HIVEMIND_MODULES"):
-            assert said.replace("/lib/", "/bin/../lib/") in done.stderr, (said, done.stderr)
+        for expected in (f"{file}:2:9: cannot load role 'host': no modules found in ",
+                         f"{alone.parent}/lib/hivemind/modules", "`modules: [DIRECTORY]` or $HIVEMIND_MODULES"):
+            assert expected.replace("/lib/", "/bin/../lib/") in done.stderr, (expected, done.stderr)
         assert "\n(default): cannot load middleware 'log'" in f"\n{done.stderr}", done.stderr
 
 
 def test_documents():
-    expect(0, "protocol", said="# Messages\n")
-    expect(0, "doctor", "--manual", said="Doctor checks")
-    told = json.loads(hivemind("doctor", "-c", "/nowhere", "--format", "json").stdout)
-    checks = set(told["passed"]) | {finding["check"] for finding in told["findings"]}
+    expect(0, "protocol", expected="# Messages\n")
+    expect(0, "doctor", "--manual", expected="Doctor checks")
+    report = json.loads(hivemind("doctor", "-c", "/nowhere", "--format", "json").stdout)
+    checks = set(report["passed"]) | {finding["check"] for finding in report["findings"]}
     described = re.findall(r"^\| `([a-z-]+)` \|", (ROOT / "docs/reference/doctor.md").read_text(), re.MULTILINE)
     assert sorted(checks) == sorted(described), "docs/reference/doctor.md describes each check of `hivemind doctor` once"
     schema = json.loads(expect(0, "schema").stdout)
     assert {"key_file", "roles", "control", "dns", "services"} <= schema["properties"].keys()
-    expect(0, "schema", "--manual", said="| `key_file` |")
+    expect(0, "schema", "--manual", expected="| `key_file` |")
 
 
 def test_run_refuses():
     with Cluster() as cluster:
         node = cluster.add("a", free_ports(1)[0], "host", "join: [127.0.0.1:9]\n")
         cluster.key.chmod(0o644)
-        expect(1, "run", "-c", node.file, said=f"{node.file}:1:1: other users can read the key file "
+        expect(1, "run", "-c", node.file, expected=f"{node.file}:1:1: other users can read the key file "
                f"{cluster.key} (mode 0644): chmod 0600 {cluster.key}")
         cluster.key.chmod(0o600)
         with socket.socket() as other:
             other.bind(("127.0.0.1", node.port))
             other.listen()
-            said = expect(1, "run", "-c", node.file, said="advertise: IP:PORT").stderr
-            assert str(node.port) in said and "python" in said, said
+            output = expect(1, "run", "-c", node.file, expected="advertise: IP:PORT").stderr
+            assert str(node.port) in output and "python" in output, output
         node.file.write_text(node.text.replace("advertise: 127.0.0.1", "advertise: 192.0.2.7"))
         node.start()  # it may come later
         until("it says what it waits for", lambda: "waiting for the `advertise` address 192.0.2.7"
-              in node.ask("status").stdout)
+              in node.cli("status").stdout)
         assert node.stop() == 0
         node.file.write_text(node.text.replace("127.0.0.1:9]", "192.0.2.1]"))
-        expect(2, "run", "-c", node.file, said="advertise: IP")
+        expect(2, "run", "-c", node.file, expected="advertise: IP")
         node.file.write_text(node.text.replace(str(cluster.key), "/nowhere/key"))
-        expect(1, "run", "-c", node.file, said=f"{node.file}:1:1: cannot read the key file /nowhere/key: "
+        expect(1, "run", "-c", node.file, expected=f"{node.file}:1:1: cannot read the key file /nowhere/key: "
                "No such file or directory; copy the file from another machine")
         node.file.write_text(node.text.replace(str(cluster.key), "/dev/null"))
-        expect(1, "run", "-c", node.file, said="the key file /dev/null is not a regular file")
+        expect(1, "run", "-c", node.file, expected="the key file /dev/null is not a regular file")
         node.file.write_text(node.text.replace(str(node.data), "/dev/null/data"))
-        expect(1, "run", "-c", node.file, said="cannot create the directory /dev/null/data: Not a "
+        expect(1, "run", "-c", node.file, expected="cannot create the directory /dev/null/data: Not a "
                "directory; use a different data directory (`data_dir`, or `state` in nginx)")
         node.file.write_text(node.text.replace(str(node.socket), f"/tmp/{'x' * 120}"))
         for command in ("run", "-c"), ("check-config",):
-            expect(2, *command, node.file, said=f"{node.file}:6:1: socket: the path is 125 bytes long")
+            expect(2, *command, node.file, expected=f"{node.file}:6:1: socket: the path is 125 bytes long")
         with socket.socket(socket.AF_UNIX) as other:
             other.bind(str(node.socket))
             other.listen()
             node.file.write_text(node.text)
-            expect(1, "run", "-c", node.file, said=f"{node.socket} is in use by another node")
+            expect(1, "run", "-c", node.file, expected=f"{node.socket} is in use by another node")
 
 
 @contextlib.contextmanager
@@ -668,7 +668,7 @@ def test_dev():
                     0, "members", "--socket", path).stdout)
             with backend() as port:
                 expect(0, "announce", "--socket", path, "web", port, "--vhost", "www.home.arpa",
-                       said="nginx 1/1" if nginx else "dns 1/1")
+                       expected="nginx 1/1" if nginx else "dns 1/1")
                 done = expect(0, "announce", "--socket", path, "web", port, "--vhost", "www.home.arpa")
                 assert not done.stderr and done.stdout.count("\n") == 1, done
                 if nginx:
@@ -677,8 +677,8 @@ def test_dev():
                           lambda: fetch(int(nginx[1]), "www.home.arpa") == (200, b"here"))
                     assert fetch(int(nginx[1]), "other.home.arpa")[0] == 404
                     lite_is_routed(directory, path, int(nginx[1]), port, env)
-            said = expect(0, "services", "--socket", path, "web").stdout
-            assert f"127.0.0.1:{port}" in said, said
+            output = expect(0, "services", "--socket", path, "web").stdout
+            assert f"127.0.0.1:{port}" in output, output
             done = hivemind("role", "list", env={"HIVEMIND_SOCKET": path, "PATH": f"{HIVEMIND.parent}:{env['PATH']}"})
             assert name in done.stdout, done
             # Its program has ended, and no virtual host leads to it.
@@ -692,9 +692,9 @@ def test_dev():
             done = expect(0, "announce", "--socket", path, "web", port, "--vhost", "WWW.home.arpa")
             assert "web is drained" in done.stderr and "--vhost" not in done.stderr, done
             expect(3, "services", "--socket", path, "nope")
-            expect(0, "events", "--socket", path, said=f"consumers {name} is at 127.0.0.1:")
-            assert "net.astray" not in expect(0, "status", "--socket", path, said="status --all").stdout
-            expect(0, "status", "--socket", path, "--all", said="net.astray")
+            expect(0, "events", "--socket", path, expected=f"consumers {name} is at 127.0.0.1:")
+            assert "net.astray" not in expect(0, "status", "--socket", path, expected="status --all").stdout
+            expect(0, "status", "--socket", path, "--all", expected="net.astray")
             dev.send_signal(signal.SIGINT)
             assert dev.wait(DEADLINE_S) == 0, dev.stdout.read()
             until("its directory is gone",

@@ -85,9 +85,9 @@ PRIVATE = ["/etc", "/run", "/var/cache/apt", "/var/log/nginx", "/var/lib/nginx",
 class Machine:
     """A node of its own user, with its files in one directory that is called as its address."""
 
-    def __init__(self, world, place, name, roles, text=""):
-        self.world, self.place, self.name = world, place, name
-        self.dir = world.dir / place.address
+    def __init__(self, world, netns, name, roles, text=""):
+        self.world, self.netns, self.name = world, netns, name
+        self.dir = world.dir / netns.address
         self.dir.mkdir()
         os.chown(self.dir, UID, UID)
         self.file, self.key, self.data = (self.dir / n for n in ("node.yaml", "key", "disk/its data"))
@@ -110,7 +110,7 @@ class Machine:
         """Begins a script there; it ends with the test."""
         with open(self.dir / "log", "ab") as log:
             process = subprocess.Popen(
-                [*self.place.inside, "sh", "-c", script], env=self.env, stdout=log, stderr=log,
+                [*self.netns.inside, "sh", "-c", script], env=self.env, stdout=log, stderr=log,
                 stdin=stdin, start_new_session=True, **how)
         self.world.started.append(process)
         return process
@@ -119,34 +119,34 @@ class Machine:
         self.run(f"exec {program} run -c {self.file}")
         return self
 
-    def ask(self, *arguments):
+    def cli(self, *arguments):
         for process in self.world.started:
             process.poll()  # who waits for its end must not find a zombie
-        return subprocess.run([*self.place.inside, "hivemind", *arguments], env=self.env,
+        return subprocess.run([*self.netns.inside, "hivemind", *arguments], env=self.env,
                               capture_output=True, text=True, timeout=60, check=False)
 
     def is_healthy(self):
-        return self.ask("status").returncode == 0
+        return self.cli("status").returncode == 0
 
     def doctor(self):
         """What it finds, the first by each check; the code says whether that is anything."""
-        done = self.ask("doctor", "-c", str(self.file), "--format", "json")
+        done = self.cli("doctor", "-c", str(self.file), "--format", "json")
         assert done.returncode in (0, 1) and not done.stderr, done
-        told = json.loads(done.stdout)
-        assert done.returncode == bool(told["findings"]), told
-        self.pid = told["pid"]
-        return {finding["check"]: finding for finding in reversed(told["findings"])}
+        report = json.loads(done.stdout)
+        assert done.returncode == bool(report["findings"]), report
+        self.pid = report["pid"]
+        return {finding["check"]: finding for finding in reversed(report["findings"])}
 
     def finds(self, check):
         return self.doctor().get(check)
 
     def finds_only(self, check, text):
         """That finding, with this text in it or in its fix, and no other."""
-        def look():
+        def sample():
             found = self.doctor()
             return found.keys() == {check} and text in str(found) and found[check]
         try:
-            return until(f"{self.name} finds only {check}: {text}", look)
+            return until(f"{self.name} finds only {check}: {text}", sample)
         except AssertionError:
             print(self.doctor())
             raise
@@ -164,7 +164,7 @@ class Machine:
     def nft(self, rule, hook="input"):
         for command in ("add table inet t", f"add chain inet t {hook} "
                         f"{{ type filter hook {hook} priority 0; }}", f"add rule inet t {hook} {rule}"):
-            done = subprocess.run([*self.place.inside, "nft", command], capture_output=True,
+            done = subprocess.run([*self.netns.inside, "nft", command], capture_output=True,
                                   text=True, check=False)
             assert done.returncode == 0, done.stderr
 
@@ -188,9 +188,9 @@ class World:
         for path in PRIVATE:
             self.make_private(stack, path)
         pathlib.Path("/etc/resolv.conf").write_text("nameserver 10.9.0.4\noptions timeout:1\n")
-        self.controls = [Machine(self, place, f"control-{i}", "control", "control: {bootstrap: true}\n")
-                         for i, place in enumerate(net.places[:3], 1)]
-        self.web = Machine(self, net.places[3], "web", "host, dns",
+        self.controls = [Machine(self, netns, f"control-{i}", "control", "control: {bootstrap: true}\n")
+                         for i, netns in enumerate(net.namespaces[:3], 1)]
+        self.web = Machine(self, net.namespaces[3], "web", "host, dns",
                            f"services: [{{name: web, port: 8080}}]\n"
                            f"dns: {{zones: [{{name: {ZONE}}}]}}\n")
         self.disk = namespaces.Disk(self.web.dir / "disk", 64)
@@ -202,7 +202,7 @@ class World:
         for machine in self.machines:
             until(f"{machine.name} is healthy", machine.is_healthy)
         # Until then two voters are one too few, and doctor says so.
-        until("three vote", lambda: self.controls[0].ask("control", "status").stdout.count(" yes ") == 3)
+        until("three vote", lambda: self.controls[0].cli("control", "status").stdout.count(" yes ") == 3)
 
     def make_private(self, stack, path):
         copy = self.dir / "system" / path[1:].replace("/", "-")
@@ -220,7 +220,7 @@ class World:
 
     def mend(self, machine, finding):
         """Runs a fix as it stands, where it says."""
-        on = [m for m in self.machines if finding["on"] in (m.name, m.place.address)]
+        on = [m for m in self.machines if finding["on"] in (m.name, m.netns.address)]
         if on and finding["fix"].startswith("hivemind doctor"):
             for other in until("the doctor there finds it, too", on[0].doctor).values():
                 print(f"  on {on[0].name}, {other['check']}: {other['what']}\n    $ {other['fix']}")
@@ -228,7 +228,7 @@ class World:
             return
         if request := re.search("paste a token.*`hivemind (token create [^`]*)`", finding["fix"]):
             with machine.run(finding["fix"], stdin=subprocess.PIPE).stdin as terminal:
-                terminal.write(self.controls[0].ask(*request[1].split()).stdout.encode())
+                terminal.write(self.controls[0].cli(*request[1].split()).stdout.encode())
             return
         (on or [machine])[0].run(finding["fix"])
 
@@ -383,17 +383,17 @@ def fault_resolver_drops(world):
 
 
 def fault_service_gone(world):
-    done = world.web.ask("announce", "wiki", "8081")
+    done = world.web.cli("announce", "wiki", "8081")
     assert "nothing listens on port 8081" in done.stderr, done
     until("doctor says where it is to listen", lambda: "# start wiki so that it listens on 10.9.0." in
-          world.web.ask("doctor").stdout)
+          world.web.cli("doctor").stdout)
     # One that listens may be of no use, too.
-    assert world.web.ask("announce", "shop", "8080", "--check", "/nowhere").returncode == 0
-    until("the check fails", lambda: "service shop: waiting for its health check to pass" in world.web.ask("doctor").stdout)
-    world.web.ask("withdraw", "shop", "8080")
-    world.web.ask("drain", "web")
-    until("it is noted", lambda: "web is drained" in world.web.ask("doctor").stdout)
-    world.web.ask("undrain")
+    assert world.web.cli("announce", "shop", "8080", "--check", "/nowhere").returncode == 0
+    until("the check fails", lambda: "service shop: waiting for its health check to pass" in world.web.cli("doctor").stdout)
+    world.web.cli("withdraw", "shop", "8080")
+    world.web.cli("drain", "web")
+    until("it is noted", lambda: "web is drained" in world.web.cli("doctor").stdout)
+    world.web.cli("undrain")
     return "services"
 
 
@@ -402,14 +402,14 @@ def fault_site_leads_nowhere(world):
     before = world.web.file.read_text()
     world.web.write("addresses: [10.9.0.77]\n")
     world.web.run(f"kill -HUP {world.web.pid}")
-    world.web.ask("announce", "shop", "8080", "--vhost", f"shop.{ZONE}")
+    world.web.cli("announce", "shop", "8080", "--vhost", f"shop.{ZONE}")
     until("doctor asks as a client does", lambda: f"shop.{ZONE} resolves to 10.9.0.77" in
-          world.web.ask("doctor").stdout)
+          world.web.cli("doctor").stdout)
     line = world.web.file.read_text().splitlines().index("addresses: [10.9.0.77]") + 1
-    said = world.web.ask("doctor", "-c", str(world.web.file)).stdout
-    assert "does not have that address" in said and f"Check {world.web.file}:{line}" in said, said
+    output = world.web.cli("doctor", "-c", str(world.web.file)).stdout
+    assert "does not have that address" in output and f"Check {world.web.file}:{line}" in output, output
     world.web.file.write_text(before)
-    world.web.ask("withdraw", "shop", "8080")
+    world.web.cli("withdraw", "shop", "8080")
     world.web.run(f"kill -HUP {world.web.pid}")
     until("it is well again", lambda: not world.web.doctor())
 
@@ -446,13 +446,13 @@ def fault_udp_out(world):
     return "udp"
 
 
-def fault_firewall_there(world):
-    world.controls[0].nft(f"ip saddr {world.web.place.address} tcp dport {PORT} drop")
+def fault_remote_firewall(world):
+    world.controls[0].nft(f"ip saddr {world.web.netns.address} tcp dport {PORT} drop")
     return "tcp"
 
 
 def fault_mtu(world):
-    subprocess.run(["ip", "link", "set", "dev", world.web.place.link, "mtu", "1000"], check=True)
+    subprocess.run(["ip", "link", "set", "dev", world.web.netns.link, "mtu", "1000"], check=True)
     return "mtu"
 
 
@@ -476,7 +476,7 @@ def fault_clock(world):
 
 def fault_name_taken(world):
     """What the machine had announced stays when it gets a name of its own."""
-    assert world.web.ask("announce", "kept", "8080").returncode == 0
+    assert world.web.cli("announce", "kept", "8080").returncode == 0
     world.web.stop()
     subprocess.run(["find", world.web.data, "-mindepth", "1", "!", "-name", "host-announcements", "-delete"], check=True)
     text = world.web.file.read_text()
@@ -485,8 +485,8 @@ def fault_name_taken(world):
     write_token(world.web.dir / "token", world.dir / "root.key", "--roles", "host,dns")
     world.web.start()
     world.treat(world.web, "membership")
-    until("it is served again", lambda: "kept" in world.controls[0].ask("services").stdout)
-    assert world.web.ask("withdraw", "kept").returncode == 0
+    until("it is served again", lambda: "kept" in world.controls[0].cli("services").stdout)
+    assert world.web.cli("withdraw", "kept").returncode == 0
 
 
 def fault_token_for_other_name(world):
@@ -501,8 +501,8 @@ def fault_token_for_other_name(world):
 
 def fault_revoked(world):
     """A node with `token_file` needs a new token and a new key."""
-    assert world.controls[0].ask("revoke", "web").returncode == 0
-    until("the node reports its revocation", lambda: "joining.revoked" in world.web.ask("status").stdout)
+    assert world.controls[0].cli("revoke", "web").returncode == 0
+    until("the node reports its revocation", lambda: "joining.revoked" in world.web.cli("status").stdout)
     return "membership"
 
 
@@ -511,7 +511,7 @@ def fault_voter_hangs(world):
     third.doctor()
     os.kill(third.pid, signal.SIGSTOP)
     world.web.finds_only("voters", "does not participate")
-    assert "unresponsive" in third.ask("doctor", "-c", str(third.file), "--timeout", "500ms").stdout
+    assert "unresponsive" in third.cli("doctor", "-c", str(third.file), "--timeout", "500ms").stdout
     third.nft(f"udp dport {PORT} drop")
     os.kill(third.pid, signal.SIGCONT)
     world.web.finds_only("voters", "has not been admitted")
@@ -527,27 +527,27 @@ def fault_fenced(world):
     """The control plane was recovered without this node."""
     first, second, third = world.controls
     for other in first, second:
-        third.place.lose(other.place)
+        third.netns.lose(other.netns)
     # Who still hears it does not answer one that was removed: no packets are lost there.
-    until("it is removed", lambda: "control-3 " not in world.web.ask("members", "--all").stdout)
+    until("it is removed", lambda: "control-3 " not in world.web.cli("members", "--all").stdout)
     found = third.doctor()
     assert found.keys() == {"voters"}, found
-    subprocess.run(["ip", "link", "set", third.place.link, "down"], check=True)
-    third.place.heal()
+    subprocess.run(["ip", "link", "set", third.netns.link, "down"], check=True)
+    third.netns.heal()
     third.finds_only("voters", "this machine is isolated")
-    subprocess.run(["ip", "link", "set", third.place.link, "up"], check=True)
+    subprocess.run(["ip", "link", "set", third.netns.link, "up"], check=True)
     second.stop()
     third.stop()
     assert "join-names" not in first.doctor(), first.doctor()
-    kept = second.data.rename(second.data.with_name("kept"))
+    saved = second.data.rename(second.data.with_name("kept"))
     second.start()
     until("doctor says what became of it", lambda: "control-2 (10.9.0.2:9610) is running, but does not participate" in
-          first.ask("doctor").stdout)
+          first.cli("doctor").stdout)
     assert first.doctor().keys() == {"voters"}, first.doctor()  # and names no firewall
     second.stop()
     shutil.rmtree(second.data)
-    kept.rename(second.data)
-    until("it goes on alone", lambda: first.ask("control", "recover", "--yes").returncode == 0)
+    saved.rename(second.data)
+    until("it goes on alone", lambda: first.cli("control", "recover", "--yes").returncode == 0)
     second.start()
     third.start()
     world.treat(third, "fencing")
@@ -588,7 +588,7 @@ def fault_nginx_lacks_connections(world):
         until("nginx reaches the limit", lambda: re.search("Too many open" if files == 64 else "not enough", log.read_text()))
         clients.kill()
         until("the connections are closed", lambda: not world.web.finds("nginx-connections"))
-    assert "its limit of 64 worker_connections" in world.web.ask("doctor").stdout
+    assert "its limit of 64 worker_connections" in world.web.cli("doctor").stdout
     config.write_text(original)
     assert world.web.run("service nginx restart").wait() == 0
     until("nginx is healthy", lambda: not world.web.doctor())
@@ -604,28 +604,28 @@ def fault_site_closed(world):
     third.stop()
     third.start()
     third.run(f"exec {sys.executable} -m http.server 8081")
-    until("it announces", lambda: third.ask("announce", "wiki", "8081", "--vhost", f"wiki.{ZONE}").returncode == 0)
+    until("it announces", lambda: third.cli("announce", "wiki", "8081", "--vhost", f"wiki.{ZONE}").returncode == 0)
     until("nothing is wrong", lambda: not world.web.doctor())
     third.nft("tcp dport 8081 ip saddr 10.9.0.4 drop")
     assert world.web.finds_only("services", "cannot connect to control-3 on port 8081")["on"] == "control-3"
-    third.ask("withdraw", "wiki")
-    assert third.ask("announce", "inner", "8082", "--address", "10.9.0.4").returncode == 0  # that of nginx's machine
+    third.cli("withdraw", "wiki")
+    assert third.cli("announce", "inner", "8082", "--address", "10.9.0.4").returncode == 0  # that of nginx's machine
     refused = "note: nginx-process: nginx is ignoring addresses of control-3"
-    until("the address is noted", lambda: refused in world.web.ask("doctor").stdout)
-    third.ask("withdraw", "inner")
-    until("it is noted no more", lambda: refused not in world.web.ask("doctor").stdout)
-    third.ask("announce", "nginx-sites", "8081")  # as nginx there, to which DNS leads visitors
+    until("the address is noted", lambda: refused in world.web.cli("doctor").stdout)
+    third.cli("withdraw", "inner")
+    until("it is noted no more", lambda: refused not in world.web.cli("doctor").stdout)
+    third.cli("announce", "nginx-sites", "8081")  # as nginx there, to which DNS leads visitors
     assert world.web.finds_only("services", "control-3 on port 8081, which serves nginx-sites")["on"] == "control-3"
-    third.ask("withdraw", "nginx-sites")
+    third.cli("withdraw", "nginx-sites")
     # The node of nginx is asked by its socket: the other one of that machine may be well, or not run.
     world.web.stop()
-    until("only nginx is left there", lambda: "web " not in third.ask("members", "--all").stdout)
+    until("only nginx is left there", lambda: "web " not in third.cli("members", "--all").stdout)
     world.web.nft("meta l4proto { tcp, udp } th dport 9611 drop")
     until("the command finds it", lambda: re.search(r"^ +hivemind doctor --socket /run/hivemind/\S+-nginx.sock  #",
-                                                    third.ask("doctor").stdout, re.M))
+                                                    third.cli("doctor").stdout, re.M))
     world.web.start()
     world.web.finds_only("nginx-process", "hivemind doctor --socket /run/hivemind/")
-    subprocess.run([*world.web.place.inside, "nft", "flush", "ruleset"], check=True)
+    subprocess.run([*world.web.netns.inside, "nft", "flush", "ruleset"], check=True)
     until("web is back", world.web.is_healthy)
     third.file.write_text(before)
     third.stop()
@@ -638,7 +638,7 @@ def fault_dns_closed(world):
     for protocol in "udp", "tcp":
         world.web.nft(f"{protocol} dport 53 ip saddr 10.9.0.1 drop")
         world.controls[0].finds_only("dns-zones", f"does not respond on {protocol.upper()} port 53")
-        subprocess.run([*world.web.place.inside, "nft", "flush", "ruleset"], check=True)
+        subprocess.run([*world.web.netns.inside, "nft", "flush", "ruleset"], check=True)
 
 
 def fault_nginx_down(world):
@@ -662,17 +662,17 @@ def fault_nginx_down(world):
     return "nginx-process"
 
 
-def look_for_old_join(world):
+def check_old_join(world):
     """A note, as the node knows others."""
     text = world.web.file.read_text()
     world.web.file.write_text(re.sub("join: .*", "join: [10.9.0.78]", text))
-    until("it is noted", lambda: re.search("\nnote: join-names: .* none of the addresses in `join`", world.web.ask("doctor").stdout))
+    until("it is noted", lambda: re.search("\nnote: join-names: .* none of the addresses in `join`", world.web.cli("doctor").stdout))
     world.web.file.write_text(text)
 
 
 def fault_nginx_without_module(world):
     """The file that loads it was removed, that with its settings was not."""
-    look_for_old_join(world)
+    check_old_join(world)
     loads, wrong = map(pathlib.Path, ("/etc/nginx/modules-enabled/50-mod-http-hivemind.conf", "/etc/nginx/conf.d/wrong.conf"))
     loads.unlink()
     wrong.write_text("wrong;\n")
@@ -704,7 +704,7 @@ def test_faults():
         for machine in world.machines:
             assert not machine.doctor(), machine.doctor()
         for machine in world.machines:  # who closes on a test of packets may seem not to get them
-            assert 'frames_total{reason="malformed"} 0' in machine.ask("metrics").stdout
+            assert 'frames_total{reason="malformed"} 0' in machine.cli("metrics").stdout
         for name in os.environ.get("FAULTS", " ".join(FAULTS)).split():
             print(name, flush=True)
             try:
@@ -725,29 +725,29 @@ def test_other_users():
         program = shutil.copy(BUILD / "bin" / "hivemind", web.world.dir / "hivemind")
         group = os.stat(web.dir / "socket").st_gid
 
-        def ask(*groups):
+        def run_cli(*groups):
             member = f"--groups={groups[0]}" if groups else "--clear-groups"
-            done = subprocess.run([*web.place.inside, "setpriv", f"--reuid={STRANGER}", f"--regid={STRANGER}",
+            done = subprocess.run([*web.netns.inside, "setpriv", f"--reuid={STRANGER}", f"--regid={STRANGER}",
                                    member, program, "doctor", "-c", web.file, "--format", "json"],
                                   env=web.env, capture_output=True, text=True, timeout=60, check=False)
-            told = json.loads(done.stdout)
-            assert not done.stderr and done.returncode == bool(told["findings"]), done
-            return [f["check"] for f in told["findings"]], [u["check"] for u in told["skipped"]]
+            report = json.loads(done.stdout)
+            assert not done.stderr and done.returncode == bool(report["findings"]), done
+            return [f["check"] for f in report["findings"]], [u["check"] for u in report["skipped"]]
 
-        found, unseen = ask(group)
+        found, unseen = run_cli(group)
         assert not found and "key-file" in unseen and "process" not in unseen, (found, unseen)
-        found, unseen = ask()
+        found, unseen = run_cli()
         assert not found and "process" in unseen, (found, unseen)
         web.nft(f"udp dport {PORT} drop")
-        until("a member of the group is told, too", lambda: "udp" in ask(group)[0])
+        until("a member of the group is told, too", lambda: "udp" in run_cli(group)[0])
         web.stop()
-        assert "process" in ask()[0]
+        assert "process" in run_cli()[0]
         # Any user can start a process with the node's arguments. He is not to be given the key.
         (web.world.dir / "run").write_text("echo; read line")
         with subprocess.Popen(["setpriv", f"--reuid={STRANGER}", "sh", "run", "-c", web.file], cwd=web.world.dir,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE) as impostor:
             impostor.stdout.readline()
-            found = ask()[0]
+            found = run_cli()[0]
             assert "process" in found and "key-file" not in found, found
 
 
@@ -757,12 +757,12 @@ def test_notes():
         cluster = stack.enter_context(Cluster())
         net = namespaces.Net(2)
         stack.callback(net.close)
-        here, there = net.places
+        here, remote = net.namespaces
         tunnel = "ip link add wg0 type veth peer name end; ip link set end up; ip link set wg0 up; " \
             "ip address add 10.66.0.2/32 dev wg0; ip route add default dev wg0"
         subprocess.run([*here.inside, "sh", "-ec", tunnel], check=True)
-        namespaces.cover(stack, cluster.dir, "/etc/resolv.conf", f"nameserver {there.address}\n")
-        resolver = subprocess.Popen([*there.inside, sys.executable, "-c", NO_NAME, there.address])
+        namespaces.override_file(stack, cluster.dir, "/etc/resolv.conf", f"nameserver {remote.address}\n")
+        resolver = subprocess.Popen([*remote.inside, sys.executable, "-c", NO_NAME, remote.address])
         stack.callback(resolver.kill)
         check = f"[ $(wc -l <{cluster.dir}/checks) -gt 4 ] || {{ echo >>{cluster.dir}/checks; exit 1; }}"
         (cluster.dir / "checks").touch(0o666)
@@ -784,14 +784,14 @@ def test_notes():
 
         assert "services" not in doctor("findings"), "a service that has just been announced"
 
-        said = until("both are noted", lambda: (found := notes()).keys() >= {"address", "resolver"} and found)
-        assert f"set `advertise: {here.address}`" in said["address"], said
-        assert f"resolver ({there.address})" in said["resolver"], said
-        assert f"server=/{ZONE}/10.66.0.2 and rebind-domain-ok=/{ZONE}/" in said["resolver"], said
+        report = until("both are noted", lambda: (found := notes()).keys() >= {"address", "resolver"} and found)
+        assert f"set `advertise: {here.address}`" in report["address"], report
+        assert f"resolver ({remote.address})" in report["resolver"], report
+        assert f"server=/{ZONE}/10.66.0.2 and rebind-domain-ok=/{ZONE}/" in report["resolver"], report
 
         resolver.kill()
         resolver.wait()
-        resolver = subprocess.Popen([*there.inside, sys.executable, "-c", NO_ADDRESS, there.address, here.address],
+        resolver = subprocess.Popen([*remote.inside, sys.executable, "-c", NO_ADDRESS, remote.address, here.address],
                                     stdout=subprocess.PIPE)
         stack.callback(resolver.kill)
         resolver.stdout.readline()
@@ -846,8 +846,8 @@ def test_without_a_control_plane():
         host = cluster.add("h1", ports[1], "host", f"join: [127.0.0.1:{ports[0]}]\n").start()
         until("the host is a member", host.is_healthy)
         control.kill()
-        said = hivemind("doctor", "-c", host.file, timeout=20).stdout  # each of five questions took 5 s
-        assert "control node c1" in said, said
+        output = hivemind("doctor", "-c", host.file, timeout=20).stdout  # each of five questions took 5 s
+        assert "control node c1" in output, output
 
 
 def test_dev():

@@ -23,27 +23,27 @@ SHELLS = {
 def read_page(path):
     """What `man` says of a page (lintian asks it the same), and the page as text."""
     environment = dict(os.environ, LC_ALL="C.UTF-8", MANROFFSEQ="", MANWIDTH="80")
-    said = subprocess.run(["man", "--warnings", "-E", "UTF-8", "-l", "-Tutf8", "-Z", path],
-                          env=environment, capture_output=True, text=True, check=True).stderr
+    output = subprocess.run(["man", "--warnings", "-E", "UTF-8", "-l", "-Tutf8", "-Z", path],
+                            env=environment, capture_output=True, text=True, check=True).stderr
     text = subprocess.run(["man", "-E", "ascii", "-l", path], env=environment, capture_output=True,
                           text=True, check=True).stdout
-    return said, re.sub(".\b", "", text)
+    return output, re.sub(".\b", "", text)
 
 
 def test_pages():
-    with tempfile.TemporaryDirectory() as place:
+    with tempfile.TemporaryDirectory() as directory:
         for section in "15":
-            subprocess.run([ROOT / "docs/manual_pages.py", BUILD / "bin/hivemind", place, section], env=ENVIRONMENT, check=True)
-        pages = {page.name: page for page in pathlib.Path(place).iterdir()}
-        lite = pages["hivemind-lite.1"] = pathlib.Path(place, "hivemind-lite.1")
+            subprocess.run([ROOT / "docs/manual_pages.py", BUILD / "bin/hivemind", directory, section], env=ENVIRONMENT, check=True)
+        pages = {page.name: page for page in pathlib.Path(directory).iterdir()}
+        lite = pages["hivemind-lite.1"] = pathlib.Path(directory, "hivemind-lite.1")
         lite.write_bytes(subprocess.run([ROOT / "docs/lite_page.sh", BUILD / "bin/hivemind-lite"],
                                         env=ENVIRONMENT, capture_output=True, check=True).stdout)
         groups = {"hivemind-" + name for name in ("control", "dns", "log", "names", "token", "lite")}
         assert set(pages) >= {"hivemind.1", "hivemind.yaml.5"} | {name + ".1" for name in groups}
         texts = {}
         for name, page in pages.items():
-            said, texts[name] = read_page(page)
-            assert not said, (name, said)
+            output, texts[name] = read_page(page)
+            assert not output, (name, output)
         listed = re.findall(r"^  (\S+)", hivemind("--help").stdout, re.M)
         for command in listed:
             assert re.search(rf"^   {command}\b", texts["hivemind.1"], re.M), command
@@ -81,9 +81,9 @@ def test_limits():
 
 def test_zone_settings():
     """A node takes what the pages about transfers and signatures say to write into its file."""
-    with tempfile.TemporaryDirectory() as place:
-        file, key = (pathlib.Path(place, name) for name in ("node.yaml", "cluster.key"))
-        assert hivemind("keygen", "--cluster", place).returncode == 0
+    with tempfile.TemporaryDirectory() as directory:
+        file, key = (pathlib.Path(directory, name) for name in ("node.yaml", "cluster.key"))
+        assert hivemind("keygen", "--cluster", directory).returncode == 0
         for page in "zone-transfers.md", "secondary-zones.md", "dynamic-updates.md", "dnssec.md":
             blocks = re.findall(r"^( *)```yaml\n(.*?)^ *```", (ROOT / "docs/how-to" / page).read_text(), re.M | re.S)
             assert blocks, page
@@ -168,7 +168,7 @@ class Shell:
 
     def __init__(self, name, socket=""):
         command, setup = SHELLS[name]
-        self.said = ""
+        self.output = ""
         self.pid, self.terminal = pty.fork()
         if self.pid == 0:
             os.environ.update(ENVIRONMENT, PATH=f"{BUILD / 'bin'}:{os.environ['PATH']}", PS1="$ ",
@@ -185,17 +185,17 @@ class Shell:
 
     def type(self, keys, wanted):
         """Types, and waits until all of `wanted` has been printed since."""
-        self.said = ""
+        self.output = ""
         os.write(self.terminal, keys.encode())
 
         def has_come():
             while select.select([self.terminal], [], [], 0.01)[0]:
-                self.said += os.read(self.terminal, 65536).decode(errors="replace")
-            return all(word in self.said for word in wanted.split("|"))
+                self.output += os.read(self.terminal, 65536).decode(errors="replace")
+            return all(word in self.output for word in wanted.split("|"))
         try:
             until(f"{wanted} after {keys!r}", has_come)
         except AssertionError as error:
-            raise AssertionError(f"{error}: {self.said!r}") from None
+            raise AssertionError(f"{error}: {self.output!r}") from None
         os.write(self.terminal, b"\x15")  # forgets the line
 
 
@@ -207,7 +207,7 @@ def test_completion():
                            "zones: [{name: completed.internal}]}\n")
         node.start()
         until("it is healthy", node.is_healthy)
-        node.ask("announce", "shopfront", "8080")
+        node.cli("announce", "shopfront", "8080")
         for name in SHELLS:
             assert shutil.which(name), f"{name} is not installed"
             with Shell(name, node.socket) as shell:

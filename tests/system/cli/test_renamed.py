@@ -98,7 +98,7 @@ def test_saved_announcement_with_the_old_tag_stays_closed():
     with Cluster() as cluster:
         node, _ = start_node(cluster)
         site = "wiki", start_application("wiki"), "--vhost", INTRA
-        assert node.ask("announce", *site, "--tag", "xxxx=inside").returncode == 0
+        assert node.cli("announce", *site, "--tag", "xxxx=inside").returncode == 0
         node.kill()
         saved = node.data / "host-announcements"
         saved.write_bytes(saved.read_bytes().replace(b"xxxx=", b"only="))
@@ -107,7 +107,7 @@ def test_saved_announcement_with_the_old_tag_stays_closed():
         assert node.logged(TAG_ERROR)
         with Proxy(cluster, "proxy", node.port) as proxy:
             until("nginx denies all clients", lambda: proxy.get(INTRA) == "403")
-            assert node.ask("announce", *site, "--internal").returncode == 0
+            assert node.cli("announce", *site, "--internal").returncode == 0
             until("nginx allows private addresses", lambda: proxy.get(INTRA) == "200 wiki")
             assert proxy.get(INTRA, X_Forwarded_For=VISITOR) == "403"
         assert "failing tag of wiki" not in node.facts()
@@ -122,10 +122,10 @@ def test_aliases():
     with Cluster() as cluster:
         node, _ = start_node(cluster)
         assert [member["name"] for member in node.json("nodes", "--all")["members"]] == ["a"]
-        assert node.ask("register", "web", 8080, "--tag", "blue").returncode == 0
+        assert node.cli("register", "web", 8080, "--tag", "blue").returncode == 0
         assert [(one["service"], one["tags"]) for one in node.json("services")] == [("web", ["blue"])]
         assert hivemind("complete", f"hivemind deregister --socket {node.socket} w").stdout.startswith("web\t")
-        assert node.ask("deregister", "web").returncode == 0
+        assert node.cli("deregister", "web").returncode == 0
         assert not node.json("services")
     assert hivemind("complete", "hivemind register web 80 --allow").stdout.startswith("--allow-from=")
 

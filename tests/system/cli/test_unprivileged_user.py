@@ -19,7 +19,7 @@ pytestmark = pytest.mark.needs("root")
 STRANGER, OTHER = 65534, 65533
 
 
-class Place:
+class Installation:
     """The program as it is installed, where everybody can read it, and a home of the stranger's."""
 
     def __init__(self, directory):
@@ -43,18 +43,18 @@ class Place:
                                 stdin=subprocess.DEVNULL, text=True, cwd="/", user=user, group=user,
                                 extra_groups=[], **how)
 
-    def ask(self, *arguments, user=STRANGER, env=None):
+    def cli(self, *arguments, user=STRANGER, env=None):
         """The exit code, and all that is said."""
         env = {"XDG_RUNTIME_DIR": str(self.runtime)} if env is None else env
         with self.command(arguments, user, env, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT) as process:
-            said = process.communicate(timeout=30)[0]
-        return process.returncode, said
+            output = process.communicate(timeout=30)[0]
+        return process.returncode, output
 
-    def expect(self, code, *arguments, said="", **who):
-        got, text = self.ask(*arguments, **who)
+    def expect(self, code, *arguments, expected="", **who):
+        got, text = self.cli(*arguments, **who)
         assert got == code, (arguments, got, text)
-        assert said in text, (arguments, said, text)
+        assert expected in text, (arguments, expected, text)
         return text
 
     @contextlib.contextmanager
@@ -76,43 +76,43 @@ class Place:
 
 
 @contextlib.contextmanager
-def place():
+def installation():
     with tempfile.TemporaryDirectory(prefix="hm-test-") as directory:
-        yield Place(directory)
+        yield Installation(directory)
 
 
 def test_refused():
     """Where it may not read or write, the error says what, who it is, and what to do."""
-    with place() as at:
+    with installation() as at:
         key = at.home / "cluster.key"
-        at.expect(1, "keygen", "-o", "/etc/key", said="cannot create the key file /etc/key: Permission "
+        at.expect(1, "keygen", "-o", "/etc/key", expected="cannot create the key file /etc/key: Permission "
                   "denied; grant access to this user (uid 65534)")
         at.expect(0, "keygen", "--cluster", at.home)
         text = f"key_file: {key}\nname: a\nroles: [host]\nadvertise: 127.0.0.1:{free_ports(1)[0]}\n"
         file = at.write("a.yaml", text)
-        at.expect(1, "run", "-c", file, said=": Permission denied; grant access to this user (uid 65534), or "
+        at.expect(1, "run", "-c", file, expected=": Permission denied; grant access to this user (uid 65534), or "
                   "use a different data directory (`data_dir`, or `state` in nginx)")
         secret = at.write("b.yaml", text, mode=0o600, owner=0)
-        at.expect(2, "check-config", secret, said=f"{secret}: Permission denied. Give this user (uid 65534) read access")
+        at.expect(2, "check-config", secret, expected=f"{secret}: Permission denied. Give this user (uid 65534) read access")
         os.chown(key, 0, 0)
-        at.expect(1, "run", "-c", file, said=f"{file}:1:1: cannot read the key file {key}: Permission "
+        at.expect(1, "run", "-c", file, expected=f"{file}:1:1: cannot read the key file {key}: Permission "
                   f"denied; grant access to this user (uid 65534): chown 65534 {key}")
         key.chmod(0o644)  # a copy by root; 0600 would only close it to this user
-        at.expect(1, "run", "-c", file, said=f"other users can read the key file {key} (mode 0644): chown "
+        at.expect(1, "run", "-c", file, expected=f"other users can read the key file {key} (mode 0644): chown "
                   f"65534 {key} && chmod 0600 {key}")
         key.chmod(0o600)
         os.chown(key, STRANGER, STRANGER)
-        at.expect(4, "status", said="hivemind init")
+        at.expect(4, "status", expected="hivemind init")
         # No place for a socket: $XDG_RUNTIME_DIR is not set, or is somebody else's.
         file.write_text(text + f"data_dir: {at.home}/a\n")
         for env in {}, {"XDG_RUNTIME_DIR": "/root"}:
-            at.expect(1, "run", "-c", file, env=env, said=".sock: ")
-            at.expect(1, "run", "-c", file, env=env, said="set `socket` to a different path")
+            at.expect(1, "run", "-c", file, env=env, expected=".sock: ")
+            at.expect(1, "run", "-c", file, env=env, expected="set `socket` to a different path")
 
 
 def test_two_nodes():
     """Two nodes with their sockets in one directory: commands ask which, and are told in two ways."""
-    with place() as at, contextlib.ExitStack() as stack:
+    with installation() as at, contextlib.ExitStack() as stack:
         at.expect(0, "keygen", "--cluster", at.home)
         ports = free_ports(2)
         for name, port in zip("ab", ports):
@@ -125,26 +125,26 @@ def test_two_nodes():
         until("both are there", lambda: all(socket.exists() for socket in sockets))
         for socket in sockets:
             assert socket.stat().st_mode & 0o777 == 0o660, socket
-        said = at.expect(2, "status", said="several nodes are running on this machine. Select one with --socket or "
-                         "$HIVEMIND_SOCKET:")
-        assert [line.strip() for line in said.splitlines()[1:]] == list(map(str, sockets)), said
+        output = at.expect(2, "status", expected="several nodes are running on this machine. Select one with --socket or "
+                           "$HIVEMIND_SOCKET:")
+        assert [line.strip() for line in output.splitlines()[1:]] == list(map(str, sockets)), output
         named = {"HIVEMIND_SOCKET": str(sockets[0])}
-        until("both joined", lambda: re.search(r"^b ", at.ask("members", env=named)[1], re.M))
+        until("both joined", lambda: re.search(r"^b ", at.cli("members", env=named)[1], re.M))
         for name, socket in zip("ab", sockets):
-            until("it is healthy", lambda s=socket: at.ask("status", "--socket", s)[0] == 0)
-            told = re.compile(rf"^  name +{name}$", re.M)
+            until("it is healthy", lambda s=socket: at.cli("status", "--socket", s)[0] == 0)
+            message = re.compile(rf"^  name +{name}$", re.M)
             # The option has the last word.
             for env in None, named, {"HIVEMIND_SOCKET": "/nobody"}:
-                assert told.search(at.ask("status", "--socket", socket, env=env)[1]), (name, env)
+                assert message.search(at.cli("status", "--socket", socket, env=env)[1]), (name, env)
         # Of somebody else's node it is said whose it is.
         at.home.chmod(0o755)
         at.runtime.chmod(0o755)
-        at.expect(4, "status", user=OTHER, env=named, said=f"{sockets[0]}: permission denied; use sudo, or join the group hivemind")
+        at.expect(4, "status", user=OTHER, env=named, expected=f"{sockets[0]}: permission denied; use sudo, or join the group hivemind")
 
 
 def test_dev():
     """Where the usual places for a socket are closed, dev has its own and says so first."""
-    with place() as at:
+    with installation() as at:
         for env in {}, {"XDG_RUNTIME_DIR": "/root"}, {"XDG_RUNTIME_DIR": str(at.runtime)}:
             with at.running("dev", env=env) as dev:
                 text = ""
@@ -152,11 +152,11 @@ def test_dev():
                     line = dev.stdout.readline()
                     assert line, f"dev ended: {text}"
                     text += line
-                told = re.search(r"^  export (HIVEMIND_SOCKET)=(.*)$", text, re.M)
-                assert bool(told) != (env.get("XDG_RUNTIME_DIR") == str(at.runtime)), text
-                socket = pathlib.Path(told[2] if told else at.runtime / "hivemind" / "dev.sock")
-                env = dict([told.groups()]) if told else env
-                at.expect(0, "announce", "web", 8080, env=env, said="committed (log index")
+                output = re.search(r"^  export (HIVEMIND_SOCKET)=(.*)$", text, re.M)
+                assert bool(output) != (env.get("XDG_RUNTIME_DIR") == str(at.runtime)), text
+                socket = pathlib.Path(output[2] if output else at.runtime / "hivemind" / "dev.sock")
+                env = dict([output.groups()]) if output else env
+                at.expect(0, "announce", "web", 8080, env=env, expected="committed (log index")
                 # What it tells to type can be typed.
                 assert re.search(rf"^  {re.escape(str(at.hivemind))} services$", text, re.M), text
                 dev.send_signal(signal.SIGINT)

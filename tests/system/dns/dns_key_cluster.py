@@ -38,12 +38,12 @@ class Servers:
              str(self.ports[node.name]), ZONE, "SOA"], capture_output=True, text=True, check=False, timeout=30)
 
     def accepts(self, node, key, *options):
-        said = self.dig(node, key, *options).stdout
-        return "status: NOERROR" in said and " NOERROR 0" in said and "ANSWER: 1" in said and "verify" not in said
+        output = self.dig(node, key, *options).stdout
+        return "status: NOERROR" in output and " NOERROR 0" in output and "ANSWER: 1" in output and "verify" not in output
 
     def export(self, name, node=None):
         """A key in a file, as `dig` reads it."""
-        done = (node or self.dns[0]).ask("dns key export", name)
+        done = (node or self.dns[0]).cli("dns key export", name)
         assert done.returncode == 0, done.stderr
         path = self.cluster.dir / f"{name}.key"
         path.write_text(done.stdout)
@@ -51,5 +51,5 @@ class Servers:
 
 
 def add(node, name, *options):
-    done = node.ask("dns key add", name, *options)
+    done = node.cli("dns key add", name, *options)
     assert done.returncode == 0, done.stderr

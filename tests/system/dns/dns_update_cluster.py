@@ -18,7 +18,7 @@ class Updated(Servers):
         for name in ("acme", "admin"):
             add(self.dns[0], name)
             key = self.keys[name] = self.export(name)
-            fields = json.loads(self.dns[0].ask("dns key export", name, "--format", "json").stdout)
+            fields = json.loads(self.dns[0].cli("dns key export", name, "--format", "json").stdout)
             key.with_suffix(".knot").write_text("{algorithm}:{key}:{secret}\n".format(**fields))
             for node in self.dns:
                 until(f"{node.name} accepts {key}", lambda n=node, k=key: self.accepts(n, k))
@@ -31,16 +31,16 @@ class Updated(Servers):
             [program, *(["-k", str(file)] if key else []), *(["-v"] if tcp else [])],
             input="\n".join([f"server 127.0.0.1 {self.ports[node.name]}", f"zone {ZONE}", *lines, "send", ""]),
             capture_output=True, text=True, check=False, timeout=60)
-        said = done.stdout + done.stderr
+        output = done.stdout + done.stderr
         codes = [code for code in ("SERVFAIL", "NXDOMAIN", "REFUSED", "YXDOMAIN", "YXRRSET", "NXRRSET", "NOTAUTH",
-                                   "NOTZONE", "FORMERR") if code in said]
-        assert len(codes) == (done.returncode != 0), said
+                                   "NOTZONE", "FORMERR") if code in output]
+        assert len(codes) == (done.returncode != 0), output
         return codes[0] if codes else "NOERROR"
 
     def secret(self, key):
-        return json.loads(self.dns[0].ask("dns key export", key, "--format", "json").stdout)["secret"]
+        return json.loads(self.dns[0].cli("dns key export", key, "--format", "json").stdout)["secret"]
 
-    def ask(self, node, name, kind):
+    def query(self, node, name, kind):
         return sorted(subprocess.run(
             ["dig", "+short", "+time=2", "+tries=1", "@127.0.0.1", "-p", str(self.ports[node.name]),
              f"{name}.{ZONE}", kind], capture_output=True, text=True, check=False, timeout=30).stdout.split())

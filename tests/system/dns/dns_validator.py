@@ -44,9 +44,9 @@ stub-zone:
 
 def dig(port, name, kind, *options):
     """The code, the flags, and the records of the answer, in order, without their TTLs. No server: no code."""
-    whole = ZONE if name == "@" else f"{name}.{ZONE}"
+    complete = ZONE if name == "@" else f"{name}.{ZONE}"
     done = subprocess.run(["dig", "@127.0.0.1", "-p", str(port), "+nocookie", "+time=5", "+tries=2", *options,
-                           whole, kind], stdout=subprocess.PIPE, text=True, check=False)
+                           complete, kind], stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode == 9:
         return "", [], []
     answer = re.search(r";; ANSWER SECTION:\n(.*?)(?:\n\n|\Z)", done.stdout, re.DOTALL)

@@ -5,7 +5,7 @@ import os
 import shutil
 
 from cluster import BUILD, Cluster, corrupt_byte, free_ports, until
-from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, SERVFAIL, ask, ttl
+from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, SERVFAIL, lookup, ttl
 
 CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
 DNSKEY = 48
@@ -34,7 +34,7 @@ class Site:
             node.start()
         for host in self.hosts:
             until("it is in", host.is_healthy)
-            assert host.ask("announce", host.name, 80, "--timeout", "10s").returncode == 0
+            assert host.cli("announce", host.name, 80, "--timeout", "10s").returncode == 0
         until("both are answered", lambda: [self.ttl("web"), self.ttl("old")] == [60, 60])
         until("the other zone is signed", lambda: ttl(self.server, "safe.internal", DNSKEY))
         assert self.dns.stop() == 0
@@ -43,12 +43,12 @@ class Site:
         return ttl(self.server, f"{name}.corp.internal")
 
     def code(self, name):
-        told = ask(self.server, f"{name}.corp.internal", A)
-        return told and told[0]
+        response = lookup(self.server, f"{name}.corp.internal", A)
+        return response and response[0]
 
     def transfer(self):
-        told = ask(self.server, "corp.internal", AXFR, tcp=True)
-        return told and told[0]
+        response = lookup(self.server, "corp.internal", AXFR, tcp=True)
+        return response and response[0]
 
     def kill(self):
         for node in self.nodes:
@@ -59,14 +59,14 @@ class Site:
 def test_the_disk_answers_until_the_cluster_does():
     with Cluster() as cluster:
         site = Site(cluster)
-        assert site.hosts[1].ask("leave").returncode == 0
+        assert site.hosts[1].cli("leave").returncode == 0
         site.kill()
         site.dns.start()
         until("the disk answers", lambda: site.code("web") == NOERROR, 5)
         assert [site.ttl("web"), site.ttl("old"), site.code("none")] == [30, 30, NXDOMAIN]
         until("the signed zone, too", lambda: ttl(site.server, "safe.internal", DNSKEY))
-        told = site.dns.ask("status")
-        assert told.returncode != 0 and "stale, as of 20" in told.stdout, told.stdout
+        result = site.dns.cli("status")
+        assert result.returncode != 0 and "stale, as of 20" in result.stdout, result.stdout
         assert site.dns.facts()["dns.complete"] == "no: stale"
         assert site.transfer() == REFUSED
         site.control.start()
@@ -76,7 +76,7 @@ def test_the_disk_answers_until_the_cluster_does():
         assert site.dns.facts()["dns.complete"] == "yes"
         until("the zone is transferred", lambda: site.transfer() == NOERROR)
         until("the host is back", site.hosts[0].is_healthy)
-        assert site.hosts[0].ask("announce", "new", 81, "--timeout", "10s").returncode == 0
+        assert site.hosts[0].cli("announce", "new", 81, "--timeout", "10s").returncode == 0
         until("changes follow", lambda: site.ttl("new") == 60)
 
 
@@ -98,7 +98,7 @@ def test_a_copy_that_does_not_count():
             if reason:
                 until(reason, lambda: site.dns.logged(reason))
                 until("nothing is answered", lambda: site.code("web") == SERVFAIL)
-                until("status shows the reason", lambda: reason in site.dns.ask("status").stdout)
+                until("status shows the reason", lambda: reason in site.dns.cli("status").stdout)
             else:
                 until("it answers", lambda: site.ttl("web") == 30)
             site.dns.kill()

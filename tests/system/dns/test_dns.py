@@ -9,7 +9,7 @@ import threading
 import time
 
 from cluster import Cluster, free_ports, hivemind, until
-from dnsquery import A, NOERROR, NS, NXDOMAIN, REFUSED, SERVFAIL, SRV, ask, serial, serial_after_start, ttl
+from dnsquery import A, NOERROR, NS, NXDOMAIN, REFUSED, SERVFAIL, SRV, lookup, serial, serial_after_start, ttl
 
 
 def section(server, service="5s", more=""):
@@ -59,7 +59,7 @@ class Servers:
 
 
 def announce(node, *arguments):
-    return node.ask("announce", *arguments, "--timeout", "10s")
+    return node.cli("announce", *arguments, "--timeout", "10s")
 
 
 def test_a_reload_commits_the_file():
@@ -107,12 +107,12 @@ def test_a_reload_commits_the_file():
             until("it is read", lambda node=node, before=before:
                   node.log.read_text().count('msg="configuration read"') > before)
         assert servers.ttls() == [9, 9, 9]
-        done = servers.nodes[1].ask("dns commit", "corp.internal")
+        done = servers.nodes[1].cli("dns commit", "corp.internal")
         assert done.returncode == 0 and "is committed" in done.stdout, done
         until("all answer so", lambda: servers.ttls() == [3, 3, 3])
         until("one serial", servers.one_serial)
-        assert "does not have the dns role" in servers.control.ask("dns commit", "corp.internal").stderr
-        assert servers.nodes[1].ask("dns commit", "lab.internal").returncode == 3
+        assert "does not have the dns role" in servers.control.cli("dns commit", "corp.internal").stderr
+        assert servers.nodes[1].cli("dns commit", "lab.internal").returncode == 3
 
 
 def transferred(server, *query):
@@ -141,26 +141,26 @@ def test_zone_that_shows_tags():
 
         def codes(*names):
             """What both servers answer, where they agree."""
-            told = [[(ask(server, name, A) or [SERVFAIL])[0] for name in names] for server in servers.dns]
-            return told[0] if told[0] == told[1] else None
+            output = [[(lookup(server, name, A) or [SERVFAIL])[0] for name in names] for server in servers.dns]
+            return output[0] if output[0] == output[1] else None
 
-        def whole():
+        def full_zone():
             """The public zone without its own records, as both give it to a secondary."""
-            told = [[one for one in transferred(server, "example.org", "AXFR") if not one.startswith("example.org.")]
-                    for server in servers.dns]
-            return sorted(told[0]) if told[0] == told[1] else None
+            output = [[one for one in transferred(server, "example.org", "AXFR") if not one.startswith("example.org.")]
+                      for server in servers.dns]
+            return sorted(output[0]) if output[0] == output[1] else None
         until("both zones are there", lambda: codes("web.example.org", "db.corp.internal") == [NOERROR] * 2)
         for server in servers.dns:
-            assert len(ask(server, "_web._tcp.corp.internal", SRV)[1]) > len(ask(server, "_web._tcp.example.org", SRV)[1])
+            assert len(lookup(server, "_web._tcp.corp.internal", SRV)[1]) > len(lookup(server, "_web._tcp.example.org", SRV)[1])
         assert codes("h1.host.example.org", "db.example.org", "c1.host.example.org") == [NOERROR, NXDOMAIN, NXDOMAIN]
         nameservers = [f"d{i}.host.example.org. A 127.0.0.1" for i in (1, 2)]
-        shown = ["h1.example.org. A 127.0.0.1", "h1.host.example.org. A 127.0.0.1"]
-        with_web = sorted([*nameservers, *shown, "web.example.org. A 127.0.0.1",
+        displayed = ["h1.example.org. A 127.0.0.1", "h1.host.example.org. A 127.0.0.1"]
+        with_web = sorted([*nameservers, *displayed, "web.example.org. A 127.0.0.1",
                            "_web._tcp.example.org. SRV 10 100 80 h1.host.example.org."])
-        until("secondaries get the same", lambda: whole() == with_web)
-        told = host.ask("dns query", "db.example.org", "--trace").stdout
-        assert "publishes only services and hosts with the tag public" in told, told
-        assert "has none of the tags" in told, told
+        until("secondaries get the same", lambda: full_zone() == with_web)
+        output = host.cli("dns query", "db.example.org", "--trace").stdout
+        assert "publishes only services and hosts with the tag public" in output, output
+        assert "has none of the tags" in output, output
 
         def common_serial():
             """The serial of both servers' transfers, if they agree. Only then is it in both IXFR histories."""
@@ -172,14 +172,14 @@ def test_zone_that_shows_tags():
         # `announce` comes back when all answer so.
         assert announce(host, "web", 80).returncode == 0
         assert codes("web.example.org", "h1.host.example.org", "web.corp.internal") == [NXDOMAIN, NXDOMAIN, NOERROR]
-        until("secondaries do not get it", lambda: whole() == nameservers)
+        until("secondaries do not get it", lambda: full_zone() == nameservers)
         for server in servers.dns:
             gone = transferred(server, "example.org", f"IXFR={before}")
             assert {one for one in with_web if one not in nameservers} <= set(gone), gone
         host.file.write_text(host.text + "tags: [Public]\n")
         host.signal(signal.SIGHUP)
         until("the host is shown", lambda: codes("h1.host.example.org", "web.example.org") == [NOERROR, NXDOMAIN])
-        until("to secondaries, too", lambda: whole() == sorted([*nameservers, *shown]))
+        until("to secondaries, too", lambda: full_zone() == sorted([*nameservers, *displayed]))
 
         # Another server's file ends it.
         servers.rewrite(1, split(servers.dns[1]).replace("show: {tags: [public]}, ", ""))
@@ -195,18 +195,18 @@ def test_a_bad_file_changes_nothing():
         twice = section(server, "9s") + "    - name: Corp.Internal\n"
         servers.rewrite(0, "log_level: debug\n" + twice)
         line = servers.nodes[0].text[:servers.nodes[0].text.index("    - name: Corp")].count("\n") + 1
-        place = f"{servers.nodes[0].file}:{line}:7: duplicate zone 'corp.internal'"
-        until("the finding is told", lambda: servers.nodes[0].logged(place))
+        location = f"{servers.nodes[0].file}:{line}:7: duplicate zone 'corp.internal'"
+        until("the finding is told", lambda: servers.nodes[0].logged(location))
         assert servers.nodes[0].logged("invalid configuration, reload skipped")
         assert servers.ttls() == [5] and servers.zone(0).startswith("matches the configuration")
         done = hivemind("check-config", servers.nodes[0].file)
-        assert done.returncode == 2 and place in done.stderr, done
+        assert done.returncode == 2 and location in done.stderr, done
         # Another zone comes and goes without a restart.
         servers.rewrite(0, section(server, "9s") + "    - name: lab.internal\n")
         until("both are served", lambda: servers.ttls() == [9] and
-              ask(server, "web.lab.internal", A)[0] == NOERROR)
+              lookup(server, "web.lab.internal", A)[0] == NOERROR)
         servers.rewrite(0, section(server, "9s"))
-        until("it is gone", lambda: ask(server, "web.lab.internal", A)[0] == REFUSED)
+        until("it is gone", lambda: lookup(server, "web.lab.internal", A)[0] == REFUSED)
 
 
 def test_virtual_hosts_outside_are_refused():
@@ -217,19 +217,19 @@ def test_virtual_hosts_outside_are_refused():
         assert announce(host, "old", 79, "--vhost", "old.example").returncode == 0
         servers.start()
         assert announce(host, "shop", 80, "--vhost", "buy.corp.internal").returncode == 0
-        until("it is served", lambda: ask(server, "buy.corp.internal", A)[0] == NOERROR)
+        until("it is served", lambda: lookup(server, "buy.corp.internal", A)[0] == NOERROR)
         # What is refused changes nothing, and says what to do. A dns node is asked about it, and the control node knows it.
         for vhost, way in (("shop.example", "`vhosts_allow: [corp.internal, shop.example]` under `dns:`"),
                            ("web", "did you mean web.corp.internal?"), ("(a).example", "is not a valid lowercase domain name\n")):
             done = announce(host, "web", 81, "--vhost", vhost)
             assert done.returncode == 1 and f"{vhost} is " in done.stderr, done
-            assert way in done.stderr and host.ask("services", "web").returncode == 3, done
+            assert way in done.stderr and host.cli("services", "web").returncode == 3, done
         done = announce(host, "shop", 80, "--vhost", "new.example")
-        assert done.returncode == 1 and ask(server, "buy.corp.internal", A)[0] == NOERROR, done
+        assert done.returncode == 1 and lookup(server, "buy.corp.internal", A)[0] == NOERROR, done
         assert announce(host, "old", 79, "--vhost", "old.example").returncode == 0  # it has that
         assert announce(host, "shop", 80, "--vhost", "new.corp.internal").returncode == 0
-        until("it is replaced", lambda: ask(server, "new.corp.internal", A)[0] == NOERROR and
-              ask(server, "buy.corp.internal", A)[0] != NOERROR)
+        until("it is replaced", lambda: lookup(server, "new.corp.internal", A)[0] == NOERROR and
+              lookup(server, "buy.corp.internal", A)[0] != NOERROR)
         servers.rewrite(0, section(server, more="  vhosts_allow: [example, corp.internal]\n"))
         until("the file allows it", lambda: announce(host, "web", 81, "--vhost", "shop.example").returncode == 0)
 
@@ -239,15 +239,15 @@ def test_a_host_has_a_name_of_its_own():
     with Cluster() as cluster:
         servers = Servers(cluster, [section]).start()
         host, server = servers.control, servers.dns[0]
-        until("it is the host", lambda: ask(server, "c1.corp.internal", A)[0] == NOERROR)
+        until("it is the host", lambda: lookup(server, "c1.corp.internal", A)[0] == NOERROR)
         assert ttl(server, "c1.corp.internal") == ttl(server, "c1.host.corp.internal")
-        assert host.ask("dns add", "corp.internal", "c1", "7s", "A", "10.0.0.9").returncode == 0
+        assert host.cli("dns add", "corp.internal", "c1", "7s", "A", "10.0.0.9").returncode == 0
         until("it is a record's", lambda: ttl(server, "c1.corp.internal") == 7)
-        assert host.ask("dns remove", "corp.internal", "c1", "A").returncode == 0
+        assert host.cli("dns remove", "corp.internal", "c1", "A").returncode == 0
         until("it is the host's again", lambda: ttl(server, "c1.corp.internal") not in (None, 7))
         assert announce(host, "c1", 80).returncode == 0
         until("it is a service's", lambda: ttl(server, "c1.corp.internal") == 5)
-        assert host.ask("withdraw", "c1").returncode == 0
+        assert host.cli("withdraw", "c1").returncode == 0
         until("it is the host's at last", lambda: ttl(server, "c1.corp.internal") not in (None, 5))
 
 
@@ -260,15 +260,15 @@ def test_services_reports_what_dns_answers():
                            f'join: ["127.0.0.1:{servers.control.port}"]\nservices:\n'
                            f"- {{name: db, port: {port}, check: {{tcp: true, interval: 100ms}}}}\n").start()
 
-        def told():
+        def reported():
             return [(one["health"], one["served"], one["reason"]) for one in host.json("services") or []]
-        until("it has passed", lambda: told() == [("passing", True, "")])
+        until("it has passed", lambda: reported() == [("passing", True, "")])
         service.close()
-        until("it fails", lambda: told() == [
+        until("it fails", lambda: reported() == [
             ("failing", True, "failing its health check, but no other instance is healthy")])
-        assert ask(server, "db.corp.internal", A)[0] == NOERROR
+        assert lookup(server, "db.corp.internal", A)[0] == NOERROR
         assert announce(servers.control, "db", servers.spare.pop()).returncode == 0
-        until("another one is healthy", lambda: sorted(told()) == [
+        until("another one is healthy", lambda: sorted(reported()) == [
             ("failing", False, "failing its health check"), ("unknown", True, "")])
 
 
@@ -280,7 +280,7 @@ def test_nameservers_are_those_that_serve_the_zone():
             node.start()
 
         def names(server=servers.dns[0], zone="corp.internal"):
-            reply = ask(server, zone, NS)
+            reply = lookup(server, zone, NS)
             return reply and sorted(data[1:3].decode() for kind, _, data in reply[1] if kind == NS)
         until("both are nameservers", lambda: names() == ["d1", "d2"])
         until("each of its own zone", lambda: names(servers.dns[2], "lab.internal") == ["d3"])
@@ -290,7 +290,7 @@ def test_nameservers_are_those_that_serve_the_zone():
         servers.nodes[1].start()
         until("it is back", lambda: names() == ["d1", "d2"])
         until("it serves", lambda: serial(servers.dns[1], "corp.internal"))
-        assert servers.nodes[1].ask("leave").returncode == 0
+        assert servers.nodes[1].cli("leave").returncode == 0
         until("a leave takes it out", lambda: names() == ["d1"])
 
 
@@ -302,38 +302,38 @@ def test_a_zone_that_no_server_configures_is_removed():
         host, (d1, d2, d3) = servers.control, servers.nodes
 
         def namers(zone):
-            told = d1.json("dns zones")
-            return [[n["node"] for n in z["configured_by"]] for z in told if z["zone"] == zone]
+            report = d1.json("dns zones")
+            return [[n["node"] for n in z["configured_by"]] for z in report if z["zone"] == zone]
         until("it is recorded", lambda: namers("corp.internal") == [["d1", "d2", "d3"]] and
               namers("lab.internal") == [["d2", "d3"]])
         assert announce(host, "web", 80, "--vhost", "www.lab.internal").returncode == 0
 
         # While it is named nothing happens, and who names it is told.
-        done = host.ask("dns forget", "lab.internal", "--yes")  # passed on to a dns node
+        done = host.cli("dns forget", "lab.internal", "--yes")  # passed on to a dns node
         assert done.returncode == 1 and "still configured on d2, d3. " in done.stderr, done
-        told, others = ([(z["zone"], z["index"], z["configured_by"]) for z in node.json("dns zones")] for node in (host, d1))
-        assert told == others
+        report, others = ([(z["zone"], z["index"], z["configured_by"]) for z in node.json("dns zones")] for node in (host, d1))
+        assert report == others
         servers.rewrite(1, section(servers.dns[1]))
         until("one is left", lambda: namers("lab.internal") == [["d3"]])
-        done = d1.ask("dns forget", "lab.internal", "--yes")
+        done = d1.cli("dns forget", "lab.internal", "--yes")
         assert done.returncode == 1 and "still configured on d3. " in done.stderr, done
-        assert ask(servers.dns[2], "www.lab.internal", A)[0] == NOERROR
+        assert lookup(servers.dns[2], "www.lab.internal", A)[0] == NOERROR
         # A node that is gone stands in nobody's way; nothing is done without a yes.
         d3.kill()
         until("it is removed", lambda: all("d3" not in node.members() for node in (host, d1)))
-        done = d1.ask("dns forget", "Lab.internal.")
+        done = d1.cli("dns forget", "Lab.internal.")
         assert done.returncode == 1 and "nothing was changed" in done.stderr, done
         assert "d3 had the zone configured and failed" in done.stdout and namers("lab.internal") == [["d3"]], done
-        done = host.ask("dns forget", "Lab.internal.", "--yes", "--format", "json")
+        done = host.cli("dns forget", "Lab.internal.", "--yes", "--format", "json")
         assert done.returncode == 0 and '"zone": "lab.internal"' in done.stdout, done
         until("it is gone", lambda: namers("lab.internal") == [])
-        events = host.ask("events").stdout
+        events = host.cli("events").stdout
         assert "dns.zones lab.internal deleted" in events and "dns.zones_named lab.internal d3 deleted" in events
         done = announce(host, "web", 80, "--vhost", "www.lab.internal", "--vhost", "new.lab.internal")
         assert done.returncode == 1 and "new.lab.internal is outside vhosts_allow (corp.internal)" in \
             done.stderr, done
-        assert d1.ask("dns forget", "lab.internal", "--yes").returncode == 3
-        done = host.ask("dns forget", "lab.internal", "--yes")
+        assert d1.cli("dns forget", "lab.internal", "--yes").returncode == 3
+        done = host.cli("dns forget", "lab.internal", "--yes")
         assert done.returncode == 3 and "zone lab.internal does not exist" in done.stderr, done
         # One that comes back with it in its file founds it.
         d3.start()
@@ -346,15 +346,15 @@ def test_a_stop_delays_no_client():
     an answer that does not come."""
     late, ends = [], threading.Event()
 
-    def ask_on(server):
+    def query_repeatedly(server):
         while not ends.wait(0.001):
             start = time.monotonic()
-            ask(server, "corp.internal", A)  # gives up after two seconds
+            lookup(server, "corp.internal", A)  # gives up after two seconds
             late.extend([start] if time.monotonic() - start > 1.9 else [])
     with Cluster() as cluster:
         servers = Servers(cluster, [section]).start()
         node = servers.nodes[0]
-        clients = [threading.Thread(target=ask_on, args=(servers.dns[0],)) for _ in range(6)]
+        clients = [threading.Thread(target=query_repeatedly, args=(servers.dns[0],)) for _ in range(6)]
         for client in clients:
             client.start()
         try:
@@ -404,7 +404,7 @@ def test_a_control_node_serves_what_it_knows():
         assert third.stop() == 0
         third.start()
         until("it answers again", lambda: ttl(server, "web.corp.internal") == 5)
-        until("it misses the others", lambda: third.ask("status").returncode == 5)
+        until("it misses the others", lambda: third.cli("status").returncode == 5)
 
 
 def test_what_was_committed_last():
@@ -416,10 +416,10 @@ def test_what_was_committed_last():
         until("it is ready", node.is_healthy)
         for name in ("a", "b", "c", "d", "e", "f"):
             for number in range(4):
-                assert node.ask("dns add", "corp.internal", f"{name}{number}", 60, "A", "10.0.0.1").returncode == 0
+                assert node.cli("dns add", "corp.internal", f"{name}{number}", 60, "A", "10.0.0.1").returncode == 0
             node.kill()
             node.start()
-            assert until("it answers", lambda name=name: ask(server, f"{name}3.corp.internal", A))[0] == NOERROR
+            assert until("it answers", lambda name=name: lookup(server, f"{name}3.corp.internal", A))[0] == NOERROR
 
 
 def test_no_quorum_at_the_start():
@@ -442,18 +442,18 @@ def test_no_quorum_at_the_start():
               {"zone": "old.internal", "index": node.json("dns zones")[1]["index"], "configured_by": []})
         second.kill()
         third.kill()
-        until("no quorum", lambda: servers.control.ask("status").returncode == 5)
+        until("no quorum", lambda: servers.control.cli("status").returncode == 5)
         servers.rewrite(0, section(server, "9s") + "    - name: lab.internal\n")
         until("the zone is known, not agreed",
-              lambda: ask(server, "web.lab.internal", A)[0] == SERVFAIL)
+              lambda: lookup(server, "web.lab.internal", A)[0] == SERVFAIL)
         assert servers.zone(0, "lab.internal") == "not committed yet: not served"
-        done = node.ask("dns forget", "old.internal", "--yes", "--timeout", "500ms")
+        done = node.cli("dns forget", "old.internal", "--yes", "--timeout", "500ms")
         assert done.returncode == 5 and "cannot confirm" in done.stderr, done
-        assert ask(server, "x.corp.internal", A)[0] == NXDOMAIN  # as it is committed
+        assert lookup(server, "x.corp.internal", A)[0] == NXDOMAIN  # as it is committed
         second.start()
         until("both are committed", lambda: servers.zone(0).startswith("matches the configuration") and
               servers.zone(0, "lab.internal").startswith("matches the configuration"))
-        until("the new one is answered", lambda: ask(server, "web.lab.internal", A)[0] == NXDOMAIN)
+        until("the new one is answered", lambda: lookup(server, "web.lab.internal", A)[0] == NXDOMAIN)
 
 
 def test_query_reports_why():
@@ -468,36 +468,36 @@ def test_query_reports_why():
         assert announce(servers.control, "db", 80, "--vhost", "shop.corp.internal").returncode == 0
 
         def query(*words):
-            return servers.control.ask("dns query", *words)
-        told = until("all are known", lambda: query("_db._tcp.corp.internal", "srv", "--trace").stdout.count("yes") == 2
-                     and query("_db._tcp.corp.internal", "srv", "--trace").stdout)
-        assert f"_db._tcp.corp.internal. 5 IN SRV 10 100 {port} h1.host.corp.internal.\n" in told, told
-        assert "source: service db in zone corp.internal\n" in told, told
-        assert re.search(r"\nh1 +127.0.0.1:1 +no +waiting for its health check to pass", told), told
+            return servers.control.cli("dns query", *words)
+        message_count = until("all are known", lambda: query("_db._tcp.corp.internal", "srv", "--trace").stdout.count("yes") == 2
+                              and query("_db._tcp.corp.internal", "srv", "--trace").stdout)
+        assert f"_db._tcp.corp.internal. 5 IN SRV 10 100 {port} h1.host.corp.internal.\n" in message_count, message_count
+        assert "source: service db in zone corp.internal\n" in message_count, message_count
+        assert re.search(r"\nh1 +127.0.0.1:1 +no +waiting for its health check to pass", message_count), message_count
         done = query("DB.corp.internal", "--format", "json", "--trace")
-        told = json.loads(done.stdout)
-        assert told["code"] == "NOERROR" and told["records"] == ["db.corp.internal. 5 IN A 127.0.0.1"], told
-        assert told["service"] == "db" and {one["host"] for one in told["instances"]} == {"c1", "h1"}, told
+        message_count = json.loads(done.stdout)
+        assert message_count["code"] == "NOERROR" and message_count["records"] == ["db.corp.internal. 5 IN A 127.0.0.1"], message_count
+        assert message_count["service"] == "db" and {one["host"] for one in message_count["instances"]} == {"c1", "h1"}, message_count
         assert "source: virtual host of service db" in query("shop.corp.internal", "A", "--trace").stdout
         # Without nginx a virtual host leads to those that claim it, and those that claim none.
         assert announce(servers.control, "db", 81, "--vhost", "b.corp.internal", "--address", "10.1.0.5").returncode == 0
         until("the other one leads there", lambda: "A 10.1.0.5\n" in query("b.corp.internal").stdout)
-        told = query("shop.corp.internal", "A", "--trace").stdout
-        assert re.search(r"10.1.0.5:81 +no +announced for other virtual hosts", told), told
-        assert "A 10.1.0.5" not in told and "A 10.1.0.5\n" in query("db.corp.internal").stdout, told
+        message_count = query("shop.corp.internal", "A", "--trace").stdout
+        assert re.search(r"10.1.0.5:81 +no +announced for other virtual hosts", message_count), message_count
+        assert "A 10.1.0.5" not in message_count and "A 10.1.0.5\n" in query("db.corp.internal").stdout, message_count
         assert query("x.corp.internal").stdout == "no records: NXDOMAIN\n"
         assert "not in any zone" in query("example.com", "TXT", "--trace").stdout
         for node in servers.control, *servers.nodes:
             until("one who serves the zone tells", lambda n=node: "source: zone lab.internal itself\n" in
-                  n.ask("dns query", "lab.internal", "SOA", "--trace").stdout)
+                  n.cli("dns query", "lab.internal", "SOA", "--trace").stdout)
         until("the doctor names a zone that d1 lacks", lambda: "note: dns-zones: zone lab.internal: served by d2, "
-              "but not by d1" in servers.control.ask("doctor").stdout)
-        told = query("_db._tcp.corp.internal", "A", "--trace").stdout
-        assert "other record types" in told and "max_answers" not in told, told
+              "but not by d1" in servers.control.cli("doctor").stdout)
+        message_count = query("_db._tcp.corp.internal", "A", "--trace").stdout
+        assert "other record types" in message_count and "max_answers" not in message_count, message_count
         soa = query("corp.internal", "SOA").stdout
         assert re.fullmatch(r"corp\.internal\. 3600 IN SOA \S+\. hostmaster\.corp\.internal\. \d+( \d+){4}\n", soa), soa
         done = query("db.corp.internal", "nonsense")
         assert done.returncode != 0 and "invalid record type" in done.stderr, done
         servers.nodes[1].kill()
         until("nobody answers for its zone any more", lambda: "no DNS server serves zone lab.internal" in
-              servers.control.ask("doctor").stdout)
+              servers.control.cli("doctor").stdout)

@@ -16,9 +16,9 @@ from test_forward import PATH, Forwarder
 
 pytestmark = [pytest.mark.namespaces("net"), pytest.mark.needs("unbound")]
 
-HERE, THERE, OTHERS = "127.0.0.1", "127.0.0.2", "127.0.0.3"  # unbound follows referrals to port 53 alone
+HERE, REMOTE, OTHERS = "127.0.0.1", "127.0.0.2", "127.0.0.3"  # unbound follows referrals to port 53 alone
 PARENTS = {"open.test": "", "safe.test": ", dnssec: {}"}
-CHILDREN = {"here": HERE, "there": THERE, "copy": HERE, "else": OTHERS}
+CHILDREN = {"here": HERE, "there": REMOTE, "copy": HERE, "else": OTHERS}
 
 
 def dig(server, *question):
@@ -83,26 +83,26 @@ def test_cuts():
             for parent, dnssec in PARENTS.items() for child in ("copy", "else")], "control: {bootstrap: true}")
 
         def by_hand(parent, child):
-            ds = PARENTS[parent] and until("it has a key", lambda: theirs.ask("dns ds", f"{child}.{parent}").stdout)
+            ds = PARENTS[parent] and until("it has a key", lambda: theirs.cli("dns ds", f"{child}.{parent}").stdout)
             return [f"'{child} 1h NS ns1.{child}'", f"'ns1.{child} 1h A {OTHERS}'",
                     *([f"'{child} 1h DS {ds.split(' DS ')[1].strip()}'"] if ds else [])]
         own = start(cluster, "c1", HERE, [text for parent, dnssec in PARENTS.items() for text in (
             zone(parent, *by_hand(parent, "copy"), *by_hand(parent, "else")) + f", transfer: {{to: [{HERE}]}}{dnssec}}}",
             zone(f"here.{parent}") + f"{dnssec}}}",
             f"{{name: copy.{parent}, sources: [{{secondary: {{from: [{OTHERS}]}}}}]}}")], "control: {bootstrap: true}")
-        start(cluster, "d2", THERE, [zone(f"there.{parent}") + f"{dnssec}}}" for parent, dnssec in PARENTS.items()],
+        start(cluster, "d2", REMOTE, [zone(f"there.{parent}") + f"{dnssec}}}" for parent, dnssec in PARENTS.items()],
               f"join: [{HERE}]")
-        anchor = until("it has a key", lambda: own.ask("dns ds safe.test").stdout.strip())
+        anchor = until("it has a key", lambda: own.cli("dns ds safe.test").stdout.strip())
         resolver = unbound(pathlib.Path(directory), f'trust-anchor: "{anchor}"')
         stack.callback(resolver.stop)
         for parent, child in ((parent, child) for parent in PARENTS for child in CHILDREN):
             name = f"{child}.{parent}"
 
-            def is_whole(name=name, child=child, parent=parent):
+            def is_complete(name=name, child=child, parent=parent):
                 answer, text = dig(HERE, "+norec", "+dnssec", f"www.{name}")
                 key = not PARENTS[parent] or dig(CHILDREN[child], "+norec", "DNSKEY", name)[0].get("ANSWER")
                 return ("ANSWER" in answer if CHILDREN[child] == HERE else "AUTHORITY" in answer) and key and "NOERROR" in text
-            until(f"{name} is there", is_whole)
+            until(f"{name} is there", is_complete)
             for options in ([], ["+dnssec"]):
                 ds, text = dig(HERE, "+norec", *options, name, "DS")
                 if CHILDREN[child] != HERE:
@@ -111,7 +111,7 @@ def test_cuts():
                 assert (ds["ANSWER"][0][3] == "DS" if PARENTS[parent] else ds["AUTHORITY"][0][0] == f"{parent}."), text
                 assert ("RRSIG" in text) == bool(options and PARENTS[parent]), text
             for how, text in (("transfer", dig(HERE, parent, "AXFR", "+noall", "+answer")[1]),
-                              ("export", own.ask("dns export", parent).stdout)):
+                              ("export", own.cli("dns export", parent).stdout)):
                 check_cut(parent, child, [line.split() for line in text.splitlines()], how)
             _, text = until("unbound finds it", lambda n=name: (found := dig("127.0.0.9", f"www.{n}"))[0].get("ANSWER") and found)
             assert ("ad" in re.search("flags: (.*?);", text)[1].split()) == bool(PARENTS[parent]), text

@@ -36,7 +36,7 @@ control: {{bootstrap: true}}
 dns: {{listen: ['{server}'], zones: [{{name: {ZONE}, max_answers: 1000, ttl: {{service: 1s}}}}]}}
 """).start()
         until("it is ready", self.node.is_healthy)
-        assert self.node.ask("allow", "--all", "lite").returncode == 0
+        assert self.node.cli("allow", "--all", "lite").returncode == 0
 
     def resize(self, count):
         """The ports of its instances from now on."""

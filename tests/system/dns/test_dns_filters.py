@@ -6,7 +6,7 @@ import signal
 import socket
 
 from cluster import Cluster, free_ports, hivemind, until
-from dnsquery import A, NOERROR, ask
+from dnsquery import A, NOERROR, lookup
 from paths import ROOT
 
 CHAOS, NSID, COOKIE = 3, 3, 10
@@ -33,7 +33,7 @@ class Servers:
 
     def wait(self, name=WEB, source=""):
         for server in self.servers:
-            until("it answers", lambda s=server: (ask(s, name, A, source=source) or [None])[0] == NOERROR)
+            until("it answers", lambda s=server: (lookup(s, name, A, source=source) or [None])[0] == NOERROR)
         return self
 
     def rewrite(self, filters, i=0):
@@ -46,7 +46,7 @@ class Servers:
 
 def test_findings():
     with Cluster() as cluster:
-        place = len("  - ") + 1
+        location = len("  - ") + 1
         for text, column, finding in (
                 ("acl: {zones: [corp.internal]}", 0, "acl is empty"),
                 ("log: {sample: 1}", 6, "sample must be a percentage"),
@@ -57,7 +57,7 @@ def test_findings():
                 ("{}", 0, "acl")):
             node = cluster.add(f"d{len(cluster.nodes)}", 9610, "dns", "join: [127.0.0.1]\n" + section(("127.0.0.1", 53), [text]))
             done = hivemind("check-config", "--modules", node.file)
-            where = f"{node.file}:{node.text.count(chr(10))}:{place + column}: "
+            where = f"{node.file}:{node.text.count(chr(10))}:{location + column}: "
             assert done.returncode == 2 and where in done.stderr and finding in done.stderr, (done, where)
 
 
@@ -70,7 +70,7 @@ def flood(server, question, count, silence=0.5):
         for i in range(count):
             sent += sock.send(question)
             if i % 50 == 0:
-                assert ask(server, WEB, A, source="127.1.0.1")[0] == NOERROR
+                assert lookup(server, WEB, A, source="127.1.0.1")[0] == NOERROR
         sock.settimeout(silence)
         with contextlib.suppress(TimeoutError):
             while True:

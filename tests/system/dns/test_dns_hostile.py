@@ -10,7 +10,7 @@ import tempfile
 import pytest
 
 from cluster import Cluster, free_ports, until
-from dnsquery import A, NOERROR, OPT, SOA, ask, query, send
+from dnsquery import A, NOERROR, OPT, SOA, lookup, query, send
 from test_dns_filters import flood
 from test_dns_records import ZONE, Knot, Nsd, add, dig, start
 
@@ -133,7 +133,7 @@ dns:
   zones: [{{name: {ZONE}, transfer: {{to: [127.0.0.1]}}}}]
 {more}""").start()
     server = ("127.0.0.1", dns)
-    until("it answers", lambda: (ask(server, f"web.{ZONE}", A, source="127.1.0.1") or [None])[0] == NOERROR)
+    until("it answers", lambda: (lookup(server, f"web.{ZONE}", A, source="127.1.0.1") or [None])[0] == NOERROR)
     return node, server
 
 
@@ -167,7 +167,7 @@ def test_tcp_floods():
                     pass  # it has stopped reading
                 if i % 20 == 0:
                     for tcp in (False, True):
-                        assert ask(server, f"web.{ZONE}", A, tcp)[0] == NOERROR, (i, tcp)
+                        assert lookup(server, f"web.{ZONE}", A, tcp)[0] == NOERROR, (i, tcp)
             assert int(node.facts().get("dns.dropped", 0)) == 0
         finally:
             for sock in sockets:
@@ -182,7 +182,7 @@ def test_many_records_at_one_name():
 
         def load(count):
             file.write_text("$TTL 300\n" + "".join(f"many A 10.{i >> 16}.{i >> 8 & 255}.{i & 255}\n" for i in range(count)))
-            return node.ask("dns import", file, ZONE)
+            return node.cli("dns import", file, ZONE)
         done = load(100000)
         assert done.returncode == 2 and f"{file}:" in done.stderr and "32 KiB of records" in done.stderr, done
         for count in (1000, 4000):  # the second time they are added to those that are there

@@ -7,7 +7,7 @@ import pytest
 
 from cluster import Cluster, free_ports, until
 from dns_transfer_client import transferred
-from dnsquery import A, NOERROR, ask
+from dnsquery import A, NOERROR, lookup
 from test_hostile import resident_kib
 
 # Measures how long the node's thread computes.
@@ -27,27 +27,27 @@ def write(path, first):
 
 
 def answers(port, name):
-    code, records = ask(("127.0.0.1", port), f"{name}.{ZONE}", A) or (None, [])
+    code, records = lookup(("127.0.0.1", port), f"{name}.{ZONE}", A) or (None, [])
     return code == NOERROR and records
 
 
 def has_keys(port, count):
     """Its answers are signed with so many keys, and so is what secondaries get."""
-    _, records = ask(("127.0.0.1", port), ZONE, DNSKEY) or (None, [])
+    _, records = lookup(("127.0.0.1", port), ZONE, DNSKEY) or (None, [])
     return len(records) == count and sum(record.split()[3] == "dnskey"
-                                         for record in transferred(port, ask=(ZONE, "AXFR"))) == count
+                                         for record in transferred(port, query=(ZONE, "AXFR"))) == count
 
 
 def check(node, what):
     """The node has been busy for no longer than others wait for it."""
-    values = [line.split()[1] for line in node.ask("metrics").stdout.splitlines()
+    values = [line.split()[1] for line in node.cli("metrics").stdout.splitlines()
               if line.startswith("hivemind_event_loop_stall_max_seconds ")]
     assert values and float(values[0]) < LONGEST_S, (what, values)
 
 
 def test_a_large_signed_zone():
     with Cluster() as cluster, Cluster() as other:
-        port, dns, port_there, dns_there = free_ports(4)
+        port, dns, remote_port, remote_dns = free_ports(4)
         file = cluster.dir / "zone"
         write(file, 0)
         node = cluster.add("n1", port, "control, host, dns",
@@ -58,7 +58,7 @@ def test_a_large_signed_zone():
 
         until("the first start", lambda: answers(dns, f"h{NAMES - 1}") and has_keys(dns, 1), WAIT_S)
         check(node, "first start")
-        assert node.ask("dns rollover", ZONE).returncode == 0
+        assert node.cli("dns rollover", ZONE).returncode == 0
         until("there is another key", lambda: has_keys(dns, 2), WAIT_S)
         check(node, "another key")
         write(file, 5)
@@ -69,12 +69,12 @@ def test_a_large_signed_zone():
         node.start()
         until("it answers after a restart", lambda: answers(dns, f"h{NAMES + 4}") and has_keys(dns, 2), WAIT_S)
         check(node, "restart")
-        there = other.add("s1", port_there, "control, host, dns",
-                          "control: {bootstrap: true}\n"
-                          f"dns: {{listen: ['127.0.0.1:{dns_there}'], threads: 1, zones: [{{name: {ZONE}, "
-                          f"sources: [{{secondary: {{from: ['127.0.0.1:{dns}']}}}}]}}]}}\n").start()
-        until("it is transferred", lambda: answers(dns_there, f"h{NAMES + 4}"), WAIT_S)
-        check(there, "transfer in")
+        remote = other.add("s1", remote_port, "control, host, dns",
+                           "control: {bootstrap: true}\n"
+                           f"dns: {{listen: ['127.0.0.1:{remote_dns}'], threads: 1, zones: [{{name: {ZONE}, "
+                           f"sources: [{{secondary: {{from: ['127.0.0.1:{dns}']}}}}]}}]}}\n").start()
+        until("it is transferred", lambda: answers(remote_dns, f"h{NAMES + 4}"), WAIT_S)
+        check(remote, "transfer in")
 
 
 def test_many_zones():
@@ -90,7 +90,7 @@ def test_many_zones():
         cluster.add("n2", port_2, "dns", f"join: ['127.0.0.1:{port}']\n"
                     f"dns:\n  listen: ['127.0.0.1:{dns_2}']\n  threads: 1\n  zones:\n{zones}").start()
         until("a second server has recorded some zones",
-              lambda: len((ask(("127.0.0.1", dns), "z200.example", NS) or (None, []))[1]) == 2, WAIT_S)
+              lambda: len((lookup(("127.0.0.1", dns), "z200.example", NS) or (None, []))[1]) == 2, WAIT_S)
         check(node, "a second server")
 
 
@@ -106,7 +106,7 @@ def test_reloads():
             for i in range(times):
                 node.file.write_text(node.text + f"tags: [t{i // 2}]\n")
                 node.signal(signal.SIGHUP)
-                assert node.ask("status").returncode == 0
+                assert node.cli("status").returncode == 0
             return resident_kib(node)
 
         before = reload(10)

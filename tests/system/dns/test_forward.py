@@ -14,7 +14,7 @@ import tempfile
 import pytest
 
 import cluster as system
-from dnsquery import A, NOERROR, NXDOMAIN, SRV, ask
+from dnsquery import A, NOERROR, NXDOMAIN, SRV, lookup
 from paths import ROOT
 from requirements import PATH
 
@@ -31,7 +31,7 @@ def stanza(forwarder, server, zone, page="forward-a-zone.md"):
 
 
 def addresses(server, name, tcp=False):
-    reply = ask(server, name, A, tcp)
+    reply = lookup(server, name, A, tcp)
     return reply and {socket.inet_ntoa(data) for kind, _, data in reply[1] if kind == A}
 
 
@@ -49,7 +49,7 @@ class Forwarder:
 
     def answers(self):
         assert self.process.poll() is None, self.log.read_text()
-        return ask(self.server, "localhost", A)
+        return lookup(self.server, "localhost", A)
 
     def stop(self):
         self.process.terminate()
@@ -121,19 +121,19 @@ def check(forwarder, zone, node, backends):
     system.until("it answers", forwarder.answers)
     system.until("the service, through it", lambda: addresses(server, web) == {"127.0.0.1"})
     assert addresses(server, web, tcp=True) == {"127.0.0.1"}
-    code, records = ask(server, f"_web._tcp.{zone}", SRV)
+    code, records = lookup(server, f"_web._tcp.{zone}", SRV)
     assert code == NOERROR and [data[4:6] for kind, _, data in records if kind == SRV] == [
         struct.pack("!H", backends[0])], records
-    assert ask(server, f"nothing.{zone}", A)[0] == NXDOMAIN
+    assert lookup(server, f"nothing.{zone}", A)[0] == NXDOMAIN
     # What was asked for in vain is there when it comes, and gone when it goes.
     name = f"late.{zone}"
-    assert ask(server, name, A)[0] == NXDOMAIN
-    done = node.ask("announce", "late", backends[1])
+    assert lookup(server, name, A)[0] == NXDOMAIN
+    done = node.cli("announce", "late", backends[1])
     assert done.returncode == 0, done.stderr
     system.until("a new service", lambda: addresses(server, name) == {"127.0.0.1"})
-    done = node.ask("withdraw", "late")
+    done = node.cli("withdraw", "late")
     assert done.returncode == 0, done.stderr
-    system.until("it is withdrawn", lambda: (ask(server, name, A) or (0,))[0] == NXDOMAIN)
+    system.until("it is withdrawn", lambda: (lookup(server, name, A) or (0,))[0] == NXDOMAIN)
 
 
 def start_node(cluster, port, listen, zone, web):

@@ -42,9 +42,9 @@ def make_root(source, root):
     """What the daemon needs and nothing else: its libraries, a user, the stanza."""
     private = [str(path) for path in source.glob(LIBRARIES)]
     for path in [source / DAEMON, *(p for d in private for p in pathlib.Path(d).glob("*.so"))]:
-        place = root / path.relative_to(source)
-        place.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(path, place)
+        target_path = root / path.relative_to(source)
+        target_path.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(path, target_path)
     found = subprocess.run(["ldd", source / DAEMON], env={"LD_LIBRARY_PATH": ":".join(private)},
                            capture_output=True, text=True, check=True).stdout
     if missing := re.findall(r"(\S+) => not found", found):

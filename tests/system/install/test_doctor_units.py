@@ -66,10 +66,10 @@ def test_joined():
         assert "home.arpa" in two.run(forwards).stdout
         done = two.run("hivemind leave")
         assert "systemctl disable hivemind" in done.stdout, done
-        said = done.stderr
+        output = done.stderr
         assert "home.arpa" not in two.run(forwards).stdout
-        assert said.startswith("hivemind: warning: nginx on this machine is still a member"), said
-        two.run(said.split("\n", 1)[1])
+        assert output.startswith("hivemind: warning: nginx on this machine is still a member"), output
+        two.run(output.split("\n", 1)[1])
         until("both have left", lambda: "two" not in one.run("hivemind members --all").stdout, 60)
         two.run("systemctl restart hivemind")  # it may be ending still
         until("the resolver asks the node again", lambda: "home.arpa" in two.run(forwards).stdout)

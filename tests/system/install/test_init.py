@@ -17,7 +17,7 @@ import pytest
 import machine
 import terminal
 from cluster import until
-from dnsquery import A, NOERROR, ask
+from dnsquery import A, NOERROR, lookup
 from installed import install
 from paths import ROOT
 
@@ -33,11 +33,11 @@ WEB = 'server { listen 8080; location / { return 200 "served $host\\n"; } locati
 
 
 def is_answered(name):
-    reply = ask((ADDRESS, 53), name, A)
+    reply = lookup((ADDRESS, 53), name, A)
     return reply is not None and reply[0] == NOERROR and len(reply[1]) > 0
 
 
-def ask_loopback(host, name):
+def query_loopback(host, name):
     """What `dig @127.0.0.1` prints on the machine, which has no dig of its own."""
     return subprocess.run(["nsenter", "--target", str(host.init), "--net", "dig", "+short", "+tries=1", "+time=2",
                            "@127.0.0.1", name], capture_output=True, text=True, check=False).stdout
@@ -62,8 +62,8 @@ def fetch(site, address=ADDRESS, path="/", headers=()):
 
 def has_page(host):
     """Of role http, which listens for the machine itself."""
-    asks = r"exec 3<>/dev/tcp/127.0.0.1/8610 && printf 'GET / HTTP/1.0\r\n\r\n' >&3 && grep -m1 Hivemind <&3"
-    return "<title>Hivemind" in host.run(f'bash -c "{asks}"', check=False).stdout
+    request_script = r"exec 3<>/dev/tcp/127.0.0.1/8610 && printf 'GET / HTTP/1.0\r\n\r\n' >&3 && grep -m1 Hivemind <&3"
+    return "<title>Hivemind" in host.run(f'bash -c "{request_script}"', check=False).stdout
 
 
 def state(host):
@@ -84,10 +84,10 @@ def check_second_run(host):
     assert state(host) == before, (before, state(host))
 
 
-def show_first_minute(host, said):
+def show_first_minute(host, output):
     """The picture of the README: `init`, and what it proposes to try."""
     until("nginx has passed its check", lambda: " passing " in host.run("hivemind services").stdout)
-    session = [("hivemind init", said)]
+    session = [("hivemind init", output)]
     for command in f"hivemind announce web 8080 --vhost {SITE}", "hivemind services":
         session.append((command, host.run(command).stdout))
     for command in f"dig +short @{ADDRESS} {SITE}", f"curl -H 'Host: {SITE}' http://{ADDRESS}":
@@ -101,28 +101,28 @@ def test_first_machine():
         install(one, "nginx")
         one.write("/etc/nginx/conf.d/app.conf", WEB)
         assert "hivemind init" in one.run("hivemind status", check=False).stderr
-        shown = one.run("hivemind init --dry-run").stdout
+        displayed = one.run("hivemind init --dry-run").stdout
         assert not (one.root / "etc/hivemind/hivemind.yaml").exists(), "a dry run writes nothing"
         start = time.monotonic()
-        said = one.run("hivemind init").stdout
+        output = one.run("hivemind init").stdout
         took = time.monotonic() - start
         assert is_answered("one.host.home.arpa"), "it waits for that"
-        assert ask_loopback(one, "one.host.home.arpa") == f"{ADDRESS}\n"
-        assert said.index("hivemind announce web 8080") < said.index("dig @10.9.0.1 web.home.arpa"), said
+        assert query_loopback(one, "one.host.home.arpa") == f"{ADDRESS}\n"
+        assert output.index("hivemind announce web 8080") < output.index("dig @10.9.0.1 web.home.arpa"), output
         assert fetch(SITE)[0] == 404, "nginx answers for the zone, and knows no such site yet"
         assert "Welcome to nginx" in fetch(ADDRESS)[1], "other sites stay as they are"
         names = re.findall(r"server_name (\S+);", one.read("/etc/nginx/conf.d/hivemind.conf"))
         assert not any(takes(name, SITE) for name in names), f"certbot --nginx would take all sites for {SITE}: {names}"
-        print(f"{said}until DNS and nginx answered: {took:.1f} s", flush=True)
+        print(f"{output}until DNS and nginx answered: {took:.1f} s", flush=True)
         assert took < 10, "it is to take 5 s"
-        for path in re.findall(r"==> (\S+) <==", shown):
-            assert one.read(path).split("\n", 1)[1] in shown, f"{path} is as it was shown"
+        for path in re.findall(r"==> (\S+) <==", displayed):
+            assert one.read(path).split("\n", 1)[1] in displayed, f"{path} is as it was shown"
         check_second_run(one)
-        assert "`ssh -L 8610:127.0.0.1:8610 10.9.0.1`" in said, said
+        assert "`ssh -L 8610:127.0.0.1:8610 10.9.0.1`" in output, output
         assert has_page(one)
         assert socket.socket().connect_ex((ADDRESS, 8610)) == errno.ECONNREFUSED, "the page is for this machine alone"
 
-        picture = show_first_minute(one, said)
+        picture = show_first_minute(one, output)
         assert terminal.is_alike(PICTURE.read_text(encoding="utf-8"), picture), \
             f"the README shows what the commands said before; make its picture anew: tests/system/install/test_init.py picture\n{picture}"
         assert fetch(SITE) == (200, f"served {SITE}\n") and is_answered(SITE)
@@ -133,8 +133,8 @@ def test_first_machine():
             "behind a load balancer with TLS an application would lead to HTTPS for ever"
         until("nginx closes idle connections before applications do, or a POST would meet one that is just closed",
               lambda: not re.search(r":1F90 01 ", one.run("cat /proc/net/tcp").stdout), 10)  # established, to port 8080
-        said = one.run("hivemind announce plain 8080 && hivemind withdraw plain").stdout
-        assert "add --vhost plain.home.arpa" in said and "no requests" not in said, said
+        output = one.run("hivemind announce plain 8080 && hivemind withdraw plain").stdout
+        assert "add --vhost plain.home.arpa" in output and "no requests" not in output, output
         done = one.run("hivemind announce own 80 --vhost own.home.arpa && hivemind withdraw own")
         assert "no `server` block for own.home.arpa" in done.stderr, done
 
@@ -160,7 +160,7 @@ def test_first_machine():
 def test_wrong_options():
     with machine.Machine("one", ADDRESS) as one:
         install(one)
-        for options, said in {
+        for options, expected in {
                 "--roles dns,host": "needs the control role",
                 "--roles web": "unknown role 'web': choose from control,dns,",
                 "--roles control,nginx": "nginx is not installed",
@@ -170,7 +170,7 @@ def test_wrong_options():
                 "--http-port 9611": "cannot use --http-port 9611",
                 "--address 10.9.0.2": "10.9.0.2 is not an address of this machine"}.items():
             done = one.run(f"hivemind init {options}", check=False)
-            assert done.returncode in (1, 2, 3) and said in done.stderr, (options, done)
+            assert done.returncode in (1, 2, 3) and expected in done.stderr, (options, done)
         done = one.run("setpriv --reuid 65534 hivemind init", check=False)
         assert done.returncode == 1 and "\n  sudo hivemind init\n" in done.stderr, done
 
@@ -246,8 +246,8 @@ def test_without_the_key():
                 "hivemind store set blog a x=1; hivemind names register printer --owner alice; systemctl start hivemind-backup; "
                 "mkdir /mnt/backups; mv /var/backups/hivemind /mnt/backups/hivemind-srv-1-0; systemctl stop hivemind nginx; "
                 "rm -r /etc/hivemind /var/lib/hivemind/* /etc/nginx/*/*hivemind.conf; systemctl disable hivemind-backup.timer")
-        said = one.run("hivemind init --restore /mnt/backups/hivemind-srv-1-0", check=False).stderr
-        assert "hivemind help restore" in said, said
+        output = one.run("hivemind init --restore /mnt/backups/hivemind-srv-1-0", check=False).stderr
+        assert "hivemind help restore" in output, output
         steps = re.search(r"\n## Restore without the keys\n.*?\n\n((?:    [^\n]*\n)+)",
                           (ROOT / "docs/how-to/backup-and-restore.md").read_text(), re.S)[1]
         one.run("mkdir /var/lib/hivemind/earlier; touch /var/lib/hivemind/earlier/dns-keys")
@@ -274,8 +274,8 @@ def test_files_of_the_operator():
 
         sites = one.read("/etc/nginx/conf.d/hivemind.conf") + "# mine\n"
         one.write("/etc/nginx/conf.d/hivemind.conf", sites)
-        said = one.run("hivemind init --http-port 80").stdout
-        assert "kept /etc/nginx/conf.d/hivemind.conf" in said, said
+        output = one.run("hivemind init --http-port 80").stdout
+        assert "kept /etc/nginx/conf.d/hivemind.conf" in output, output
         assert one.read("/etc/nginx/conf.d/hivemind.conf") == sites
         done = one.run("hivemind init --zone corp.internal", check=False)
         assert "does not serve zone corp.internal" in done.stderr, done
@@ -295,8 +295,8 @@ def test_changed_by_hand():
         install(one, "nginx")
         one.run("hivemind init")
         one.run("sed -i s/home.arpa/new.test/ /etc/hivemind/hivemind.yaml")
-        said = one.run("hivemind init").stdout
-        assert "restarted hivemind.service" in said and "reloaded nginx.service" in said, said
+        output = one.run("hivemind init").stdout
+        assert "restarted hivemind.service" in output and "reloaded nginx.service" in output, output
         assert is_answered("one.host.new.test") and fetch("web.new.test")[0] == 404
         check_second_run(one)
 
@@ -344,61 +344,61 @@ def test_a_lost_cluster_returns():
             one.write("/srv/packages/hivemind.deb", "")
             one.write("/etc/hivemind/backup.conf", "COPY_TO=nas:/nowhere/../proc\n")
             one.run("chmod +x /usr/local/bin/ssh; systemctl start hivemind-backup", check=False)
-            said = one.run("hivemind doctor", check=False).stdout
-            assert "the last backup failed: cannot copy the backup to nas:/nowhere/../proc: " in said, said
-            assert "last successful copy: never" in said, said
+            expected = one.run("hivemind doctor", check=False).stdout
+            assert "the last backup failed: cannot copy the backup to nas:/nowhere/../proc: " in expected, expected
+            assert "last successful copy: never" in expected, expected
             one.run("mv /var/backups/hivemind/packages /etc/hivemind/backup.conf /root")
-            said = one.run("hivemind doctor", check=False).stdout
-            assert "does not include the Hivemind packages" in said and "stored only on this machine" in said, said
+            expected = one.run("hivemind doctor", check=False).stdout
+            assert "does not include the Hivemind packages" in expected and "stored only on this machine" in expected, expected
             one.write("/etc/hivemind/backup.conf", "COPY_TO=nas:/root/copies\n")
             one.run("mkdir /root/copies; systemctl start hivemind-backup; mv /root/copies/hivemind-one-* /root/hivemind-one; "
                     "tar -C /root -cf /root/copy hivemind-one")
             assert "backups:" not in one.run("hivemind doctor", check=False).stdout
             one.run("systemctl stop hivemind; systemctl start hivemind-backup", check=False)
-            said = one.run("systemctl status hivemind-backup", check=False).stdout
-            assert "systemctl start hivemind\n" in said, said
+            expected = one.run("systemctl status hivemind-backup", check=False).stdout
+            assert "systemctl start hivemind\n" in expected, expected
             one.run("systemctl start hivemind")
-            kept = {name: (one.root / path).read_bytes() for name, path in
-                    (("copy", "root/copy"), ("cluster.key", "etc/hivemind/cluster.key"))}
+            saved = {name: (one.root / path).read_bytes() for name, path in
+                     (("copy", "root/copy"), ("cluster.key", "etc/hivemind/cluster.key"))}
         two.run("systemctl stop hivemind nginx; rm -r /var/lib/hivemind/two")
         one = stack.enter_context(machine.Machine("one", ADDRESS))
         install(one, "nginx")
-        for name, content in kept.items():
+        for name, content in saved.items():
             (one.root / "root" / name).write_bytes(content)
             (one.root / "root" / name).chmod(0o600)
         one.run("cd /root; tar xf copy; cp hivemind-one/control.backup .; ls hivemind-one/packages/hivemind.deb")
 
         # Role nginx of the backup is left out where the module is missing.
         one.run("mv /usr/lib/nginx/modules/ngx_hivemind.so /root")
-        said = one.run("hivemind init --dry-run --restore /root/control.backup --key /root/cluster.key").stdout
-        assert "hivemind.yaml" in said and "load_module" not in said, said
+        expected = one.run("hivemind init --dry-run --restore /root/control.backup --key /root/cluster.key").stdout
+        assert "hivemind.yaml" in expected and "load_module" not in expected, expected
         one.run("mv /root/ngx_hivemind.so /usr/lib/nginx/modules")
 
         # By mistake this machine founded another cluster.
         one.run("hivemind init")
-        said = one.run("hivemind init --restore /root/control.backup --key /root/cluster.key", check=False).stderr
-        assert "node one of a different cluster" in said and members(one) == ["one", "one-nginx"], said
-        one.run(said.splitlines()[1])
+        expected = one.run("hivemind init --restore /root/control.backup --key /root/cluster.key", check=False).stderr
+        assert "node one of a different cluster" in expected and members(one) == ["one", "one-nginx"], expected
+        one.run(expected.splitlines()[1])
 
         # What is refused has changed nothing.
         one.run("cd /root; hivemind keygen -o other.key; head -c 900 control.backup > cut.backup")
-        for options, said in {"--restore control.backup": "backups do not contain the cluster key",
-                              "--restore control.backup --key other.key": "Specify the correct key",
-                              "--restore cut.backup --key cluster.key": "cut.backup: ",
-                              "--restore none --key cluster.key": "none: cannot read the backup",
-                              "--restore control.backup --key cluster.key --name three":
-                              "three belongs to a node that is not a control node",
-                              "--key cluster.key": "--key requires --restore"}.items():
+        for options, expected in {"--restore control.backup": "backups do not contain the cluster key",
+                                  "--restore control.backup --key other.key": "Specify the correct key",
+                                  "--restore cut.backup --key cluster.key": "cut.backup: ",
+                                  "--restore none --key cluster.key": "none: cannot read the backup",
+                                  "--restore control.backup --key cluster.key --name three":
+                                  "three belongs to a node that is not a control node",
+                                  "--key cluster.key": "--key requires --restore"}.items():
             done = one.run(f"cd /root; hivemind init {options}", check=False)
-            assert done.returncode != 0 and said in done.stderr, (options, done)
+            assert done.returncode != 0 and expected in done.stderr, (options, done)
             assert not (one.root / "etc/hivemind/hivemind.yaml").exists(), options
 
         # Killed at any moment, the same command goes on.
         command = "hivemind restore /root/hivemind-one/control.backup --key -"
         key = one.read("/root/cluster.key")
         one.run("install -D /dev/null /var/lib/hivemind/old/restoring")
-        said = one.run("hivemind init", check=False).stderr
-        assert "unfinished restore exists (/var/lib/hivemind/old/restoring)" in said, "it would found another cluster"
+        expected = one.run("hivemind init", check=False).stderr
+        assert "unfinished restore exists (/var/lib/hivemind/old/restoring)" in expected, "it would found another cluster"
         one.run("rm -r /var/lib/hivemind/old")
         for ms in 40, 60, 100, 200, 400:
             one.run(f"timeout --signal=KILL {ms / 1000} {command}", check=False, text=key)
@@ -417,8 +417,8 @@ def test_a_lost_cluster_returns():
         # A machine whose node waits, as it has lost its data, and has its files.
         one.run("systemctl stop hivemind; rm -r /var/lib/hivemind/one; systemctl start hivemind")
         two.run("systemctl stop hivemind nginx")
-        said = one.run("hivemind status", check=False).stdout
-        assert "`hivemind init --restore BACKUP`" in said, said
+        expected = one.run("hivemind status", check=False).stdout
+        assert "`hivemind init --restore BACKUP`" in expected, expected
         assert "without the root key" in one.run("hivemind init --restore /root/control.backup", check=False).stderr
         one.run("cp /root/hivemind-one/root.key /root")
         one.run("hivemind init --restore /root/control.backup")  # no cluster key is beside it
@@ -453,14 +453,14 @@ def test_interrupted_role():
         install(one)
         one.run("umask 077; hivemind init; hivemind role add vip")
         assert "vip" in one.run("hivemind role list").stdout, "the node's user cannot read what root has written"
-        roles, rights = "/etc/hivemind/conf.d/roles.yaml", "/etc/systemd/system/hivemind.service.d/vip.conf"
+        roles, permissions = "/etc/hivemind/conf.d/roles.yaml", "/etc/systemd/system/hivemind.service.d/vip.conf"
         one.run("ln -s gone /etc/hivemind/conf.d/a.yaml; ! hivemind role add names && rm /etc/hivemind/conf.d/a.yaml && grep vip /etc/hivemind/conf.d/roles.yaml")
         done = one.run("trap '' XFSZ; ulimit -f 0; hivemind role add names", check=False)
         assert done.returncode == 1 and f"nothing was changed: cannot write {roles}" in done.stderr, done
         assert "[vip]" in one.read(roles)
-        one.run(f"cp {rights} /root; hivemind role remove vip; cp /root/vip.conf {rights}; hivemind role add vip")
+        one.run(f"cp {permissions} /root; hivemind role remove vip; cp /root/vip.conf {permissions}; hivemind role add vip")
         assert "cap_net_admin" in one.run("systemctl show -p AmbientCapabilities hivemind").stdout
-        one.run(f"rm {rights}; hivemind role remove vip")
+        one.run(f"rm {permissions}; hivemind role remove vip")
         assert "cap_net_admin" not in one.run("systemctl show -p AmbientCapabilities hivemind").stdout
 
 
@@ -484,9 +484,9 @@ def test_address_of_another_server():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
         one.write("/etc/nginx/conf.d/panel.conf", f"server {{ listen {ADDRESS}:80; return 200 panel; }}\n")
-        said = one.run("hivemind init", check=False).stderr
-        line = re.search("Add `(listen .*?;)` to both server blocks in /etc/nginx/conf.d/hivemind.conf", said)
-        assert line, said
+        output = one.run("hivemind init", check=False).stderr
+        line = re.search("Add `(listen .*?;)` to both server blocks in /etc/nginx/conf.d/hivemind.conf", output)
+        assert line, output
         one.run(f"sed -i 's/^server {{/&\\n    {line[1]}/' /etc/nginx/conf.d/hivemind.conf; systemctl reload nginx; hivemind init")
         until("sites answer there", lambda: fetch(SITE)[0] == 404)
 
@@ -500,8 +500,8 @@ def test_tls_of_ones_own():
         sites = "/etc/nginx/conf.d/hivemind.conf"
         one.write("/etc/nginx/conf.d/own.conf", "server { listen 443 ssl default_server; ssl_reject_handshake on; }\n")
         for before in "stop", "restart", "stop":  # `join --move` stops it
-            said = one.run(f"systemctl {before} nginx; hivemind init").stdout
-            assert "keeps port 443" in said, said
+            output = one.run(f"systemctl {before} nginx; hivemind init").stdout
+            assert "keeps port 443" in output, output
             assert "443" not in one.read(sites), "the port was free only because nginx did not run"
         one.run("mv /etc/nginx/conf.d/own.conf /srv; echo 'include /srv/*.conf;' >/etc/nginx/conf.d/own.conf")
         one.run("systemctl stop nginx; hivemind init")
@@ -526,21 +526,21 @@ def test_port_80_taken():
         other = "other -c /root/other.conf -g 'pid /run/other.pid;' >/dev/null 2>&1"
         one.run("systemctl stop nginx; systemctl mask nginx; cp /usr/sbin/nginx /usr/sbin/other; "
                 f"echo 'events {{}} http {{ server {{ listen 80; listen 127.0.0.1:8610; }} }}' > /root/other.conf; {other}")
-        said = one.run("hivemind init", check=False).stderr
-        assert "other (" in said and not list((one.root / "etc/hivemind").iterdir()), "it is said before a file is written"
+        output = one.run("hivemind init", check=False).stderr
+        assert "other (" in output and not list((one.root / "etc/hivemind").iterdir()), "it is said before a file is written"
         one.run("kill $(cat /run/other.pid)")
         until("the port is free", lambda: "other" not in one.run("ss -lntp").stdout)
-        said = one.run("hivemind init", check=False).stderr
-        assert "is masked" in said, said
+        output = one.run("hivemind init", check=False).stderr
+        assert "is masked" in output, output
         one.run(f"systemctl stop hivemind; systemctl unmask nginx; {other}")
-        said = one.run("hivemind init", check=False).stderr
-        assert "other (" in said and "rm /etc/nginx/sites-enabled/default; hivemind init --http-port 8080\n" in said, said
-        said = one.run("hivemind init --http-port 8080", check=False).stderr
-        assert "nginx failed to start: bind() to 0.0.0.0:80 failed" in said, said
-        one.run(re.search(r"disable it with:\n(.*)", said)[1])
-        said = one.run("hivemind init").stdout
-        assert "unavailable, because other uses port 8610" in said, said
-        assert "also pass --http-port 8080" in said, said
+        output = one.run("hivemind init", check=False).stderr
+        assert "other (" in output and "rm /etc/nginx/sites-enabled/default; hivemind init --http-port 8080\n" in output, output
+        output = one.run("hivemind init --http-port 8080", check=False).stderr
+        assert "nginx failed to start: bind() to 0.0.0.0:80 failed" in output, output
+        one.run(re.search(r"disable it with:\n(.*)", output)[1])
+        output = one.run("hivemind init").stdout
+        assert "unavailable, because other uses port 8610" in output, output
+        assert "also pass --http-port 8080" in output, output
         assert is_answered("one.host.home.arpa")
         one.run("kill $(cat /run/other.pid)")
         until("the page is there", lambda: has_page(one))
@@ -560,10 +560,10 @@ def test_with_systemd_resolved():
                 "ip route replace default via 10.9.0.254")
         until("it moves, and nginx, too", lambda: {"10.9.0.7:9610", "10.9.0.7:9611"} <=
               set(one.run("hivemind members", check=False).stdout.split()))
-        said = one.run("hivemind doctor", check=False).stdout
-        assert "does not forward zone home.arpa" in said and "DNS=10.9.0.7" in said, said
-        said = one.run("hivemind init").stdout
-        assert "updated /etc/systemd/resolved.conf.d/hivemind.conf" in said, said
+        output = one.run("hivemind doctor", check=False).stdout
+        assert "does not forward zone home.arpa" in output and "DNS=10.9.0.7" in output, output
+        output = one.run("hivemind init").stdout
+        assert "updated /etc/systemd/resolved.conf.d/hivemind.conf" in output, output
         assert "10.9.0.7" in one.run("getent hosts one.host.home.arpa").stdout
 
 
@@ -574,11 +574,11 @@ def test_with_dnsmasq():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx", "dnsmasq")
         assert "0.0.0.0:53" in one.run("ss -lnu").stdout
-        said = one.run("hivemind init").stdout
+        output = one.run("hivemind init").stdout
         assert is_answered("one.host.home.arpa")
-        assert "configure 10.9.0.254 to forward home.arpa" in said, said
+        assert "configure 10.9.0.254 to forward home.arpa" in output, output
         assert "server=/home.arpa/10.9.0.1 and rebind-domain-ok=/home.arpa/\n" \
-            in said, f"the network's resolver reaches it by dnsmasq: {said}"
+            in output, f"the network's resolver reaches it by dnsmasq: {output}"
         one.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")
         assert ADDRESS in one.run("getent hosts one.host.home.arpa").stdout
         check_second_run(one)
@@ -587,8 +587,8 @@ def test_with_dnsmasq():
 
         # Without it the port is free, which is said.
         one.run("apt-get purge -y dnsmasq dnsmasq-base")
-        said = one.run("hivemind init").stdout
-        assert "dig @10.9.0.1 -p 5300 web" in said and "port 53 is free" in said, said
+        output = one.run("hivemind init").stdout
+        assert "dig @10.9.0.1 -p 5300 web" in output and "port 53 is free" in output, output
         one.run("sed -i /listen:/d /etc/hivemind/hivemind.yaml; hivemind init")
         assert is_answered("one.host.home.arpa")
         check_second_run(one)
@@ -605,7 +605,7 @@ def test_with_a_resolver_on_loopback():
         for again in "systemctl restart hivemind", "systemctl restart dnsmasq", one.reboot:
             done = one.run(again) if isinstance(again, str) else again()
             until("hivemind answers", lambda: is_answered("one.host.home.arpa"))
-            assert ask_loopback(one, "its.test") == "1.2.3.4\n", (done, one.journal("dnsmasq"))
+            assert query_loopback(one, "its.test") == "1.2.3.4\n", (done, one.journal("dnsmasq"))
 
 
 @pytest.mark.full
@@ -617,11 +617,11 @@ def test_a_domain_that_others_have():
         one.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")
         one.write("/etc/dnsmasq.d/local.conf", "listen-address=127.0.0.1\nbind-interfaces\nno-resolv\nmx-host=corp.example,mail.corp.example,10\n")
         one.run("systemctl restart dnsmasq")
-        said = one.run("hivemind init --zone corp.example").stdout
-        assert "do not forward corp.example" in said and "in.corp.example" in said, said
+        output = one.run("hivemind init --zone corp.example").stdout
+        assert "do not forward corp.example" in output and "in.corp.example" in output, output
         assert not (one.root / "etc/dnsmasq.d/hivemind.conf").exists()
         one.run("sed -i /mx-host/d /etc/dnsmasq.d/local.conf; systemctl restart dnsmasq; hivemind init")
-        assert ask_loopback(one, "one.host.corp.example") == f"{ADDRESS}\n"
+        assert query_loopback(one, "one.host.corp.example") == f"{ADDRESS}\n"
 
 
 @pytest.mark.full
@@ -629,22 +629,22 @@ def test_a_domain_that_others_have():
 def test_dnsmasq_comes_later():
     with machine.Machine("one", ADDRESS) as one:
         install(one)
-        said = one.run("hivemind init").stdout
-        assert "reverse proxy:   not set up" in said and "apt install" not in said, "apt may not know the module's package"
+        output = one.run("hivemind init").stdout
+        assert "reverse proxy:   not set up" in output and "apt install" not in output, "apt may not know the module's package"
         one.run("systemctl stop hivemind; apt-get install -y dnsmasq")
-        said = one.run("hivemind init", check=False).stderr
-        assert "DNS port is in use by dnsmasq (" in said, said
-        print(one.run(said.splitlines()[1]).stdout)
-        assert is_answered("one.host.home.arpa") and ask_loopback(one, "one.host.home.arpa") == f"{ADDRESS}\n"
+        output = one.run("hivemind init", check=False).stderr
+        assert "DNS port is in use by dnsmasq (" in output, output
+        print(one.run(output.splitlines()[1]).stdout)
+        assert is_answered("one.host.home.arpa") and query_loopback(one, "one.host.home.arpa") == f"{ADDRESS}\n"
         check_second_run(one)
 
         # The commands of `doctor` lead there, too.
         one.run("systemctl stop hivemind; rm /etc/hivemind/conf.d/dns-port.yaml /etc/dnsmasq.d/hivemind.conf; systemctl restart dnsmasq")
-        said = one.run("hivemind doctor", check=False).stdout
-        one.run(said.split("dns-port: ")[1].split("\n\n")[0].split("\n", 1)[1])
-        assert is_answered("one.host.home.arpa"), said
-        said = one.run("hivemind doctor", check=False).stdout
-        assert "dns-zones" not in said, f"only the server that dnsmasq asks for other names is silent: {said}"
+        output = one.run("hivemind doctor", check=False).stdout
+        one.run(output.split("dns-port: ")[1].split("\n\n")[0].split("\n", 1)[1])
+        assert is_answered("one.host.home.arpa"), output
+        output = one.run("hivemind doctor", check=False).stdout
+        assert "dns-zones" not in output, f"only the server that dnsmasq asks for other names is silent: {output}"
 
 
 @pytest.mark.full
@@ -662,10 +662,10 @@ def test_without_systemd():
             touch /etc/hivemind/hivemind.yaml
             exec hivemind init
         """)
-        said = one.run("unshare --mount sh -e /root/try").stdout
-        assert "  hivemind run -c /etc/hivemind/hivemind.yaml\n" in said, said
-        assert "nothing to change: control, dns, host, http and nginx are running" in said, said
-        assert re.search(r"stop the running node \(pid \d+\)", said), said
+        output = one.run("unshare --mount sh -e /root/try").stdout
+        assert "  hivemind run -c /etc/hivemind/hivemind.yaml\n" in output, output
+        assert "nothing to change: control, dns, host, http and nginx are running" in output, output
+        assert re.search(r"stop the running node \(pid \d+\)", output), output
         assert one.run("stat -c %U /proc/$(pidof hivemind)").stdout \
             == "hivemind\n"
         assert is_answered("one.host.home.arpa") and fetch(SITE)[0] == 404

@@ -11,7 +11,7 @@ import pytest
 
 import machine
 from cluster import until
-from dnsquery import A, NOERROR, ask
+from dnsquery import A, NOERROR, lookup
 from installed import install
 from test_init import WEB, fetch
 
@@ -37,9 +37,9 @@ def test_four_machines():
                           for n in range(1, 5)]
         for host in (first, *others):
             install(host)
-        said = first.run("hivemind init --zone corp.test").stdout
-        print(said)
-        offered = re.search(r"add a machine: +hivemind join (hm1-\w+@10.9.0.1)\n", said)[1]
+        output = first.run("hivemind init --zone corp.test").stdout
+        print(output)
+        offered = re.search(r"add a machine: +hivemind join (hm1-\w+@10.9.0.1)\n", output)[1]
         again = first.run("hivemind init --zone corp.test").stdout
         assert "hm1-" not in again and "`hivemind token create` on a control node" in again, again
         tokens = [offered, new_token(first), new_token(first)]
@@ -63,14 +63,14 @@ def test_four_machines():
             process.stdin.write(own + "\n")
             process.stdin.close()
         for host, process in zip(others, running):
-            said = process.stdout.read()
-            assert process.wait(60) == 0, (host.name, said, host.journal("hivemind"))
+            output = process.stdout.read()
+            assert process.wait(60) == 0, (host.name, output, host.journal("hivemind"))
             if process is running[-1]:
                 break
-            assert "received the cluster key from 10.9.0.1:9610" in said, said
-            assert "as well, for failover" in said, said
-            assert f"server=/corp.test/{host.address}, all-servers and rebind-domain-ok=/corp.test/\n" in said, said
-            print(said)
+            assert "received the cluster key from 10.9.0.1:9610" in output, output
+            assert "as well, for failover" in output, output
+            assert f"server=/corp.test/{host.address}, all-servers and rebind-domain-ok=/corp.test/\n" in output, output
+            print(output)
         print(f"three machines joined within {time.monotonic() - start:.1f} s")
         assert len(read(first, "members --all")["members"]) == 4
         assert len(controls(first)) == 3, "three control nodes, not one and not four"
@@ -80,7 +80,7 @@ def test_four_machines():
         others[2].run("hivemind announce web 8080")
         for host in (first, *others):
             until(f"{host.name} answers", lambda host=host:
-                  (ask((host.address, 53), "web.corp.test", A) or [None])[0] == NOERROR)
+                  (lookup((host.address, 53), "web.corp.test", A) or [None])[0] == NOERROR)
 
         # Somebody copies the file of the first machine to another one, which would begin anew as a second m1.
         own = others[0].read(path)
@@ -92,8 +92,8 @@ def test_four_machines():
         assert others[0].run("systemctl restart hivemind", check=False).returncode != 0
         assert "set `name: m2`" in others[0].journal("hivemind")
         # The node's user chooses the names of directories there, and root pastes the commands that are proposed.
-        said = others[0].run("cd /var/lib/hivemind; systemctl stop hivemind; mv m2 'a;reboot'; hivemind check-config 2>&1; mv 'a;reboot' m2").stdout
-        assert "reboot" not in said, said
+        output = others[0].run("cd /var/lib/hivemind; systemctl stop hivemind; mv m2 'a;reboot'; hivemind check-config 2>&1; mv 'a;reboot' m2").stdout
+        assert "reboot" not in output, output
         # The same for a larger disk, which is empty; and a file that the node's user cannot read.
         moves = "mkdir -pm 700 /srv/disk && chown --reference=/var/lib/hivemind/m2 /srv/disk && mv /var/lib/hivemind/m2/* /srv/disk"
         others[0].run("systemctl stop hivemind")
@@ -235,16 +235,16 @@ def test_moved():
         for host in (first, second):
             install(host, "nginx")
             host.write("/etc/nginx/conf.d/app.conf", WEB)
-            said = host.run("hivemind init").stdout
+            result = host.run("hivemind init").stdout
             host.run("hivemind announce own 8080 --vhost own.home.arpa")
             if host is first:
-                token = re.search(r"hivemind join (hm1-\w+@10.9.0.1)", said)[1]
+                token = re.search(r"hivemind join (hm1-\w+@10.9.0.1)", result)[1]
         first.run("hivemind announce web 8080 --vhost web.home.arpa")
         done = first.run(f"hivemind join {token}", check=False)
         assert done.returncode == 1 and "was created on this machine" in done.stderr, done
         done = second.run(f"hivemind join {token}", check=False)
         assert done.returncode == 1 and "is node m2 of another cluster" in done.stderr, done
-        told = done.stderr
+        output = done.stderr
         done = second.run(f"hivemind join --move --dry-run {token}", check=False)
         assert done.returncode == 2 and "--dry-run cannot be combined with --move" in done.stderr, done
         done = second.run(f"hivemind join --move --address 10.9.0.22 {token}", check=False)
@@ -254,7 +254,7 @@ def test_moved():
             done = second.run(f"hivemind join --move {options} {token}", check=False)
             assert done.returncode == 2 and why in done.stderr, done
             assert fetch("own.home.arpa", second.address)[0] == 200
-        way = re.search("run:\n  (.*)", told)[1].replace("TOKEN", token)
+        way = re.search("run:\n  (.*)", output)[1].replace("TOKEN", token)
         # Cut off when the old files are away, it goes on with the same use of the token.
         second.write("/root/cut/mv", "#!/bin/sh\nmv() { command -p mv \"$@\"; }; mv \"$@\"\n"
                      "[ \"$3\" != /etc/hivemind.old ] || kill -9 $(cut -d' ' -f4 /proc/$PPID/stat)\n")
@@ -264,16 +264,16 @@ def test_moved():
         assert sorted(m["name"] for m in read(first, "members --all")["members"]) \
             == ["m1", "m1-nginx", "m2", "m2-nginx"]
         assert fetch("web.home.arpa", second.address) == (200, "served web.home.arpa\n")
-        said = second.run(f"hivemind join --move {token}").stdout
-        assert "nothing to change" in said and "the token was not used" in said and "data directory" not in said, said
+        result = second.run(f"hivemind join --move {token}").stdout
+        assert "nothing to change" in result and "the token was not used" in result and "data directory" not in result, result
         second.reboot()
         until("it is where it was moved to", lambda: fetch("web.home.arpa", second.address)[0] == 200)
 
         # Out of a cluster of several it leaves, so that nobody misses it there.
         with machine.Machine("m3", "10.9.0.3") as third:
             install(third)
-            said = third.run("hivemind init").stdout
-            moved = second.run(re.search(r"hivemind join hm1-\w+@10.9.0.3", said)[0] + " --move").stdout
+            result = third.run("hivemind init").stdout
+            moved = second.run(re.search(r"hivemind join hm1-\w+@10.9.0.3", result)[0] + " --move").stdout
             assert "services again" in moved, moved
             assert sorted(m["name"] for m in read(third, "members --all")["members"]) \
                 == ["m2", "m2-nginx", "m3"]
@@ -284,8 +284,8 @@ def test_moved():
             assert "reloaded nginx" in second.run("hivemind init").stdout
             until("nginx is back, and leaves again", lambda: second.run(leave, check=False).returncode == 0)
             third.run("hivemind revoke m2-nginx")
-            said = second.run("hivemind init", check=False)
-            assert "revoked" in said.stderr, said
+            result = second.run("hivemind init", check=False)
+            assert "revoked" in result.stderr, result
             second.run(f"hivemind join {new_token(third)}")
             until("it is back, and leaves once more", lambda: second.run(leave, check=False).returncode == 0, 60)
             assert "still a member" not in second.run("hivemind leave").stderr
@@ -346,9 +346,9 @@ def test_renamed():
         second.run("hivemind announce shop 8080 --vhost shop.home.arpa; hivemind announce mended 8080; hivemind drain mended")
         second.run("hivemind leave --socket /run/hivemind/m2-nginx.sock; hivemind leave")
         for name in "between", "m2":
-            said = second.run(f"hivemind join --rename {name} " + first.run("hivemind token create --roles dns,host,nginx").stdout).stdout
+            output = second.run(f"hivemind join --rename {name} " + first.run("hivemind token create --roles dns,host,nginx").stdout).stdout
             until("its services have followed it", lambda name=name: re.search(rf"\b{name}\b", first.run("hivemind services shop", check=False).stdout))
-            assert "services again" not in said, said
+            assert "services again" not in output, output
         assert names() == ["m1", "m2", "m2-nginx"]
         until("its site is served", lambda: fetch("shop.home.arpa", second.address)[0] == 200)
         assert "drain" in second.run("hivemind services mended").stdout
@@ -424,8 +424,8 @@ def test_restore_reports_cluster_problems():
         host.run("systemctl reload hivemind")
         host.run("hivemind control backup /root/backup; systemctl stop hivemind; mv /var/lib/hivemind/m1/root.key /root; "
                   "rm -r /var/lib/hivemind/m1")
-        said = host.run("hivemind init --restore /root/backup").stdout
-        assert "service shop is down" in said, said
+        output = host.run("hivemind init --restore /root/backup").stdout
+        assert "service shop is down" in output, output
         assert "service shop" in host.run("hivemind doctor", check=False).stdout
 
 
@@ -466,8 +466,8 @@ def test_a_former_control_node_stops_its_backups():
 
 
 def voters(host):
-    told = json.loads(host.run("hivemind control status --format json", check=False).stdout or "{}")
-    return sorted(node["addr"].split(":")[0] for node in told.get("nodes", []) if node["voter"])
+    report = json.loads(host.run("hivemind control status --format json", check=False).stdout or "{}")
+    return sorted(node["addr"].split(":")[0] for node in report.get("nodes", []) if node["voter"])
 
 
 @pytest.mark.slow
@@ -482,12 +482,12 @@ def test_a_lost_control_node_is_replaced():
         for host in (lost, third):
             host.run(f"hivemind join {new_token(first)}")
         until("all three vote", lambda: len(voters(first)) == 3)
-        for words, said in {"add vip dc": "nothing was changed: /etc/hivemind/hivemind.yaml:9:1: role dc requires the key key_file",
-                            "add vap": "nothing was changed: /etc/hivemind/conf.d/roles.yaml:2:9: unknown role 'vap': did you mean 'vip'?",
-                            "remove vip": "does not have role vip",
-                            "remove dns": "role dns is set in /etc/hivemind/hivemind.yaml:9, "}.items():
+        for words, expected in {"add vip dc": "nothing was changed: /etc/hivemind/hivemind.yaml:9:1: role dc requires the key key_file",
+                                "add vap": "nothing was changed: /etc/hivemind/conf.d/roles.yaml:2:9: unknown role 'vap': did you mean 'vip'?",
+                                "remove vip": "does not have role vip",
+                                "remove dns": "role dns is set in /etc/hivemind/hivemind.yaml:9, "}.items():
             done = lost.run(f"hivemind role {words}", check=False)
-            assert done.returncode == 1 and said in done.stderr, (words, done)
+            assert done.returncode == 1 and expected in done.stderr, (words, done)
             assert not (lost.root / "etc/hivemind/conf.d/roles.yaml").exists(), words
         # It has a directory of its own, and names a role that it has by command.
         for command in ("mkdir /etc/hivemind/hivemind.d; hivemind role add vip",
@@ -500,15 +500,15 @@ def test_a_lost_control_node_is_replaced():
         assert "may have the last copy of a dataset" in done.stderr, done
         lost.run("systemctl start hivemind; rm /etc/systemd/system/hivemind.service.d/vip.conf; hivemind role remove store | true; "
                  "hivemind announce old 8081")  # nobody reads that vip.conf is written again
-        said = first.run("hivemind role list").stdout
-        assert re.search(r"^vip +m2$", said, re.M) and "store" not in said, said
+        expected = first.run("hivemind role list").stdout
+        assert re.search(r"^vip +m2$", expected, re.M) and "store" not in expected, expected
 
         lost.cut_power()
         until("it is no member", lambda: len(controls(first)) == 2)
         for command in ("status", "control status", "doctor"):
-            said = first.run(f"hivemind {command}", check=False).stdout
-            print("\n".join(said.splitlines()[:12]))
-            assert "control node m2 (10.9.0.2:9610) " in said and "another machine" in said, said
+            expected = first.run(f"hivemind {command}", check=False).stdout
+            print("\n".join(expected.splitlines()[:12]))
+            assert "control node m2 (10.9.0.2:9610) " in expected and "another machine" in expected, expected
         assert "old" in first.run("hivemind services 2>&1").stdout
         assert "m1: it is still a member" in first.run("hivemind forget m1", check=False).stderr
         assert "machine m22 not found" in first.run("hivemind forget m22", check=False).stderr
@@ -516,11 +516,11 @@ def test_a_lost_control_node_is_replaced():
         until("its services are not missed", lambda: "old" not in first.run("hivemind services 2>&1").stdout)
         done = first.run("hivemind token create --like m5", check=False)
         assert done.returncode == 3 and "cannot find the roles of m5" in done.stderr, done
-        said = fourth.run(f"hivemind join {first.run('hivemind token create --like m2').stdout}").stdout
-        assert "control, dns, host, http and vip are running" in said, said
+        expected = fourth.run(f"hivemind join {first.run('hivemind token create --like m2').stdout}").stdout
+        assert "control, dns, host, http and vip are running" in expected, expected
         assert "CAP_NET_ADMIN" in fourth.run("systemctl show -p AmbientCapabilities hivemind").stdout.upper()
-        kept = [first.address, third.address, fourth.address]
-        until("the fourth votes in its place", lambda: voters(first) == kept)
+        remaining = [first.address, third.address, fourth.address]
+        until("the fourth votes in its place", lambda: voters(first) == remaining)
 
         third.cut_power()
         until("it is found gone", lambda: len(controls(first)) == 2, 60)
@@ -530,8 +530,8 @@ def test_a_lost_control_node_is_replaced():
         lost.start()
         until("it is back, and votes for the third",
               lambda: voters(first) == [first.address, lost.address, fourth.address], 60)
-        said = waits.communicate(timeout=60)[0]
-        assert waits.returncode == 0 and "waiting for the unreachable voter m3" in said, said
+        expected = waits.communicate(timeout=60)[0]
+        assert waits.returncode == 0 and "waiting for the unreachable voter m3" in expected, expected
         assert "CAP_NET_ADMIN" in fourth.run("systemctl show -p AmbientCapabilities hivemind").stdout.upper(), "vip is in its file"
         third.start()
         until("all four are members", lambda: len(controls(first)) == 4, 60)
@@ -560,17 +560,17 @@ def test_a_lost_control_node_is_replaced():
         lost.write(path, own.replace("roles: [control, dns, host, http]", "roles:\n  - control\n  - dns\n  - host\n  - http"))
         assert lost.run("hivemind role add dns http").stdout == "nothing to change\n"
         lost.write(path, own.replace("control, ", ""))
-        said = lost.run("hivemind role remove control").stdout
-        assert "m3 replaced m2" in said and voters(first) == [first.address, third.address, fourth.address], said
+        expected = lost.run("hivemind role remove control").stdout
+        assert "m3 replaced m2" in expected and voters(first) == [first.address, third.address, fourth.address], expected
         third.write(path, third.read(path).replace("control, ", ""))
         assert "m3 remains a voter" in third.run("hivemind role remove control").stdout
 
         # A machine that takes the place of a silent voter does not wait for it.
         first.cut_power()
         until("it is found gone", lambda: len(controls(third)) == 2, 60)
-        said = lost.run("hivemind role add control").stdout
-        assert "waits" not in said, said
-        third.run(re.search("hivemind allow m2 control", said)[0])
+        expected = lost.run("hivemind role add control").stdout
+        assert "waits" not in expected, expected
+        third.run(re.search("hivemind allow m2 control", expected)[0])
         until("it votes", lambda: voters(third) == [lost.address, third.address, fourth.address])
 
         third.run("systemctl kill --signal STOP hivemind")  # it cannot say what only a restart takes over
@@ -598,14 +598,14 @@ def test_life_of_keys():
 
         first.run("hivemind init")
         second.run(f"hivemind join --no-control {token()} && hivemind announce web 8080")
-        said = second.run("stat -c '%U %a' /var/lib/hivemind/m2/node.key /var/lib/nginx/hivemind/node/node.key").stdout
-        assert said == "hivemind 600\nhivemind-nginx 600\n", said
+        output = second.run("stat -c '%U %a' /var/lib/hivemind/m2/node.key /var/lib/nginx/hivemind/node/node.key").stdout
+        assert output == "hivemind 600\nhivemind-nginx 600\n", output
         assert "skipping the token's role nginx" in third.run(f"hivemind join {token(first, '--roles dns,host,nginx')}").stderr
         everybody = ["m1", "m1-nginx", "m2", "m2-nginx", "m3"]
         assert names() == everybody
 
-        said = third.run("hivemind role add store", timeout=20).stdout
-        assert said == "m3 is waiting for authorization of role store. On a control node, run: hivemind allow m3 store\n", said
+        output = third.run("hivemind role add store", timeout=20).stdout
+        assert output == "m3 is waiting for authorization of role store. On a control node, run: hivemind allow m3 store\n", output
         first.run("hivemind allow m3 store")
         await_verdict(third, "healthy")
         assert "restarted the node: healthy" in first.run("hivemind role add store").stdout
@@ -637,9 +637,9 @@ def test_life_of_keys():
         assert first.run("stat -c '%U %a' /var/backups/hivemind/root.key").stdout == "root 600\n"
         second.put(first.root / "var/backups/hivemind", "/root/backup")
         first.cut_power()
-        said = second.run("hivemind init --restore /root/backup", timeout=120).stdout
-        assert "reconnect automatically" in said and "Repeat each `hivemind revoke`" in said, said
-        assert "Repeat each `hivemind announce`" in said, said
+        output = second.run("hivemind init --restore /root/backup", timeout=120).stdout
+        assert "reconnect automatically" in output and "Repeat each `hivemind revoke`" in output, output
+        assert "Repeat each `hivemind announce`" in output, output
         await_verdict(third, "healthy")
         until("it follows", lambda: read(third, "status")["details"]["epoch"] == read(second, "status")["details"]["epoch"], 60)
 
@@ -686,8 +686,8 @@ def test_a_rebuilt_machine_waits_for_its_predecessor():
         with machine.Machine("web", "10.9.0.3") as rebuilt:
             install(rebuilt)
             old.run("systemctl stop hivemind")
-            said = rebuilt.run(f"hivemind join {new_token(first, '--roles host')}", timeout=120).stderr
-            assert "Waiting up to" in said and "10.9.0.3" in first.run("hivemind members --all").stdout, said
+            output = rebuilt.run(f"hivemind join {new_token(first, '--roles host')}", timeout=120).stderr
+            assert "Waiting up to" in output and "10.9.0.3" in first.run("hivemind members --all").stdout, output
 
 
 @pytest.mark.full
@@ -743,8 +743,8 @@ def test_stopped_nodes():
         check_members()
 
         proxy.run(f"hivemind join --role host,nginx {token()}")
-        said = first.run("hivemind revoke edge").stdout
-        assert "Revoked edge, edge-nginx." in said, said
+        output = first.run("hivemind revoke edge").stdout
+        assert "Revoked edge, edge-nginx." in output, output
         proxy.run("systemctl disable --now hivemind")
 
         # Only nginx's key is left of an earlier installation, then also a daemon's. The token ends with the machine.

@@ -7,7 +7,7 @@ import pytest
 
 import machine
 from cluster import until
-from dnsquery import A, ask
+from dnsquery import A, lookup
 from installed import install
 from test_init import WEB, fetch
 from test_join import new_token, read
@@ -26,16 +26,16 @@ def test_nginx_comes_later():
         first.run("sed -i 's/^    - name: corp.test/&\\n    - name: _msdcs.corp.test/' /etc/hivemind/hivemind.yaml; systemctl reload hivemind")
         until("it has a zone that is no domain name", lambda: "_msdcs" in first.run("hivemind dns zones").stdout)
         second.run("hivemind join --role host " + first.run("hivemind token create").stdout)
-        said = second.run("hivemind join").stdout
-        assert "Install nginx" not in said and "NAME.corp.test" in said, said
-        command = re.search(r"reverse proxy: .*\n +(.*)", said)[1]
-        said = second.run(command, check=False, timeout=30).stderr  # its node may not let an nginx in
-        first.run(re.search("`(hivemind allow m2 nginx)`", said)[1])
+        output = second.run("hivemind join").stdout
+        assert "Install nginx" not in output and "NAME.corp.test" in output, output
+        command = re.search(r"reverse proxy: .*\n +(.*)", output)[1]
+        output = second.run(command, check=False, timeout=30).stderr  # its node may not let an nginx in
+        first.run(re.search("`(hivemind allow m2 nginx)`", output)[1])
         assert "--vhost web.corp.test" in second.run(command).stdout
         assert r"corp\.test" in second.run("nginx -T").stdout
         assert "m2-nginx" in [m["name"] for m in read(first, "members --all")["members"]]
-        said = second.run("hivemind role remove host", check=False).stderr  # `join` has written that file
-        assert "role host is set in /etc/hivemind/hivemind.yaml:" in said, said
+        output = second.run("hivemind role remove host", check=False).stderr  # `join` has written that file
+        assert "role host is set in /etc/hivemind/hivemind.yaml:" in output, output
 
         # nginx keeps its zones when no DNS server reports them.
         first.run("systemctl stop hivemind")
@@ -84,8 +84,8 @@ def test_no_vip_for_an_nginx_that_waits():
         second.run("hivemind role add vip")
         assert "hivemind allow m2 nginx" in second.run("hivemind init --roles nginx", check=False, timeout=30).stderr
         until("it passes its check", lambda: re.search("m2 .*passing", first.run("hivemind services nginx-sites").stdout))
-        said = first.run("hivemind vip move 10.9.0.100 m2", check=False).stderr
-        assert "nginx on that host is not a cluster member" in said, said
+        output = first.run("hivemind vip move 10.9.0.100 m2", check=False).stderr
+        assert "nginx on that host is not a cluster member" in output, output
         first.run("hivemind allow m2 nginx")
         until("it moves", lambda: first.run("hivemind vip move 10.9.0.100 m2", check=False).returncode == 0)
         # Its holder gives nginx up, and the other nginx cannot take it.
@@ -101,7 +101,7 @@ def test_the_vip_of_a_revoked_nginx():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         def leads_to(address):
             until(f"DNS gives {address}", lambda: [address] == [
-                socket.inet_ntoa(data) for _, _, data in (ask((first.address, 53), "shop.corp.test", A) or (0, []))[1]])
+                socket.inet_ntoa(data) for _, _, data in (lookup((first.address, 53), "shop.corp.test", A) or (0, []))[1]])
 
         def wait_for_doctor(text):
             until(f"doctor says: {text}", lambda: text in first.run("hivemind doctor", check=False).stdout)
@@ -164,8 +164,8 @@ def test_nginx_alone():
         install(first, "nginx")
         install(proxy, "nginx")
         first.write("/etc/nginx/conf.d/app.conf", WEB)
-        said = first.run("hivemind init").stdout
-        join = re.search(r"hivemind join hm1-\w+@10.9.0.1", said)[0] + " --role nginx"
+        output = first.run("hivemind init").stdout
+        join = re.search(r"hivemind join hm1-\w+@10.9.0.1", output)[0] + " --role nginx"
         # As `join` leaves them when it is cut off. A second cluster with this key would be in the way of the first.
         proxy.write("/etc/hivemind-join.secret", "")
         proxy.write("/etc/hivemind/cluster.key", first.read("/etc/hivemind/cluster.key"))
@@ -173,8 +173,8 @@ def test_nginx_alone():
         refused = "To finish joining"
         assert refused in proxy.run("hivemind init", check=False).stderr
         assert "nginx is running;" in proxy.run(join).stdout
-        said = proxy.run("hivemind init", check=False).stderr
-        assert refused in said and "`--role nginx`" in said, said
+        output = proxy.run("hivemind init", check=False).stderr
+        assert refused in output and "`--role nginx`" in output, output
         assert not (proxy.root / "etc/hivemind/hivemind.yaml").exists()
         print(first.run("hivemind announce web 8080 --vhost web.home.arpa").stdout)
         got = fetch("web.home.arpa", proxy.address)

@@ -19,7 +19,7 @@ import pytest
 
 import machine
 from cluster import until
-from dnsquery import A, NOERROR, ask
+from dnsquery import A, NOERROR, lookup
 from paths import ROOT
 from test_recipes import Recipe, is_healthy, votes
 
@@ -52,14 +52,14 @@ class Questions(threading.Thread):
         for sock in self.sockets:
             sock.connect((address, 53))
             sock.setblocking(False)
-        self.asked, self.waiting, self.wrong = 0, {}, []
+        self.requests, self.waiting, self.wrong = 0, {}, []
         self.slowest, self.ends = 0, None
 
-    def ask(self):
-        sock = self.sockets[self.asked % len(self.sockets)]
-        number = self.asked // len(self.sockets)
+    def query(self):
+        sock = self.sockets[self.requests % len(self.sockets)]
+        number = self.requests // len(self.sockets)
         self.waiting[sock, number] = time.monotonic()
-        self.asked += 1
+        self.requests += 1
         sock.send(struct.pack("!6H", number, 0x100, 1, 0, 0, 0) + self.QUERY)
 
     def read(self, sock):
@@ -73,8 +73,8 @@ class Questions(threading.Thread):
         start = time.monotonic()
         while (now := time.monotonic()) < (self.ends or now + 1) and (self.waiting or not self.ends):
             try:
-                while not self.ends and self.asked < (now - start) * RATE:
-                    self.ask()
+                while not self.ends and self.requests < (now - start) * RATE:
+                    self.query()
                 for sock in select.select(self.sockets, [], [], 0.001)[0]:
                     self.read(sock)
             except ConnectionRefusedError as error:
@@ -83,7 +83,7 @@ class Questions(threading.Thread):
     def end(self):
         self.ends = time.monotonic() + 5
         self.join()
-        return (f"{self.asked} questions, {len(self.waiting)} unanswered, {len(self.wrong)} wrong answers, "
+        return (f"{self.requests} questions, {len(self.waiting)} unanswered, {len(self.wrong)} wrong answers, "
                 f"the slowest after {self.slowest:.2f} s")
 
 
@@ -96,8 +96,8 @@ def install(host, *files):
 
 
 def installed(host):
-    said = host.run("dpkg-query -W -f '${Package} ${Installed-Size}\\n'").stdout
-    return {line.split()[0]: int(line.split()[1]) for line in said.splitlines()}
+    output = host.run("dpkg-query -W -f '${Package} ${Installed-Size}\\n'").stdout
+    return {line.split()[0]: int(line.split()[1]) for line in output.splitlines()}
 
 
 def with_version(host, name):
@@ -177,9 +177,9 @@ def test_life_of_a_package():
         questions = Questions("10.9.0.1")
         questions.start()
         install(one, *files)
-        said = questions.end()
-        print(f"upgrade: {said}")
-        assert not questions.waiting and not questions.wrong, (said, questions.wrong[:3], one.journal("hivemind"))
+        output = questions.end()
+        print(f"upgrade: {output}")
+        assert not questions.waiting and not questions.wrong, (output, questions.wrong[:3], one.journal("hivemind"))
         now = set(re.findall(r"\d+", one.run(pids).stdout))
         assert len(now) == 3 and not old & now, ("all three run the new release", old, now)
         until("the new nginx hands on TCP", through_stream)
@@ -207,9 +207,9 @@ def test_life_of_a_package():
         one.run("cd /var/lib/hivemind/second; ln -sf /etc/nologin lock; ! /var/lib/dpkg/info/hivemind.prerm remove && test ! -e /etc/nologin")
         one.run("rm -r /var/lib/hivemind/second/store /var/lib/hivemind/second/lock; systemctl start hivemind@second")
         assert "web" in services(), "the package stays while it has the last copy"
-        said = one.run("apt-get remove -y hivemind 2>&1").stdout
-        assert said.count("left the cluster, committed") == 1 and "stopping node one although" in said, said
-        assert "node one is the whole control plane" in said, said
+        output = one.run("apt-get remove -y hivemind 2>&1").stdout
+        assert output.count("left the cluster, committed") == 1 and "stopping node one although" in output, output
+        assert "node one is the whole control plane" in output, output
         assert "hivemind\n" not in one.run("cat /proc/[0-9]*/comm", check=False).stdout
         assert not (one.root / forwards[1:]).exists(), "look-ups would wait for the node"
         install(one, files[0])
@@ -270,18 +270,18 @@ def test_removal_never_breaks_nginx():
         one.run(f"apt-get purge -y {node} {http} && systemctl restart nginx", timeout=100)
 
 
-def make_repository(place, suffix):
+def make_repository(directory, suffix):
     """An apt repository as `./build.sh deb` leaves it, of packages whose version ends so."""
-    place.mkdir(parents=True, exist_ok=True)
-    for old in place.glob("*.deb"):
+    directory.mkdir(parents=True, exist_ok=True)
+    for old in directory.glob("*.deb"):
         old.unlink()
     for name in ("hivemind", "libnginx-mod-http-hivemind"):
         with tempfile.TemporaryDirectory() as files:
             run("dpkg-deb", "-R", package(name), f"{files}/new")
             control = pathlib.Path(files, "new/DEBIAN/control")
             control.write_text(re.sub("(?m)^(Version: .*)", rf"\1{suffix}", control.read_text()))
-            run("dpkg-deb", "--root-owner-group", "-Znone", "-b", f"{files}/new", place)
-    run(ROOT / "debian" / "repository.sh", place)
+            run("dpkg-deb", "--root-owner-group", "-Znone", "-b", f"{files}/new", directory)
+    run(ROOT / "debian" / "repository.sh", directory)
 
 
 def run(*command):
@@ -320,8 +320,8 @@ def test_new_release():
             print(host.run(f"set -e\n{upgrade}", timeout=200).stdout[-300:])
             until("it is healthy", lambda host=host: is_healthy(host))
             assert "+1" in host.run("dpkg-query -W hivemind").stdout
-        said = questions.end()
-        assert not questions.waiting and not questions.wrong, (said, questions.wrong[:3])
+        output = questions.end()
+        assert not questions.waiting and not questions.wrong, (output, questions.wrong[:3])
         recipe.run(hosts[0])
 
 
@@ -336,7 +336,7 @@ def test_tarball():
         assert "libuv" not in bare.run("dpkg-query -W").stdout
         print(bare.run(f"hivemind init --zone {ZONE}").stdout)
         bare.run("hivemind announce web 8080")
-        code, records = ask((bare.address, 53), f"web.{ZONE}", A)
+        code, records = lookup((bare.address, 53), f"web.{ZONE}", A)
         assert code == NOERROR and [data for _, _, data in records] == [socket.inet_aton(bare.address)]
         assert ZONE in bare.run("hivemind dns zones").stdout, "a command of a role"
         bare.run(f"hivemind dns add {ZONE} mail 60 MX '10 web'")
@@ -347,5 +347,5 @@ def test_tarball():
         bare.run("systemctl start hivemind@second")
         bare.write("/root/other.yaml", "key_file: /k\nroles: [host]\nmodules: [/root/other.so]\nmiddlewares: [other]\n")
         bare.write("/root/other.so", "")
-        said = bare.run("hivemind check-config --modules /root/other.yaml", check=False).stderr
-        assert "this is the static hivemind, which has its modules in it and loads no others" in said, said
+        output = bare.run("hivemind check-config --modules /root/other.yaml", check=False).stderr
+        assert "this is the static hivemind, which has its modules in it and loads no others" in output, output

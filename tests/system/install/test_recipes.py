@@ -23,7 +23,7 @@ import debian
 import dns_provider
 import machine
 from cluster import until
-from dnsquery import A, NOERROR, ask
+from dnsquery import A, NOERROR, lookup
 from installed import install
 from paths import ROOT
 from test_alerts import Webhook
@@ -47,13 +47,13 @@ WEB = 'server { listen %d; location / { return 200 "%s\\n"; } }\n'
 def unpack(*packages):
     """The files of Debian packages that are not to be installed here, in a place with the name of the first one. Needs this
     machine's network."""
-    place = UNPACKED / packages[0]
-    if not place.exists():
+    location = UNPACKED / packages[0]
+    if not location.exists():
         with tempfile.TemporaryDirectory() as fresh:
             subprocess.run(f"apt-get download {' '.join(packages)} && for file in *.deb; do dpkg-deb -x $file files; done", shell=True,
                            cwd=fresh, check=True, capture_output=True)
             UNPACKED.mkdir(exist_ok=True)
-            shutil.move(f"{fresh}/files", place)
+            shutil.move(f"{fresh}/files", location)
 
 
 def fetch_packages(*packages):
@@ -119,7 +119,7 @@ class Recipe:
 
 
 def is_answered(host, name):
-    reply = ask((host.address, 53), name, A)
+    reply = lookup((host.address, 53), name, A)
     return reply is not None and reply[0] == NOERROR and len(reply[1]) > 0
 
 
@@ -329,9 +329,9 @@ def test_https():
         two.run(f"hivemind join {token}")
         one.write("/etc/nginx/conf.d/acme.conf", recipe.next("nginx"))
         recipe.run(one)
-        service, place = recipe.next("nginx"), recipe.next("nginx")
+        service, location = recipe.next("nginx"), recipe.next("nginx")
         for host in hosts:
-            host.write("/etc/nginx/conf.d/shop.conf", service + re.sub(r" +location /\.well-known.*\n", place, site))
+            host.write("/etc/nginx/conf.d/shop.conf", service + re.sub(r" +location /\.well-known.*\n", location, site))
             host.run("systemctl reload nginx")
         until("it is served there", lambda: fetch_securely(two, "shop.example.org", trust) == (200, "the shop"))
         authority.web = two.address
@@ -344,8 +344,8 @@ def test_https():
         one.run("nginx -s reload")
         until("nginx shows it", lambda: "CN = shop" in one.run(
             "openssl s_client -connect 10.9.0.1:443 -servername shop.example.org </dev/null 2>&1", check=False).stdout)
-        said = one.run("hivemind doctor", check=False).stdout
-        assert "nginx on m1 presents a different certificate" in said and "nginx on m2" not in said, said
+        output = one.run("hivemind doctor", check=False).stdout
+        assert "nginx on m1 presents a different certificate" in output and "nginx on m2" not in output, output
 
 
 def fetch_certificate(host, site, trust):
@@ -463,8 +463,8 @@ def test_ansible():
         one.write("/root/hivemind.yml", recipe.next("yaml"))
         one.write("/root/host_vars/web-2.yml", recipe.next("yaml"))
         script = recipe.next("sh")
-        said = one.run(f"cd /root; {script}", timeout=400).stdout
-        assert "failed=0" in said, said
+        output = one.run(f"cd /root; {script}", timeout=400).stdout
+        assert "failed=0" in output, output
         for host in hosts:
             until("it is a member", lambda host=host: is_healthy(host))
             until("it answers for the shop", lambda host=host: is_answered(host, "shop.corp.internal"))

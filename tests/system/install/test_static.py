@@ -7,7 +7,7 @@ import pytest
 
 import cluster as system
 from cluster import until
-from dnsquery import A, ask, serial, serial_after_start
+from dnsquery import A, lookup, serial, serial_after_start
 from test_http import Api, start_node
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("static_program")]
@@ -22,11 +22,11 @@ def test_roles():
     with system.Cluster() as cluster:
         node, port = start_node(cluster, roles="control, dns, host, http, names", text=f"dns: {{listen: "
                                 f"['127.0.0.1:{system.free_ports(1)[0]}'], zones: [{{name: corp.internal}}]}}\n")
-        assert node.ask("announce", "web", "8080").returncode == 0
+        assert node.cli("announce", "web", "8080").returncode == 0
         api = Api(port)
         assert api.get("/services/web")[0]["served"]
         assert api.get("/dns/why/web.corp.internal")["zone"] == "corp.internal"
-        assert "corp.internal" in node.ask("dns zones").stdout
+        assert "corp.internal" in node.cli("dns zones").stdout
         for role in ("dc", "store", "vip"):
             assert f"hivemind {role} COMMAND" in system.hivemind(role, "--help").stdout
         assert "\n### `GET /services`\n" in "\n" + system.hivemind("http", "document").stdout
@@ -39,7 +39,7 @@ def test_every_dns_command():
     commands_run = set()
 
     def run(node, command, *arguments):
-        done = node.ask(f"dns {command}", *arguments)
+        done = node.cli(f"dns {command}", *arguments)
         assert done.returncode == 0, done
         commands_run.add(command)
         return done.stdout
@@ -57,7 +57,7 @@ dns:
       dnssec: {{}}
       transfer: {{to: [127.0.0.1], notify: ['127.0.0.1:{dns2}']}}
 {extra_zone}""").start()
-        until("the record of the YAML file resolves", lambda: (ask(("127.0.0.1", dns1), f"yaml.{zone}", A) or (0, []))[1])
+        until("the record of the YAML file resolves", lambda: (lookup(("127.0.0.1", dns1), f"yaml.{zone}", A) or (0, []))[1])
         assert zone in run(primary, "zones")
         run(primary, "commit", zone)
         run(primary, "add", zone, "www", 60, "A", "10.0.0.2")
@@ -69,14 +69,14 @@ dns:
         (first.dir / "zone").write_text("$TTL 1h\nmail MX 10 www\n")
         run(primary, "import", first.dir / "zone", zone)
         until("the export has the imported record", lambda: f"MX 10 www.{zone}." in run(primary, "export", zone))
-        until("the zone has a key", lambda: primary.ask("dns ds", zone).returncode == 0)
+        until("the zone has a key", lambda: primary.cli("dns ds", zone).returncode == 0)
         assert " IN DS " in run(primary, "ds", zone)
         run(primary, "rollover", zone, "--yes")
         run(primary, "serial", zone, serial_after_start(("127.0.0.1", dns1), zone) + 1000)
 
         run(primary, "key add", "ns2")
         assert "ns2" in run(primary, "key list")
-        until("the key can be read", lambda: primary.ask("dns key export", "ns2").returncode == 0)
+        until("the key can be read", lambda: primary.cli("dns key export", "ns2").returncode == 0)
         assert "secret" in run(primary, "key export", "ns2")
         run(primary, "key remove", "ns2")
 
@@ -92,7 +92,7 @@ dns:
 
         primary.file.write_text(primary.file.read_text().replace(extra_zone, ""))
         primary.signal(signal.SIGHUP)
-        until("the zone is forgotten", lambda: primary.ask("dns forget", "extra.internal", "--yes").returncode == 0)
+        until("the zone is forgotten", lambda: primary.cli("dns forget", "extra.internal", "--yes").returncode == 0)
         commands_run.add("forget")
 
     listed = re.findall(r"^  ([a-z]+(?: [a-z]+)?) ", system.hivemind("dns", "--help").stdout, re.M)

@@ -29,7 +29,7 @@ COMMANDS = {
 }
 
 
-def ask(host, name, address, port, command):
+def request_check(host, name, address, port, command):
     """What somebody who has taken over the node may say to hivemind-checks (modules/host/check_run.h): the answer."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as node:
         node.connect(f"/proc/{host.init}/root/run/hivemind-checks.hivemind")
@@ -101,20 +101,20 @@ def test_data_elsewhere():
         prepare(web)
         web.write(FILE, FOUNDER + "data_dir: /srv/state/web\n")
         web.run("install -d -o hivemind /srv/state; systemctl start --no-block hivemind")
-        said = until("the node says why", lambda: web.run("journalctl -u hivemind | grep -o '.Service. ReadWritePaths=[^ ,]*'",
-                                                          check=False).stdout.splitlines())[0]
-        web.write("/etc/systemd/system/hivemind.service.d/data.conf", said.replace(" ", "\n") + "\n")
+        output = until("the node says why", lambda: web.run("journalctl -u hivemind | grep -o '.Service. ReadWritePaths=[^ ,]*'",
+                                                            check=False).stdout.splitlines())[0]
+        web.write("/etc/systemd/system/hivemind.service.d/data.conf", output.replace(" ", "\n") + "\n")
         web.run("systemctl daemon-reload; systemctl restart hivemind; hivemind status")
         # A node whose files were there before runs, and writes nothing: doctor finds that.
         web.run("rm -r /etc/systemd/system/hivemind.service.d; systemctl daemon-reload; systemctl restart hivemind")
-        said = web.run("hivemind doctor", check=False).stdout
-        assert "disk-access: hivemind.service does not allow the node to write to /srv/state/web" in said, said
-        web.run("\n".join(line for line in said.split("disk-access")[1].split("\n\n")[0].splitlines()[1:]))
+        output = web.run("hivemind doctor", check=False).stdout
+        assert "disk-access: hivemind.service does not allow the node to write to /srv/state/web" in output, output
+        web.run("\n".join(line for line in output.split("disk-access")[1].split("\n\n")[0].splitlines()[1:]))
         until("it writes", lambda: "disk-access" not in web.run("hivemind doctor", check=False).stdout)
         # From there to a third place, and back to the default without a line.
         web.write(FILE, FOUNDER + "data_dir: /srv/state/other\n")
-        said = web.run("hivemind check-config", check=False).stderr
-        assert "has its data in /var/lib/hivemind/web. Starting in /srv/state/other would create a new node" in said, said
+        output = web.run("hivemind check-config", check=False).stderr
+        assert "has its data in /var/lib/hivemind/web. Starting in /srv/state/other would create a new node" in output, output
         web.write(FILE, FOUNDER)
         cluster = web.run("hivemind status | grep ' cluster '").stdout
         assert web.run("systemctl restart hivemind; hivemind status | grep ' cluster '").stdout == cluster, "it began anew"
@@ -123,8 +123,8 @@ def test_data_elsewhere():
 def test_checks():
     with machine.Machine("web", "10.9.0.5") as web:
         prepare(web)
-        for place in DEPLOYED, "/var/lib/hivemind":
-            web.write(f"{place}/ok.sh", "exit 0\n")
+        for directory in DEPLOYED, "/var/lib/hivemind":
+            web.write(f"{directory}/ok.sh", "exit 0\n")
         web.write(FILE, FOUNDER + "services:\n" + "".join(
             f"  - {{name: {name}, port: 80, check: {{command: '{command}', interval: 500ms}}}}\n"
             for name, command in COMMANDS.items()))
@@ -138,11 +138,11 @@ def test_checks():
 
         # Who has taken over the node gets no more than these commands.
         web.run("rm /tmp/there")
-        assert ask(web, "user", "10.9.0.5", 80, COMMANDS["user"]) == (0, "")
+        assert request_check(web, "user", "10.9.0.5", 80, COMMANDS["user"]) == (0, "")
         for words in (("user", "10.9.0.5", 80, "id"), ("user", "10.9.0.5", 81, COMMANDS["user"]),
                       ("user", "10.9.0.9", 80, COMMANDS["user"]), ("else", "10.9.0.5", 80, COMMANDS["user"]),
                       ("process", "10.9.0.5", 80, COMMANDS["process"])):
-            assert ask(web, *words) == (-1, "the check is not in the configuration file: reload the node"), words
+            assert request_check(web, *words) == (-1, "the check is not in the configuration file: reload the node"), words
         # Root announces with a command, and withdraws that again.
         web.run("touch /tmp/db; hivemind announce db 5432 --tag a --check 'test -e /tmp/db'")
         assert "db" in served(web)
@@ -166,9 +166,9 @@ def test_checks():
         # The memory of a command is closed to the node, though they are of the same user.
         web.run(f"sed -i 's|test -e /tmp/there|exec tail -f /dev/null|' {FILE}; systemctl reload hivemind")
         pid = until("it runs", lambda: web.run("pidof tail", check=False).stdout).split()[0]
-        said = web.run(f"setpriv --reuid hivemind --regid hivemind --clear-groups --inh-caps=-all cat /proc/{pid}/environ",
-                       check=False)
-        assert "Permission denied" in said.stderr, said
+        result = web.run(f"setpriv --reuid hivemind --regid hivemind --clear-groups --inh-caps=-all cat /proc/{pid}/environ",
+                         check=False)
+        assert "Permission denied" in result.stderr, result
 
 
 def test_reload():
@@ -178,14 +178,14 @@ def test_reload():
         prepare(web)
         web.write(FILE, FOUNDER)
         web.run("systemctl start hivemind; systemctl reload hivemind")
-        for line, said in (("roles: [control, host, names]", "these configuration changes require a restart: roles"),
-                           ("roles: [contrl]", f"configuration unchanged: {FILE}:2:9: unknown role 'contrl'")):
+        for line, expected in (("roles: [control, host, names]", "these configuration changes require a restart: roles"),
+                               ("roles: [contrl]", f"configuration unchanged: {FILE}:2:9: unknown role 'contrl'")):
             web.run(f"sed -i 's/^roles: .*/{line}/' {FILE}")
             done = web.run("systemctl reload hivemind", check=False)
             assert done.returncode != 0 and "systemctl status hivemind.service" in done.stderr, done
-            shown = web.run("systemctl status hivemind").stdout
-            assert f'Status: "{said}' in shown, shown
-            assert said.split(": ", 1)[1] in web.run("hivemind check-config", check=False).stderr
+            displayed = web.run("systemctl status hivemind").stdout
+            assert f'Status: "{expected}' in displayed, displayed
+            assert expected.split(": ", 1)[1] in web.run("hivemind check-config", check=False).stderr
         web.write(FILE, FOUNDER)
         web.run("systemctl reload hivemind")
         until("the reason is gone", lambda: "Status: " not in web.run("systemctl status hivemind").stdout)

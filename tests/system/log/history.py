@@ -64,10 +64,10 @@ def check(history, copies=None):
         elif appends[value].refused:
             wrong.append(f"{value!r} was refused and is at {index}")
     for name, entries in copies.items():
-        there = {value for _, value in entries}
+        present = {value for _, value in entries}
         first = entries[0][0] if entries else 1
         for op in appends.values():
-            if op.end is not None and not op.refused and op.value not in there and \
+            if op.end is not None and not op.refused and op.value not in present and \
                     (op.index or first) >= first:
                 wrong.append(f"{op.value!r} was acknowledged at {op.index} and is not on {name}")
     for op in history:
@@ -83,15 +83,15 @@ def check(history, copies=None):
         elif op.value in index_of:
             placed.append((op.start, op.end, 2 * index_of[op.value],
                            f"the append of {op.value!r} at {index_of[op.value]}"))
-    ends = sorted((end, place, what) for _, end, place, what in placed if end is not None)
+    ends = sorted((end, position, what) for _, end, position, what in placed if end is not None)
     placed.sort(key=lambda op: op[0])
     passed, highest, highest_what = 0, -1, ""
-    for start, _, place, what in placed:
+    for start, _, position, what in placed:
         while passed < len(ends) and ends[passed][0] < start:
             if ends[passed][1] > highest:
                 _, highest, highest_what = ends[passed]
             passed += 1
-        if place < highest:
+        if position < highest:
             wrong.append(f"{what} began when {highest_what} had ended")
     return wrong
 
@@ -125,11 +125,11 @@ def _settle(claims, done, holder):
         first = min((claim.end for i, claim in enumerate(claims)
                      if not done >> i & 1 and claim.end is not None), default=float("inf"))
         ready = [i for i, claim in enumerate(claims) if not done >> i & 1 and claim.start <= first]
-        looks = [i for i in ready if claims[i].end is not None and claims[i].answer != "yes" and
+        reads = [i for i in ready if claims[i].end is not None and claims[i].answer != "yes" and
                  step(claims[i], holder) == (holder, claims[i].answer)]
-        if not looks:
+        if not reads:
             return done, ready
-        for i in looks:
+        for i in reads:
             done |= 1 << i
 
 
@@ -144,10 +144,10 @@ def _order(claims):
         if done & answered == answered:
             return True
         for i in ready:
-            after, told = step(claims[i], holder)
+            after, output = step(claims[i], holder)
             way = (done | 1 << i, after)
             changes = after != holder or claims[i].answer == "yes"
-            if changes and claims[i].answer in (None, told) and way not in seen:
+            if changes and claims[i].answer in (None, output) and way not in seen:
                 seen.add(way)
                 ways.append(way)
     return False

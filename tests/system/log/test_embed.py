@@ -27,8 +27,8 @@ def run(*command, **more):
 class Stage:
     """What `build.sh install` puts in place, in a directory of its own."""
 
-    def __init__(self, place):
-        self.dir = pathlib.Path(place)
+    def __init__(self, directory):
+        self.dir = pathlib.Path(directory)
         run("meson", "install", "-C", BUILD, "--no-rebuild", "--quiet",
             env={**os.environ, "DESTDIR": str(self.dir / "root")})
         pc = next(self.dir.rglob("hivemind.pc"))
@@ -87,12 +87,12 @@ class Process:
         return [line.split(" ", 1)[1] for line in list(self.lines)
                 if line.startswith(f"{number} ")]
 
-    def ask(self, text):
+    def query(self, text):
         number = self.say(text)
         return until(f"{self.name}: {text}", lambda: self.answers(number))[0]
 
     def state(self):
-        return dict(pair.split("=") for pair in self.ask("state").split())
+        return dict(pair.split("=") for pair in self.query("state").split())
 
     def pulled(self):
         number = self.say("list 1")
@@ -128,8 +128,8 @@ def throw_garbage(port):
 
 
 def test_what_is_installed_is_whole():
-    with tempfile.TemporaryDirectory() as place:
-        stage = Stage(place)
+    with tempfile.TemporaryDirectory() as directory:
+        stage = Stage(directory)
         header = "".join((stage.include / "hivemind" / file).read_text()
                          for file in ("log.h", "names.h", "deprecated.h"))
         assert '#include "' not in header
@@ -168,50 +168,50 @@ def test_what_is_installed_is_whole():
 
 
 def test_a_store_keeps_what_it_acknowledged():
-    with tempfile.TemporaryDirectory() as place:
-        stage = Stage(place)
+    with tempfile.TemporaryDirectory() as directory:
+        stage = Stage(directory)
         stage.build("log_driver")
         ports = free_ports(4)
         peers = [f"{n}=127.0.0.1:{p}" for n, p in zip("abcd", ports)]
         nodes = [Process(stage, "log_driver", name, peers[:3]) for name in "abc"]
         for node in nodes:
-            assert node.ask("follow 1") == "ok 1"
+            assert node.query("follow 1") == "ok 1"
         leader = leader_of(nodes)
-        assert nodes[0].ask("set first 1").startswith("ok ")
+        assert nodes[0].query("set first 1").startswith("ok ")
         for node in nodes:
-            assert node.ask("get first") == "value 1"
-        assert nodes[1].ask("cas first 2 3") == "refused CONFLICT the value is 1"
+            assert node.query("get first") == "value 1"
+        assert nodes[1].query("cas first 2 3") == "refused CONFLICT the value is 1"
         for port in ports[:3]:
             throw_garbage(port)
-        assert nodes[1].ask("cas first 1 2").startswith("ok ")
+        assert nodes[1].query("cas first 1 2").startswith("ok ")
 
         # The leader is killed while the others have requests on their way.
         others = [n for n in nodes if n is not leader]
-        asked = {}
+        requests = {}
         for i in range(200):
             node = others[i % 2]
-            asked[f"k{i}"] = (node, node.say(f"set k{i} v{i}"))
+            requests[f"k{i}"] = (node, node.say(f"set k{i} v{i}"))
             if i == 100:
                 leader.kill()
-        for key, (node, number) in asked.items():
+        for key, (node, number) in requests.items():
             answer = until(f"{node.name}: {key}", lambda: node.answers(number))
             assert len(answer) == 1 and answer[0].startswith("ok "), answer
         for i in range(200):
-            assert others[i % 2].ask(f"get k{i}") == f"value v{i}"
+            assert others[i % 2].query(f"get k{i}") == f"value v{i}"
 
         # It comes back with its directory, and a fourth one starts from a snapshot.
         leader.start()
-        assert leader.ask("follow 1") == "ok 1"
+        assert leader.query("follow 1") == "ok 1"
         saved = stage.dir / "saved"
-        assert others[0].ask(f"save {saved}") == "ok 0"
-        assert others[1].ask("set later 1").startswith("ok ")
+        assert others[0].query(f"save {saved}") == "ok 0"
+        assert others[1].query("set later 1").startswith("ok ")
         joiner = Process(stage, "log_driver", "d", ["--join-from", saved, *peers])
-        assert until("d has the snapshot", lambda: joiner.ask("peek k199") == "value v199")
+        assert until("d has the snapshot", lambda: joiner.query("peek k199") == "value v199")
         assert joiner.state()["role"] == "unjoined"
-        assert joiner.ask("join").startswith("ok ")
+        assert joiner.query("join").startswith("ok ")
         until("d votes", lambda: joiner.state()["role"] == "follower")
-        assert joiner.ask("get later") == "value 1"
-        assert joiner.ask("follow 1") == "ok 1"
+        assert joiner.query("get later") == "value 1"
+        assert joiner.query("follow 1") == "ok 1"
         nodes.append(joiner)
 
         # Nothing twice, nothing missing, pulled or pushed, anywhere.
@@ -220,30 +220,30 @@ def test_a_store_keeps_what_it_acknowledged():
         assert sorted(w.split()[1] for w in want if w.split()[1].startswith("k")) == sorted(
             f"k{i}=v{i}" for i in range(200))
         for node in nodes:
-            until(f"{node.name} has all", lambda: node.ask("peek later") == "value 1")
+            until(f"{node.name} has all", lambda: node.query("peek later") == "value 1")
             assert node.pulled() == want, node.name
             until(f"{node.name} was told all", lambda: node.pushed() == want)
 
         # Out again, by its own wish; leadership to a named one; then all of them start again.
-        assert joiner.ask("remove d").startswith("ok ")
+        assert joiner.query("remove d").startswith("ok ")
         until("d is out", lambda: joiner.state()["role"] == "removed")
-        assert joiner.ask("set never 1").startswith("refused REMOVED")
-        assert others[0].ask(f"transfer {others[1].name}").startswith("ok ")
+        assert joiner.query("set never 1").startswith("refused REMOVED")
+        assert others[0].query(f"transfer {others[1].name}").startswith("ok ")
         assert leader_of(nodes[:3]) is others[1]
         for node in nodes:
             node.stop()
         for node in nodes[:3]:
             node.start()
         for node in nodes[:3]:
-            assert node.ask("get k7") == "value v7"
+            assert node.query("get k7") == "value v7"
             assert node.pulled() == want
         for node in nodes[:3]:
             node.stop()
 
 
 def test_a_list_is_the_same_everywhere():
-    with tempfile.TemporaryDirectory() as place:
-        stage = Stage(place)
+    with tempfile.TemporaryDirectory() as directory:
+        stage = Stage(directory)
         stage.build("log_strings")
         peers = [f"{n}=127.0.0.1:{p}" for n, p in zip("abc", free_ports(3))]
         nodes = [Process(stage, "log_strings", name, peers) for name in "abc"]
@@ -269,8 +269,8 @@ def test_a_list_is_the_same_everywhere():
 
 
 def test_a_small_store():
-    with tempfile.TemporaryDirectory() as place:
-        stage = Stage(place)
+    with tempfile.TemporaryDirectory() as directory:
+        stage = Stage(directory)
         stage.build("kv")
         peers = [f"{n}=127.0.0.1:{p}" for n, p in zip("abc", free_ports(3))]
         nodes = [Process(stage, "kv", name, peers) for name in "abc"]
@@ -283,8 +283,8 @@ def test_a_small_store():
 
 
 def test_a_directory_is_used_once():
-    with tempfile.TemporaryDirectory() as place:
-        stage = Stage(place)
+    with tempfile.TemporaryDirectory() as directory:
+        stage = Stage(directory)
         stage.build("log_driver")
         env = {**os.environ, "LD_LIBRARY_PATH": str(stage.lib)}
         ports = free_ports(2)
@@ -297,7 +297,7 @@ def test_a_directory_is_used_once():
             return done.stderr
 
         node = Process(stage, "log_driver", "a", [f"a=127.0.0.1:{ports[0]}"], stage.dir / "data")
-        assert node.ask("set x 1").startswith("ok ")
+        assert node.query("set x 1").startswith("ok ")
         other = f"127.0.0.1:{ports[1]}"
         assert "another hivemind process" in fails("a", stage.key, stage.dir / "data", f"a={other}")
         assert "is in use by" in fails("a", stage.key, stage.dir / "else",

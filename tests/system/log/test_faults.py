@@ -16,7 +16,7 @@ import pytest
 import namespaces
 import power
 from cluster import BUILD, Cluster, free_ports, until
-from dnsquery import A, NOERROR, NXDOMAIN, ask
+from dnsquery import A, NOERROR, NXDOMAIN, lookup
 from history import Append, check
 from requirements import unavailable_reason
 from writers import Claimants, Workload, entries_of, log
@@ -39,15 +39,15 @@ def short(wrong):
 class Field:
     """Three control nodes with one log, each at its place and on its disk."""
 
-    def __init__(self, stack, barred, roles="control"):
+    def __init__(self, stack, namespace_error, roles="control"):
         self.cluster = stack.enter_context(Cluster())
         self.net = None
         self.disks = []
-        if not barred:
+        if not namespace_error:
             self.net = namespaces.Net(NODES)
             stack.callback(self.net.close)
-        ports = free_ports(NODES) if barred else [9610] * NODES
-        hosts = [place.address for place in self.net.places] if self.net else ["127.0.0.1"] * NODES
+        ports = free_ports(NODES) if namespace_error else [9610] * NODES
+        hosts = [netns.address for netns in self.net.namespaces] if self.net else ["127.0.0.1"] * NODES
         joins = ", ".join(f"{host}:{port}" for host, port in zip(hosts, ports))
         self.nodes = []
         for i in range(NODES):
@@ -60,7 +60,7 @@ class Field:
             text = f"join: [{joins}]\n" + ("control: {bootstrap: true}\n" if i == 0 else "")
             node = self.cluster.add(f"c{i}", ports[i], roles, text, host=hosts[i],
                                     data=root / "data")
-            node.inside = self.net.places[i].inside if self.net else []
+            node.inside = self.net.namespaces[i].inside if self.net else []
             self.nodes.append(node)
         self.env = {node: power.environment(LIBRARY, node.data) for node in self.nodes}
         self.stopped = []
@@ -82,18 +82,18 @@ class Field:
             return done and done.returncode in (0, 1)  # 1: an earlier attempt did it
         until("there is a log", created, 40)
 
-    def kill(self, nodes, rng=None, kept=None):
+    def kill(self, nodes, rng=None, retained=None):
         for node in nodes:
             node.kill()
         if rng:
             for node in nodes:
-                print(f"     {node.name}: {power.cut(node.data, rng, kept)}", flush=True)
+                print(f"     {node.name}: {power.cut(node.data, rng, retained)}", flush=True)
 
     def leader(self):
         """Of the event log, if anybody knows it; else anybody."""
         named = {node.name: node for node in self.nodes}
-        told = [node.leader() for node in self.nodes if node.alive()]
-        return next((named[name] for name in told if name in named), self.nodes[0])
+        expected = [node.leader() for node in self.nodes if node.alive()]
+        return next((named[name] for name in expected if name in named), self.nodes[0])
 
     def heal(self):
         if self.net:
@@ -135,8 +135,8 @@ class Field:
 def registrars(node):
     """How many vote in the log of role names."""
     done = log(node, "members", "role.names", "--format", "json")
-    told = json.loads(done.stdout) if done and done.returncode == 0 else []
-    return sum("voter" in one["state"] or one["state"] == "leader" for one in told)
+    report = json.loads(done.stdout) if done and done.returncode == 0 else []
+    return sum("voter" in one["state"] or one["state"] == "leader" for one in report)
 
 
 # ---- faults; each happens while the writers write, and is healed afterwards ----
@@ -198,7 +198,7 @@ def full_all(field, _):
 
 
 ANYWHERE = [kill_one, kill_leader, kill_all, power_one, power_all, power_all, pause]
-IN_PLACES = [isolate, one_way, deaf, full_leader, full_follower, full_all]
+NAMESPACE_FAULTS = [isolate, one_way, deaf, full_leader, full_follower, full_all]
 
 
 def rounds(field, work, rng, faults, seconds):
@@ -230,16 +230,16 @@ def rounds(field, work, rng, faults, seconds):
 @pytest.mark.namespaces("net", optional=True)
 @pytest.mark.parametrize("seconds", [SECONDS, pytest.param(1200, marks=[pytest.mark.full, pytest.mark.exclusive])], ids=["short", "long"])
 def test_rounds(seconds):
-    barred = unavailable_reason("networks")
+    namespace_error = unavailable_reason("networks")
     rng = random.Random(SEED)
-    if barred:
-        print(f"no partitions and no full disks: namespaces are not permitted here ({barred})")
+    if namespace_error:
+        print(f"no partitions and no full disks: namespaces are not permitted here ({namespace_error})")
     with contextlib.ExitStack() as stack:
-        field = Field(stack, barred)
+        field = Field(stack, namespace_error)
         field.begin()
         work = Workload(NAME, field.nodes, SEED)
         stack.callback(work.close)
-        number = rounds(field, work, rng, ANYWHERE + ([] if barred else IN_PLACES), seconds)
+        number = rounds(field, work, rng, ANYWHERE + ([] if namespace_error else NAMESPACE_FAULTS), seconds)
         done = sum(isinstance(op, Append) and op.end is not None for op in work.history)
         print(f"seed {SEED}: {number} rounds, {done} appends acknowledged, "
               f"{len(work.history) - done} other operations")
@@ -248,15 +248,15 @@ def test_rounds(seconds):
 
 @pytest.mark.namespaces("net", optional=True)
 def test_names():
-    barred = unavailable_reason("networks")
+    namespace_error = unavailable_reason("networks")
     rng = random.Random(SEED)
     with contextlib.ExitStack() as stack:
-        field = Field(stack, barred, "control, names")
+        field = Field(stack, namespace_error, "control, names")
         field.begin()
         until("names are kept by three", lambda: registrars(field.nodes[0]) == 3)
         work = Claimants(field.nodes, SEED)
         stack.callback(work.close)
-        number = rounds(field, work, rng, ANYWHERE + ([] if barred else IN_PLACES), SECONDS / 2)
+        number = rounds(field, work, rng, ANYWHERE + ([] if namespace_error else NAMESPACE_FAULTS), SECONDS / 2)
         print(f"seed {SEED}: {number} rounds, {work.acknowledged} claims answered, "
               f"{len(work.history) - work.acknowledged} not")
         assert work.acknowledged > number, "hardly anything was answered"
@@ -270,19 +270,19 @@ def fill_up(field, victims, work):
         field.disks[disk].fill()
     full = [field.nodes[disk] for disk in victims]
 
-    def told():
+    def reported():
         for number in range(4):
             op = Append(f"{time.monotonic_ns()}-{number}-" + "x" * 300000, time.monotonic())
             work.append(op)
             done = log(field.nodes[number % NODES], "append", NAME, "-", data=op.value, timeout=10)
             if done and done.returncode == 0:
                 op.end, op.index = time.monotonic(), int(done.stdout) or None
-        texts = [node.ask("status") for node in full]
+        texts = [node.cli("status") for node in full]
         assert all(node.alive() for node in field.nodes), "a full disk has ended a node"
         return all(text.returncode == 1 and "no space left" in text.stdout for text in texts)
-    until("the full disks are told", told, 60)
+    until("the full disks are told", reported, 60)
     for node in full:  # others may have a quorum without it, so it does not say that there is none
-        assert "cannot reach a majority" not in node.ask("control status").stdout
+        assert "cannot reach a majority" not in node.cli("control status").stdout
 
 
 @pytest.mark.namespaces("net")
@@ -299,10 +299,10 @@ def test_a_full_disk_and_a_crash():
         node = cluster.add("a", port, "control, host, http", f"control: {{bootstrap: true}}\n"
                            f"http: {{listen: '127.0.0.1:{api}', tokens: {tokens}}}\n", data=disk.path / "data").start()
         until("it is healthy", node.is_healthy)
-        assert node.ask("announce", "old", 4000).returncode == 0
+        assert node.cli("announce", "old", 4000).returncode == 0
         disk.fill()
         for command in (("withdraw", "old"), ("announce", "new", 4001)):
-            done = node.ask(*command)
+            done = node.cli(*command)
             assert done.returncode == 1 and "committed (log index" in done.stdout, done
             assert "no space left on disk) and would be lost in a restart" in done.stderr, done
         assert node.json("announce", "new", 4001)["status"] == "NO_SPACE"
@@ -310,16 +310,16 @@ def test_a_full_disk_and_a_crash():
             connection.request("POST", "/services", json.dumps({"name": "new", "port": 4001}),
                                {"Authorization": "Bearer admin-0123456789abcdef"})
             answer = connection.getresponse()
-            said = json.load(answer)
-            assert answer.status == 507 and "would be lost in a restart" in said["error"], said
+            report = json.load(answer)
+            assert answer.status == 507 and "would be lost in a restart" in report["error"], report
         disk.free()
-        done = node.ask("announce", "new", 4001)  # at once, though the last attempt has just failed
+        done = node.cli("announce", "new", 4001)  # at once, though the last attempt has just failed
         assert done.returncode == 0, done
         node.kill()
         node.start()
         until("it is healthy again", node.is_healthy)
-        until("it has what was acknowledged", lambda: "new" in node.ask("services").stdout)
-        assert "old" not in node.ask("services").stdout
+        until("it has what was acknowledged", lambda: "new" in node.cli("services").stdout)
+        assert "old" not in node.cli("services").stdout
 
 
 @pytest.mark.namespaces("net")
@@ -338,7 +338,7 @@ def test_dns_follows_without_a_disk():
         dns = cluster.add("dns", ports[4], "dns", join + f"dns: {{listen: ['127.0.0.1:{other}'], zones: [{{name: test}}]}}\n").start()
 
         def code(name):
-            return (ask(("127.0.0.1", port), f"{name}.test", A) or [None])[0]
+            return (lookup(("127.0.0.1", port), f"{name}.test", A) or [None])[0]
 
         def has_failed():
             log(others[0], "append", NAME, "-", data="x" * 300000, timeout=10)
@@ -356,15 +356,15 @@ def test_dns_follows_without_a_disk():
         for command in (("create", "fresh"), ("delete", NAME)):
             done = log(others[0], *command)
             assert done.returncode == 0, done
-        assert dns.ask("dns add", "test", "new", 60, "A", "10.0.0.1").returncode == 0
+        assert dns.cli("dns add", "test", "new", 60, "A", "10.0.0.1").returncode == 0
         until("a new record is answered", lambda: code("new") == NOERROR)
 
         next(node for node in others if node.name != node.leader()).kill()
         left = next(node for node in others if node.alive())
-        until("the leader has no quorum", lambda: left.ask("control status").returncode == 5)
+        until("the leader has no quorum", lambda: left.cli("control status").returncode == 5)
         disk.free()
         until("it has written all, and votes", lambda: full.is_healthy() and left.is_healthy(), 40)
-        assert dns.ask("dns add", "test", "last", 60, "A", "10.0.0.1").returncode == 0
+        assert dns.cli("dns add", "test", "last", 60, "A", "10.0.0.1").returncode == 0
         until("it votes in the new log, too", lambda: log(full, "append", "fresh", "x").returncode == 0)
         full.kill()
         full.start()
@@ -395,15 +395,15 @@ def test_full_disks():
             assert not wrong, f"{case}: {short(wrong)}"
             print(f"     {acknowledged} large appends acknowledged, all are there")
         for node in field.nodes:  # each second would be too often: the log may be on the same disk
-            said = node.log.read_text()
-            assert 0 < said.count("cannot write journal") <= said.count("journal writable again"), node.name
+            output = node.log.read_text()
+            assert 0 < output.count("cannot write journal") <= output.count("journal writable again"), node.name
 
 
 @pytest.mark.namespaces("net", optional=True)
 def test_a_build_without_fsync_is_caught():
-    barred = unavailable_reason("networks")
+    namespace_error = unavailable_reason("networks")
     with contextlib.ExitStack() as stack:
-        field = Field(stack, barred)
+        field = Field(stack, namespace_error)
         field.begin()
         work = Workload(NAME, field.nodes, SEED)
         stack.callback(work.close)

@@ -13,21 +13,21 @@ def log(node, verb, *arguments, data=None):
                           input=data if data is not None else b"", check=False)
 
 
-def good(node, verb, *arguments, data=None):
+def run_ok(node, verb, *arguments, data=None):
     done = log(node, verb, *arguments, data=data)
     assert done.returncode == 0, (node.name, verb, arguments, done.stdout, done.stderr)
     return done.stdout.decode()
 
 
-def refused(node, code, said, verb, *arguments, data=None):
+def refused(node, code, expected, verb, *arguments, data=None):
     done = log(node, verb, *arguments, data=data)
     assert done.returncode == code, (verb, arguments, done.returncode, done.stdout, done.stderr)
-    assert said in done.stderr.decode(), (verb, arguments, said, done.stderr)
+    assert expected in done.stderr.decode(), (verb, arguments, expected, done.stderr)
 
 
 def items(node, name, *arguments):
     return [json.loads(line) for line in
-            good(node, "read", name, *arguments, "--format", "json").splitlines()]
+            run_ok(node, "read", name, *arguments, "--format", "json").splitlines()]
 
 
 def texts(node, name, *arguments):
@@ -35,7 +35,7 @@ def texts(node, name, *arguments):
 
 
 def info(node, name):
-    logs = json.loads(good(node, "list", "--format", "json"))
+    logs = json.loads(run_ok(node, "list", "--format", "json"))
     return next((one for one in logs if one["name"] == name), None)
 
 
@@ -61,30 +61,30 @@ def begin(cluster, controls, hosts=1):
 
 def leads(nodes, name):
     """The node that leads a log, as soon as one does."""
-    def ask():
-        told = info(next(node for node in nodes if node.alive()), name)
+    def query():
+        report = info(next(node for node in nodes if node.alive()), name)
         return next((node for node in nodes
-                     if told and node.name == told["leader"] and node.alive()), None)
-    return until(f"somebody leads {name}", ask)
+                     if report and node.name == report["leader"] and node.alive()), None)
+    return until(f"somebody leads {name}", query)
 
 
 def test_append_and_read_on_every_node():
     with Cluster() as cluster:
         nodes = begin(cluster, 3)
         host = nodes[3]
-        good(host, "create", "audit")
+        run_ok(host, "create", "audit")
         written = []
         for round_number in range(3):
             for node in nodes:
                 text = f"{node.name}-{round_number}"
-                index = int(good(node, "append", "audit", text))
+                index = int(run_ok(node, "append", "audit", text))
                 written.append(text)
                 assert index == len(written), (index, written)
         for node in nodes:
             assert texts(node, "audit") == written, node.name
         assert texts(host, "audit", "--from", 3, "--to", 5) == written[2:5]
-        told = info(host, "audit")
-        assert told["newest"] == len(written) and told["voters"] == 3, told
+        report = info(host, "audit")
+        assert report["newest"] == len(written) and report["voters"] == 3, report
 
         # A follower of the log sees what comes, once and in order, over the loss of the leader.
         leader = leads(nodes, "audit")
@@ -97,8 +97,8 @@ def test_append_and_read_on_every_node():
             for seq in range(1, 11):
                 text = f"after-{seq}"
                 for _ in range(2):  # the second is a retry, on another node
-                    index = int(good(host if _ else watcher, "append", "audit", text, "--session",
-                                     session, "--seq", seq))
+                    index = int(run_ok(host if _ else watcher, "append", "audit", text, "--session",
+                                       session, "--seq", seq))
                     assert index == len(written) + 1, (index, len(written))
                 written.append(text)
             expected = "".join(written).encode()
@@ -116,7 +116,7 @@ def test_append_and_read_on_every_node():
         assert texts(leader, "audit", "--local") == written
 
         # Everything stopped and started again.
-        good(host, "snapshot", "audit")
+        run_ok(host, "snapshot", "audit")
         for node in nodes[:3]:
             node.kill()
         for node in nodes[:3]:
@@ -124,31 +124,31 @@ def test_append_and_read_on_every_node():
         for node in nodes[:3]:
             until(f"{node.name} is healthy", node.is_healthy)
         assert texts(host, "audit") == written
-        assert int(good(host, "append", "audit", "last")) == len(written) + 1
+        assert int(run_ok(host, "append", "audit", "last")) == len(written) + 1
 
 
 def test_bytes_of_any_kind():
     with Cluster() as cluster:
         nodes = begin(cluster, 1)
-        good(nodes[0], "create", "blobs", "--keep", 4)
+        run_ok(nodes[0], "create", "blobs", "--keep", 4)
         blob = bytes(range(256)) * 2000
-        assert good(nodes[1], "append", "blobs", data=blob).strip() == "1"
-        assert good(nodes[0], "append", "blobs", "-", data=b"").strip() == "2"
+        assert run_ok(nodes[1], "append", "blobs", data=blob).strip() == "1"
+        assert run_ok(nodes[0], "append", "blobs", "-", data=b"").strip() == "2"
         refused(nodes[0], 2, "standard input", "append", "-n", "blobs", "data")
         done = log(nodes[1], "read", "blobs", "--raw")
         assert done.stdout == blob
         assert "base64" in items(nodes[1], "blobs")[0]
         assert items(nodes[1], "blobs")[1]["data"] == ""
-        line = good(nodes[1], "read", "blobs", "--to", 1).split("  ")[2]
+        line = run_ok(nodes[1], "read", "blobs", "--to", 1).split("  ")[2]
         assert line.startswith("\\x00\\x01"), line[:20]
-        good(nodes[0], "create", "text")
-        good(nodes[0], "append", "text", "\u00e4\u009b")
-        assert good(nodes[0], "read", "text").rstrip().endswith("  \u00e4\\xc2\\x9b")
-        assert '"\u00e4\\u009b"' in good(nodes[0], "read", "text", "--format", "json")
+        run_ok(nodes[0], "create", "text")
+        run_ok(nodes[0], "append", "text", "\u00e4\u009b")
+        assert run_ok(nodes[0], "read", "text").rstrip().endswith("  \u00e4\\xc2\\x9b")
+        assert '"\u00e4\\u009b"' in run_ok(nodes[0], "read", "text", "--format", "json")
 
         # A large read comes in pages.
         for number in range(3):
-            good(nodes[0], "append", "blobs", data=bytes([48 + number]) * 1000000)
+            run_ok(nodes[0], "append", "blobs", data=bytes([48 + number]) * 1000000)
         done = log(nodes[1], "read", "blobs", "--from", 3, "--raw")
         assert done.stdout == b"".join(bytes([48 + n]) * 1000000 for n in range(3))
 
@@ -157,19 +157,19 @@ def test_bytes_of_any_kind():
         assert [item["index"] for item in items(nodes[0], "blobs")] == [2, 3, 4, 5]
 
         # A newline at the end is a byte as others are, unless it is not meant.
-        good(nodes[1], "append", "blobs", data=b"line\n")
-        good(nodes[1], "append", "-n", "blobs", data=b"line\n\n")
-        good(nodes[1], "append", "blobs", "-", "-n", data=b"line")
+        run_ok(nodes[1], "append", "blobs", data=b"line\n")
+        run_ok(nodes[1], "append", "-n", "blobs", data=b"line\n\n")
+        run_ok(nodes[1], "append", "blobs", "-", "-n", data=b"line")
         assert texts(nodes[1], "blobs")[1:] == ["line\n", "line\n", "line"]
 
 
 def test_ranges_and_leadership():
     with Cluster() as cluster:
         node, host = begin(cluster, 1)
-        good(host, "create", "orders", "--keep", 3)
+        run_ok(host, "create", "orders", "--keep", 3)
         assert texts(host, "orders", "--to", 5) == []
         for number in range(1, 6):
-            good(host, "append", "orders", number)
+            run_ok(host, "append", "orders", number)
         assert texts(host, "orders", "--from", 4, "--to", 100) == ["4", "5"]
         refused(host, 3, "entry 6 does not exist", "read", "orders", "--from", 6, "--to", 100)
         refused(host, 1, "2 is no longer retained", "read", "orders", "--to", 2)
@@ -179,12 +179,12 @@ def test_ranges_and_leadership():
                                    str(host.socket)], env=ENVIRONMENT, stdout=full, timeout=30,
                                   stderr=subprocess.PIPE, check=False)
         assert done.returncode == 1 and b"No space left" in done.stderr, done
-        assert "c0 is already the leader of log orders" in good(host, "transfer", "orders", "c0")
+        assert "c0 is already the leader of log orders" in run_ok(host, "transfer", "orders", "c0")
         refused(host, 3, "h0 is not a voter of log orders", "transfer", "orders", "h0")
         refused(host, 3, "no node other than the leader", "transfer", "orders")
         refused(host, 3, "member c9 not found", "transfer", "orders", "c9")
-        told = json.loads(good(host, "append", "orders", "x", "--format", "json"))
-        assert told == {"log": "orders", "index": 6, "text": ""}, told
+        report = json.loads(run_ok(host, "append", "orders", "x", "--format", "json"))
+        assert report == {"log": "orders", "index": 6, "text": ""}, report
         node.kill()
         refused(host, 5, "before you append it again", "append", "orders", "y")
 
@@ -201,9 +201,9 @@ def test_what_is_refused():
         refused(host, 2, "letters, digits", "create", "no_label")
         refused(host, 1, "name events is reserved", "create", "Events")
         refused(host, 2, "from 1 to 131072", "create", "big", "--keep", 1000000)
-        good(host, "create", "Orders")
+        run_ok(host, "create", "Orders")
         refused(nodes[1], 1, "log orders already exists", "create", "orders")
-        assert int(good(host, "append", "orders", "x")) == 1
+        assert int(run_ok(host, "append", "orders", "x")) == 1
         refused(host, 3, "log orders ends at index 1", "read", "orders", "--from", 2)
         refused(host, 2, "exceeds the limit", "append", "orders", data=b"x" * (1 << 20))
         refused(host, 2, "must be used together", "append", "orders", "x", "--seq", 1)
@@ -218,10 +218,10 @@ def test_what_is_refused():
         refused(host, 3, "member nobody not found", "transfer", "orders", "nobody")
         refused(host, 2, "invalid log name", "create", "role.x")
         for number in range(59):
-            good(nodes[0], "create", f"log-{number}")
+            run_ok(nodes[0], "create", f"log-{number}")
         refused(host, 1, "the limit is 60", "create",
                 "one-more")
-        assert len(json.loads(good(host, "list", "--format", "json"))) == 60
+        assert len(json.loads(run_ok(host, "list", "--format", "json"))) == 60
 
         # Without a quorum it says so, and reads of one's own copy still work.
         leader = leads(nodes, "orders")
@@ -242,37 +242,37 @@ def test_replica_placement():
     with Cluster() as cluster:
         nodes = begin(cluster, 3)
         host = nodes[3]
-        good(host, "create", "moves")
-        good(host, "append", "moves", "a")
+        run_ok(host, "create", "moves")
+        run_ok(host, "append", "moves", "a")
         leader = leads(nodes, "moves")
         other = next(node for node in nodes[:3] if node is not leader)
-        good(host, "transfer", "moves", other.name)
+        run_ok(host, "transfer", "moves", other.name)
         until("leadership moved", lambda: info(host, "moves")["leader"] == other.name)
-        assert f"{other.name} is already the leader of log moves" in good(host, "transfer", "moves", other.name)
+        assert f"{other.name} is already the leader of log moves" in run_ok(host, "transfer", "moves", other.name)
         refused(host, 3, f"{host.name} is not a voter of log moves", "transfer", "moves", host.name)
-        assert f"no longer replicated on {other.name}" in good(host, "remove", "moves", other.name)
-        listed = [one["name"] for one in json.loads(good(host, "members", "moves", "--format", "json"))]
+        assert f"no longer replicated on {other.name}" in run_ok(host, "remove", "moves", other.name)
+        listed = [one["name"] for one in json.loads(run_ok(host, "members", "moves", "--format", "json"))]
         assert len(listed) == len(set(listed)), listed
 
         def states():
-            told = log(host, "members", "moves", "--format", "json")
-            return {m["name"]: m["state"] for m in json.loads(told.stdout)} \
-                if told.returncode == 0 else {}
+            result = log(host, "members", "moves", "--format", "json")
+            return {m["name"]: m["state"] for m in json.loads(result.stdout)} \
+                if result.returncode == 0 else {}
         until("it is out", lambda: states().get(other.name) == "excluded" and
               any("leader" in state for state in states().values()))
-        assert int(good(host, "append", "moves", "b")) == 2
-        good(host, "add", "moves", other.name)
+        assert int(run_ok(host, "append", "moves", "b")) == 2
+        run_ok(host, "add", "moves", other.name)
         until("it votes again", lambda: "voter" in states().get(other.name, ""))
         until("it has all", lambda: log(other, "read", "moves", "--local", "--from",
                                         2).returncode == 0)
 
         # A deleted log is gone with its name and its files; a new one of that name is another.
-        good(host, "snapshot", "moves")
-        good(host, "delete", "moves")
+        run_ok(host, "snapshot", "moves")
+        run_ok(host, "delete", "moves")
         for node in nodes[:3]:
             until("its snapshot is gone", lambda: not list(node.data.glob("snapshot-00000001")))
-        good(host, "create", "moves")
-        assert int(good(host, "append", "moves", "new")) == 1
+        run_ok(host, "create", "moves")
+        assert int(run_ok(host, "append", "moves", "new")) == 1
         assert info(host, "moves")["id"] == 2
         for node in nodes[:3]:
             node.kill()
@@ -280,6 +280,6 @@ def test_replica_placement():
         for node in nodes[:3]:
             until(f"{node.name} is healthy", node.is_healthy)
         assert texts(host, "moves") == ["new"]
-        good(host, "remove", "moves", nodes[0].name)
-        good(host, "remove", "moves", nodes[1].name)
+        run_ok(host, "remove", "moves", nodes[0].name)
+        run_ok(host, "remove", "moves", nodes[1].name)
         refused(host, 1, "last replica", "remove", "moves", nodes[2].name)

@@ -174,13 +174,13 @@ class Claimants(Clients):
         done = run(node, "names", claim.verb, claim.name, *owner)
         code = done.returncode if done else None
         text = done.stdout.strip() if done else ""
-        told = {("register", 0): "yes", ("release", 0): "yes", ("release", 3): "no",
-                ("check", 0): text, ("check", 3): ""}
+        output = {("register", 0): "yes", ("release", 0): "yes", ("release", 3): "no",
+                  ("check", 0): text, ("check", 3): ""}
         if code == 1 and "belongs to" in done.stderr:
-            told[(claim.verb, 1)] = "no"
-        if (claim.verb, code) not in told:
+            output[(claim.verb, 1)] = "no"
+        if (claim.verb, code) not in output:
             return False
         with self.lock:
-            claim.answer, claim.end = told[(claim.verb, code)], time.monotonic()
+            claim.answer, claim.end = output[(claim.verb, code)], time.monotonic()
             self.acknowledged += 1
         return True

@@ -42,19 +42,19 @@ class Backend(http.server.BaseHTTPRequestHandler):
     /cached/mark.. the header CDN-Loop."""
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
-    kept = False
+    reused = False
 
     def do_GET(self):
         body = str(self.server.server_address[1]).encode()
         if self.path == "/named":
-            body = self.connection.asked_name.encode()
+            body = self.connection.requested_name.encode()
         if self.path.startswith("/cached/mark"):
             body = self.headers["CDN-Loop"].encode()
         how = self.path.split("/")[2] if self.path.endswith(f"/{body.decode()}") else ""
-        kept, self.kept = self.kept, True
+        reused, self.reused = self.reused, True
         if how == "silent":
             self.rfile.read(1)  # until nginx hangs up
-        if how == "silent" or how == "stale" and kept:
+        if how == "silent" or how == "stale" and reused:
             self.close_connection = True
             return
         if how == "slow":

@@ -99,7 +99,7 @@ def reload(nginx):
     until("the next node", lambda: node_pid(nginx) not in (None, old))
 
 
-def kept(nginx):
+def certificates_path(nginx):
     return pathlib.Path(nginx.values["state"], "certificates")
 
 
@@ -112,15 +112,15 @@ def check_certificates(hivemind, nginx, cluster, ports):
     atexit.register(other.stop)  # also when the test fails
     both = nginx, other
 
-    def ask(*words, node=nginx):
+    def run_cli(*words, node=nginx):
         done = subprocess.run([hivemind, "https", *words, "--socket", node.dir / "node.sock"], capture_output=True,
                               text=True, check=False)
         return done.returncode, done.stdout + done.stderr
 
     def https(*words, code=0, node=nginx):
-        got, said = ask(*words, node=node)
-        expect(got, code, said)
-        return said
+        got, response = run_cli(*words, node=node)
+        expect(got, code, response)
+        return response
 
     def pages(site):
         return [visit(one, site) for one in both]
@@ -139,11 +139,11 @@ def check_certificates(hivemind, nginx, cluster, ports):
     until("strangers get a certificate that nobody trusts", lambda: [visit(one, "shop.example", "/", "-k") for one in both] ==
           [str(ports[0])] * 2)
     expect(pages("shop.example"), [None] * 2)
-    until("it is a member", lambda: ask("list") == (0, "SITE  ISSUER  UNTIL  STATE\n"))
+    until("it is a member", lambda: run_cli("list") == (0, "SITE  ISSUER  UNTIL  STATE\n"))
 
     # What cannot be right is refused, and says why.
     shop, wiki = authority.make("shop", "Shop.example", "www.shop.example"), authority.make("wiki", "*.wiki.example")
-    until("both can read keys", lambda: all("no certificate found:" in ask("add", authority.dir / "shop.key", node=one)[1]
+    until("both can read keys", lambda: all("no certificate found:" in run_cli("add", authority.dir / "shop.key", node=one)[1]
                                             for one in both))
     assert "expired on 20" in https("add", authority.make("old", "shop.example", days="-1"), code=2)
     assert "is not valid before 2090-01-01" in https("add", authority.postdate("shop", "20900101000000Z"), code=2)
@@ -155,15 +155,15 @@ def check_certificates(hivemind, nginx, cluster, ports):
     alone = authority.make("alone", "shop.example", extension="authorityInfoAccess=caIssuers;URI:http://ca.example/issuer")
     assert "fullchain.pem" in https("add", alone), "certbot's cert.pem lacks the certificate that browsers need"
 
-    said = https("add", shop, node=other)
-    assert said.startswith("added a certificate valid until 20") and "for shop.example, www.shop.example, committed" in said, said
-    said = [line.split(maxsplit=4) for line in https("list").splitlines()[1:]]
-    expect([(line[0], line[4]) for line in said],
+    response = https("add", shop, node=other)
+    assert response.startswith("added a certificate valid until 20") and "for shop.example, www.shop.example, committed" in response, response
+    response = [line.split(maxsplit=4) for line in https("list").splitlines()[1:]]
+    expect([(line[0], line[4]) for line in response],
            [("shop.example", "served"), ("www.shop.example", "unused: no service has this virtual host")])
     until("both have it", lambda: pages("shop.example") == [str(ports[0])] * 2)
-    shown = subprocess.run(["openssl", "s_client", "-connect", f"127.0.0.1:{nginx.values['https']}", "-servername", "shop.example."],
-                           stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False).stdout
-    assert "subject=CN = site" in shown, "some clients send the last dot of https://shop.example./"
+    displayed = subprocess.run(["openssl", "s_client", "-connect", f"127.0.0.1:{nginx.values['https']}", "-servername", "shop.example."],
+                               stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False).stdout
+    assert "subject=CN = site" in displayed, "some clients send the last dot of https://shop.example./"
     https("add", wiki)
     until("a wildcard", lambda: pages("a.wiki.example") == [str(ports[1])] * 2)
     expect(pages("shop.example"), [str(ports[0])] * 2)
@@ -180,8 +180,8 @@ def check_certificates(hivemind, nginx, cluster, ports):
     secret = (authority.dir / "shop.key").read_text().splitlines()[1].encode()
     assert secret not in (nginx.dir / "error.log").read_bytes() + (cluster.file.read_bytes())
     for one in both:
-        until("the next start has it", lambda one=one: secret in kept(one).read_bytes())
-        expect(kept(one).stat().st_mode & 0o777, 0o600)
+        until("the next start has it", lambda one=one: secret in certificates_path(one).read_bytes())
+        expect(certificates_path(one).stat().st_mode & 0o777, 0o600)
     if not requirements.unavailable_reason("ptrace"):
         for pid in nginx.processes("worker process"):
             expect(pathlib.Path(f"/proc/{pid}/mem").stat().st_uid, 0, "its memory is hidden from others of its user")
@@ -197,14 +197,14 @@ def check_certificates(hivemind, nginx, cluster, ports):
                                                for one in both))
     for _ in range(3):
         reload(nginx)
-        said = until("it answers", lambda: (got := ask("list"))[0] == 0 and got[1])
-        assert "shop.example" in said and "not readable" not in said, f"told before it knew: {said}"
+        response = until("it answers", lambda: (got := run_cli("list"))[0] == 0 and got[1])
+        assert "shop.example" in response and "not readable" not in response, f"told before it knew: {response}"
     expect(pages("shop.example"), [str(ports[0])] * 2)
     https("remove", "shop.example")
     until("it is removed", lambda: pages("shop.example") == [None] * 2)
     expect(pages("a.wiki.example"), [str(ports[1])] * 2)
     https("remove", "WWW.shop.example")
-    until("its key, too", lambda: secret not in kept(other).read_bytes())
+    until("its key, too", lambda: secret not in certificates_path(other).read_bytes())
     other.stop()
     other.values["join"] = "127.0.0.1:1"
     other.write("user daemon;\n" + CONFIG.replace("test-nginx", "second-nginx").rstrip()[:-1] + SERVERS + "}\n")

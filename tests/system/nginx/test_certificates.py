@@ -122,8 +122,8 @@ echo key >"private/${last#*.}/key.pem"
 
 def test_script():
     """An order as nginx's node runs it: uacme's proof goes to the node, and the certificate, or the authority's words, come back."""
-    with tempfile.TemporaryDirectory() as place:
-        client = pathlib.Path(place, "uacme")
+    with tempfile.TemporaryDirectory() as directory:
+        client = pathlib.Path(directory, "uacme")
         client.write_text(CLIENT)
         client.chmod(0o755)
         for proved, error, wanted in (
@@ -131,7 +131,7 @@ def test_script():
                 ("no DNS server", r'"detail": "no \"proof\" is there"', "no 'proof' is there\n"),
                 ("unknown", '{"type": "urn:ietf:params:acme:error:dns", "detail": "NXDOMAIN looking up TXT"}',
                  "the CA cannot resolve example.org: add NS records that point to the DNS servers of this cluster at your DNS provider\n")):
-            order = pathlib.Path(place, f"hivemind-acme-{len(proved)}")
+            order = pathlib.Path(directory, f"hivemind-acme-{len(proved)}")
             order.mkdir()
             env = {**os.environ, "DIR": str(order), "SITE": "*.example.org", "URL": "https://ca", "PROOF": "dns-01", "HAS": "", "EAB": "ID:KEY",
                    "UACME": str(client), "ERROR": error, "WANTS": "this ACME server requires external credentials"}
@@ -145,7 +145,7 @@ def test_script():
 
         # `ps` shows the account's key to everybody: not for an authority that is silent.
         client.write_text('#!/bin/sh\necho "$*" >>asked; exit 1\n')
-        order = pathlib.Path(place, "hivemind-acme-silent")
+        order = pathlib.Path(directory, "hivemind-acme-silent")
         order.mkdir()
         subprocess.run(["/bin/sh", "-c", SCRIPT.read_text()], env={**env, "DIR": str(order)}, stdout=subprocess.DEVNULL, check=True)
         assert (order / "silence").exists() and "ID:KEY" not in (order / "asked").read_text()

@@ -129,14 +129,14 @@ def test_example(stopped_nginx):
     """nginx accepts conf.examples/nginx.conf, with the paths and ports replaced by those of this test."""
     nginx = stopped_nginx
     text = (ROOT / "conf.examples" / "nginx.conf").read_text()
-    for there, here in [("modules/ngx_hivemind.so", LINE_MODULE), ("user www-data;", ""),
-                        ("/etc/hivemind/cluster.key", f"{nginx.dir}/key"),
-                        ("/etc/hivemind/nginx.token", f"{nginx.dir}/nginx.token"),
-                        ("listen 9611", f"listen {nginx.node}"), ("listen 80", f"listen {nginx.http}"),
-                        ("/var/lib/nginx/hivemind", f"{nginx.dir}/made/for/it"),
-                        ("events {", f"pid {nginx.dir}/pid2; events {{")]:
-        assert there in text, there
-        text = text.replace(there, here)
+    for original, here in [("modules/ngx_hivemind.so", LINE_MODULE), ("user www-data;", ""),
+                           ("/etc/hivemind/cluster.key", f"{nginx.dir}/key"),
+                           ("/etc/hivemind/nginx.token", f"{nginx.dir}/nginx.token"),
+                           ("listen 9611", f"listen {nginx.node}"), ("listen 80", f"listen {nginx.http}"),
+                           ("/var/lib/nginx/hivemind", f"{nginx.dir}/made/for/it"),
+                           ("events {", f"pid {nginx.dir}/pid2; events {{")]:
+        assert original in text, original
+        text = text.replace(original, here)
     (nginx.dir / "key").chmod(0o440)  # as a secret in a container, where its group is root's
     other = text.replace("vhost=$host", "service=other")
     for config, warned in (other, True), (other.replace("hivemind {", "hivemind { sites off;", 1), False), (text, False):
@@ -253,11 +253,11 @@ def test_requests_are_counted(nginx, ports):
 
 def test_router(nginx, ports):
     """A request goes to the instance near the client, unless that is slow."""
-    places = "59.33,18.06", "52.52,13.4"
-    expect(nginx.feed(*(f"{endpoint(port)} {place}" for port, place in zip(ports, places))), "ok")
+    locations = "59.33,18.06", "52.52,13.4"
+    expect(nginx.feed(*(f"{endpoint(port)} {location}" for port, location in zip(ports, locations))), "ok")
     for _ in range(5):
-        for port, place in zip(ports, places):
-            expect(nginx.get("/routed", place=place), (200, str(port)), "the near one")
+        for port, location in zip(ports, locations):
+            expect(nginx.get("/routed", place=location), (200, str(port)), "the near one")
     code, body = nginx.get("/status?client=52.5%2C13.4")
     (upstream,) = json.loads(body)["upstreams"]
     near, far = sorted(upstream["instances"], key=lambda one: -one["score"])
@@ -265,8 +265,8 @@ def test_router(nginx, ports):
     assert near["distance_km"] < 5 and 800 < far["distance_km"] < 820, body
     expect(nginx.get("/status?client=moon")[0], 400)
     slow = f"/routed/slow/{ports[0]}"
-    expect(nginx.get(slow, place=places[0]), (200, str(ports[0])))
-    until("it is avoided", lambda: nginx.get(slow, place=places[0]) == (200, str(ports[1])))
+    expect(nginx.get(slow, place=locations[0]), (200, str(ports[0])))
+    until("it is avoided", lambda: nginx.get(slow, place=locations[0]) == (200, str(ports[1])))
 
 
 def test_failures_on_kept_connections(nginx, ports):
@@ -462,10 +462,10 @@ def check_refused_reloads(nginx):
              CONFIG.replace("include more*.conf", f"listen 127.0.0.1:{taken.getsockname()[1]}")]
     with Load(nginx, "/", "shop.example") as load:
         for config in cases:
-            old, said = node_pid(nginx), nginx.log().count("[emerg]")
+            old, message_count = node_pid(nginx), nginx.log().count("[emerg]")
             nginx.write(config)
             os.kill(nginx.masters[-1], signal.SIGHUP)
-            until("it is refused", lambda said=said: nginx.log().count("[emerg]") > said)
+            until("it is refused", lambda message_count=message_count: nginx.log().count("[emerg]") > message_count)
             load.more()
             expect(node_pid(nginx), old)
             if not (nginx.dir / "key").exists():
@@ -484,10 +484,10 @@ def memory_holds(pid, secret):
     """Whether readable memory of a process holds these bytes."""
     with open(f"/proc/{pid}/mem", "rb") as memory:
         for line in pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines():
-            place, rights = line.split()[:2]
-            start, end = (int(x, 16) for x in place.split("-"))
+            location, permissions = line.split()[:2]
+            start, end = (int(x, 16) for x in location.split("-"))
             with contextlib.suppress(OSError, ValueError):  # not every mapping can be read
-                for at in range(start, end if rights.startswith("r") else start, 1 << 20):
+                for at in range(start, end if permissions.startswith("r") else start, 1 << 20):
                     memory.seek(at)
                     if secret in memory.read(min((1 << 20) + len(secret), end - at)):
                         return True

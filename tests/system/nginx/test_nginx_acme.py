@@ -127,10 +127,10 @@ def check_wildcard(nginx, other, cluster, ports, https, pages, pass_time):
         try:
             assert "cannot obtain a wildcard" in https(*on, "other.example")
             # The first order is cut off, and has left its record.
-            nodes[0].ask("dns add", "wild.example", "_acme-challenge", 0, "TXT", "left")
+            nodes[0].cli("dns add", "wild.example", "_acme-challenge", 0, "TXT", "left")
             nginx.authority.processes[0].send_signal(signal.SIGSTOP)
-            said = https(*on, "Wild.example")
-            assert ":\n  *.wild.example\n" in said and "HTTPS is enabled" in said, said
+            output = https(*on, "Wild.example")
+            assert ":\n  *.wild.example\n" in output and "HTTPS is enabled" in output, output
             until("it is ordered", lambda: "asks the authority" in https("list"))
             cut = [node_pid(one) for one in (nginx, other)]
             for one in nginx, other:
@@ -140,12 +140,12 @@ def check_wildcard(nginx, other, cluster, ports, https, pages, pass_time):
             cluster.publish(f"web {ports[0]} shop.example wiki {ports[1]} secret.wild.example")
             until("both have the wildcard", lambda: pages("secret.wild.example") == [str(ports[1])] * 2)
             # That order has removed all proofs at the zone's name. Another one at that time would be repeated a minute later.
-            until("the old proof is gone", lambda: "_acme-challenge" not in nodes[0].ask("dns list", "wild.example").stdout)
+            until("the old proof is gone", lambda: "_acme-challenge" not in nodes[0].cli("dns list", "wild.example").stdout)
             cluster.publish(f"web {ports[0]} shop.example top {ports[0]} wild.example wiki {ports[1]} secret.wild.example")
             until("both have the zone's own name", lambda: pages("wild.example") == [str(ports[0])] * 2)
             assert "secret" not in https("list") + (nginx.authority.dir / "log").read_text()
-            until("no proof is left", lambda: "_acme-challenge" not in nodes[0].ask("dns list", "wild.example").stdout)
-            nodes[0].ask("dns add", "wild.example", "_acme-challenge.led", 60, "CNAME", "elsewhere.example.")
+            until("no proof is left", lambda: "_acme-challenge" not in nodes[0].cli("dns list", "wild.example").stdout)
+            nodes[0].cli("dns add", "wild.example", "_acme-challenge.led", 60, "CNAME", "elsewhere.example.")
             assert "HTTPS is enabled" in https(*on, "led.wild.example")
             until("the reason is told", lambda: "CNAME" in https("list"))
             https("add", nginx_https.Authority(nginx.dir / "own").make("own", "secret.wild.example", days="1"))
@@ -177,10 +177,10 @@ def check_pauses(nginx, https, clock, pass_time):
     until("the pause of a clock that was ahead has ended", lambda: re.search(r"^shop\.example .* asks the authority", https("list"), re.M))
     # That is only the question whether the certificate is due, which orders none.
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        said = pool.submit(https, "renew", "shop.example")
-        concurrent.futures.wait([said], timeout=1)
+        output = pool.submit(https, "renew", "shop.example")
+        concurrent.futures.wait([output], timeout=1)
         nginx.authority.processes[0].send_signal(signal.SIGCONT)
-    assert "requested, committed" in said.result(), said.result()
+    assert "requested, committed" in output.result(), output.result()
     for count in range(1, 6):
         def pause(count=count):
             tries = re.findall(rf"order shop\.example is \+(\d+) {count} \S+: ", events(nginx))
@@ -195,10 +195,10 @@ def check_other_directory(nginx, other, cluster, ports, pages):
     """Anybody can make the path of an order's directory anew, once that is gone."""
     nginx.authority.processes[0].send_signal(signal.SIGSTOP)
     cluster.publish(f"web {ports[0]} shop.example taken {ports[1]} taken.example")
-    place, = set(until("uacme runs", lambda: {**clients(nginx), **clients(other)}).values())
-    place.rename(place.with_name("moved"))
-    place.mkdir()
-    (place / "result").write_text("planted")
+    directory, = set(until("uacme runs", lambda: {**clients(nginx), **clients(other)}).values())
+    directory.rename(directory.with_name("moved"))
+    directory.mkdir()
+    (directory / "result").write_text("planted")
     nginx.authority.processes[0].send_signal(signal.SIGCONT)
     until("it is ordered", lambda: pages("taken.example") == [str(ports[1])] * 2)
     assert "planted" not in events(nginx)
@@ -314,23 +314,23 @@ def test_orders(nginx_and_cluster, ports):
         on = "on", "--yes", "--directory", nginx.authority.url
         until("the added one is removed, whose key is lost", lambda: "no certificate" in https("remove", "*.wiki.example", to=other))
         until("both have the key", lambda: "HTTPS is enabled" in https(*on, "--zone", "none.example", to=other))
-        said = https("on", "--yes", "--zone", "none.example")
-        assert "previous CA" in said and "virtual hosts: none" in said, said
+        output = https("on", "--yes", "--zone", "none.example")
+        assert "previous CA" in output and "virtual hosts: none" in output, output
         assert "not enabled separately" in https("off", "--zone", "nome.example")
         assert "HTTPS is disabled for none.example" in https("off", "--zone", "none.example")
         assert "invalid zone" in https("on", "--yes", "--zone", "nonsense..x")
         assert "`--directory URL`" in https("on", "--yes", "--zone", "home.arpa")
         nginx.stop()
-        said = https(*on, to=other)
-        assert "HTTPS is enabled" in said and "use --zone" in said, said
+        output = https(*on, to=other)
+        assert "HTTPS is enabled" in output and "use --zone" in output, output
         until("it says so", lambda: "third-nginx: the TLS certificate of the CA is not trusted" in https("list", to=other))
         assert '"fix": "hivemind https on' in https("list", "--format", "json", to=other), "doctor names it"
         nginx.start()
         until("both have HTTPS", lambda: pages("shop.example") == [str(ports[0])] * 2)
         assert plain("shop.example") == ["200 "] * 2, "another nginx may have no certificate yet"
         assert https("export", "shop.example").endswith(" KEY-----\n"), "nothing follows the PEM text"
-        said = https(*on, "--zone", "Example")
-        assert "HTTPS is enabled" in said and ":\n  blocked.example\n  shop.example\n" in said, said
+        output = https(*on, "--zone", "Example")
+        assert "HTTPS is enabled" in output and ":\n  blocked.example\n  shop.example\n" in output, output
         until("the authority's words are told", lambda: "forbidden by policy" in https("list"))
         https(*on, "--zone", "Example")
         until("it is asked again at once", lambda: '"fix": "hivemind https on' in https("list", "--format", "json"))
@@ -377,22 +377,22 @@ def test_orders(nginx_and_cluster, ports):
         (waits / "busy").mkdir()
         (waits / "busy/uacme").write_text("#!/bin/sh\necho '\"type\": \"urn:ietf:params:acme:error:rateLimited\",\n}'; exit 2\n")
         (waits / "busy/uacme").chmod(0o755)
-        said = https("account", "rotate", programs="waits/busy")
-        assert "cannot rotate the ACME account" in said and "rateLimited" in said, said
+        output = https("account", "rotate", programs="waits/busy")
+        assert "cannot rotate the ACME account" in output and "rateLimited" in output, output
 
         def knows_authorities(count):  # a command is answered when its change is committed, and the node may have that later
             until("the node has the change", lambda: https("export", "").split("\n")[0].count("://") == count)
         assert "disabled" in https("off")
         knows_authorities(0)
-        said = https("account", "rotate")
-        assert "cannot rotate the ACME account" in said and "`hivemind https on`" in said, said
+        output = https("account", "rotate")
+        assert "cannot rotate the ACME account" in output and "`hivemind https on`" in output, output
         for zone in (), ("--zone", "example"):
             until("it is on again", lambda zone=zone: "HTTPS is enabled" in https(*on, *zone))
         knows_authorities(2)
         # One authority ends it, and the next one does not: the command says where orders fail now.
         (waits / "busy/uacme").write_text("#!/bin/sh\nmkdir once\n")
-        said = https("account", "rotate", programs="waits/busy")
-        assert re.search("already deactivated at https://", said) and "`hivemind https off`" in said, said
+        output = https("account", "rotate", programs="waits/busy")
+        assert re.search("already deactivated at https://", output) and "`hivemind https off`" in output, output
 
         # The node goes away when the authorities have ended the account: the command says what is left to do.
         (waits / "busy/uacme").write_text(f"#!/bin/sh\n: >{waits}/asked; until [ -e {waits}/stopped ]; do sleep 0.1; done\n")
@@ -401,15 +401,15 @@ def test_orders(nginx_and_cluster, ports):
             until("uacme runs", (waits / "asked").exists)
             nginx.stop()
             (waits / "stopped").touch()
-            said = command.stderr.read()
+            output = command.stderr.read()
         nginx.start()
-        assert "repeat this command" in said, said
+        assert "repeat this command" in output, output
 
         # Another account takes over, and the authority knows the old one no more. The second time there is none.
         (nginx.dir / "uacme").chmod(0o644)
         for _ in range(2):
-            said = https("account", "rotate")
-            assert "new ACME account" in said, said
+            output = https("account", "rotate")
+            assert "new ACME account" in output, output
         cluster.publish(f"web {ports[0]} shop.example lone {ports[1]} lone.example")
         until("who lacks uacme is told", lambda: re.search("^lone.example .*uacme is not installed", https("list"), re.M))
         # An order for this site would occupy a node while the CA is paused below.
@@ -423,7 +423,7 @@ def test_orders(nginx_and_cluster, ports):
         cut = until("uacme runs", lambda: clients(other))
         reload(other)
         until("it has ended with its node", lambda: not any(map(alive, cut)), 10)
-        assert not any(place.exists() for place in cut.values()), "the account's key is left"
+        assert not any(directory.exists() for directory in cut.values()), "the account's key is left"
         nginx.authority.processes[0].send_signal(signal.SIGCONT)
         until("it is ordered again", lambda: pages("reloaded.example") == [str(ports[1])] * 2)
         other_orders("killed.example")
@@ -453,8 +453,8 @@ def test_orders(nginx_and_cluster, ports):
         nginx.start()
         until("it has another key", lambda: visit(nginx, "shop.example") == str(ports[0]), 60)
         assert "not readable" in https("list")
-        said = subprocess.run([HIVEMIND, "doctor", "--socket", nginx.dir / "node.sock"], capture_output=True, text=True, check=False).stdout
-        assert "hivemind https remove SITE" in said, said
+        output = subprocess.run([HIVEMIND, "doctor", "--socket", nginx.dir / "node.sock"], capture_output=True, text=True, check=False).stdout
+        assert "hivemind https remove SITE" in output, output
         other.start()
         until("the certificates are sealed for both", lambda: "not readable" not in https("list") + https("list", to=other))
         until("both have HTTPS again", lambda: pages("shop.example") == [str(ports[0])] * 2)
@@ -490,19 +490,19 @@ def test_orders(nginx_and_cluster, ports):
         assert plain("inner.lan") == ["200 "] * 2
 
         # The authority is asked daily whether it wants a certificate renewed. After two thirds of its time it is.
-        asked, early = pathlib.Path("/dev/shm/asked"), pathlib.Path("/dev/shm/early")
+        request_file, early = pathlib.Path("/dev/shm/asked"), pathlib.Path("/dev/shm/early")
         certificates = pages("shop.example", "-w", "%{certs}")
         pass_time(DAY)
-        until("the authority is asked", asked.exists)
+        until("the authority is asked", request_file.exists)
         expect(pages("shop.example", "-w", "%{certs}"), certificates)
 
         def is_done():
             """It is asked about one certificate after the other. A question that it does not answer would put the order off."""
-            asked.unlink(missing_ok=True)
+            request_file.unlink(missing_ok=True)
             end = time.monotonic() + 3
-            while time.monotonic() < end and not asked.exists():
+            while time.monotonic() < end and not request_file.exists():
                 time.sleep(0.1)
-            return not asked.exists()
+            return not request_file.exists()
         until("it was asked about all", is_done, 60)
         nginx.authority.processes[0].send_signal(signal.SIGSTOP)
         assert "renewal of the certificate for shop.example" in https("renew", "Shop.example")
@@ -539,8 +539,8 @@ def test_orders(nginx_and_cluster, ports):
         cluster.publish(f"web {ports[0]} shop.example ahead {ports[1]} ahead.example more {ports[1]} anew.example")
         until("both pause", lambda: len(set(re.findall(r"order anew\.example is .* (\S+): silent", events(nginx)))) == 2)
         silent.unlink()
-        said = https("account", "rotate")
-        assert "new ACME account" in said, said
+        output = https("account", "rotate")
+        assert "new ACME account" in output, output
         until("the pause ends with the account", lambda: pages("anew.example") == [str(ports[1])] * 2)
         pass_time(60)
         until("both redirect there", lambda: plain("ahead.example") == ["307 https://ahead.example/?a"] * 2)

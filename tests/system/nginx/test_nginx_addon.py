@@ -43,7 +43,7 @@ def test_modules_serve_a_site():
         node = cluster.add("c1", port, "control, host", "control: {bootstrap: true}\n").start()
         until("the control node is ready", node.is_healthy)
         with Proxy(cluster, "proxy", port, http) as proxy:
-            node.ask("announce", "shop", start_application("shop"), "--vhost", "shop.example")
+            node.cli("announce", "shop", start_application("shop"), "--vhost", "shop.example")
             until("nginx proxies to the backend", lambda: proxy.get("shop.example") == "200 shop")
             config = proxy.dir / "with-stream"
             config.write_text((proxy.dir / "conf").read_text().replace(

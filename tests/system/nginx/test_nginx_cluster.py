@@ -180,9 +180,9 @@ def test_own_user(nginx, cluster, ports):
     state = pathlib.Path(nginx.values["state"])
     shutil.chown(nginx.dir / "key", "daemon")
     nginx.write(f"user daemon;\n{CONFIG}")
-    said = subprocess.run(nginx.command("-t"), check=True, stderr=subprocess.PIPE, text=True).stderr
+    output = subprocess.run(nginx.command("-t"), check=True, stderr=subprocess.PIPE, text=True).stderr
     shutil.chown(nginx.dir / "key", "root")
-    assert f"the key file \"{nginx.dir}/key\" is owned by the worker user" in said, said
+    assert f"the key file \"{nginx.dir}/key\" is owned by the worker user" in output, output
     for user in "root", "daemon", "bin":
         nginx.write(f"user {user};\n{CONFIG}")
         old = node_pid(nginx)
@@ -322,7 +322,7 @@ def test_links_in_the_state(nginx, cluster, ports):
     (other / "lock").write_text("of somebody else")
     (other / "node").mkdir()
 
-    def linked(name, make, said, owner="daemon"):
+    def linked(name, make, output, owner="daemon"):
         state = nginx.dir / name
         state.mkdir()
         make(state)
@@ -333,7 +333,7 @@ def test_links_in_the_state(nginx, cluster, ports):
         nginx.values["state"] = str(state)
         nginx.write(f"user daemon;\n{CONFIG}")
         nginx.start()
-        until("it is refused", lambda: said % state in nginx.log())
+        until("it is refused", lambda: output % state in nginx.log())
         nginx.stop()
         expect((other / "lock").read_text(), "of somebody else")
         expect({path.stat().st_uid for path in (other, *other.iterdir())}, {0})
@@ -383,20 +383,20 @@ def test_restart(nginx, cluster, ports):
     member, so one that stays away is soon none."""
     before = len(cluster.log())
 
-    def said(text):
+    def reported(text):
         return text in cluster.log()[before:]
 
     def is_removed():
-        return said('member failed" name=test-nginx') or said('member stopped" name=test-nginx')
+        return reported('member failed" name=test-nginx') or reported('member stopped" name=test-nginx')
 
     nginx.stop()
-    until("its end is noticed", lambda: said("member stopping") or is_removed())
+    until("its end is noticed", lambda: reported("member stopping") or is_removed())
     nginx.start()
     follows(nginx, cluster, ports[1])
     follows(nginx, cluster, ports[0])
-    assert said("member stopping") and not is_removed(), cluster.log()[before:]
+    assert reported("member stopping") and not is_removed(), cluster.log()[before:]
     nginx.stop()
-    until("it is no member any more", lambda: said('member stopped" name=test-nginx'), 12)
+    until("it is no member any more", lambda: reported('member stopped" name=test-nginx'), 12)
     nginx.start()
     follows(nginx, cluster, ports[1])
     follows(nginx, cluster, ports[0])
@@ -512,7 +512,7 @@ def test_has_nothing_to_leave(nginx, cluster, ports):
 # ---- its control socket, where nobody names a place ----
 
 
-def ask(directory, *arguments):
+def run_status(directory, *arguments):
     """`hivemind status` as somebody who has no other runtime directory than this."""
     env = {"PATH": os.environ["PATH"], "XDG_RUNTIME_DIR": str(directory)}
     return subprocess.run([HIVEMIND, "status", *arguments], env=env, capture_output=True, text=True,
@@ -521,10 +521,10 @@ def ask(directory, *arguments):
 
 def answers(nginx, *arguments, name=NAME):
     """The node itself says how it is: without its cluster, not well."""
-    return f"{name}: " in ask(nginx.dir, *arguments).stdout
+    return f"{name}: " in run_status(nginx.dir, *arguments).stdout
 
 
-def without_place(nginx, user=None):
+def config_without_socket(nginx, user=None):
     text = CONFIG.replace("socket %(dir)s/node.sock;", "").replace("test-nginx", NAME)
     text = text.replace("%(state)s", f"%(dir)s/state-{user}")
     return (f"user {user};\n" if user else "") + text
@@ -533,7 +533,7 @@ def without_place(nginx, user=None):
 @pytest.mark.needs("mounts")  # for a /run of its own
 def test_socket_of_root(nginx, cluster, ports):
     """Its workers and its node have users that may write nothing in /run/hivemind."""
-    nginx.write(without_place(nginx, "www-data"))
+    nginx.write(config_without_socket(nginx, "www-data"))
     # A test of the configuration and a signal make nothing; what a dead process left is replaced.
     subprocess.run(nginx.command("-t"), check=True, stderr=subprocess.DEVNULL)
     assert not SYSTEM_SOCKET.parent.exists()
@@ -560,7 +560,7 @@ def test_socket_of_root(nginx, cluster, ports):
     assert answers(nginx)
     expect(stat.S_IMODE(SYSTEM_SOCKET.stat().st_mode), 0o660)
     other = SYSTEM_SOCKET.with_name("other.sock")
-    nginx.write(without_place(nginx, "www-data").replace("name ", f"socket {other}; name ", 1))
+    nginx.write(config_without_socket(nginx, "www-data").replace("name ", f"socket {other}; name ", 1))
     os.kill(nginx.masters[-1], signal.SIGHUP)
     until("it moves", lambda: not SYSTEM_SOCKET.exists() and answers(nginx, "--socket", other))
     nginx.stop()
@@ -604,8 +604,8 @@ def test_socket_of_a_user(nginx, cluster, ports):
     user = pwd.getpwnam("nobody") if os.geteuid() == 0 else None
     if os.access("/run/hivemind", os.W_OK) and not user:
         pytest.skip("this user may write in /run/hivemind")
-    nginx.write(without_place(nginx))
-    place = nginx.dir / "hivemind" / f"{NAME}.sock"
+    nginx.write(config_without_socket(nginx))
+    target_path = nginx.dir / "hivemind" / f"{NAME}.sock"
     env = {**os.environ, "XDG_RUNTIME_DIR": str(nginx.dir)}
     as_user = {"user": user.pw_uid, "group": user.pw_gid, "extra_groups": []} if user else {}
     if user:
@@ -613,7 +613,7 @@ def test_socket_of_a_user(nginx, cluster, ports):
             shutil.chown(path, user.pw_uid, user.pw_gid)
     subprocess.run(nginx.command(), check=True, stderr=subprocess.DEVNULL, env=env, **as_user)
     nginx.masters.append(until("its pid file", nginx.pid))
-    until("it is found and answers", lambda: answers(nginx, "--socket", place))
-    assert f'control socket "{place}"' in nginx.log()
+    until("it is found and answers", lambda: answers(nginx, "--socket", target_path))
+    assert f'control socket "{target_path}"' in nginx.log()
     nginx.stop()
-    assert not place.exists()
+    assert not target_path.exists()

@@ -13,8 +13,8 @@ import nginx_https
 from cluster import hivemind, until
 from nginx import CONFIG, Nginx, free_ports, start_backend
 from nginx_https import SERVERS, visit
-from secure import Secure, done
-from test_compromised_roles import WRITE, admit_puppet
+from secure import Secure, run_ok
+from test_compromised_roles import WRITE, admit_attacker
 from test_nginx_acme import PROOF, Authority
 
 pytestmark = [
@@ -81,7 +81,7 @@ def test_nginx_is_revoked(cluster, stack):
     own = nginx_https.Authority(cluster.dir / "own")
     with (authority.dir / "root.pem").open("a") as roots:
         roots.write((own.dir / "root.pem").read_text())
-    done(control, "announce", "web", str(port), "--vhost", SITES[0], "--vhost", SITES[1])
+    run_ok(control, "announce", "web", str(port), "--vhost", SITES[0], "--vhost", SITES[1])
     added = own.make("own", "own.example")
     until("it is added", lambda: "added a certificate" in https(first, "add", added))
     assert "HTTPS is enabled" in https(first, "on", "--yes", "--directory", authority.url)
@@ -113,8 +113,8 @@ def test_nginx_is_revoked(cluster, stack):
     assert has_account()
 
     away.stop()
-    told = done(control, "revoke", "thief")
-    assert "rotated automatically" in told and "Rotate now: added certificates" in told, told
+    output = run_ok(control, "revoke", "thief")
+    assert "rotated automatically" in output and "Rotate now: added certificates" in output, output
     until("it has a new private key", lambda: key_of(first) != old)
     assert secrets(first)[1:] == stolen == secrets(thief) and key_of(thief) == old
     assert not has_account() and accounts() == ["1", "2"]
@@ -139,9 +139,9 @@ def test_no_other_name_of_the_role_gets_its_secret(cluster, stack):
         cluster.dir / "own").make("own", "own.example")))
     until("both have the secret", lambda: list((back.dir / "state").rglob("nginx-keys")))
     for role in "nginx", "no-sites":
-        with contextlib.closing(commands.Control(front.dir / "node.sock")) as asker:
-            asker.ask_role(role, "00" * 16, ASK_SECRET, b"k" * 32, 2000)
-            answer = commands.Reader(asker.exactly(int.from_bytes(asker.exactly(4), "little")))
+        with contextlib.closing(commands.Control(front.dir / "node.sock")) as requester:
+            requester.send_role_request(role, "00" * 16, ASK_SECRET, b"k" * 32, 2000)
+            answer = commands.Reader(requester.exactly(int.from_bytes(requester.exactly(4), "little")))
             kind, _, _, status = (answer.varint() for _ in range(4))
             assert kind == commands.ANSWER and status != 0, role
 
@@ -153,14 +153,14 @@ def test_the_thief_deletes_records(cluster, stack):
     first = add_nginx(cluster, stack, "first")
     first.authority = Authority(cluster.dir / "acme", first.values["proof"])
     stack.callback(first.authority.stop)
-    done(control, "announce", "web", str(port), "--vhost", SITES[0], "--vhost", SITES[1])
+    run_ok(control, "announce", "web", str(port), "--vhost", SITES[0], "--vhost", SITES[1])
     until("it is on", lambda: "HTTPS is enabled" in https(first, "on", "--yes", "--directory", first.authority.url))
     until("it serves", lambda: all(visit(first, site) == str(port) for site in SITES), 60)
-    stolen, old, thief = secrets(first), https(first, "export", SITES[0]), admit_puppet(cluster, "nginx")
+    stolen, old, thief = secrets(first), https(first, "export", SITES[0]), admit_attacker(cluster, "nginx")
     thief.do(WRITE, "nginx.https", f"order {SITES[1]}", "99999999999999")
     thief.do(WRITE, "nginx.https", f"site {SITES[1]}", "")
     thief.do(WRITE, "nginx.https", "secret", "")
-    done(control, "revoke", "evil-nginx")
+    run_ok(control, "revoke", "evil-nginx")
     until("there is a new secret", lambda: secrets(first) != stolen)
     until("the first site has another key", lambda: "PRIVATE KEY" in (text := https(first, "export", SITES[0])) and text != old, 60)
     until("the second one has a certificate", lambda: "PRIVATE KEY" in https(first, "export", SITES[1]), 60)
@@ -176,7 +176,7 @@ def test_each_one_notices_it(cluster, stack):
         return hivemind("status", "--socket", nginx.dir / "node.sock").stdout
     until("all are in", lambda: all(status(nginx).startswith("healthy") for nginx in everyone))
     for n in range(6):
-        done(control, "revoke", f"n{n}")
+        run_ok(control, "revoke", f"n{n}")
     until("they say so", lambda: all("has revoked" in status(nginx) for nginx in everyone[:6]), 60)
 
 
@@ -191,7 +191,7 @@ def test_many_are_newer_than_an_image(cluster, stack):
 
     def statuses():
         return [hivemind("status", "--socket", nginx.dir / "node.sock").stdout for nginx in everyone]
-    until("all are in", lambda: all(told.startswith("healthy") for told in statuses()), 60)
+    until("all are in", lambda: all(expected.startswith("healthy") for expected in statuses()), 60)
     control.kill()
     shutil.rmtree(control.data)
     (cluster.dir / "image").rename(control.data)

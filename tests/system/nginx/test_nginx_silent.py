@@ -25,17 +25,17 @@ STREAM = """stream {
 
 
 class Machine:
-    def __init__(self, place, name):
-        self.place, self.name = place, name
-        self.server = subprocess.Popen([*place.inside, sys.executable, "-m", "blocking_backend", name])
-        until(f"{name} serves", lambda: self.ask("/count") == "0")
+    def __init__(self, netns, name):
+        self.netns, self.name = netns, name
+        self.server = subprocess.Popen([*netns.inside, sys.executable, "-m", "blocking_backend", name])
+        until(f"{name} serves", lambda: self.query("/count") == "0")
 
     def endpoint(self, service, state="passing"):
-        return f"endpoint {service} {self.place.address}:{PORT} 1 {state} {self.name}"
+        return f"endpoint {service} {self.netns.address}:{PORT} 1 {state} {self.name}"
 
-    def ask(self, path):
+    def query(self, path):
         with contextlib.suppress(OSError):
-            connection = http.client.HTTPConnection(self.place.address, PORT, timeout=5)
+            connection = http.client.HTTPConnection(self.netns.address, PORT, timeout=5)
             with contextlib.closing(connection):
                 connection.request("GET", path)
                 return connection.getresponse().read().decode()
@@ -43,11 +43,11 @@ class Machine:
 
     def cut(self):
         """What is sent to it is lost without a word."""
-        subprocess.run(["ip", "neighbour", "replace", self.place.address, "lladdr", namespaces.NOWHERE,
+        subprocess.run(["ip", "neighbour", "replace", self.netns.address, "lladdr", namespaces.UNUSED_MAC,
                         "dev", "bridge0", "nud", "permanent"], check=True)
 
     def heal(self):
-        subprocess.run(["ip", "neighbour", "delete", self.place.address, "dev", "bridge0"], check=True)
+        subprocess.run(["ip", "neighbour", "delete", self.netns.address, "dev", "bridge0"], check=True)
 
 
 class Person(threading.Thread):
@@ -77,7 +77,7 @@ def machines():
     with contextlib.closing(namespaces.Net(2)) as net:
         net.add("10.9.0.254/24")
         # The web servers end with the PID namespace.
-        yield [Machine(place, name) for place, name in zip(net.places, ("well", "ill"))]
+        yield [Machine(netns, name) for netns, name in zip(net.namespaces, ("well", "ill"))]
 
 
 @pytest.fixture
@@ -104,7 +104,7 @@ def test_removed(nginx, machines):
     working = Person(nginx, "/wait", "ill.example")
     order = Person(nginx, "/wait", "ill.example", "POST", b"once")
     sessions = [Session(nginx, door, b"GET /wait HTTP/1.0\r\n\r\n") for door in ("well", "ill")]
-    until("they are under way", lambda: (well.ask("/count"), ill.ask("/count")) == ("3", "11"))
+    until("they are under way", lambda: (well.query("/count"), ill.query("/count")) == ("3", "11"))
     ill.cut()
     late = Session(nginx, "ill", b"GET / HTTP/1.0\r\n\r\n")
     crowd = [Person(nginx, "/", "ill.example") for _ in range(20)]
@@ -119,7 +119,7 @@ def test_removed(nginx, machines):
     until("a TCP session at the silent machine ends", lambda: not sessions[1].is_open())
     until("one that was not connected yet goes elsewhere", lambda: not late.is_open())
     assert sessions[0].is_open() and late.got.endswith(b"%d" % port), late.got
-    well.ask("/go")
+    well.query("/go")
     until("the patient ones are answered", lambda: not any(person.waits() for person in patient))
     expect([person.answer for person in patient], [(200, "well"), (200, f"well {UPLOAD_BYTES}")])
     ill.heal()

@@ -33,9 +33,9 @@ class Visitor:
 
     def __init__(self, nginx, path="/app", host="shop.example", cookie=None, tls=False):
         self.nginx, self.path, self.host, self.cookie, self.tls = nginx, path, host, cookie, tls
-        self.home = self.ask()
+        self.home = self.query()
 
-    def ask(self, path=None):
+    def query(self, path=None):
         """The port of the instance that has answered, or the code of an error."""
         connection = http.client.HTTPConnection("127.0.0.1", self.nginx.http, timeout=DEADLINE_S)
         if self.tls:
@@ -44,9 +44,9 @@ class Visitor:
         with contextlib.closing(connection):
             connection.request("GET", path or self.path, headers={"Host": self.host, "Cookie": f"a=b; {self.cookie or 'c=d'}"})
             response = connection.getresponse()
-            self.told, *more = response.headers.get_all("Set-Cookie") or [None]
+            self.cookie_header, *more = response.headers.get_all("Set-Cookie") or [None]
             expect(more, [], "one cookie at most")
-            self.cookie = self.told.split(";")[0] if self.told else self.cookie
+            self.cookie = self.cookie_header.split(";")[0] if self.cookie_header else self.cookie
             return int(response.read()) if response.status == 200 else response.status
 
 
@@ -60,7 +60,7 @@ def crowd(nginx, ports, **how):
 
 def stay(visitors, what):
     for visitor in visitors * 2:
-        expect((visitor.ask(), visitor.told), (visitor.home, None), what)
+        expect((visitor.query(), visitor.cookie_header), (visitor.home, None), what)
 
 
 def feed(nginx, ports, first="passing", others="passing"):
@@ -89,18 +89,18 @@ def test_cookie(nginx, ports):
     feed(nginx, ports)
     for path, name in ("/app", "srv"), ("/", "__site-1"), ("/routed", "near"):
         visitors = [Visitor(nginx, path) for _ in range(10)]
-        assert re.fullmatch(name + "=[0-9a-f]{16}; Path=/; HttpOnly; SameSite=Lax", visitors[0].told), visitors[0].told
+        assert re.fullmatch(name + "=[0-9a-f]{16}; Path=/; HttpOnly; SameSite=Lax", visitors[0].cookie_header), visitors[0].cookie_header
         stay(visitors, path)
-    assert Visitor(nginx, tls=True).told.endswith("; SameSite=Lax; Secure")
+    assert Visitor(nginx, tls=True).cookie_header.endswith("; SameSite=Lax; Secure")
     for wrong in "", "0", "zz", "f" * 16, "1" * 500:
         visitor = Visitor(nginx, cookie=f"srv={wrong}")
-        assert visitor.home in ports and visitor.told, wrong
-    own = visitor.told.split(";")[0]
+        assert visitor.home in ports and visitor.cookie_header, wrong
+    own = visitor.cookie_header.split(";")[0]
     for cookies in f"srv=old; {own}; a=b", f"SRV={'f' * 16};{own}", f"xsrv={'f' * 16}; srv={'f' * 17}; {own}":
-        expect(Visitor(nginx, cookie=cookies).told, None, "cookies of others are passed over")
-    assert Visitor(nginx, "/cached").told
+        expect(Visitor(nginx, cookie=cookies).cookie_header, None, "cookies of others are passed over")
+    assert Visitor(nginx, "/cached").cookie_header
     # nginx sends a page before it puts it into the cache, so the other worker may still miss it.
-    until("no cookie comes from the cache", lambda: not Visitor(nginx, "/cached").told)
+    until("no cookie comes from the cache", lambda: not Visitor(nginx, "/cached").cookie_header)
 
 
 def test_duplicate_cookies(nginx, ports):
@@ -112,7 +112,7 @@ def test_duplicate_cookies(nginx, ports):
         feed(nginx, ports, state)
         for header in headers:
             visitor = Visitor(nginx, cookie="; ".join(header))
-            expect((visitor.home, visitor.told), (ports[1], None), f"{state}: {header}")
+            expect((visitor.home, visitor.cookie_header), (ports[1], None), f"{state}: {header}")
 
 
 def test_other_requests(nginx, ports):
@@ -132,8 +132,8 @@ def test_states(nginx, ports):
         feed(nginx, ports, state)
         assert ports[0] not in {Visitor(nginx).home for _ in range(20)}, f"{state}: it gets no new ones"
         for visitor in [] if keeps else [one for one in visitors if one.home == ports[0]]:
-            visitor.home = visitor.ask()
-            assert visitor.home in ports[1:] and visitor.told, (state, visitor.home, visitor.told)
+            visitor.home = visitor.query()
+            assert visitor.home in ports[1:] and visitor.cookie_header, (state, visitor.home, visitor.cookie_header)
         stay(visitors, state)
         feed(nginx, ports)
         stay(visitors, f"after {state}")
@@ -143,7 +143,7 @@ def test_states(nginx, ports):
         stay(visitors, f"none passes: {states}")
     for cookie in None, "srv=1":
         stranger = Visitor(nginx, cookie=cookie)
-        expect((stranger.home, stranger.told), (502, None))
+        expect((stranger.home, stranger.cookie_header), (502, None))
 
 
 def test_failures(nginx):
@@ -155,15 +155,15 @@ def test_failures(nginx):
     expect({Visitor(nginx, f"/some/missing/{ports[0]}").home for _ in range(20)}, {ports[1]}, "each with one cookie")
     for state, visitor in ("passing", first), ("draining", second):
         feed(nginx, ports, state)
-        expect(visitor.ask(f"/bad/busy/{ports[0]}"), ports[1], "the other one is asked")
+        expect(visitor.query(f"/bad/busy/{ports[0]}"), ports[1], "the other one is asked")
         visitor.home = ports[1]
         stay([third, visitor, *rest], "a broken page ends no session of others")
     server.shutdown()
     server.server_close()
     feed(nginx, ports[:1])
-    expect((third.ask(), third.told, Visitor(nginx, "/zoned").told), (502, None, None), "no cookie for who did not answer")
+    expect((third.query(), third.cookie_header, Visitor(nginx, "/zoned").cookie_header), (502, None, None), "no cookie for who did not answer")
     feed(nginx, ports)
-    third.home = third.ask()
+    third.home = third.query()
     stay([third], "its instance refuses connections")
     expect(third.home, ports[1])
     ports.append(start_backend())
@@ -181,15 +181,15 @@ def test_addresses(nginx):
     for last in 1, 2, 3:
         threading.Thread(target=BackendServer((f"127.0.0.{last}", port), Named).serve_forever, daemon=True).start()
 
-    def place(*hosts):
+    def feed_hosts(*hosts):
         expect(nginx.feed(*(f"endpoint web 127.0.0.{last}:{port} 1 passing {host}" for last, host in hosts)), "ok")
 
-    place((1, "a"), (2, "a"))
+    feed_hosts((1, "a"), (2, "a"))
     stay(crowd(nginx, [1, 2]), "containers")
-    place((1, "a"), (2, "b"))
+    feed_hosts((1, "a"), (2, "b"))
     visitors = crowd(nginx, [1, 2])
-    place((3, "a"), (2, "b"))
-    expect([one.ask() for one in visitors], [3 if one.home == 1 else 2 for one in visitors], "the same host")
+    feed_hosts((3, "a"), (2, "b"))
+    expect([one.query() for one in visitors], [3 if one.home == 1 else 2 for one in visitors], "the same host")
     # Other releases have to write the same.
     expect(nginx.feed("endpoint web 127.0.0.1:1 1 draining h"), "ok")
     before = nginx.log().count("connect() failed")

@@ -60,7 +60,7 @@ class Talker(socketserver.StreamRequestHandler):
                 if line.startswith(b"GET"):
                     while self.rfile.readline().strip():
                         pass
-                    self.server.asked += 1
+                    self.server.requests += 1
                     if line.split()[1].endswith(b"poll/" + port.strip()):
                         continue
                     self.wfile.write(b"HTTP/1.1 101 Go on\r\nUpgrade: x\r\n\r\n" if b"socket" in line else
@@ -72,7 +72,7 @@ class Server(socketserver.ThreadingTCPServer):
     """Speaks TCP and UDP at one port."""
     daemon_threads = allow_reuse_address = True
     request_queue_size = 128
-    asked = 0
+    requests = 0
 
     def __init__(self, port=None):
         self.port = port or free_ports(1)[0]
@@ -98,7 +98,7 @@ class Session:
             return int(self.socket.recv(100) or 0) or None
         return None
 
-    def ask(self):
+    def query(self):
         self.socket.sendall(b"?\n")
         return self.port()
 
@@ -196,13 +196,13 @@ def test_udp(nginx):
     session = until("the one that refuses is left out", lambda: all(answered() for _ in range(20)) and answered())
     session.socket.settimeout(DEADLINE_S)
     nginx.feed(db(one.port, "draining"), db(two.port))
-    expect((session.ask(), Session(nginx, "udp").port()), (one.port, two.port))
+    expect((session.query(), Session(nginx, "udp").port()), (one.port, two.port))
     nginx.feed(db(two.port))
     session.socket.settimeout(0.2)
 
     def moved():
         with contextlib.suppress(TimeoutError):  # a datagram may be lost with the session
-            return session.ask() == two.port
+            return session.query() == two.port
         return False
 
     until("a client that never pauses comes to the other one", moved)
@@ -221,7 +221,7 @@ def test_syslog(nginx):
             expect(collector.recv(100), b"%d" % line)
 
 
-def ask_by_name(nginx, name, source="127.0.0.1"):
+def connect_with_sni(nginx, name, source="127.0.0.1"):
     """What the instance behind nginx has heard as the name in the handshake; None: nginx has closed the connection."""
     with contextlib.suppress(ssl.SSLError, ConnectionError), ssl._create_unverified_context().wrap_socket(
             socket.create_connection(("127.0.0.1", nginx.values["named"]), DEADLINE_S, (source, 0)), server_hostname=name) as tls:
@@ -234,12 +234,12 @@ def test_tls(nginx):
     one = Server()
     port = TlsServer(nginx.dir).server_address[1]
     nginx.feed(db(port), endpoint(one.port), "vhost mail.example db", "vhost shop.example web")
-    expect([ask_by_name(nginx, name) for name in ("mail.example", "other.example", None)], ["mail.example", None, None])
+    expect([connect_with_sni(nginx, name) for name in ("mail.example", "other.example", None)], ["mail.example", None, None])
     session = Session(nginx, "tls", b"GET / HTTP/1.0\r\n\r\n")
     assert session.socket.makefile().read().endswith(str(port)), "proxy_ssl"
     # `announce --internal` holds here, too.
     nginx.feed(db(port), "closed mail.example db")
-    expect([ask_by_name(nginx, "mail.example", source) for source in ("127.0.0.1", "127.0.0.2")], [None, "mail.example"])
+    expect([connect_with_sni(nginx, "mail.example", source) for source in ("127.0.0.1", "127.0.0.2")], [None, "mail.example"])
     expect(Session(nginx, "tls", b"GET / HTTP/1.0\r\n\r\n").port(), None, "by its service")
     assert '"mail.example" denies access to 127.0.0.1' in nginx.log() and '"db" denies access to 127.0.0.1' in nginx.log()
 
@@ -250,11 +250,11 @@ def test_close(nginx):
         """Sessions at the first instance: those that close=failing ends, and those without it."""
         nginx.feed(db(one.port, first))
         paths = "socket", "events", "download"
-        before = one.asked
+        before = one.requests
         closing = [Session(nginx, door) for door in ("closing", "/limited", *(f"/closing/{path}" for path in paths))]
         closing.append(Session(nginx, "limited", b"limited\n"))
         plain = [Session(nginx, door) for door in ("plain", *(f"/plain/{path}" for path in paths))]
-        until("all are under way", lambda: one.asked == before + 7 and all(s.is_open() for s in closing + plain) and
+        until("all are under way", lambda: one.requests == before + 7 and all(s.is_open() for s in closing + plain) and
               closing[0].got and closing[-1].got and plain[0].got)
         return closing, plain
 
@@ -279,8 +279,8 @@ def test_close(nginx):
         until(f"{lines} end them", lambda: not are_open(closing[:1] + closing[2:]))
         expect(len(are_open(plain)), 4, "off by default")
         closing, plain = begin()
-    said = f'127.0.0.1:{one.port} was removed from service "db", closing the connection .close=failing. [a-z ]*, client'
-    expect(len(re.findall(said, nginx.log())), 3 * 6, "each at once, also those with a rate limit")
+    output = f'127.0.0.1:{one.port} was removed from service "db", closing the connection .close=failing. [a-z ]*, client'
+    expect(len(re.findall(output, nginx.log())), 3 * 6, "each at once, also those with a rate limit")
     # With vhost= sessions follow the name, although their instance lives on.
     both = db(one.port), endpoint(one.port, "renamed"), endpoint(two.port, "new")
     for last in ["vhost mq.example new"], []:
@@ -288,12 +288,12 @@ def test_close(nginx):
         named = Session(nginx, "site")
         expect(named.port(), one.port)
         change(*both, "vhost mq.example renamed")
-        expect(named.ask(), one.port, "the name still leads there")
+        expect(named.query(), one.port, "the name still leads there")
         nginx.feed(*both, *last)
         until(f"the name has left the instance: {last}", lambda: not named.is_open())
-    asked = one.asked
+    request_count = one.requests
     poll = Session(nginx, f"/closing/events/poll/{one.port}")
-    until("it waits", lambda: one.asked > asked)
+    until("it waits", lambda: one.requests > request_count)
     # The worker that a reload has replaced follows the cluster, too.
     reload(nginx, BOTH)
     until("it is replaced", lambda: nginx.processes("worker process is shutting down"))

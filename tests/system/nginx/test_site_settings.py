@@ -188,7 +188,7 @@ def test_backend_https():
         assert names == {SHOP}, names
 
         # The table has no settings for a service without instances, so a waiting request must read them later.
-        assert host.ask("withdraw", "shop").returncode == 0
+        assert host.cli("withdraw", "shop").returncode == 0
         until("nginx has removed the instance", lambda: f":{port}" not in proxy.get("hivemind.localhost"))
         assert proxy.get(WIKI) == "200 plain /", "other services keep plain HTTP when no service has settings any more"
         waits = proxy.count_waits()
@@ -256,7 +256,7 @@ def test_route_spellings():
             assert [proxy.get(name, path) for path in ("/", "/admin/../x", "/ADMIN")] == ["200 app /", "400", "403"]
             assert proxy.headers["X-Page"] == "200", "error_page must keep working"
 
-        assert host.ask("withdraw", "admin").returncode == 0
+        assert host.cli("withdraw", "admin").returncode == 0
         sites.expect("403", SHOP, "/ADMIN", source="127.0.0.2")
         sites.expect("403", SHOP, "/ADMIN")
         assert (proxy.get(SHOP, "/admin/down"), proxy.headers["X-Page"]) == ("502", "200")
@@ -367,7 +367,7 @@ def test_yaml_keys_and_udp():
   - {{name: sip, port: 5060, udp: true, sticky: false}}
 """) as sites:
         def ports(protocol):
-            return re.findall(r"SRV \d+ \d+ (\d+)", sites.control.ask("dns query", f"_sip._{protocol}.corp.internal", "SRV").stdout)
+            return re.findall(r"SRV \d+ \d+ (\d+)", sites.control.cli("dns query", f"_sip._{protocol}.corp.internal", "SRV").stdout)
 
         until("the SRV record exists", lambda: ports("udp") == ["5060"])
         assert ports("tcp") == []
@@ -513,12 +513,12 @@ def test_login_and_local_files():
         second.reload_with({**files, "stream.conf": stream % 2, "hivemind.d/limits.location": "client_max_body_size 2k;"})
         until("doctor reports no problem", lambda: not diagnose()[0])
         assert [note.split(" differs")[0] for note in diagnose()[1]] == [items[-1]]
-        assert host.ask("withdraw", "login").returncode == 0
+        assert host.cli("withdraw", "login").returncode == 0
         sites.expect("500", WIKI, Cookie="user=alice")
 
         for proxy in sites.proxies:
             proxy.stop()
-        done = sites.control.ask("token create", "--like", "h0")
+        done = sites.control.cli("token create", "--like", "h0")
         assert done.returncode == 0 and all(item in done.stderr for item in items) and f"{first.dir}/stream.conf" in done.stderr, done
 
 
@@ -576,7 +576,7 @@ def test_site_list():
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "30",
                         "-subj", f"/CN={SHOP}", "-addext", f"subjectAltName=DNS:{SHOP}", "-keyout", pem, "-out", pem],
                        check=True, stderr=subprocess.DEVNULL)
-        until("the certificate is added", lambda: sites.control.ask("https add", pem).returncode == 0)
+        until("the certificate is added", lambda: sites.control.cli("https add", pem).returncode == 0)
         until("the certificate is listed", lambda: get("certificates"))
         [certificate] = get("certificates")
         assert certificate.keys() == examples["certificates"][0].keys() and certificate["site"] == SHOP, certificate

@@ -169,7 +169,7 @@ class Sites(contextlib.ExitStack):
 
 
 def announce(host, *arguments, code=0):
-    done = host.ask("announce", *arguments)
+    done = host.cli("announce", *arguments)
     assert done.returncode == code, done
     return done.stderr
 
@@ -203,7 +203,7 @@ def test_redirect():
             announce(two, "shop", shop, "--vhost", WWW, option, SHOP)
             for name in SHOP, WWW:
                 sites.answer("200 shop", name)
-        assert one.ask("withdraw", "shop").returncode == 0
+        assert one.cli("withdraw", "shop").returncode == 0
         sites.answer(f"308 http://{WWW}/", SHOP)
         sites.answer("200 shop", WWW)
 
@@ -216,12 +216,12 @@ def test_redirect():
         # Of two targets the one of an instance that gets requests counts.
         for host, name in (one, "blue.example"), (two, "green.example"):
             announce(host, "turn", other, "--vhost", name, "--redirect", "t.example")
-        assert two.ask("drain", "shop").returncode == 0
+        assert two.cli("drain", "shop").returncode == 0
         for host, lost, name in (one, "blue.example", "green.example"), (two, "green.example", "blue.example"):
-            said = host.ask("drain", *["turn"] * (host is two)).stderr
-            assert f"no instance of turn is left for {lost}" in said and "of shop" not in said, said
+            output = host.cli("drain", *["turn"] * (host is two)).stderr
+            assert f"no instance of turn is left for {lost}" in output and "of shop" not in output, output
             sites.answer(f"308 http://{name}/", "t.example")
-            assert host.ask("undrain").returncode == 0
+            assert host.cli("undrain").returncode == 0
 
         # The name of a service comes first in DNS.
         clash = "t.example is a virtual host of service turn, but the name resolves to the instances of service t "
@@ -301,7 +301,7 @@ def test_internal_clients():
 
         # A refused announcement keeps the site without the tag, and so does one that forgets it.
         announce(one, "shop", 1, "--vhost", SHOP)
-        assert one.ask("withdraw", "intra").returncode == 0
+        assert one.cli("withdraw", "intra").returncode == 0
         announce(two, *second[:2], "--vhost", SHOP, code=1)
         announce(two, *second, code=1)
         sites.answer("403", INTRA, source="172.32.0.9")
@@ -310,8 +310,8 @@ def test_internal_clients():
 
         # That has ended one rule, and ends no later one.
         assert "allowlist also applies to that instance" in announce(one, *site, "--internal")
-        assert one.ask("withdraw", "intra").returncode == 0
-        assert two.ask("drain").returncode == 0 == two.ask("undrain").returncode
+        assert one.cli("withdraw", "intra").returncode == 0
+        assert two.cli("drain").returncode == 0 == two.cli("undrain").returncode
         sites.answer("403", INTRA, source="172.32.0.9")
         sites.control.signal(signal.SIGSTOP)
         assert "was not saved" in announce(two, *second, "--public", "--timeout", "1s", code=5)
@@ -393,10 +393,10 @@ def test_fault_scenarios():
         sites.answer("200 intra", SHOP)
         slow = second.send(f"GET / HTTP/1.1\r\nHost: {SHOP}\r\nContent-Length: 1\r\n\r\n")
         second.get("any", "/proof")  # nginx has read that by now
-        assert two.ask("drain", "shop").returncode == 0
+        assert two.cli("drain", "shop").returncode == 0
         waiting = [first.send(f"GET /patient HTTP/1.0\r\nHost: {SHOP}\r\n\r\n", source=source) for source in (VISITOR, "127.0.0.1")]
         announce(two, "shop", intra, "--vhost", SHOP, "--internal")
-        assert two.ask("undrain", "shop").returncode == 0
+        assert two.cli("undrain", "shop").returncode == 0
         assert [code_of(connection) for connection in waiting] == [502, 200]
         slow.sendall(b"x")
         assert code_of(slow) == 502
@@ -441,7 +441,7 @@ def test_a_rule_outlasts_its_site():
 
         announce(one, "intra", intra, "--vhost", INTRA, "--vhost", own, "--internal", f"--allow-from={OFFICE}")
         sites.answer("200 intra", INTRA, "/cached")
-        assert one.ask("leave").returncode == 0
+        assert one.cli("leave").returncode == 0
         is_closed()
         assert "until the name is announced with --public" in (first.dir / "log").read_text()
 
@@ -458,7 +458,7 @@ def test_a_rule_outlasts_its_site():
         announce(sites.control, "other", 0, "--vhost", own, "--take-over")
         is_closed()
         assert f"{own} is still restricted by an earlier --internal" in announce(two, "other", intra, "--vhost", own, code=1)
-        assert "is still restricted" in two.ask("doctor").stdout
+        assert "is still restricted" in two.cli("doctor").stdout
         sites.answer("200 own", own, source=OFFICE)
         sites.answer("403", own, source=VISITOR)
         # An upstream with service= has the kept rule, too.
@@ -468,7 +468,7 @@ def test_a_rule_outlasts_its_site():
         announce(two, "intra", intra)
         announce(two, "other", intra, "--vhost", own, "--public")
         sites.answer("200 own", own, source=VISITOR)
-        assert two.ask("withdraw", "other").returncode == 0
+        assert two.cli("withdraw", "other").returncode == 0
         for proxy in sites.proxies:
             until("the site is gone", lambda: own not in proxy.get("any", "/status"), 40)
         sites.answer("200 own", own, source=VISITOR)
@@ -481,12 +481,12 @@ def test_rules_outlast_a_restore():
         (one, two), (first, second), control = sites.hosts, sites.proxies, sites.control
         intra, own, backup = start_application("intra"), "own.example", control.data.parent / "backup"
         announce(control, "wiki", intra, "--vhost", INTRA)
-        assert control.ask("control backup", backup).returncode == 0
+        assert control.cli("control backup", backup).returncode == 0
         announce(control, "wiki", intra, "--vhost", INTRA, "--internal")
         announce(one, "intra", intra, "--vhost", own, "--internal", f"--allow-from={OFFICE}")
         announce(one, "shop", intra, "--vhost", SHOP, "--internal")
         announce(one, "shop", intra, "--vhost", SHOP, "--public")
-        assert one.ask("leave").returncode == 0
+        assert one.cli("leave").returncode == 0
         second.stop()
         control.stop()
         shutil.rmtree(control.data)
@@ -495,7 +495,7 @@ def test_rules_outlast_a_restore():
 
         def is_back():
             assert [first.get(site, source=VISITOR) for site in (own, INTRA)] == ["403", "403"]
-            return control.ask("events").stdout.count("nginx.vhosts_closed") == 2
+            return control.cli("events").stdout.count("nginx.vhosts_closed") == 2
         until("the rules are back", is_back, 40)
         assert "restoring lost IP allowlist" in (first.dir / "log").read_text()
 
@@ -513,7 +513,7 @@ def test_rules_outlast_a_restore():
         second.__enter__()
         for site, source, wanted in (own, VISITOR, "403"), (own, OFFICE, "200 own"), (INTRA, VISITOR, "403"):
             sites.answer(wanted, site, source=source)
-        until("the host has followed", lambda: two.ask("announce", "shop", str(intra), "--vhost", SHOP).returncode == 0, 40)
+        until("the host has followed", lambda: two.cli("announce", "shop", str(intra), "--vhost", SHOP).returncode == 0, 40)
         announce(control, "wiki", intra, "--vhost", INTRA, "--public")
         for site in SHOP, INTRA:
             sites.answer("200 intra", site, source=VISITOR)
@@ -525,8 +525,8 @@ def test_names_below_a_closed_wildcard():
         (one, two), app, names = sites.hosts, start_application("app"), ("a.lab.example", "b.c.lab.example")
         announce(two, "old", app, "--vhost", "old.lab.example")
         announce(one, "lab", app, "--vhost", "*.lab.example", "--internal", f"--allow-from={OFFICE}")
-        told = announce(two, "new", app, "--vhost", names[0], "--vhost", names[1], code=1)
-        assert "is still restricted" in told and all(name in told for name in names), told
+        output = announce(two, "new", app, "--vhost", names[0], "--vhost", names[1], code=1)
+        assert "is still restricted" in output and all(name in output for name in names), output
         for name in names:
             sites.answer("200 app", name, source=OFFICE)
             sites.answer("403", name, source=VISITOR)
@@ -549,8 +549,8 @@ def test_nothing_opens_a_site_that_it_does_not_name():
         (one, two), app = sites.hosts, start_application("app")
         announce(one, "intra", app, "--vhost", INTRA, "--internal")
         announce(two, "old", app, "--vhost", SHOP)
-        told = announce(one, "intra", app, "--vhost", SHOP, "--public", code=1)
-        assert "no effect on a rejected virtual host" in told, told
+        output = announce(one, "intra", app, "--vhost", SHOP, "--public", code=1)
+        assert "no effect on a rejected virtual host" in output, output
         sites.answer("200 app", INTRA)
         sites.answer("403", INTRA, source=VISITOR)
         # A public name stays, also with the tag for good. It does not go to another instance.
@@ -558,10 +558,10 @@ def test_nothing_opens_a_site_that_it_does_not_name():
         announce(one, "blog", app, "--vhost", SHOP, "--tag", "allow=any", code=1)
         sites.answer("200 app", "blog.example", source=VISITOR)
         announce(one, "blog", start_application("next"), "--vhost", SHOP, "--internal", code=1)
-        assert one.ask("withdraw", "blog", str(app)).returncode == 0
+        assert one.cli("withdraw", "blog", str(app)).returncode == 0
         sites.answer("404", "blog.example")
         # Nothing says that a name is refused when the service has got it.
-        assert one.ask("withdraw", "blog").returncode == 0 and "belongs to" in str(one.facts())
+        assert one.cli("withdraw", "blog").returncode == 0 and "belongs to" in str(one.facts())
         announce(two, "old", app, "--vhost", "old.example")
         until("it has the name", lambda: "belongs to" not in str(one.facts()))
         # A server whose first name is a closed wildcard, by a public name.
@@ -598,37 +598,37 @@ def test_sessions():
         reload()
         cookies, first = {}, sites.proxies[0]
         until("both have a visitor", lambda: cookies.update({first.get(SHOP): first.headers["Set-Cookie"].split(";")[0]}) or len(cookies) == 2)
-        assert sites.hosts[0].ask("drain").returncode == 0
+        assert sites.hosts[0].cli("drain").returncode == 0
         for proxy in sites.proxies:
             until("it gets no new visitors", lambda: {proxy.get(SHOP) for _ in range(20)} == {"200 1"})
         stay()
         reload()
         stay()
-        undrained = sites.hosts[0].ask("undrain")
+        undrained = sites.hosts[0].cli("undrain")
         assert undrained.returncode == 0, undrained
         first.get(SHOP, X_Forwarded_Proto="https")
         assert first.headers["Set-Cookie"].endswith("; Secure")
 
         # A new version that never passes its check.
-        assert sites.hosts[0].ask("withdraw", "shop").returncode == 0
-        sites.hosts[0].ask("announce", "shop", ports[0], "--vhost", SHOP, "--check", f"tcp:{checks[0]}", "--timeout", "1s")
+        assert sites.hosts[0].cli("withdraw", "shop").returncode == 0
+        sites.hosts[0].cli("announce", "shop", ports[0], "--vhost", SHOP, "--check", f"tcp:{checks[0]}", "--timeout", "1s")
         sites.answer("200 1", SHOP, Cookie=cookies["200 0"])
-        assert sites.hosts[1].ask("withdraw", "shop").returncode == 0
+        assert sites.hosts[1].cli("withdraw", "shop").returncode == 0
         sites.answer("200 0", SHOP, Cookie=cookies["200 0"])
 
-        def ask(door):
+        def query(door):
             with socket.create_connection(("127.0.0.1", door), DEADLINE_S) as session, contextlib.suppress(ConnectionError):
                 session.sendall(b"GET / HTTP/1.0\r\n\r\n")
                 return session.makefile().read()[-1:]
             return None
 
         for host, port, check in zip(sites.hosts, ports, checks):
-            host.ask("announce", "db", port, "--check", f"tcp:{check}", "--timeout", "1s")
+            host.cli("announce", "db", port, "--check", f"tcp:{check}", "--timeout", "1s")
         sessions = []
         for primary, check in enumerate(checks):
             with socket.create_server(("127.0.0.1", check)):
                 for door in doors:
-                    until("sessions go to the primary", lambda: {ask(door) for _ in range(10)} == {str(primary)}, 40)
+                    until("sessions go to the primary", lambda: {query(door) for _ in range(10)} == {str(primary)}, 40)
                 assert [session.recv(1) for session in sessions] == [b""] * len(sessions), "those at the last one have ended"
                 sessions = [sites.enter_context(socket.create_connection(("127.0.0.1", door), DEADLINE_S)) for door in doors]
         assert any("[error]" in line and "close=failing" in line for line in (first.dir / "log").read_text().splitlines())

@@ -107,11 +107,11 @@ class Changes:
         for thread in self.threads:
             thread.join(4 * COMMAND_S)
 
-    def ask(self, name, command, *arguments):
+    def cli(self, name, command, *arguments):
         """The finished command; None: it had no answer."""
         start = time.time()
         try:
-            done = self.site.machines[name].node.ask(command, *arguments, "--timeout", "4s")
+            done = self.site.machines[name].node.cli(command, *arguments, "--timeout", "4s")
         except subprocess.TimeoutExpired:
             done = None
         with self.lock:
@@ -125,7 +125,7 @@ class Changes:
         return done
 
     def does(self, *command):
-        done = self.ask(*command)
+        done = self.cli(*command)
         return bool(done) and done.returncode == 0
 
     def announce(self, number, rng):
@@ -136,7 +136,7 @@ class Changes:
         if register.known is None and not register.open:
             register.change(port, self.does(host, "announce", service, port))
         else:  # before it gets another port, so that it never has two
-            done = self.ask(host, "withdraw", service)
+            done = self.cli(host, "withdraw", service)
             register.change(None, bool(done) and done.returncode in (0, 3))
 
     def record(self, _, rng):
@@ -145,7 +145,7 @@ class Changes:
         if rng.random() < 0.7:
             self.records[name].change(address, self.does(rng.choice(NAMES), "dns set", ZONE, name, "60", "A", address))
         else:
-            done = self.ask(rng.choice(NAMES), "dns remove", ZONE, name)
+            done = self.cli(rng.choice(NAMES), "dns remove", ZONE, name)
             self.records[name].change(None, bool(done) and done.returncode in (0, 3))
 
     def token(self, _, rng):
@@ -154,7 +154,7 @@ class Changes:
             key = rng.choice(valid)
             self.tokens[key].change(None, self.does(rng.choice(CONTROLS), "token revoke", key))
             return
-        done = self.ask(rng.choice(CONTROLS), "token create", "--format", "json")
+        done = self.cli(rng.choice(CONTROLS), "token create", "--format", "json")
         if done and done.returncode == 0:
             self.tokens[json.loads(done.stdout)["id"]] = Register("valid")
 
@@ -165,7 +165,7 @@ class Changes:
 
     def reload(self):
         """False: the server does not answer; the signal would end a process that only begins."""
-        done = self.ask(SERVERS[0], "status")
+        done = self.cli(SERVERS[0], "status")
         if done and done.stdout:
             self.site.machines[SERVERS[0]].node.signal(signal.SIGHUP)
         return bool(done and done.stdout)

@@ -10,8 +10,8 @@ import time
 import urllib.request
 
 from cluster import until
-from dnsquery import A, NXDOMAIN, ask, ttl
-from soak_cluster import API, CONTROLS, HOSTS, NAMES, PROXY, SERVERS, SIGNED, ZONE, told
+from dnsquery import A, NXDOMAIN, lookup, ttl
+from soak_cluster import API, CONTROLS, HOSTS, NAMES, PROXY, SERVERS, SIGNED, ZONE, command_output
 
 IDLE_S = 130  # until the last stream is closed that nobody needs
 REST_S = 4  # for which the processor time at rest is measured
@@ -25,7 +25,7 @@ EXPECTED = {"services", "resolver"}
 START = time.monotonic()
 
 
-def tell(text):
+def log_progress(text):
     print(f"{time.monotonic() - START:6.1f} {text}", flush=True)
 
 
@@ -44,10 +44,10 @@ def differ(what, answers):
 def check_members(site):
     answers = {}
     for machine in site.all():
-        found = told(machine.node, "members", "--all")
+        found = command_output(machine.node, "members", "--all")
         answers[machine.name] = found and sorted((m["name"], m["id"], m["addr"]) for m in found["members"])
     wrong = differ("members", answers)
-    expected = {machine.name: f"{machine.place.address}:9610" for machine in site.all()}
+    expected = {machine.name: f"{machine.netns.address}:9610" for machine in site.all()}
     found = {name: address for name, _, address in answers[CONTROLS[0]] or [] if name != PROXY}
     if found != expected:
         wrong.append(f"members: {sorted(set(expected.items()) ^ set(found.items()))}")
@@ -60,7 +60,7 @@ def check_status(site):
     wrong = []
     for machine in site.all():
         assert machine.node.alive(), f"{machine} ended by itself with {machine.node.process.returncode}"
-        done = machine.node.ask("status")
+        done = machine.node.cli("status")
         wrong += [f"{machine}: {done.stdout.splitlines()[:1]} {done.stderr}"] if done.returncode else []
     voters = {machine.node.facts().get("control.voters") for machine in site.all(CONTROLS)}
     return wrong + ([] if voters == {"3"} else [f"voters: {voters}"])
@@ -68,24 +68,24 @@ def check_status(site):
 
 def instances(site):
     """(service, host): address, as a control node tells."""
-    found = told(site.machines[CONTROLS[0]].node, "services") or []
+    found = command_output(site.machines[CONTROLS[0]].node, "services") or []
     return {(one["service"], one["host"]): one["addr"] for one in found if one["served"]}
 
 
 def check_services(site):
-    wrong = differ("services", {machine.name: told(machine.node, "services") for machine in site.all()})
+    wrong = differ("services", {machine.name: command_output(machine.node, "services") for machine in site.all()})
     found = instances(site)
     for (host, service), register in site.changes.services.items():
         address = found.pop((service, host), None)
         port = int(address.rsplit(":", 1)[1]) if address else None
         if not register.may_be(port):
             wrong.append(f"{service} on {host} is at {port}, not {register.known} or {register.open}")
-    expected = {("web", name): f"{site.machines[name].place.address}:80" for name in [*HOSTS, API]}
+    expected = {("web", name): f"{site.machines[name].netns.address}:80" for name in [*HOSTS, API]}
     return wrong + ([] if found == expected else [f"services: {set(found.items()) ^ set(expected.items())}"])
 
 
 def check_records(site):
-    answers = {machine.name: told(machine.node, "dns list", ZONE) for machine in site.all()}
+    answers = {machine.name: command_output(machine.node, "dns list", ZONE) for machine in site.all()}
     wrong = differ("records", answers)
     found = {record["name"]: record["data"] for record in answers[CONTROLS[0]] or []}
     for name, register in site.changes.records.items():
@@ -97,7 +97,7 @@ def check_records(site):
 def check_zones(site):
     """All servers have the same zones."""
     return [text for zone in (ZONE, SIGNED) for text in differ(f"zone {zone}", {
-        machine.name: told(machine.node, "dns export", zone, is_json=False) for machine in site.all(SERVERS)})]
+        machine.name: command_output(machine.node, "dns export", zone, is_json=False) for machine in site.all(SERVERS)})]
 
 
 def check_answers(site):
@@ -106,14 +106,14 @@ def check_answers(site):
     expected = collections.defaultdict(set)
     for (service, _), address in instances(site).items():
         expected[service].add(address.rsplit(":", 1)[0])
-    for record in told(site.machines[CONTROLS[0]].node, "dns list", ZONE) or []:
+    for record in command_output(site.machines[CONTROLS[0]].node, "dns list", ZONE) or []:
         expected[record["name"]].add(record["data"])
     for machine in site.all([*SERVERS, API, *HOSTS]):
-        expected[f"{machine}.host"] = {machine.place.address}
+        expected[f"{machine}.host"] = {machine.netns.address}
     for machine in site.all(SERVERS):
-        server = (machine.place.address, 53)
+        server = (machine.netns.address, 53)
         for name in {*expected, *site.changes.records, *(service for _, service in site.changes.services)}:
-            reply = ask(server, f"{name}.{ZONE}", A)
+            reply = lookup(server, f"{name}.{ZONE}", A)
             found = reply and {".".join(map(str, data)) for kind, _, data in reply[1] if kind == A}
             if found != expected[name] or (reply[0] == NXDOMAIN) != (not expected[name]):
                 wrong.append(f"{machine} answers {name} with {reply and reply[0]} {found}, not {expected[name]}")
@@ -124,7 +124,7 @@ def check_answers(site):
 
 
 def check_tokens(site):
-    answers = {machine.name: told(machine.node, "token list") for machine in site.all()}
+    answers = {machine.name: command_output(machine.node, "token list") for machine in site.all()}
     found = {token["id"] for token in answers[CONTROLS[0]] or [] if token["state"] == "valid"}
     return differ("tokens", answers) + [
         f"token {key} is {'' if key in found else 'not '}valid" for key, register in site.changes.tokens.items()
@@ -134,7 +134,7 @@ def check_tokens(site):
 def check_names(site):
     answers = {}
     for machine in site.all(CONTROLS):
-        found = told(machine.node, "names list")
+        found = command_output(machine.node, "names list")
         answers[machine.name] = found and [(one["name"], one["owner"]) for one in found]
     lost = set(site.changes.owners.items()) - set(answers[CONTROLS[0]] or [])
     return differ("names", answers) + ([f"names lost: {lost}"] if lost else [])
@@ -144,7 +144,7 @@ def check_others(site):
     """What role http and nginx tell."""
     wrong = []
     expected = instances(site)
-    request = urllib.request.Request(f"http://{site.machines[API].place.address}:8080/services", headers={
+    request = urllib.request.Request(f"http://{site.machines[API].netns.address}:8080/services", headers={
         "Authorization": "Bearer admin-0123456789abcdef"})
     with contextlib.suppress(OSError), urllib.request.urlopen(request, timeout=5) as answer:
         found = {(one["service"], one["host"]): one["addr"] for one in json.load(answer)}
@@ -161,16 +161,16 @@ def check_others(site):
     return wrong
 
 
-def ask_doctor(machine):
+def run_doctor(machine):
     """Takes some seconds where nobody is at an address under `join`."""
-    done = machine.node.ask("doctor", "-c", machine.node.file, "--format", "json")
+    done = machine.node.cli("doctor", "-c", machine.node.file, "--format", "json")
     found = json.loads(done.stdout)["findings"] if done.stdout else [{"check": "doctor", "what": done.stderr}]
     return [f"doctor on {machine}: {one['check']}: {one['what']}" for one in found if one["check"] not in EXPECTED]
 
 
 def check_doctor(site):
     with concurrent.futures.ThreadPoolExecutor(DOCTORS) as pool:
-        return [text for found in pool.map(ask_doctor, site.all()) for text in found]
+        return [text for found in pool.map(run_doctor, site.all()) for text in found]
 
 
 CHECKS = [check_status, check_members, check_services, check_records, check_zones, check_answers, check_tokens,
@@ -200,9 +200,9 @@ def find_grown(site, first):
     wrong = []
     for machine in site.all():
         memory, files, _ = use(machine)
-        kept = first.setdefault(machine.node.process.pid, (memory, files))
-        if memory > kept[0] + GROWTH_KIB or files > kept[1] + GROWTH_FILES:
-            wrong.append(f"{machine} has grown from {kept} to {(memory, files)}")
+        saved = first.setdefault(machine.node.process.pid, (memory, files))
+        if memory > saved[0] + GROWTH_KIB or files > saved[1] + GROWTH_FILES:
+            wrong.append(f"{machine} has grown from {saved} to {(memory, files)}")
     return wrong
 
 
@@ -218,7 +218,7 @@ def check_use(site, first):
     before = {machine.name: use(machine) for machine in site.all()}
     site.changes.ended.wait(REST_S)
     shares = {name: (use(site.machines[name])[2] - seconds) / REST_S for name, (_, _, seconds) in before.items()}
-    tell("at rest: " + ", ".join(f"{name} {memory} KiB {files} files" for name, (memory, files, _) in before.items()))
+    log_progress("at rest: " + ", ".join(f"{name} {memory} KiB {files} files" for name, (memory, files, _) in before.items()))
     return wrong + [f"{name} is busy at rest: {share:.2f} of a processor" for name, share in shares.items()
                     if share > REST_SHARE]
 

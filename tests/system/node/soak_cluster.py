@@ -34,13 +34,13 @@ class Machine:
     """A node at its place, and what is wrong there until heal(): nothing arrives from the machines of `silent_from`, and
     of others `loss` percent of the packets do not."""
 
-    def __init__(self, cluster, place, disk, name, text):
-        self.name, self.place, self.disk = name, place, disk
-        self.home = place.address
-        self.away = f"10.9.0.{100 + int(place.address.rsplit('.', 1)[1])}"  # its other address
+    def __init__(self, cluster, netns, disk, name, text):
+        self.name, self.netns, self.disk = name, netns, disk
+        self.home = netns.address
+        self.away = f"10.9.0.{100 + int(netns.address.rsplit('.', 1)[1])}"  # its other address
         self.node = cluster.add(name, PORT, ROLES[name], text, data=disk.path / "data")
         self.node.file.write_text(re.sub("(?m)^advertise:.*\n", "", self.node.text))
-        self.node.inside = place.inside
+        self.node.inside = netns.inside
         self.clock = cluster.dir / f"{name}.clock"
         self.copy = cluster.dir / f"{name}.copy"  # of the data directory, as it was some time ago
         self.silent_from, self.loss, self.is_slow, self.is_paused = set(), 0, False, False
@@ -50,7 +50,7 @@ class Machine:
         return self.name
 
     def run(self, *command, text=None):
-        done = subprocess.run([*self.place.inside, *command], input=text, capture_output=True, text=True, check=False)
+        done = subprocess.run([*self.netns.inside, *command], input=text, capture_output=True, text=True, check=False)
         assert done.returncode == 0, (self.name, command, done.stderr)
 
     def start(self):
@@ -116,15 +116,15 @@ class Machine:
 class Proxy:
     """An nginx with the module, whose node is a member."""
 
-    def __init__(self, stack, cluster, place):
-        self.dir, self.place = cluster.dir, place
+    def __init__(self, stack, cluster, netns):
+        self.dir, self.netns = cluster.dir, netns
         self.file = cluster.dir / "nginx.conf"
         self.file.write_text(f"""load_module {NGINX_MODULE}; user root; daemon off; worker_processes 1; events {{ }}
             pid {cluster.dir}/nginx.pid; error_log {cluster.dir}/{PROXY}.log info;
             hivemind {{ name {PROXY}; key_file {cluster.key}; token_file {cluster.nginx_token}; join 10.9.0.1 10.9.0.2 10.9.0.3;
                        state {cluster.dir}/{PROXY}; socket {cluster.dir}/{PROXY}.sock; }}
             http {{ access_log off; server {{ listen 8080; location / {{ hivemind_status; }} }} }}""")
-        self.process = subprocess.Popen([*place.inside, NGINX, "-c", str(self.file)])
+        self.process = subprocess.Popen([*netns.inside, NGINX, "-c", str(self.file)])
         stack.callback(self.process.wait)
         stack.callback(self.process.terminate)
 
@@ -133,7 +133,7 @@ class Proxy:
 
     def table(self):
         """What it routes by; None while it does not know all."""
-        with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{self.place.address}:8080/",
+        with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{self.netns.address}:8080/",
                                                                   timeout=5) as answer:
             return json.load(answer)
         return None
@@ -151,19 +151,19 @@ class Site:
         (cluster.dir / "tokens").write_text("admin-0123456789abcdef admin\n")
         (cluster.dir / "tokens").chmod(0o600)
         # Two hosts under `join` never move, so that the others find each other by them.
-        at = {name: place.address for name, place in zip(NAMES, self.net.places)}
+        at = {name: netns.address for name, netns in zip(NAMES, self.net.namespaces)}
         self.fixed = HOSTS[:2]
         join = "join: [" + ", ".join(at[name] for name in [*CONTROLS, *self.fixed]) + "]\n"
         self.machines = {}
-        for name, place in zip(NAMES, self.net.places):
-            place.move(place.address)
+        for name, netns in zip(NAMES, self.net.namespaces):
+            netns.move(netns.address)
             disk = namespaces.Disk(cluster.dir / f"{name}.disk", DISK_MIB)
             stack.callback(disk.close)
-            self.machines[name] = Machine(cluster, place, disk, name, join + self.text(name))
+            self.machines[name] = Machine(cluster, netns, disk, name, join + self.text(name))
         stack.callback(self.end)
         for machine in self.machines.values():
             machine.start()
-        self.proxy = Proxy(stack, cluster, self.net.places[-1]) if has_proxy else None
+        self.proxy = Proxy(stack, cluster, self.net.namespaces[-1]) if has_proxy else None
 
     def text(self, name):
         if name in CONTROLS:
@@ -189,9 +189,9 @@ class Site:
             shutil.copy(path, target)
 
 
-def told(node, command, *arguments, is_json=True):
+def command_output(node, command, *arguments, is_json=True):
     """What a command prints, as JSON or as a list of lines; None when it failed."""
-    done = node.ask(command, *arguments, *(["--format", "json"] if is_json else []))
+    done = node.cli(command, *arguments, *(["--format", "json"] if is_json else []))
     if done.returncode:
         return None
     return json.loads(done.stdout) if is_json else done.stdout.splitlines()

@@ -47,7 +47,7 @@ def run_events(node, *arguments):
 
 
 def list_kinds(node, host):
-    lines = node.ask("events", "--host", host, "--format", "json").stdout.splitlines()
+    lines = node.cli("events", "--host", host, "--format", "json").stdout.splitlines()
     return [event["kind"] for event in map(json.loads, lines) if event["kind"].startswith("member_")]
 
 
@@ -76,27 +76,27 @@ def test_webhook():
             steps = re.findall(r"^ +hivemind (\w+) (alert-test.*)", GUIDE, re.M)
             assert len(steps) == len(examples) == 2
             for count, ((command, arguments), example) in enumerate(zip(steps, examples), 1):
-                done = sender.ask(command, *arguments.split())
+                done = sender.cli(command, *arguments.split())
                 assert done.returncode == 0, done
                 expect(count, example["kind"], "alert-test")
                 assert {**server.received[-1], "time": example["time"]} == example
             shop.kill()
             expect(3, "service_down", "shop")
-            assert 'hivemind_service_down{service="shop"} 1' in observer.node.ask("metrics").stdout
+            assert 'hivemind_service_down{service="shop"} 1' in observer.node.cli("metrics").stdout
             shop.start()
             expect(4, "service_up", "shop")
-        assert "service_down" not in sender.ask("events").stdout, "derived events are not log entries"
+        assert "service_down" not in sender.cli("events").stdout, "derived events are not log entries"
         server.shutdown()
 
 
 def test_exec_skips_the_past_and_survives_failures():
     with Cluster() as cluster:
         node = Observer(cluster).add("h1", "host")
-        assert node.ask("emit", "past").returncode == 0
-        assert node.ask("announce", "web", "8080").returncode == 0 and node.ask("drain").returncode == 0
+        assert node.cli("emit", "past").returncode == 0
+        assert node.cli("announce", "web", "8080").returncode == 0 and node.cli("drain").returncode == 0
         with run_events(node, "events", "--follow", "--exec", "cat; exit 7") as read_output:
             until("the service that is already down is reported", lambda: "exit code 7" in read_output())
-            assert node.ask("emit", "deploy", "$(exit 1)'").returncode == 0
+            assert node.cli("emit", "deploy", "$(exit 1)'").returncode == 0
             until("the next event is delivered", lambda: read_output().count("exit code 7") == 2)
             events = [json.loads(line) for line in read_output().splitlines() if line.startswith("{")]
             assert [event["kind"] for event in events] == ["service_down", "user_event"], events
@@ -110,7 +110,7 @@ def list_delivered(output):
 
 
 def emit(node, data):
-    done = node.ask("emit", "test", data)
+    done = node.cli("emit", "test", data)
     assert done.returncode == 0, done
 
 
@@ -140,15 +140,15 @@ def test_state_survives_restarts():
         arguments = "events", "--follow", "--state", state, "--kind", "user_event,service_down,service_up", "--exec", "cat"
         emit(node, "past")
         for service in "db", "web":
-            assert node.ask("announce", service, "9", "--check", "tcp").returncode == 0
+            assert node.cli("announce", service, "9", "--check", "tcp").returncode == 0
         with run_events(node, *arguments) as read_output:
             until("both outages are saved", lambda: read_output() and len(json.loads(state.read_text())["down"]) == 2)
         emit(node, "missed")
-        assert node.ask("withdraw", "web").returncode == 0
+        assert node.cli("withdraw", "web").returncode == 0
         with run_events(node, *arguments) as read_output:
             until("the recovery is reported", lambda: "service_up" in read_output())
             assert list_delivered(read_output()) == ["missed", "service web is no longer down"]
-        done = node.ask("events", "--follow", "--state", node.file)
+        done = node.cli("events", "--follow", "--state", node.file)
         assert done.returncode == 1 and "invalid state file" in done.stderr, done
 
 
@@ -167,12 +167,12 @@ def test_a_replaced_log_is_reported():
 def test_kind_filter():
     with Cluster() as cluster:
         node = Observer(cluster).node
-        assert node.ask("emit", "deploy").returncode == 0
-        done = node.ask("events", "--kind", "user_event,member_joined", "--format", "json")
+        assert node.cli("emit", "deploy").returncode == 0
+        done = node.cli("events", "--kind", "user_event,member_joined", "--format", "json")
         assert {json.loads(line)["kind"] for line in done.stdout.splitlines()} == {"member_joined", "user_event"}, done
         for arguments, phrase in ((["--kind", "user_event,ping"], "unknown event kind 'ping'"), (["--exec", "true"], "requires --follow"),
                                   (["--kind", "service_up"], "require --follow")):
-            done = node.ask("events", *arguments)
+            done = node.cli("events", *arguments)
             assert done.returncode == 2 and phrase in done.stderr, done
 
 
@@ -194,7 +194,7 @@ def test_graceful_stop_is_not_a_failure():
             assert host.stop() == 0
             host.start()
             until("h1 has restarted", host.is_healthy)
-            until("the control node has noticed the restart", lambda: "stopping" not in observer.node.ask("members").stdout)
+            until("the control node has noticed the restart", lambda: "stopping" not in observer.node.cli("members").stdout)
         host.kill()
         until("h1 is removed", lambda: "h1" not in observer.node.members(), 60)
         assert list_kinds(observer.node, "h1")[-1] == "member_failed"

@@ -27,35 +27,35 @@ NO_QUORUM = 5
 
 
 def addresses(server, name):
-    reply = dnsquery.ask(server, f"{name}.corp.internal", dnsquery.A)
+    reply = dnsquery.lookup(server, f"{name}.corp.internal", dnsquery.A)
     return reply[1] if reply and reply[0] == dnsquery.NOERROR else []
 
 
-def good(node, command, *arguments):
-    done = node.ask(command, *arguments)
+def run_ok(node, command, *arguments):
+    done = node.cli(command, *arguments)
     assert done.returncode == 0, (node.name, command, arguments, done)
     return done.stdout
 
 
-def bad(done, code, *said):
-    assert done.returncode == code and all(text in done.stderr for text in said), (done, said)
+def bad(done, code, *expected):
+    assert done.returncode == code and all(text in done.stderr for text in expected), (done, expected)
 
 
 def read(node, name):
     return [json.loads(line)["data"] for line in
-            good(node, "log read", name, "--format", "json").splitlines()]
+            run_ok(node, "log read", name, "--format", "json").splitlines()]
 
 
 def indexes(node):
     return [json.loads(line)["index"] for line in
-            good(node, "events", "--format", "json").splitlines()]
+            run_ok(node, "events", "--format", "json").splitlines()]
 
 
-def told_of(file):
+def describe_backup(file):
     done = hivemind("control", "backup", "--check", file, "--format", "json")
     assert done.returncode == 0, done
-    told = json.loads(done.stdout)
-    return told, {one["name"]: one for one in told["logs"]}
+    report = json.loads(done.stdout)
+    return report, {one["name"]: one for one in report["logs"]}
 
 
 def restore(node, file, *arguments):
@@ -66,20 +66,20 @@ def test_a_lost_control_plane_returns():
     with Cluster() as cluster:
         nodes, join, dns, host, server = start(cluster, "control, names")
         file = cluster.dir / "backup"
-        good(host, "log create", "audit")
+        run_ok(host, "log create", "audit")
         for number in range(1, 6):
-            assert good(host, "log append", "audit", f"paid {number}").strip() == str(number)
-        good(host, "names register", "printer", "--owner", "alice")
-        good(host, "emit", "deploy", "v7")
+            assert run_ok(host, "log append", "audit", f"paid {number}").strip() == str(number)
+        run_ok(host, "names register", "printer", "--owner", "alice")
+        run_ok(host, "emit", "deploy", "v7")
         events = indexes(host)
         serial = dnsquery.serial(server, "corp.internal")
-        good(nodes[2], "control backup", file)
+        run_ok(nodes[2], "control backup", file)
         assert stat.S_IMODE(file.stat().st_mode) == 0o600
         assert sorted(path.name for path in cluster.dir.glob("backup*")) == ["backup"]
-        told, logs = told_of(file)
+        report, logs = describe_backup(file)
         assert list(logs) == ["events", "audit", "role.names"], logs
-        assert told["epoch"] == 1 and told["members"] == 5 and told["hosts"] >= 1, told
-        assert told["node"] == "c3" and not told["local"], told
+        assert report["epoch"] == 1 and report["members"] == 5 and report["hosts"] >= 1, report
+        assert report["node"] == "c3" and not report["local"], report
 
         # Everything is lost that the control nodes had.
         nodes[1].kill()
@@ -90,9 +90,9 @@ def test_a_lost_control_plane_returns():
         bad(restore(nodes[1], file, "--yes"), 1, "identity already exists")
         for node in nodes:
             shutil.rmtree(node.data)
-        asked = restore(nodes[1], file)  # without a terminal: no
-        bad(asked, 1, "nothing was changed")
-        assert "epoch 65537 replaces epoch 1" in asked.stdout, asked
+        attempt = restore(nodes[1], file)  # without a terminal: no
+        bad(attempt, 1, "nothing was changed")
+        assert "epoch 65537 replaces epoch 1" in attempt.stdout, attempt
         assert restore(nodes[1], file, "--check").returncode == 0
         assert not nodes[1].data.exists()
         if os.geteuid() == 0:  # the node's user has put a link in the place of its directory
@@ -123,14 +123,14 @@ def test_a_lost_control_plane_returns():
         # What was there is there, for all of them, and goes on.
         for node in (*nodes, host):
             assert read(node, "audit") == [f"paid {number}" for number in range(1, 6)]
-            assert "alice" in good(node, "names check", "printer")
-        bad(host.ask("names register", "printer", "--owner", "bob"), 1, "alice")
-        good(host, "names register", "scanner", "--owner", "bob")
-        assert good(host, "log append", "audit", "paid 6").strip() == "6"
+            assert "alice" in run_ok(node, "names check", "printer")
+        bad(host.cli("names register", "printer", "--owner", "bob"), 1, "alice")
+        run_ok(host, "names register", "scanner", "--owner", "bob")
+        assert run_ok(host, "log append", "audit", "paid 6").strip() == "6"
         assert addresses(server, "web")
         until("the serial is higher",
               lambda: dnsquery.serial(server, "corp.internal") >= serial + (1 << 20))
-        good(host, "announce", "api", "9090", "--timeout", "10s")
+        run_ok(host, "announce", "api", "9090", "--timeout", "10s")
         until("the new service is served", lambda: addresses(server, "api"))
         later = indexes(host)
         assert later == list(range(later[0], later[-1] + 1)), later
@@ -139,17 +139,17 @@ def test_a_lost_control_plane_returns():
         # It needs none of what it was made from: the others carry on without it.
         for name in ("audit", "role.names"):
             until(f"three vote in {name}", lambda name=name: next(
-                one["voters"] for one in json.loads(good(host, "log list", "--format", "json"))
+                one["voters"] for one in json.loads(run_ok(host, "log list", "--format", "json"))
                 if one["name"] == name) == 3)
         survivor.kill()
-        good(host, "announce", "late", "9091", "--timeout", "15s")
+        run_ok(host, "announce", "late", "9091", "--timeout", "15s")
         until("the log has another leader",
-              lambda: host.ask("log append", "audit", "paid 7").returncode == 0)
+              lambda: host.cli("log append", "audit", "paid 7").returncode == 0)
         until("the names have another leader",
-              lambda: host.ask("names check", "scanner").returncode == 0)
+              lambda: host.cli("names check", "scanner").returncode == 0)
         # A backup of the new cluster begins above it once more.
-        good(nodes[0], "control backup", file)
-        assert told_of(file)[0]["next_epoch"] == 1 + 2 * EPOCH
+        run_ok(nodes[0], "control backup", file)
+        assert describe_backup(file)[0]["next_epoch"] == 1 + 2 * EPOCH
 
 
 def backup_behind(node, file, write):
@@ -162,14 +162,14 @@ def backup_behind(node, file, write):
     before = unix.read_text().count(str(node.socket))
     with subprocess.Popen([str(HIVEMIND), "control", "backup", str(file), "--socket",
                            str(node.socket), "--timeout", "20s"], env=ENVIRONMENT,
-                          stdout=subprocess.DEVNULL) as asked:
+                          stdout=subprocess.DEVNULL) as attempt:
         until("it has asked", lambda: unix.read_text().count(str(node.socket)) > before)
         node.signal(signal.SIGCONT)
-        code = asked.wait(30)
+        code = attempt.wait(30)
     assert code in (0, NO_QUORUM), code
     if code == NO_QUORUM:
         until("the node is let in again and makes the backup",
-              lambda: node.ask("control backup", file).returncode == 0, 60)
+              lambda: node.cli("control backup", file).returncode == 0, 60)
 
 
 def test_a_backup_misses_nothing():
@@ -178,9 +178,9 @@ def test_a_backup_misses_nothing():
         file = cluster.dir / "backup"
         data = cluster.dir / "data"
         data.write_bytes(b"x" * 300000)
-        good(host, "log create", "audit")
+        run_ok(host, "log create", "audit")
         leader = {one["name"]: one["leader"] for one in
-                  json.loads(good(host, "log list", "--format", "json"))}["audit"]
+                  json.loads(run_ok(host, "log list", "--format", "json"))}["audit"]
         follower = next(node for node in nodes
                         if node.name not in (leader, nodes[0].leader()))
         last = 0
@@ -196,34 +196,34 @@ def test_a_backup_misses_nothing():
 
         for count in (4, 8):
             backup_behind(follower, file, write)
-            _, logs = told_of(file)
+            _, logs = describe_backup(file)
             assert logs["audit"]["index"] == last == count, (logs, last)
         # Over a pipe it is the same file; the event log may have gone on.
         piped = subprocess.run([str(HIVEMIND), "control", "backup", "-", "--socket",
                                 str(nodes[0].socket)], env=ENVIRONMENT, capture_output=True,
                                timeout=30, check=True).stdout
         (cluster.dir / "piped").write_bytes(piped)
-        assert told_of(cluster.dir / "piped")[1]["audit"] == logs["audit"]
+        assert describe_backup(cluster.dir / "piped")[1]["audit"] == logs["audit"]
 
         # What is not whole is not taken, and said where.
         data = file.read_bytes()
         wrong = cluster.dir / "wrong"
-        for content, said in ((data[:-1], "is truncated"), (data[:300], "is truncated"),
-                              (b"", "in its header"), (b"x" * 100, "not a Hivemind backup"),
-                              (corrupt_byte(data, -100), "do not match their checksum. Try an earlier daily backup"),
-                              (data[:8] + b"\3" + data[9:], "has format 3")):
+        for content, expected in ((data[:-1], "is truncated"), (data[:300], "is truncated"),
+                                  (b"", "in its header"), (b"x" * 100, "not a Hivemind backup"),
+                                  (corrupt_byte(data, -100), "do not match their checksum. Try an earlier daily backup"),
+                                  (data[:8] + b"\3" + data[9:], "has format 3")):
             wrong.write_bytes(content)
-            bad(hivemind("control", "backup", "--check", wrong), 1, str(wrong), said)
-            bad(restore(nodes[0], wrong, "--yes"), 1, str(wrong), said)
+            bad(hivemind("control", "backup", "--check", wrong), 1, str(wrong), expected)
+            bad(restore(nodes[0], wrong, "--yes"), 1, str(wrong), expected)
         bad(hivemind("control", "backup", "--check", cluster.dir / "none"), 3, "No such file")
-        bad(host.ask("control backup", file), 3, "not a control node")
-        bad(nodes[0].ask("control backup", cluster.dir / "no" / "where"), 1, "No such file",
+        bad(host.cli("control backup", file), 3, "not a control node")
+        bad(nodes[0].cli("control backup", cluster.dir / "no" / "where"), 1, "No such file",
             "Create the directory first")
-        bad(nodes[0].ask("control backup"), 2, "expected FILE")
+        bad(nodes[0].cli("control backup"), 2, "expected FILE")
         link = cluster.dir / "link"
         link.symlink_to("/dev/null")
         for taken in link, cluster.dir:
-            bad(nodes[0].ask("control backup", taken), 1, f"{taken} exists and is not a regular file")
+            bad(nodes[0].cli("control backup", taken), 1, f"{taken} exists and is not a regular file")
         assert link.is_symlink()
 
         # Another key, other roles, a name that is somebody else's.
@@ -243,17 +243,17 @@ def test_a_backup_misses_nothing():
                             "--other-key"], env=ENVIRONMENT, stdin=content, timeout=30, check=True)
         other.start()
         until("the copy is a cluster of its own", lambda: voters(other) == 1)
-        assert good(other, "log append", "audit", "y").strip() == "9"
+        assert run_ok(other, "log append", "audit", "y").strip() == "9"
 
         # Without a quorum there is what one node has, when it is asked for.
         for node in nodes[:2]:
             node.kill()
-        until("degraded", lambda: nodes[2].ask("control status").returncode == 5)
-        bad(nodes[2].ask("control backup", file, "--timeout", "10s"), 5, "--local")
+        until("degraded", lambda: nodes[2].cli("control status").returncode == 5)
+        bad(nodes[2].cli("control backup", file, "--timeout", "10s"), 5, "--local")
         assert file.read_bytes() == data
-        good(nodes[2], "control backup", file, "--local")
-        told, logs = told_of(file)
-        assert told["local"] and logs["audit"]["index"] == 8, told
+        run_ok(nodes[2], "control backup", file, "--local")
+        report, logs = describe_backup(file)
+        assert report["local"] and logs["audit"]["index"] == 8, report
 
 
 def test_any_control_node_saves_every_log():
@@ -262,17 +262,17 @@ def test_any_control_node_saves_every_log():
         file = cluster.dir / "backup"
         # Each lacks a log, and the fourth has neither the role nor ever had the logs.
         for node in nodes:
-            good(nodes[0], "log create", f"not-{node.name}")
-            good(nodes[0], "log remove", f"not-{node.name}", node.name)
+            run_ok(nodes[0], "log create", f"not-{node.name}")
+            run_ok(nodes[0], "log remove", f"not-{node.name}", node.name)
             for number in range(3):
-                good(nodes[0], "log append", f"not-{node.name}", f"{node.name} {number}")
-        until("the names have a leader", lambda: nodes[0].ask(
+                run_ok(nodes[0], "log append", f"not-{node.name}", f"{node.name} {number}")
+        until("the names have a leader", lambda: nodes[0].cli(
             "names register", "printer", "--owner", "alice").returncode == 0)
         lacking = cluster.add("c4", free_ports(1)[0], "control", join).start()
         until("it is in", lacking.is_healthy)
         for node in (*nodes, lacking):
-            good(node, "control backup", file)
-            _, logs = told_of(file)
+            run_ok(node, "control backup", file)
+            _, logs = describe_backup(file)
             assert {name: one["index"] for name, one in logs.items() if name != "events"} == {
                 "not-c1": 3, "not-c2": 3, "not-c3": 3, "role.names": 1}, (node.name, logs)
 
@@ -284,21 +284,21 @@ def test_any_control_node_saves_every_log():
         nodes[0].start()
         until("it has a quorum of one", lambda: voters(nodes[0]) == 1)
         assert read(nodes[0], "not-c1") == [f"c1 {number}" for number in range(3)]
-        assert "alice" in good(nodes[0], "names check", "printer")
+        assert "alice" in run_ok(nodes[0], "names check", "printer")
 
 
 def test_a_replica_that_withholds_a_log_is_reported():
     with Cluster() as cluster:
         nodes, _ = control_plane(cluster)
         file = cluster.dir / "backup"
-        good(nodes[0], "log create", "audit")
+        run_ok(nodes[0], "log create", "audit")
         for node in nodes[:2]:
-            good(nodes[0], "log remove", "audit", node.name)
+            run_ok(nodes[0], "log remove", "audit", node.name)
         until("it has one voter", lambda: next(
-            one["voters"] for one in json.loads(good(nodes[0], "log list", "--format", "json"))
+            one["voters"] for one in json.loads(run_ok(nodes[0], "log list", "--format", "json"))
             if one["name"] == "audit") == 1)
         nodes[2].signal(signal.SIGSTOP)  # a member until the others find out
-        bad(nodes[0].ask("control backup", file), 4, "no replica of log audit", "c3",
+        bad(nodes[0].cli("control backup", file), 4, "no replica of log audit", "c3",
             "do not respond")
         assert not file.exists()
 
@@ -307,7 +307,7 @@ def test_a_second_restore_is_distinguished_from_the_first():
     with Cluster() as cluster:
         nodes, _, dns, host, _ = start(cluster, "control, names")
         file = cluster.dir / "backup"
-        good(nodes[0], "control backup", file)
+        run_ok(nodes[0], "control backup", file)
         for node in nodes:
             node.kill()
         for epoch in (1 + EPOCH, 1 + 2 * EPOCH):
@@ -324,8 +324,8 @@ def test_a_second_restore_is_distinguished_from_the_first():
             assert {path.stat().st_uid for path in made} == {owner}, made
             nodes[1].start()
             if epoch > 1 + EPOCH:  # they know another one of this number
-                until("it says so", lambda: "control recover` here" in nodes[1].ask("status").stdout)
-                good(nodes[1], "control recover", "--yes")
+                until("it says so", lambda: "control recover` here" in nodes[1].cli("status").stdout)
+                run_ok(nodes[1], "control recover", "--yes")
             for node in (dns, host):
                 until(f"{node.name} follows", lambda node=node: node.facts().get("epoch") ==
                       str(epoch) and node.is_healthy())
@@ -343,7 +343,7 @@ def test_restored_on_another_machine():
     with Cluster() as cluster:
         nodes, _, dns, host, _ = start(cluster, "control")
         file = cluster.dir / "backup"
-        good(nodes[0], "control backup", file)
+        run_ok(nodes[0], "control backup", file)
         for node in (*nodes, dns):
             node.kill()
         other = cluster.add("c9", free_ports(1)[0], "control")
@@ -356,7 +356,7 @@ def test_restored_on_another_machine():
         assert nodes[0].stop() == 0  # it forgets who said so
         nodes[0].start()
         until("it is fenced again", lambda: nodes[0].facts().get("phase") == "fenced", 60)
-        good(nodes[0], "control rejoin", "--yes")
+        run_ok(nodes[0], "control rejoin", "--yes")
         until("it has joined", lambda: nodes[0].is_healthy() and nodes[0].facts()["epoch"] == str(1 + EPOCH), 30)
 
 
@@ -365,9 +365,9 @@ def test_a_node_that_does_all_has_its_services_back():
         node = cluster.add("c1", free_ports(1)[0], "control, host",
                            "control: {bootstrap: true}\nservices: [{name: db, port: 5432}]\n").start()
         until("it is ready", node.is_healthy)
-        good(node, "announce", "web", "8080", "--vhost", "shop.test")
+        run_ok(node, "announce", "web", "8080", "--vhost", "shop.test")
         file = cluster.dir / "backup"
-        good(node, "control backup", file)
+        run_ok(node, "control backup", file)
         node.kill()
         shutil.rmtree(node.data)
         done = restore(node, file, "--yes")
@@ -388,10 +388,10 @@ def test_an_offline_machine_regains_its_services():
         first = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n").start()
         host = cluster.add("w1", ports[1], "host", f"join: [127.0.0.1:{ports[0]}]\n").start()
         until("the host is in it", host.is_healthy)
-        good(host, "announce", "web", "8080")
+        run_ok(host, "announce", "web", "8080")
         host.kill()
         until("it is removed", lambda: first.members() == ["c1"])
-        good(first, "control backup", cluster.dir / "backup")
+        run_ok(first, "control backup", cluster.dir / "backup")
         first.kill()
         shutil.rmtree(host.data)
         host.file.write_text(host.text.replace("[host]", "[control, host]"))
@@ -408,9 +408,9 @@ def test_a_host_brings_the_cluster_back():
         until("there is a cluster", first.is_healthy)
         host = cluster.add("w1", own, "host", f"join: [127.0.0.1:{control}]\n").start()
         until("the host is in it", host.is_healthy)
-        good(host, "announce", "web", "8080")
+        run_ok(host, "announce", "web", "8080")
         file = cluster.dir / "backup"
-        good(first, "control backup", file)
+        run_ok(first, "control backup", file)
         # Another machine has its name.
         other = cluster.add("w2", free_ports(1)[0], "control")
         other.file.write_text(other.text.replace("name: w2", "name: w1"))
@@ -418,7 +418,7 @@ def test_a_host_brings_the_cluster_back():
         first.kill()
         late = cluster.add("w3", free_ports(1)[0], "host", f"join: [127.0.0.1:{own}]\n").start()
         until("a newcomer hears why nobody lets it in",
-              lambda: f"w1 at 127.0.0.1:{own} cannot reach a control node" in late.ask("status").stdout)
+              lambda: f"w1 at 127.0.0.1:{own} cannot reach a control node" in late.cli("status").stdout)
         for node in late, host:
             node.kill()
         bad(restore(host, file, "--yes"), 1, "add it to `roles`")
@@ -470,8 +470,8 @@ def test_what_is_around_the_daily_backup():
             (here / "bin" / name).write_text(text)
             (here / "bin" / name).chmod(0o755)
 
-        def save(place, id, words="save", **more):
-            env = {"PATH": f"{here}/bin:{os.environ['PATH']}", "COPY_TO": place, "CLUSTER": id, **more}
+        def save(directory, id, words="save", **more):
+            env = {"PATH": f"{here}/bin:{os.environ['PATH']}", "COPY_TO": directory, "CLUSTER": id, **more}
             script = f"mount --bind {here}/var /var; mount --bind {here}/srv /srv; exec sh {ROOT}/modules/setup/backup.sh {words}"
             return subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=env, text=True, capture_output=True,
                                   check=False).stderr
@@ -499,8 +499,8 @@ def test_what_is_around_the_daily_backup():
         save(far, "a1", LOG="role.names 9 1")
         save(far, "a1", LOG="role.names 1 0")
         save(far, "a1")
-        kept = (here / "nas/hivemind-n1-a1/control-names.backup").read_text()
-        assert kept == "a1 role.names 9 1\n", "when the machines with role names are gone, the last backup with the names goes, too"
+        saved = (here / "nas/hivemind-n1-a1/control-names.backup").read_text()
+        assert saved == "a1 role.names 9 1\n", "when the machines with role names are gone, the last backup with the names goes, too"
         clock = here / "clock"
         clock.write_text("0")
         save(far, "a1", CLOCK=str(clock), ENDLESS=" ".join(f"endless{i}" for i in range(40)))
@@ -529,18 +529,18 @@ def test_what_is_around_the_daily_backup():
         shutil.rmtree(here / "var/backups/hivemind")
         for _ in range(2):
             save(far, "b2", ROWS="of a new machine")
-        kept, *others = files("nas")
-        assert others == ["hivemind-n1-a1", "hivemind-n1-b2"] and gzip.open(here / "nas" / kept / "store/blog.gz").read() == b"rows\n", \
+        saved, *others = files("nas")
+        assert others == ["hivemind-n1-a1", "hivemind-n1-b2"] and gzip.open(here / "nas" / saved / "store/blog.gz").read() == b"rows\n", \
             "the new machine may have been restored from the copy of the one before"
-        shutil.rmtree(here / "nas" / kept)
+        shutil.rmtree(here / "nas" / saved)
         shutil.copytree(here / "var", here / "image")
         save(far, "b2", ROWS="of yesterday")
         shutil.rmtree(here / "var")
         (here / "image").rename(here / "var")
         for _ in range(2):
             save(far, "b2", ROWS="of months ago")
-        kept, *others = files("nas")
-        assert len(others) == 2 and gzip.open(here / "nas" / kept / "store/blog.gz").read() == b"of yesterday\n", \
+        saved, *others = files("nas")
+        assert len(others) == 2 and gzip.open(here / "nas" / saved / "store/blog.gz").read() == b"of yesterday\n", \
             "a machine that was set back to an image replaces the newer copy"
         (here / "shared/elsewhere").mkdir(parents=True)
         (here / "shared/hivemind-n1-b2").mkdir()
@@ -562,7 +562,7 @@ def test_what_is_newer_than_the_backup():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
         until("it is ready", node.is_healthy)
-        good(node, "store create", "blog")
+        run_ok(node, "store create", "blog")
         port, tokens = free_ports(1)[0], cluster.dir / "tokens"
         tokens.write_text(TOKENS)
         tokens.chmod(0o600)
@@ -572,13 +572,13 @@ def test_what_is_newer_than_the_backup():
         api = Api(port, ADMIN)
         set_key(api, "mode", b"old")
         file = cluster.dir / "backup"
-        good(node, "control backup", file)
+        run_ok(node, "control backup", file)
         set_key(api, "mode", b"new")
         index = api.get("/v1/kv/mode")[0]["ModifyIndex"]
-        good(node, "store add", "blog", "h1")
-        until("both have a row", lambda: "on 2 of 2" in host.ask("store set", "blog", "ann", "age=33").stdout)
-        good(node, "store create", "shop")
-        until("both have a row there", lambda: "on 2 of 2" in host.ask("store set", "shop", "tea", "price=3").stdout)
+        run_ok(node, "store add", "blog", "h1")
+        until("both have a row", lambda: "on 2 of 2" in host.cli("store set", "blog", "ann", "age=33").stdout)
+        run_ok(node, "store create", "shop")
+        until("both have a row there", lambda: "on 2 of 2" in host.cli("store set", "shop", "tea", "price=3").stdout)
         node.kill()
         shutil.rmtree(node.data)
         node.file.write_text(node.text.replace("control: {bootstrap: true}\n", ""))
@@ -586,15 +586,15 @@ def test_what_is_newer_than_the_backup():
         node.start()
         until("the host follows", lambda: host.facts().get("epoch") == str(1 + EPOCH) and "store.blog" not in host.facts())
         assert list((host.data / "store").glob("blog-*.db")), "the only copy of the row is deleted"
-        until("the later dataset is known again", lambda: node.ask("store get", "shop", "tea", "price").stdout.strip() == "3")
+        until("the later dataset is known again", lambda: node.cli("store get", "shop", "tea", "price").stdout.strip() == "3")
         for _ in range(3):  # indexes are given again
             set_key(api, "other")
         found = api.get(f"/v1/kv/mode?index={index}&wait=5m")
         assert found[0]["ModifyIndex"] < index, found
         # As `init --restore` does it.
-        until("nobody has the dataset", lambda: "replicas are offline" in node.ask("store create", "blog").stderr)
-        good(node, "store drop", "blog", "--yes")
-        good(node, "store create", "blog")
+        until("nobody has the dataset", lambda: "replicas are offline" in node.cli("store create", "blog").stderr)
+        run_ok(node, "store drop", "blog", "--yes")
+        run_ok(node, "store create", "blog")
         until("the host has the new one", lambda: "store.blog" in host.facts())
         assert "dataset blog: a leftover file" in doctor(host)
 
@@ -605,12 +605,12 @@ def test_a_replica_that_starts_just_after_a_restore():
         node = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
         dead, late = (cluster.add(name, free_ports(1)[0], "store", f"join: [127.0.0.1:{node.port}]\n") for name in ("s1", "s2"))
         dead.start()
-        until("a dataset is made", lambda: node.ask("store create", "blog").returncode == 0)
+        until("a dataset is made", lambda: node.cli("store create", "blog").returncode == 0)
         until("both are members", late.start().is_healthy)
         file = cluster.dir / "backup"
-        good(node, "control backup", file)
-        good(node, "store add", "blog", "s2")
-        until("both have a row", lambda: "on 2 of 2" in late.ask("store set", "blog", "ann", "age=33").stdout)
+        run_ok(node, "control backup", file)
+        run_ok(node, "store add", "blog", "s2")
+        until("both have a row", lambda: "on 2 of 2" in late.cli("store set", "blog", "ann", "age=33").stdout)
         for one in node, dead, late:
             one.kill()
         shutil.rmtree(node.data)
@@ -619,15 +619,15 @@ def test_a_replica_that_starts_just_after_a_restore():
         node.start()
         late.start()
         until("it follows", lambda: late.facts().get("epoch") == str(1 + EPOCH))
-        until("nobody has the dataset", lambda: "replicas are offline" in node.ask("store create", "blog").stderr, 60)
+        until("nobody has the dataset", lambda: "replicas are offline" in node.cli("store create", "blog").stderr, 60)
 
 
 def test_a_replica_that_is_added_to_a_corrupt_one():
     with Cluster() as cluster:
         ports = free_ports(2)
         a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
-        until("it has a dataset", lambda: a.ask("store create", "blog").returncode == 0)
-        until("it has a row", lambda: a.ask("store set", "blog", "k", "x:=1").returncode == 0)
+        until("it has a dataset", lambda: a.cli("store create", "blog").returncode == 0)
+        until("it has a row", lambda: a.cli("store set", "blog", "k", "x:=1").returncode == 0)
         a.kill()
         file, = (a.data / "store").glob("blog-*.db")
         file.with_name(f"{file.name}-wal").unlink(missing_ok=True)
@@ -635,9 +635,9 @@ def test_a_replica_that_is_added_to_a_corrupt_one():
         a.start()
         until("it is closed", lambda: "file is corrupt" in a.facts().get("failing dataset blog", ""))
         b = cluster.add("s2", ports[1], "store", f"join: [127.0.0.1:{ports[0]}]\n").start()
-        until("there is another replica", lambda: b.ask("store add", "blog", "s2").returncode == 0)
+        until("there is another replica", lambda: b.cli("store add", "blog", "s2").returncode == 0)
         until("it has a new file", file.exists)
-        assert "no replica" in a.ask("store get", "blog", "k").stderr, "both files are empty, and must not answer"
+        assert "no replica" in a.cli("store get", "blog", "k").stderr, "both files are empty, and must not answer"
         assert "import the backup" in a.facts()["failing dataset blog"]
 
 
@@ -647,13 +647,13 @@ def test_a_replica_that_was_removed_while_it_was_offline():
         ports = free_ports(2)
         a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
         b = cluster.add("s2", ports[1], "store", f"join: [127.0.0.1:{ports[0]}]\n").start()
-        until("both are there", lambda: a.ask("members").stdout.count("alive") == 2)
-        until("they have a dataset", lambda: a.ask("store create", "blog").returncode == 0)
-        until("both have the row", lambda: "2 of 2" in a.ask("store set", "blog", "k", "x:=1").stdout)
+        until("both are there", lambda: a.cli("members").stdout.count("alive") == 2)
+        until("they have a dataset", lambda: a.cli("store create", "blog").returncode == 0)
+        until("both have the row", lambda: "2 of 2" in a.cli("store set", "blog", "k", "x:=1").stdout)
         b.kill()
-        until("it is removed", lambda: a.ask("store remove", "blog", "s2").returncode == 0)
+        until("it is removed", lambda: a.cli("store remove", "blog", "s2").returncode == 0)
         b.start()
-        until("it knows the dataset", lambda: b.ask("store get", "blog", "k").returncode == 0)
+        until("it knows the dataset", lambda: b.cli("store get", "blog", "k").returncode == 0)
         assert "failing dataset blog" not in b.facts()
 
 
@@ -663,11 +663,11 @@ def test_a_dataset_without_its_disk():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
         until("it is ready", node.is_healthy)
-        good(node, "store create", "blog")
-        good(node, "store set", "blog", "ann", "age=33")
+        run_ok(node, "store create", "blog")
+        run_ok(node, "store set", "blog", "ann", "age=33")
         dumps = cluster.dir / "backups/hivemind/store"
         dumps.mkdir(parents=True)
-        (dumps / "blog.gz").write_bytes(gzip.compress(node.ask("store export", "blog").stdout.encode()))
+        (dumps / "blog.gz").write_bytes(gzip.compress(node.cli("store export", "blog").stdout.encode()))
 
         def doctor(at=node):
             script = f"mount -t tmpfs none /var; mkdir /var/backups; mount --bind {cluster.dir}/backups /var/backups; "
@@ -680,29 +680,29 @@ def test_a_dataset_without_its_disk():
         until("it is back", node.is_healthy)
         until("doctor says so", lambda: "dataset blog is empty" in doctor())
         assert "gzip -dc /var/backups/hivemind/store/blog.gz | hivemind store import blog" in doctor()
-        good(node, "store set", "blog", "ann", "age=34")
+        run_ok(node, "store set", "blog", "ann", "age=34")
         node.stop()
         file, = (node.data / "store").glob("blog-*.db")
         file.write_bytes(b"no database" * 1000)
         for _ in range(2):
             node.start()
             until("doctor names the file", lambda: f"blog.gz >/root/rows && mv {file}.damaged* /root && hivemind" in doctor())
-            assert "no replica of dataset blog responds" in node.ask("store get", "blog", "ann").stderr, "it would seem to be empty"
+            assert "no replica of dataset blog responds" in node.cli("store get", "blog", "ann").stderr, "it would seem to be empty"
             node.stop()
         node.start()
         pathlib.Path(f"{file}.damaged").unlink()
-        until("it takes rows again", lambda: node.ask("store set", "blog", "ann", "age=35").returncode == 0)
+        until("it takes rows again", lambda: node.cli("store set", "blog", "ann", "age=35").returncode == 0)
 
         # A dataset is not empty because its present replicas have written none of its rows.
         other = cluster.add("s2", free_ports(1)[0], "store", f"join: [127.0.0.1:{node.port}]\n").start()
-        until("it gets a replica", lambda: node.ask("store add", "blog", "s2").returncode == 0)
+        until("it gets a replica", lambda: node.cli("store add", "blog", "s2").returncode == 0)
         until("it has the rows", lambda: other.facts().get("store.blog") == "ready")
-        until("the first one is removed", lambda: node.ask("store remove", "blog", "c1").returncode == 0)
-        until("it is the only one", lambda: "c1" not in other.ask("store status").stdout)
+        until("the first one is removed", lambda: node.cli("store remove", "blog", "c1").returncode == 0)
+        until("it is the only one", lambda: "c1" not in other.cli("store status").stdout)
         assert "dataset blog" not in doctor(other), doctor(other)
 
         # Nor because the replica that answers waits for its first copy.
         other.stop()
-        good(node, "store add", "blog", "c1")
+        run_ok(node, "store add", "blog", "c1")
         until("it waits", lambda: node.facts().get("store.blog"))
         assert "is empty" not in doctor(), doctor()

@@ -53,31 +53,31 @@ def services(node):
 def test_a_cluster():
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1", "h2"])
-        first = committed(nodes["h1"].ask("announce", "web", "8080"))
-        second = committed(nodes["h2"].ask("announce", "web", "8081", "--vhost", "Web.Example."))
+        first = committed(nodes["h1"].cli("announce", "web", "8080"))
+        second = committed(nodes["h2"].cli("announce", "web", "8081", "--vhost", "Web.Example."))
         assert second > first
         assert services(nodes["c2"]) == [("web", "h1"), ("web", "h2")]
         for arguments in ((), ("--all",)):  # "self" is the node that was asked, whoever answers
-            told = nodes["h1"].json("members", *arguments)["members"]
-            assert [m["name"] for m in told] == [*CONTROLS, "h1", "h2"], told
-            assert [m["name"] for m in told if "self" in m["state"].split(",")] == ["h1"], told
-        kinds = [line.split()[2] for line in nodes["h1"].ask("events").stdout.splitlines()]
+            report = nodes["h1"].json("members", *arguments)["members"]
+            assert [m["name"] for m in report] == [*CONTROLS, "h1", "h2"], report
+            assert [m["name"] for m in report if "self" in m["state"].split(",")] == ["h1"], report
+        kinds = [line.split()[2] for line in nodes["h1"].cli("events").stdout.splitlines()]
         assert kinds[0] == "epoch_raised" and kinds.count("member_joined") == 5, kinds
         # Hosts have names there, and may be asked for; so may services, and a time.
-        told = nodes["h1"].ask("events").stdout
-        assert not re.search(r"[0-9a-f]{32}", told), told
+        report = nodes["h1"].cli("events").stdout
+        assert not re.search(r"[0-9a-f]{32}", report), report
         for filters, expected in ((("--host", "H1"), {"h1"}), (("--service", "web"), {"h1", "h2"}),
                                   (("--since", "1h"), {*CONTROLS, "h1", "h2"}),
                                   (("--since", "2100-01-01"), set())):
-            told = nodes["h1"].ask("events", *filters, "--format", "json").stdout.splitlines()
-            assert {json.loads(line)["host"] for line in told} == expected, (filters, told)
+            report = nodes["h1"].cli("events", *filters, "--format", "json").stdout.splitlines()
+            assert {json.loads(line)["host"] for line in report} == expected, (filters, report)
 
         # Its leader killed, a cluster loses nothing and commits what follows.
         old = nodes["c1"].leader()
         nodes[old].kill()
         rest = [nodes[name] for name in CONTROLS if name != old]
         until("another leads", lambda: rest[0].leader() not in (old, "none", None))
-        committed(nodes["h1"].ask("announce", "api", "9090", "--timeout", "10s"))
+        committed(nodes["h1"].cli("announce", "api", "9090", "--timeout", "10s"))
         assert services(rest[1]) == [("api", "h1"), ("web", "h1"), ("web", "h2")]
 
         # Back with its data it is the same member.
@@ -90,7 +90,7 @@ def test_a_cluster():
         nodes["h1"].start()
         until("h1 is back", nodes["h1"].is_healthy)
         assert services(nodes["c1"]) == [("api", "h1"), ("web", "h1"), ("web", "h2")]
-        done = nodes["h2"].ask("leave")
+        done = nodes["h2"].cli("leave")
         assert committed(done) > second, done.stdout
         assert nodes["h2"].wait() == 0
         until("h2 is gone", lambda: nodes["c1"].members() == ["c1", "c2", "c3", "h1"])
@@ -100,11 +100,11 @@ def test_a_cluster():
 def test_without_quorum():
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1"])
-        committed(nodes["h1"].ask("announce", "web", "8080"))
+        committed(nodes["h1"].cli("announce", "web", "8080"))
         nodes["c2"].kill()
         nodes["c3"].kill()
-        until("c1 is degraded", lambda: nodes["c1"].ask("status").returncode == 5)
-        done = nodes["h1"].ask("announce", "api", "9090", "--timeout", "1s")
+        until("c1 is degraded", lambda: nodes["c1"].cli("status").returncode == 5)
+        done = nodes["h1"].cli("announce", "api", "9090", "--timeout", "1s")
         assert done.returncode == 5 and "sent, but not committed" in done.stdout, (done.stdout,
                                                                                  done.stderr)
         assert nodes["c1"].members() == ["c1", "c2", "c3", "h1"]
@@ -113,10 +113,10 @@ def test_without_quorum():
                            f"join: [127.0.0.1:{nodes['c1'].port}]\n").start()
         why = "the control plane has no quorum, so no node can join"
         until("it is told why", lambda: late.logged(f'reason="{why}"'))
-        told = late.ask("status")
-        assert told.returncode == 1 and f"late: joining; not admitted yet: {why}\n" in told.stdout, told
+        result = late.cli("status")
+        assert result.returncode == 1 and f"late: joining; not admitted yet: {why}\n" in result.stdout, result
         nodes["c2"].start()
-        until("it heals", lambda: nodes["c1"].ask("status").returncode == 0)
+        until("it heals", lambda: nodes["c1"].cli("status").returncode == 0)
         until("late is in", late.is_healthy)
         until("it is committed", lambda: ("api", "h1") in services(nodes["c2"]))
 
@@ -124,7 +124,7 @@ def test_without_quorum():
 def test_a_failed_host():
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1", "h2"])
-        committed(nodes["h2"].ask("announce", "web", "8080"))
+        committed(nodes["h2"].cli("announce", "web", "8080"))
         nodes["h2"].kill()
         until("h2 is removed", lambda: nodes["c1"].members() == ["c1", "c2", "c3", "h1"])
         until("and its service", lambda: services(nodes["c1"]) == [])
@@ -134,53 +134,53 @@ def test_a_refused_virtual_host_costs_none():
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1", "h2"])
         ours, back = nodes["h1"], "vhosts_reserved ours.test deleted"
-        committed(nodes["h2"].ask("announce", "shop", "81", "--vhost", "theirs.test"))
-        committed(ours.ask("announce", "web", "80", "--vhost", "ours.test"))
-        mixed = nodes["h2"].ask("announce", "web", "82", "--vhost", "more.test")
+        committed(nodes["h2"].cli("announce", "shop", "81", "--vhost", "theirs.test"))
+        committed(ours.cli("announce", "web", "80", "--vhost", "ours.test"))
+        mixed = nodes["h2"].cli("announce", "web", "82", "--vhost", "more.test")
         assert "web on h1 has a different virtual host, ours.test" in mixed.stderr, mixed
-        mixed = nodes["h2"].ask("announce", "web", "82", "--vhost", "more.test", "--vhost", "ours.test")
+        mixed = nodes["h2"].cli("announce", "web", "82", "--vhost", "more.test", "--vhost", "ours.test")
         assert "different virtual host" not in mixed.stderr, mixed
-        committed(nodes["h2"].ask("withdraw", "web"))
-        done = ours.ask("announce", "web", "80", "--vhost", "theirs.test")
+        committed(nodes["h2"].cli("withdraw", "web"))
+        done = ours.cli("announce", "web", "80", "--vhost", "theirs.test")
         assert done.returncode == 1 and "earlier virtual hosts are kept" in done.stderr, done
         until("it is kept", lambda: b"ours.test" in (ours.data / "host-announcements").read_bytes())
         ours.kill()
         until("h1 is removed", lambda: "h1" not in nodes["c1"].members())
-        assert back not in nodes["c1"].ask("events").stdout
+        assert back not in nodes["c1"].cli("events").stdout
         ours.start()
-        until("it has it again", lambda: back in nodes["c1"].ask("events").stdout)
+        until("it has it again", lambda: back in nodes["c1"].cli("events").stdout)
 
 
 def test_a_site_stays_its_services():
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1", "h2"])
         other = nodes["h2"]
-        wish = ("announce", "staging", "81", "--vhost", "site.test")
-        committed(nodes["h1"].ask("announce", "shop", "80", "--vhost", "site.test"))
-        done = other.ask(*wish, "--take-over")
+        announcement = ("announce", "staging", "81", "--vhost", "site.test")
+        committed(nodes["h1"].cli("announce", "shop", "80", "--vhost", "site.test"))
+        done = other.cli(*announcement, "--take-over")
         assert done.returncode == 1 and "service shop, which is still announced" in done.stderr, done
         nodes["h1"].kill()
         until("h1 is removed", lambda: "h1" not in nodes["c1"].members())
-        done = other.ask(*wish)
+        done = other.cli(*announcement)
         assert done.returncode == 1 and "`hivemind announce --take-over`" in done.stderr, done
         waits = "site.test is not granted: it belongs to service shop (offline)"
-        assert waits in other.ask("services").stdout
+        assert waits in other.cli("services").stdout
         assert "; hivemind announce staging 0 --vhost 'site.test' --take-over  #" in other.facts()["failing service staging"], other.facts()
-        assert "site.test stays reserved" in other.ask("services", "shop").stderr
+        assert "site.test stays reserved" in other.cli("services", "shop").stderr
         # That host may be an intruder's: a control node lets go of the site.
-        done = other.ask(*wish, "--take-over")
+        done = other.cli(*announcement, "--take-over")
         assert done.returncode == 1 and "affects other nodes" in done.stderr, done
-        assert nodes["c1"].ask("announce", "staging", "0", "--vhost", "site.test", "--take-over").returncode == 0
-        committed(other.ask(*wish, "--take-over"))
-        assert "waits" not in other.ask("services").stdout
+        assert nodes["c1"].cli("announce", "staging", "0", "--vhost", "site.test", "--take-over").returncode == 0
+        committed(other.cli(*announcement, "--take-over"))
+        assert "waits" not in other.cli("services").stdout
         nodes["h1"].start()
         until("the owner waits", lambda: "site.test is not granted: it belongs to service staging" in
-              other.ask("services").stdout)
+              other.cli("services").stdout)
         # Anybody's service may have it; who waits has it at once.
-        assert other.ask("withdraw", "staging").returncode == 0
-        done = nodes["c1"].ask("announce", "shop", "0", "--vhost", "site.test", "--take-over")
+        assert other.cli("withdraw", "staging").returncode == 0
+        done = nodes["c1"].cli("announce", "shop", "0", "--vhost", "site.test", "--take-over")
         assert done.returncode == 0, done
-        assert "waits" not in other.ask("services").stdout
+        assert "waits" not in other.cli("services").stdout
 
 
 def test_refused():
@@ -195,7 +195,7 @@ def test_refused():
         until("it says so", lambda: lost.logged("different cluster key (local key ID "))
         key_id = hivemind("keygen", "-o", other.dir / "another").stdout.split()[-1]
         assert re.search(r"local key ID [0-9a-f]{8}\b", lost.log.read_text()) and len(key_id) == 8
-        assert lost.ask("status").returncode == 1
+        assert lost.cli("status").returncode == 1
         assert lost.stop() == 0
 
         # A taken name.
@@ -204,7 +204,7 @@ def test_refused():
         twin.start()
         until("it is told who has it", lambda: twin.logged(f"in use by the member at 127.0.0.1:{port}"))
         assert one.members() == ["c1"]
-        assert "name C1 is in use by the member" in twin.ask("status").stdout
+        assert "name C1 is in use by the member" in twin.cli("status").stdout
         twin.kill()
 
         # Another cluster with the same key.
@@ -218,7 +218,7 @@ def test_refused():
         founder.start()
         until("it is told of the cluster", lambda: founder.logged("WRONG_CLUSTER"))
         assert one.facts()["cluster"] in founder.log.read_text()
-        assert "data directory belongs to another cluster" in founder.ask("status").stdout
+        assert "data directory belongs to another cluster" in founder.cli("status").stdout
         assert one.members() == ["c1"]
         founder.kill()
 
@@ -240,9 +240,9 @@ def test_a_node_that_hangs_is_not_accused_of_another_key():
         until("it is healthy", first.is_healthy)
         first.signal(signal.SIGSTOP)
         late = cluster.add("b", ports[1], "host", f"join: [127.0.0.1:{ports[0]}]\n").start()
-        told = until("it says why it waits", lambda: (lambda text: text if "but does not respond" in text else None)(
-            late.ask("status").stdout))
-        assert "another key" in told and "is hung" in told, told
+        output = until("it says why it waits", lambda: (lambda text: text if "but does not respond" in text else None)(
+            late.cli("status").stdout))
+        assert "another key" in output and "is hung" in output, output
         first.signal(signal.SIGCONT)
         until("it is let in", late.is_healthy)
 
@@ -279,11 +279,11 @@ def test_started_as_root():
         shutil.chown(cluster.root, "nobody")
         node.start()
         until("it is ready", node.is_healthy)
-        told = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
+        output = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
         user = str(pwd.getpwnam("nobody").pw_uid)
-        assert re.search(r"^Uid:(.*)", told, re.M)[1].split() == [user] * 4, told
-        assert int(re.search(r"^CapEff:(.*)", told, re.M)[1], 16) & ~(1 << 10) == 0, told
-        assert dnsquery.ask(("127.53.0.9", 53), "corp.internal", 6), "no answer at port 53"
+        assert re.search(r"^Uid:(.*)", output, re.M)[1].split() == [user] * 4, output
+        assert int(re.search(r"^CapEff:(.*)", output, re.M)[1], 16) & ~(1 << 10) == 0, output
+        assert dnsquery.lookup(("127.53.0.9", 53), "corp.internal", 6), "no answer at port 53"
         assert node.data.stat().st_uid == int(user)
         assert node.stop() == 0
         node.file.write_text(node.text.replace("user: nobody", "user: no-such-user"))
@@ -328,8 +328,8 @@ def test_sighup():
         assert hivemind("check-config", node.file).returncode == 0
         assert node.stop() == 0
         node.start()
-        until("it commits changes", lambda: node.ask("emit", "app.test").returncode == 0)
-        assert "runs without the control role" in node.ask("status").stdout
+        until("it commits changes", lambda: node.cli("emit", "app.test").returncode == 0)
+        assert "runs without the control role" in node.cli("status").stdout
 
 
 def test_a_log_of_long_ago():
@@ -346,8 +346,8 @@ def test_a_log_of_long_ago():
         host.start()
         until("b is a host", lambda: host.is_healthy() and host.logged("control role removed"))
         last = cluster.add("c", ports[2], "control", join).start()
-        until("c learns", lambda: "learner" in last.ask("members", "--all").stdout)
-        assert first.ask("leave").returncode == 0
+        until("c learns", lambda: "learner" in last.cli("members", "--all").stdout)
+        assert first.cli("leave").returncode == 0
         first.process.wait(0.1)  # `hivemind join` is to start it again
         until("c is the control plane", lambda: last.is_healthy() and last.members() == ["b", "c"])
         assert host.stop() == 0
@@ -364,7 +364,7 @@ def test_one_after_a_crash():
         until("it is ready", node.is_healthy)
         last = 0
         for port in range(8001, 8006):
-            last = committed(node.ask("announce", "web", port))
+            last = committed(node.cli("announce", "web", port))
             node.kill()
             node.start()
             until("it is back", node.is_healthy, DEADLINE_S)
@@ -374,11 +374,11 @@ def test_one_after_a_crash():
 
 def test_no_reply():
     with Cluster() as cluster:
-        port, own, other, alone, closed, last, nobody = free_ports(7)
+        port, own, other, alone, closed, last, unused_port = free_ports(7)
         began = time.monotonic()
-        lost = cluster.add("lost", own, "host", f'join: ["127.0.0.1:{port}", "127.0.0.1:{nobody}"]\n').start()
+        lost = cluster.add("lost", own, "host", f'join: ["127.0.0.1:{port}", "127.0.0.1:{unused_port}"]\n').start()
         until("it says whom it misses", lambda: lost.logged(f'"peer unreachable" addr=127.0.0.1:{port}'))
-        with socket.create_server(("127.0.0.1", nobody)) as server:
+        with socket.create_server(("127.0.0.1", unused_port)) as server:
             server.settimeout(DEADLINE_S)
             server.accept()[0].close()  # it asks both again
         nameless = cluster.add("nameless", other, "host", "join: [no-such-host.invalid]\n").start()
@@ -388,19 +388,19 @@ def test_no_reply():
         one = cluster.add("c1", port, "control", "control: {bootstrap: true}\n").start()
         until("it is let in", lambda: one.is_healthy() and one.members() == ["c1", "lost"])
         assert lost.stop() == 0 and nameless.stop() == 0
-        told = lost.log.read_text().count(f'"peer unreachable" addr=127.0.0.1:{port}')
-        assert told <= 1 + (time.monotonic() - began) / 10, "more than every ten seconds"
+        message_count = lost.log.read_text().count(f'"peer unreachable" addr=127.0.0.1:{port}')
+        assert message_count <= 1 + (time.monotonic() - began) / 10, "more than every ten seconds"
 
         # Nobody is named, or one who lets nobody in.
         lonely = cluster.add("lonely", alone, "host").start()
         until("it says what is missing", lambda: "lonely: joining; not admitted yet: list a member "
-              "under `join`" in lonely.ask("status").stdout)
+              "under `join`" in lonely.cli("status").stdout)
         quiet = cluster.add("quiet", closed, "host",
                             f'join: ["127.0.0.1:{port}"]\nserve_joins: false\n').start()
         until("quiet is a member", quiet.is_healthy)
         guest = cluster.add("guest", last, "host", f'join: ["127.0.0.1:{closed}"]\n').start()
         until("it is told who does not", lambda: f"quiet at 127.0.0.1:{closed} "
-              "does not serve joins" in guest.ask("status").stdout)
+              "does not serve joins" in guest.cli("status").stdout)
 
 
 def test_ipv6_and_names():
@@ -414,7 +414,7 @@ def test_ipv6_and_names():
         host.file.write_text(host.text.replace(f"127.0.0.1:{two}", f'"[::1]:{two}"'))
         host.start()
         until("h1 is ready", host.is_healthy)
-        done = host.ask("announce", "web", "80")
+        done = host.cli("announce", "web", "80")
         assert committed(done) and "web [::1]:80 " in done.stdout, done.stdout
 
     with Cluster() as cluster:
@@ -429,14 +429,14 @@ def test_a_restart_withdraws_nothing():
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1"])
         host, control = nodes["h1"], nodes["c1"]
-        assert host.ask("announce", "web", "80").returncode == 0
-        assert host.ask("announce", "api", "81", "--ttl", "1h").returncode == 0
+        assert host.cli("announce", "web", "80").returncode == 0
+        assert host.cli("announce", "api", "81", "--ttl", "1h").returncode == 0
         for _ in range(2):
             assert host.stop() == 0
             host.start()
             until("it is back", lambda: host.is_healthy() and host.facts().get("services", "").startswith("2 ("))
             assert [one["service"] for one in control.json("services")] == ["web", "api"]
-        assert host.ask("withdraw", "api").returncode == 0
+        assert host.cli("withdraw", "api").returncode == 0
         assert host.stop() == 0
         host.start()
         until("it is back once more", host.is_healthy)
@@ -452,7 +452,7 @@ def test_a_restart_grace_of_its_own():
         host.file.write_text("restart_grace: 1s\n" + host.text)
         host.start()
         until("it is back", host.is_healthy)
-        assert not re.search("member_(failed|stopped)", nodes["c1"].ask("events").stdout)
+        assert not re.search("member_(failed|stopped)", nodes["c1"].cli("events").stdout)
         start = time.monotonic()
         assert host.stop() == 0
         until("it is removed", lambda: nodes["c1"].members() == CONTROLS)
@@ -483,7 +483,7 @@ def test_moved():
         until("it votes there", lambda: [v["match"] for v in nodes["c1"].json("control status")["nodes"]
                                          if v["addr"] == f"127.0.0.1:{port}"] > [0])
         until("and is well", voter.is_healthy)
-        kinds = [line.split()[2] for line in nodes["c1"].ask("events").stdout.splitlines()]
+        kinds = [line.split()[2] for line in nodes["c1"].cli("events").stdout.splitlines()]
         assert kinds.count("member_joined") == 4 and kinds.count("member_changed") == 2, kinds
         assert "member_failed" not in kinds and "member_stopped" not in kinds, kinds
 
@@ -502,7 +502,7 @@ def test_a_copied_control_node():
             copy.file.write_text(copy.text.replace(f"name: {copy.name}", f"name: {name}"))
             copy.start()
             until("it says that it is a copy", lambda copy=copy, name=name:
-                  f"already running at 127.0.0.1:{nodes[name].port}" in copy.ask("status").stdout)
+                  f"already running at 127.0.0.1:{nodes[name].port}" in copy.cli("status").stdout)
             assert copy.facts()["joining.obstacle"] == "copy"
             copy.kill()
         assert nodes["c1"].leader() == leader
@@ -523,10 +523,10 @@ def test_the_only_control_node_is_copied():
         copy.file.write_text(copy.text.replace("name: copy", "name: c1"))
         copy.start()
         until("it says that it is a copy", lambda:
-              f"already running at 127.0.0.1:{port}" in copy.ask("status").stdout)
+              f"already running at 127.0.0.1:{port}" in copy.cli("status").stdout)
         assert copy.facts()["joining.obstacle"] == "copy"
-        assert host.ask("announce", "web", 80, "--timeout", "10s").returncode == 0
-        assert "web" in node.ask("services").stdout and "web" not in copy.ask("services").stdout
+        assert host.cli("announce", "web", 80, "--timeout", "10s").returncode == 0
+        assert "web" in node.cli("services").stdout and "web" not in copy.cli("services").stdout
         copy.kill()
         node.kill()
         copy.start()
@@ -538,7 +538,7 @@ def test_all_have_moved():
     """Another router, other addresses: no control node is where its log has it."""
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1"])
-        created = nodes["c1"].ask("log create", "orders")
+        created = nodes["c1"].cli("log create", "orders")
         assert created.returncode == 0, created
         ports = free_ports(3)
         join = ", ".join(f'"127.0.0.1:{port}"' for port in ports)
@@ -554,8 +554,8 @@ def test_all_have_moved():
         until("all have their new address", lambda: [
             m["addr"] for m in nodes["c1"].json("members", "--all")["members"]][:3] ==
             [f"127.0.0.1:{port}" for port in ports])
-        committed(nodes["h1"].ask("announce", "web", "8080", "--timeout", "10s"))
-        appended = nodes["h1"].ask("log append", "orders", "one", "--timeout", "10s")
+        committed(nodes["h1"].cli("announce", "web", "8080", "--timeout", "10s"))
+        appended = nodes["h1"].cli("log append", "orders", "one", "--timeout", "10s")
         assert appended.returncode == 0, appended
 
 
@@ -597,18 +597,18 @@ def test_follow():
                                      "--from", str(newest + 1), "--format", "json"],
                                     stdout=subprocess.PIPE, text=True, env=ENVIRONMENT)
         try:
-            index = committed(node.ask("announce", "web", "8080"))
+            index = committed(node.cli("announce", "web", "8080"))
             event = json.loads(follower.stdout.readline())
             assert event["index"] == index and event["kind"] == "host_changed", event
-            drained = node.ask("drain")
+            drained = node.cli("drain")
             committed(drained)
             assert drained.stdout.startswith("all services drained, committed (log index "), drained.stdout
-            assert "draining" in node.ask("services", "web").stdout
-            committed(node.ask("undrain", "web"))
-            withdrawn = node.ask("withdraw", "web", "8080")
+            assert "draining" in node.cli("services", "web").stdout
+            committed(node.cli("undrain", "web"))
+            withdrawn = node.cli("withdraw", "web", "8080")
             committed(withdrawn)
             assert " withdrawn, committed (log index " in withdrawn.stdout, withdrawn.stdout
-            assert node.ask("withdraw", "web").returncode == 3
+            assert node.cli("withdraw", "web").returncode == 3
             assert [json.loads(follower.stdout.readline())["index"] for _ in range(3)] == \
                 [index + 1, index + 2, index + 3]
         finally:
@@ -640,18 +640,18 @@ def test_a_corrupt_journal():
         node.start()
         until("it is ready", node.is_healthy)
         for port in range(1, 6):
-            committed(node.ask("announce", "web", port))
+            committed(node.cli("announce", "web", port))
         assert node.stop() == 0
         journal = sorted(node.data.glob("journal-*"))[0]
-        whole = journal.read_bytes()
-        at = whole.index(b"web")
-        journal.write_bytes(whole[:at] + b"bew" + whole[at + 3:])
+        original = journal.read_bytes()
+        at = original.index(b"web")
+        journal.write_bytes(original[:at] + b"bew" + original[at + 3:])
         damaged = journal.read_bytes()
         done = hivemind("run", "-c", node.file)
         assert done.returncode == 1, done
         assert journal.name in done.stderr and re.search(r"\d{2,}", done.stderr), done.stderr
         assert journal.read_bytes() == damaged
-        journal.write_bytes(whole)
+        journal.write_bytes(original)
         node.start()
         until("it is back", node.is_healthy)
         assert len(node.json("services")) == 5
@@ -665,6 +665,6 @@ def test_report_over_a_restart():
         dns.stop()
         with subprocess.Popen([HIVEMIND, "announce", "web", "80", "--socket", host.socket, "--timeout", "10s"],
                               env=ENVIRONMENT, stdout=subprocess.DEVNULL) as announce:
-            until("it is committed", lambda: "web" in cluster.nodes["c1"].ask("services").stdout)
+            until("it is committed", lambda: "web" in cluster.nodes["c1"].cli("services").stdout)
             dns.start()
             assert announce.wait() == 0

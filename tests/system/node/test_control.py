@@ -23,13 +23,13 @@ def control_plane(cluster, count=3, text="", after="", roles="control"):
 
 
 def voters(node):
-    told = node.json("control status")
-    return sum(one["voter"] for one in told["nodes"]) if told else 0
+    report = node.json("control status")
+    return sum(one["voter"] for one in report["nodes"]) if report else 0
 
 
 def by_name(node, *arguments):
-    told = node.json("control status", *arguments)
-    return {one["name"]: one for one in told["nodes"]} if told else {}
+    report = node.json("control status", *arguments)
+    return {one["name"]: one for one in report["nodes"]} if report else {}
 
 
 def restart_in_turn(nodes):
@@ -69,7 +69,7 @@ def test_a_planned_stop_while_the_control_plane_is_restarted():
             for host in hosts[:2]:
                 host.start()
                 until("it is back", host.is_healthy)
-        assert not re.search("member_(failed|stopped)", nodes[0].ask("events").stdout)
+        assert not re.search("member_(failed|stopped)", nodes[0].cli("events").stdout)
         hosts[2].kill()  # this one announces nothing, and has been heard since the restart
         until("it is removed long before 30 s", lambda: "h2" not in nodes[0].members(), 10)
 
@@ -77,14 +77,14 @@ def test_a_planned_stop_while_the_control_plane_is_restarted():
 def test_status():
     with Cluster() as cluster:
         nodes, _ = control_plane(cluster)
-        told = until("nobody lacks anything", lambda: (lambda t: t if t and all(
+        report = until("nobody lacks anything", lambda: (lambda t: t if t and all(
             one["lag"] == 0 for one in t["nodes"]) else None)(nodes[1].json("control status")))
-        assert told["status"] == "OK" and told["disk"] == "ok", told
-        assert told["journal_bytes"] > 0 and told["sync_p99_us"] >= told["sync_p50_us"] > 0, told
-        leader = [one["name"] for one in told["nodes"] if one["state"] == "leader"]
-        assert leader == [told["reported_by"]], told
-        assert told["applied"] == told["commit"] <= told["last"] and told["epoch"] == 1, told
-        table = nodes[2].ask("control status")
+        assert report["status"] == "OK" and report["disk"] == "ok", report
+        assert report["journal_bytes"] > 0 and report["sync_p99_us"] >= report["sync_p50_us"] > 0, report
+        leader = [one["name"] for one in report["nodes"] if one["state"] == "leader"]
+        assert leader == [report["reported_by"]], report
+        assert report["applied"] == report["commit"] <= report["last"] and report["epoch"] == 1, report
+        table = nodes[2].cli("control status")
         assert table.returncode == 0 and "LAG" in table.stdout and leader[0] in table.stdout, table
 
         # A follower knows itself only; what it says of others is that it does not know.
@@ -99,9 +99,9 @@ def test_status():
               lambda: by_name(first).get(follower.name, {}).get("state") in ("unreachable", None))
         second = next(node for node in nodes if node not in (first, follower))
         second.kill()
-        until("degraded", lambda: first.ask("control status").returncode == 5)
-        assert "no quorum" in first.ask("control status").stdout
-        wrong = first.ask("control statsu")
+        until("degraded", lambda: first.cli("control status").returncode == 5)
+        assert "no quorum" in first.cli("control status").stdout
+        wrong = first.cli("control statsu")
         assert wrong.returncode == 2 and "did you mean 'status'" in wrong.stderr, wrong
 
 
@@ -117,41 +117,41 @@ def test_doctor_counts_voters():
             until(f"{node.name} is healthy", node.is_healthy)
             return node
 
-        def told(kind="findings"):
+        def reported(kind="findings"):
             """What the doctor of the first node says of the voters."""
             done = hivemind("doctor", "-c", first.file, "--format", "json")
-            said = json.loads(done.stdout)
-            assert done.returncode == bool(said["findings"]), done
-            return " ".join(one["what"] for one in said[kind] if one["check"] == "voters")
+            report = json.loads(done.stdout)
+            assert done.returncode == bool(report["findings"]), done
+            return " ".join(one["what"] for one in report[kind] if one["check"] == "voters")
 
         first = start(1)
-        until("one may be wanted", lambda: "c1 is the only control node" in told("notes"))
-        assert not told() and "note: voters: c1 " in hivemind("doctor", "-c", first.file).stdout
-        assert "control plane: removing it" in first.ask("leave").stderr, "the package of a machine that is alone can be removed"
+        until("one may be wanted", lambda: "c1 is the only control node" in reported("notes"))
+        assert not reported() and "note: voters: c1 " in hivemind("doctor", "-c", first.file).stdout
+        assert "control plane: removing it" in first.cli("leave").stderr, "the package of a machine that is alone can be removed"
         host = cluster.add("h1", port, "host", f"join: [127.0.0.1:{port}]\n", host="127.0.0.9").start()
         until("the host is in it", host.is_healthy)
-        refusal = first.ask("leave").stderr
+        refusal = first.cli("leave").stderr
         assert "on no other machine" in refusal, "debian/hivemind.prerm refuses by that to end a cluster of others"
         assert "h1 (127.0.0.9)" in refusal, f"the refusal must name the remaining node: {refusal}"
         second = start(2)
-        until("two are no better", lambda: "only 1 of the 2 control nodes is a voter" in told("notes"))
-        assert not told()
+        until("two are no better", lambda: "only 1 of the 2 control nodes is a voter" in reported("notes"))
+        assert not reported()
         third = start(3)
         until("all vote", lambda: voters(first) == 3)
-        until("three are enough", lambda: not told() + told("notes"))
+        until("three are enough", lambda: not reported() + reported("notes"))
 
         for node in second, third:
             node.signal(signal.SIGSTOP)
-        until("they hang", lambda: told().count("accepts connections, but does not participate") == 2)
+        until("they hang", lambda: reported().count("accepts connections, but does not participate") == 2)
         for node in second, third:
             node.signal(signal.SIGCONT)
-        until("they go on", lambda: not told())
+        until("they go on", lambda: not reported())
 
         third.kill()
-        until("a lost voter is named", lambda: "control node c3 (127.0.0.3:" in told())
-        assert "no quorum" not in told()
+        until("a lost voter is named", lambda: "control node c3 (127.0.0.3:" in reported())
+        assert "no quorum" not in reported()
         second.kill()
-        lost = until("the quorum is lost", lambda: (lambda t: t if "has no quorum" in t else "")(told()))
+        lost = until("the quorum is lost", lambda: (lambda t: t if "has no quorum" in t else "")(reported()))
         assert all(part in lost for part in ("c2 (127.0.0.2:", "c3 (127.0.0.3:", "control recover")), lost
 
 
@@ -168,7 +168,7 @@ def test_a_moved_voter_learns_why_it_is_refused():
         until("another node has its name", taker.is_healthy)
         lost.file.write_text(lost.text.replace(f":{lost.port}", f":{new_port}"))
         lost.start()
-        until("status says so", lambda: "has revoked the key of this node" in lost.ask("status").stdout)
+        until("status says so", lambda: "has revoked the key of this node" in lost.cli("status").stdout)
         until("a control node confirms the revocation", lambda: "joining.revoked" in lost.facts())
 
 
@@ -185,15 +185,15 @@ def test_a_learner_alone_serves_its_changes():
         host = cluster.add("h1", ports[3], "host", f"join: [127.0.0.1:{ports[0]}]\nserve_joins: false\n").start()
         until("the host is in", host.is_healthy)
         first.kill()
-        until("no quorum", lambda: second.ask("status").returncode == 5)
+        until("no quorum", lambda: second.cli("status").returncode == 5)
         end = time.monotonic() + 8  # it began to join again after three seconds
         while time.monotonic() < end:
-            assert second.ask("status").returncode == 5, second.ask("status").stdout
+            assert second.cli("status").returncode == 5, second.cli("status").stdout
             time.sleep(0.2)
-        done = second.ask("announce", "web", "80", "--timeout", "1s")
+        done = second.cli("announce", "web", "80", "--timeout", "1s")
         assert done.returncode == 5 and "dns 1/1" in done.stdout, done
         assert second.json("services", "web")
-        second.ask("withdraw", "web", "--timeout", "1s")
+        second.cli("withdraw", "web", "--timeout", "1s")
         until("it is withdrawn", lambda: not second.json("services", "web"))
 
 
@@ -209,10 +209,10 @@ def test_exit_codes_while_a_dns_server_is_down():
         assert host.json("announce", "shop", "81", "--vhost", "shop.home.arpa")["status"] == "OK"
         assert server.stop() == 0
         for command, code in ("announce web 80", 0), ("drain web", 1), ("undrain web", 0), ("withdraw web", 1):
-            done = host.ask(command, "--timeout", "1s")
+            done = host.cli(command, "--timeout", "1s")
             assert done.returncode == code and "dns 0/1" in done.stdout and "d1" in done.stderr, (command, done)
         assert host.json("announce", "web", "80", "--timeout", "1s")["status"] == "TIMEOUT"
-        done = host.ask("announce", "thief", "82", "--vhost", "shop.home.arpa", "--timeout", "1s")
+        done = host.cli("announce", "thief", "82", "--vhost", "shop.home.arpa", "--timeout", "1s")
         assert done.returncode == 1 and "shop.home.arpa" in done.stderr, done
 
 
@@ -223,16 +223,16 @@ def test_before_there_is_a_cluster():
         join = f"join: [127.0.0.1:{ports[2]}]\n"
         first = cluster.add("c1", ports[0], "control", f"{join}control: {{bootstrap: true}}\n").start()
         second = cluster.add("c2", ports[1], "control", join).start()
-        told = (f"no cluster yet: bootstrapping requires 2 of the 2 control nodes listed under `join`, "
-                f"and 1 is reachable; missing: 127.0.0.1:{ports[2]}")
+        expected = (f"no cluster yet: bootstrapping requires 2 of the 2 control nodes listed under `join`, "
+                    f"and 1 is reachable; missing: 127.0.0.1:{ports[2]}")
         closed = f"no cluster yet: no other control node responds. Check that the other nodes are running and that no firewall blocks UDP or TCP port {ports[1]}"
-        for node, told in (first, told), (second, closed):
-            until(told, lambda n=node, told=told: f"{n.name}: {told}" in n.ask("status").stdout)
-            said = node.ask("members")
-            assert said.returncode == 1 and f"{node.name} is not a cluster member yet" in said.stderr, said
-            said = node.ask("control status")
-            assert said.returncode == 5, said
-            assert told in said.stdout, said
+        for node, expected in (first, expected), (second, closed):
+            until(expected, lambda n=node, expected=expected: f"{n.name}: {expected}" in n.cli("status").stdout)
+            result = node.cli("members")
+            assert result.returncode == 1 and f"{node.name} is not a cluster member yet" in result.stderr, result
+            result = node.cli("control status")
+            assert result.returncode == 5, result
+            assert expected in result.stdout, result
 
 
 def test_one_file_for_all():
@@ -247,15 +247,15 @@ def test_one_file_for_all():
             systemd.settimeout(DEADLINE_S)
             nodes[0].start({"NOTIFY_SOCKET": str(cluster.dir / "notify")})
             assert b"READY=1\nSTATUS=no cluster yet" in systemd.recv(1000)
-        assert nodes[0].ask("status").returncode == 1
-        asked = nodes[0].ask("control bootstrap")  # without a terminal: no
-        assert asked.returncode == 1 and "nothing was changed" in asked.stderr, asked
+        assert nodes[0].cli("status").returncode == 1
+        attempt = nodes[0].cli("control bootstrap")  # without a terminal: no
+        assert attempt.returncode == 1 and "nothing was changed" in attempt.stderr, attempt
         for node in nodes[1:]:
             node.start()
         for node in nodes:
             until("all are in one cluster", lambda n=node: n.members() == ["c1", "c2", "c3"])
-        asked = nodes[2].ask("control bootstrap", "--yes")
-        assert asked.returncode == 1 and "is or was a member" in asked.stderr, asked
+        attempt = nodes[2].cli("control bootstrap", "--yes")
+        assert attempt.returncode == 1 and "is or was a member" in attempt.stderr, attempt
 
 
 def test_manual_bootstrap():
@@ -263,8 +263,8 @@ def test_manual_bootstrap():
         ports = free_ports(3)
         join = f"join: [{', '.join(f'127.0.0.1:{port}' for port in ports)}]\n"
         first = cluster.add("c1", ports[0], "control", join).start()
-        until("it waits", lambda: "no cluster yet" in first.ask("status").stdout)
-        done = first.ask("control bootstrap", "--yes")
+        until("it waits", lambda: "no cluster yet" in first.cli("status").stdout)
+        done = first.cli("control bootstrap", "--yes")
         assert done.returncode == 0 and done.stdout.startswith("the node is bootstrapping"), done
         until("it is healthy", first.is_healthy)
         second = cluster.add("c2", ports[1], "control", join + "control: {bootstrap: true}\n").start()

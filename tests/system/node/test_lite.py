@@ -39,7 +39,7 @@ class Lite:
         if kind:
             print(f"---- {self.log.name}\n{self.log.read_text()}")
 
-    def said(self, text):
+    def logged(self, text):
         return self.log.exists() and text in self.log.read_text()
 
     def stop(self):
@@ -63,7 +63,7 @@ class Answering(Cluster):
                      ).start()
         for node in self.nodes.values():
             until(f"{node.name} is there", node.is_healthy)
-        secure.done(self.nodes["c1"], "allow", "--all", "lite")
+        secure.run_ok(self.nodes["c1"], "allow", "--all", "lite")
 
     def answer(self, server, name):
         try:
@@ -77,8 +77,8 @@ class Answering(Cluster):
                   lambda s=server: self.answer(s, name) == want, seconds)
 
     def lease_holder(self, service):
-        told = self.nodes["c1"].json("services", service)
-        found = [one["reason"] for one in told or []]
+        report = self.nodes["c1"].json("services", service)
+        found = [one["reason"] for one in report or []]
         return found[0].rsplit(" ", 1)[1] if found else None
 
 
@@ -93,7 +93,7 @@ def test_registration_and_deregistration():
             cluster.answers("cam.host", HERE)
             cluster.answers("cam", HERE)  # its virtual host
             until("it says that it is committed",
-                  lambda: lite.said("registered through") and "committed yet" not in
+                  lambda: lite.logged("registered through") and "committed yet" not in
                   lite.log.read_text().strip().split("\n")[-1])
             holder = until("a node holds the lease", lambda: cluster.lease_holder("video"))
             assert holder in ("d1", "d2")
@@ -103,22 +103,22 @@ def test_registration_and_deregistration():
             with Lite(cluster, "CAM", "--join", cluster.join, "--service", "other:1", "--once",
                       device="b") as other:
                 assert other.process.wait(20) == 1
-                assert other.said("name CAM is in use by the lite client at 127.0.0.1:"), \
+                assert other.logged("name CAM is in use by the lite client at 127.0.0.1:"), \
                     other.log.read_text()
             with Lite(cluster, "d1", "--join", cluster.join, "--service", "other:1",
                       "--once") as other:
                 assert other.process.wait(20) == 1
-                assert other.said("name d1 is reserved for a node"), other.log.read_text()
+                assert other.logged("name d1 is reserved for a node"), other.log.read_text()
             taken = cluster.add("cam", free_ports(1)[0], "host", f"join: [{cluster.join}]\n").start()
             until("a member of that name is refused",
                   lambda: taken.logged("name cam belongs to a lite client"))
             taken.kill()
             del cluster.nodes["cam"]
-            assert lite.stop() == 0 and lite.said("cam is withdrawn")
+            assert lite.stop() == 0 and lite.logged("cam is withdrawn")
         for name in ("video", "cam.host", "cam"):
             cluster.answers(name, set())
-        told = cluster.nodes["c1"].ask("events").stdout
-        assert "lite_kept" in told and "withdrew" in told, told
+        output = cluster.nodes["c1"].cli("events").stdout
+        assert "lite_kept" in output and "withdrew" in output, output
 
 
 def test_two_of_one_lite_client():
@@ -133,17 +133,17 @@ def test_two_of_one_lite_client():
         with start("first", "first") as first:
             cluster.answers("first", HERE)
             with start("second", "second") as second:
-                until("the second is told", lambda: second.said("rejected by") and second.said(
+                until("the second is told", lambda: second.logged("rejected by") and second.logged(
                     "name cam is in use by another hivemind-lite with the same identity at 127.0.0.1:"))
                 cluster.answers("second", set())
                 cluster.answers("first", HERE)
                 assert second.stop() == 0
-            assert cluster.answer("d1", "first") == HERE and not first.said("rejected by")
+            assert cluster.answer("d1", "first") == HERE and not first.logged("rejected by")
             first.process.kill()
             with start("third", "third") as third:
                 cluster.answers("third", HERE)
                 cluster.answers("first", set())
-                assert not third.said("rejected by")
+                assert not third.logged("rejected by")
 
 
 def test_silence_ends_it():
@@ -154,9 +154,9 @@ def test_silence_ends_it():
             start = time.monotonic()
             cluster.answers("video", set())
             assert 1.5 < time.monotonic() - start < 15
-            until("the log says so", lambda: "timed out" in cluster.nodes["c1"].ask("events").stdout)
+            until("the log says so", lambda: "timed out" in cluster.nodes["c1"].cli("events").stdout)
             until("it is told as down, for nobody withdrew it",
-                  lambda: 'hivemind_service_down{service="video"} 1' in cluster.nodes["c1"].ask("metrics").stdout)
+                  lambda: 'hivemind_service_down{service="video"} 1' in cluster.nodes["c1"].cli("metrics").stdout)
         # The same device comes back under its name, whatever it was before.
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080"):
             cluster.answers("video", HERE)
@@ -179,7 +179,7 @@ def test_a_lite_client_outlives_its_lease_holder():
             end = time.monotonic() + 4  # longer than the lease that the first one had
             until("the lease of old is over", lambda: moved() and time.monotonic() > end)
             assert outages == 0
-            assert lite.said("registered through")
+            assert lite.logged("registered through")
             # And when it dies later, the new lease holder notices.
             lite.process.kill()
             cluster.answers("video", set(), servers=(other,))
@@ -212,8 +212,8 @@ def test_the_brake_holds_for_many():
                 device.process.send_signal(signal.SIGSTOP)
             until("the brake holds", lambda: cluster.nodes["c1"].facts()["removal_brake.hosts"] == "3")
             cluster.answers("video", every)
-            told = {one["host"]: one["reason"] for one in cluster.nodes["d1"].json("services", "video")}
-            assert "removal brake" in told["cam2"] and "brake" not in told["cam1"], told
+            report = {one["host"]: one["reason"] for one in cluster.nodes["d1"].json("services", "video")}
+            assert "removal brake" in report["cam2"] and "brake" not in report["cam1"], report
             devices[1].process.send_signal(signal.SIGCONT)
             until("one is back", lambda: cluster.nodes["c1"].facts()["removal_brake.hosts"] == "2")
             devices[2].process.send_signal(signal.SIGCONT)
@@ -239,7 +239,7 @@ def test_deregistration_works_without_a_quorum():
             with Lite(cluster, "cam", "--join", f"127.0.0.1:{port}", "--service",
                       "video:8080") as again:
                 cluster.answers("video", HERE)  # back, by the push alone
-                assert again.said("not committed yet")
+                assert again.logged("not committed yet")
 
 
 def test_without_quorum_a_new_one_waits():
@@ -247,10 +247,10 @@ def test_without_quorum_a_new_one_waits():
         cluster.nodes["c1"].kill()
         with Lite(cluster, "cam", "--join", f"127.0.0.1:{cluster.nodes['d1'].port}", "--service",
                   "video:8080") as lite:
-            until("it says that it is not served", lambda: lite.said("is not served until"))
-            assert cluster.answer("d1", "video") == set() and not lite.said("and served")
+            until("it says that it is not served", lambda: lite.logged("is not served until"))
+            assert cluster.answer("d1", "video") == set() and not lite.logged("and served")
             cluster.nodes["c1"].start()
-            until("it says that it is", lambda: lite.said("and served"))
+            until("it says that it is", lambda: lite.logged("and served"))
             cluster.answers("video", HERE)
             assert lite.log.read_text().count("not served") == 1, lite.log.read_text()
 
@@ -262,7 +262,7 @@ def test_refusals_are_explained():
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080", "--once",
                   key=wrong) as lite:
             assert lite.process.wait(30) == 4
-            assert lite.said(f"no response from {cluster.join}"), lite.log.read_text()
+            assert lite.logged(f"no response from {cluster.join}"), lite.log.read_text()
         unused = free_ports(1)[0]
         with Lite(cluster, "cam", "--join", f"127.0.0.1:{unused}", "--service", "video:8080",
                   "--once") as lite:
@@ -277,7 +277,7 @@ def test_a_refused_virtual_host_is_reported():
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080", "--vhost",
                   "cam.example") as lite:
             until("it says so",
-                  lambda: lite.said(f"cam.example is outside vhosts_allow ({ZONE})"))
+                  lambda: lite.logged(f"cam.example is outside vhosts_allow ({ZONE})"))
             cluster.answers("video", HERE)
 
 
@@ -298,7 +298,7 @@ def test_lite_clients_need_authorization():
             return words
 
         with device("Cam", "1", "video") as first:
-            secure.done(c1, "allow", *await_refusal(first, "Cam", "video"))
+            secure.run_ok(c1, "allow", *await_refusal(first, "Cam", "video"))
             until("it is served", lambda: is_served(dns, "video"))
             assert first.stop() == 0
         key_file = cluster.dir / "lite-keys" / ("1" * 32)
@@ -308,17 +308,17 @@ def test_lite_clients_need_authorization():
         with device("Cam", "1", "again") as first:
             until("the authorization has lasted", lambda: is_served(dns, "again"))
             first.log.write_text("")
-            assert "Revoked lite client cam" in secure.done(c1, "revoke", "cam")
+            assert "Revoked lite client cam" in secure.run_ok(c1, "revoke", "cam")
             until("it is removed", lambda: not is_served(dns, "again"))
             await_refusal(first, "Cam", "again")
         key_file.write_text("corrupt")
         with device("Cam", "1", "again") as first:
-            assert first.process.wait(20) == 1 and first.said("--private-key") and key_file.read_text() == "corrupt"
+            assert first.process.wait(20) == 1 and first.logged("--private-key") and key_file.read_text() == "corrupt"
 
-        secure.done(c1, "allow", "--all", "lite")
+        secure.run_ok(c1, "allow", "--all", "lite")
         with device("lamp", "3", "light") as lamp:
             until("any device is served", lambda: is_served(dns, "light"))
-            secure.done(c1, "allow", "--all", "--undo", "lite")
+            secure.run_ok(c1, "allow", "--all", "--undo", "lite")
             assert lamp.stop() == 0
         with device("lamp", "3", "glow"), device("fan", "4", "wind") as fan:
             until("the registered device stays authorized", lambda: is_served(dns, "glow"))
@@ -331,7 +331,7 @@ def test_names_are_looked_up():
         with Lite(cluster, "cam", "--join", "member.invalid", "--service", "video:8080",
                   "--once") as lite:
             assert lite.process.wait(30) == 4
-            assert lite.said("cannot resolve any --join address: member.invalid ("), lite.log.read_text()
+            assert lite.logged("cannot resolve any --join address: member.invalid ("), lite.log.read_text()
         with Lite(cluster, "cam", "--join", f"localhost:{port}", "--service", "video:8080"):
             cluster.answers("video", HERE)
 
@@ -346,36 +346,36 @@ def test_names_are_looked_up_again():
         mount = f"mount --bind {hosts} /etc/hosts"
         with Lite(cluster, "dog", "--join", f"member.invalid:{port}", "--service", "bark:8080",
                   prefix=["unshare", "-m", "sh", "-c", f'{mount} && exec "$@"', "sh"]) as lite:
-            until("it finds nobody", lambda: lite.said("cannot resolve any --join address: member.invalid"))
+            until("it finds nobody", lambda: lite.logged("cannot resolve any --join address: member.invalid"))
             hosts.write_text("127.0.0.1 member.invalid\n")
             cluster.answers("bark", HERE)
 
 
 def test_the_command_line():
-    for arguments, said in (([], "--join HOST[:PORT] is required"),
-                            (["--join", "127.0.0.1"], "--service NAME:PORT is required"),
-                            (["--join", "no where"], "'no where' is not a valid address"),
-                            (["--join", "10.0.0.300"], "'10.0.0.300' is not a valid address"),
-                            (["--join", "a:0"], "'a:0' is not a valid address"),
-                            (["--join", "a:9610x"], "'a:9610x' is not a valid address"),
-                            (["--join", "a..b"], "'a..b' is not a valid address"),
-                            (["--service", "web"], "'web' is not NAME:PORT"),
-                            (["--service", "web:0"], "'web:0' is not NAME:PORT"),
-                            (["--service", "a" * 64 + ":1"], "at most 63"),
-                            (["--address", "0.0.0.0"], "0.0.0.0 is not a unicast address"),
-                            (["--address", "ff02::1"], "ff02::1 is not a unicast address"),
-                            (["--vhost", "a.b"], "must follow the --service"),
-                            (["--service", "web:1", "--vhost", "a b"], "'a b' is not a valid domain name"),
-                            (["--interval", "0.2"], "from 1 to 3600 seconds, not '0.2'"),
-                            (["--name", "a_b"], "'a_b' is not a valid name"),
-                            (["--join", "127.0.0.1", "--service", "web:1"] +
-                             [word for i in range(30) for word in ("--vhost", f"{i}" + "x" * 60)],
-                             "Run `hivemind` with role host instead"),
-                            (["--service", "0123456789abcdef" * 4 + ":1"], "'(hidden):1'"),  # perhaps the cluster key
-                            (["what"], "unexpected argument 'what'")):
+    for arguments, expected in (([], "--join HOST[:PORT] is required"),
+                                (["--join", "127.0.0.1"], "--service NAME:PORT is required"),
+                                (["--join", "no where"], "'no where' is not a valid address"),
+                                (["--join", "10.0.0.300"], "'10.0.0.300' is not a valid address"),
+                                (["--join", "a:0"], "'a:0' is not a valid address"),
+                                (["--join", "a:9610x"], "'a:9610x' is not a valid address"),
+                                (["--join", "a..b"], "'a..b' is not a valid address"),
+                                (["--service", "web"], "'web' is not NAME:PORT"),
+                                (["--service", "web:0"], "'web:0' is not NAME:PORT"),
+                                (["--service", "a" * 64 + ":1"], "at most 63"),
+                                (["--address", "0.0.0.0"], "0.0.0.0 is not a unicast address"),
+                                (["--address", "ff02::1"], "ff02::1 is not a unicast address"),
+                                (["--vhost", "a.b"], "must follow the --service"),
+                                (["--service", "web:1", "--vhost", "a b"], "'a b' is not a valid domain name"),
+                                (["--interval", "0.2"], "from 1 to 3600 seconds, not '0.2'"),
+                                (["--name", "a_b"], "'a_b' is not a valid name"),
+                                (["--join", "127.0.0.1", "--service", "web:1"] +
+                                 [word for i in range(30) for word in ("--vhost", f"{i}" + "x" * 60)],
+                                 "Run `hivemind` with role host instead"),
+                                (["--service", "0123456789abcdef" * 4 + ":1"], "'(hidden):1'"),  # perhaps the cluster key
+                                (["what"], "unexpected argument 'what'")):
         done = subprocess.run([LITE, *arguments], capture_output=True, text=True, check=False,
                               env=ENVIRONMENT)
-        assert done.returncode == 2 and said in done.stderr, (arguments, done)
+        assert done.returncode == 2 and expected in done.stderr, (arguments, done)
     done = subprocess.run([LITE, "--join", "127.0.0.1", "--service", "web:1", "--key", "/nowhere"],
                           capture_output=True, text=True, check=False, env=ENVIRONMENT)
     assert done.returncode == 1 and "/nowhere" in done.stderr, done

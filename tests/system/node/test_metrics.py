@@ -38,7 +38,7 @@ def parse(text):
 
 
 def metrics(node):
-    done = node.ask("metrics")
+    done = node.cli("metrics")
     return parse(done.stdout) if done.returncode == 0 else {}
 
 
@@ -61,12 +61,12 @@ def start(cluster):
 def test_a_cluster():
     with Cluster() as cluster:
         c1, c2, h1, server = start(cluster)
-        until("web is served", lambda: dnsquery.ask(server, "web.corp.internal", dnsquery.A)[0] == 0)
-        assert c1.ask("store create", "blog").returncode == 0
-        dnsquery.ask(server, "nobody.corp.internal", 29)  # LOC: a rare type
-        dnsquery.ask(server, "example.org", dnsquery.A)
+        until("web is served", lambda: dnsquery.lookup(server, "web.corp.internal", dnsquery.A)[0] == 0)
+        assert c1.cli("store create", "blog").returncode == 0
+        dnsquery.lookup(server, "nobody.corp.internal", 29)  # LOC: a rare type
+        dnsquery.lookup(server, "example.org", dnsquery.A)
         until("all vote", lambda: metrics(c1).get(("hivemind_control_voter_up", 'voter="c3"')) == 1)
-        text = c1.ask("metrics").stdout
+        text = c1.cli("metrics").stdout
         promtool("check", "metrics", text=text)
         seen = parse(text)
         zone = 'zone="corp.internal"'
@@ -85,18 +85,18 @@ def test_a_cluster():
         assert seen[("hivemind_memory_bytes",)] > 1 << 20
         assert seen[("hivemind_disk_sync_seconds_count",)] > 0
         assert seen[("hivemind_dns_queries_total", zone, 'type="A"', 'code="NOERROR"')] >= 1
-        told = check(text) | check(c2.ask("metrics").stdout)
+        output = check(text) | check(c2.cli("metrics").stdout)
         h1.kill()
         until("it is removed", lambda: metrics(c1).get(("hivemind_events_total", 'kind="member_failed"')) == 1)
         until("web is down: nobody withdrew it", lambda: metrics(c1).get(("hivemind_service_down", 'service="web"')) == 1)
         assert metrics(c1)[("hivemind_services", 'state="down"')] == 1
-        assert "since its last host failed" in c1.ask("services", "web").stderr
-        assert "lost their last host: web.\n" in c1.ask("services").stdout
-        assert "h1" in c1.ask("events", "--service", "web").stdout
-        told |= check(c1.ask("metrics").stdout)
-        rest = {name for name in documented() if not name.startswith(("hivemind_nginx_", "hivemind_dc_"))} - told
+        assert "since its last host failed" in c1.cli("services", "web").stderr
+        assert "lost their last host: web.\n" in c1.cli("services").stdout
+        assert "h1" in c1.cli("events", "--service", "web").stdout
+        output |= check(c1.cli("metrics").stdout)
+        rest = {name for name in documented() if not name.startswith(("hivemind_nginx_", "hivemind_dc_"))} - output
         assert not rest, f"documented, and told by nobody: {rest}"
-        assert json.loads(c1.ask("metrics", "--format", "json").stdout)[0]["values"]
+        assert json.loads(c1.cli("metrics", "--format", "json").stdout)[0]["values"]
 
 
 def test_a_dead_voter_keeps_its_name():
@@ -194,7 +194,7 @@ def test_prometheus():
                  f"--storage.tsdb.path={cluster.dir}/tsdb", f"--web.listen-address=127.0.0.1:{port}"],
                 stdout=log, stderr=log)
 
-        def ask(expression):
+        def query(expression):
             """[(labels, value)]; none while it does not answer."""
             try:
                 text = get(f"http://127.0.0.1:{port}/api/v1/query?query={urllib.parse.quote(expression)}")[1]
@@ -203,11 +203,11 @@ def test_prometheus():
             return [(one["metric"], float(one["value"][1])) for one in json.loads(text)["data"]["result"]]
 
         try:
-            found = until("it is scraped", lambda: ask("hivemind_healthy"))
+            found = until("it is scraped", lambda: query("hivemind_healthy"))
             assert found[0][0]["hivemind_host"] == "a" and found[0][1] == 1, found
-            assert ask("up{job='hivemind'}")[0][1] == 1
+            assert query("up{job='hivemind'}")[0][1] == 1
             until("one alert is near, which names the service", lambda: [
-                (one["alertname"], one.get("service")) for one, _ in ask("ALERTS")] == [("HivemindServiceDown", "db")])
+                (one["alertname"], one.get("service")) for one, _ in query("ALERTS")] == [("HivemindServiceDown", "db")])
         finally:
             process.terminate()
             process.wait()
@@ -220,13 +220,13 @@ def expressions(panels):
 def test_alerts_and_dashboard():
     dashboard = json.loads((MONITORING / "grafana.json").read_text())
     panels = expressions(dashboard["panels"])
-    with tempfile.TemporaryDirectory() as place:
-        shutil.copy(MONITORING / "alerts.yml", place)
-        shutil.copy(ROOT / "tests/system/node/alerts_test.yml", place)
+    with tempfile.TemporaryDirectory() as directory:
+        shutil.copy(MONITORING / "alerts.yml", directory)
+        shutil.copy(ROOT / "tests/system/node/alerts_test.yml", directory)
         rules = [{"record": f"panel:{i}", "expr": text} for i, text in enumerate(panels)]
-        pathlib.Path(place, "panels.yml").write_text(json.dumps({"groups": [{"name": "a", "rules": rules}]}))
-        promtool("check", "rules", "alerts.yml", "panels.yml", cwd=place)
-        promtool("test", "rules", "alerts_test.yml", cwd=place)
+        pathlib.Path(directory, "panels.yml").write_text(json.dumps({"groups": [{"name": "a", "rules": rules}]}))
+        promtool("check", "rules", "alerts.yml", "panels.yml", cwd=directory)
+        promtool("test", "rules", "alerts_test.yml", cwd=directory)
     table = documented()
     alerts = re.sub("summary:.*|action:.*", "", (MONITORING / "alerts.yml").read_text())
     for name in set(re.findall(r"hivemind_\w+", alerts + " ".join(panels))):

@@ -27,14 +27,14 @@ MAJORITY = [name for name in ROLES if name not in MINORITY]
 def begin(cluster, stack):
     net = namespaces.Net(len(ROLES))
     stack.callback(net.close)
-    join = ", ".join(place.address for place in net.places[:3])
-    for (name, role), place in zip(ROLES.items(), net.places):
+    join = ", ".join(netns.address for netns in net.namespaces[:3])
+    for (name, role), netns in zip(ROLES.items(), net.namespaces):
         text = {"control": "",
-                "dns": f"dns: {{listen: ['{place.address}:5353'], zones: [{{name: home.arpa}}]}}\n",
+                "dns": f"dns: {{listen: ['{netns.address}:5353'], zones: [{{name: home.arpa}}]}}\n",
                 "host": "services: [{name: web, port: 80}]\n"}[role]
         text = "control: {bootstrap: true}\n" if name == "c1" else f"join: [{join}]\n{text}"
-        node = cluster.add(name, PORT, role, text, host=place.address)
-        node.inside = place.inside
+        node = cluster.add(name, PORT, role, text, host=netns.address)
+        node.inside = netns.inside
         node.start()
     for node in cluster.nodes.values():
         until(f"{node.name} is ready", node.is_healthy)
@@ -56,13 +56,13 @@ def test_two_sides():
         net.cut([*across, *((b, a) for a, b in across)])
         until("the majority goes on alone", lambda: nodes["c1"].members() == MAJORITY)
         until("and serves what it has", lambda: serving(nodes["d1"]) == ["h1", "h2"])
-        until("the minority knows", lambda: nodes["c3"].ask("status").returncode == 5)
-        done = nodes["h3"].ask("announce", "late", "81", "--timeout", "1s")
+        until("the minority knows", lambda: nodes["c3"].cli("status").returncode == 5)
+        done = nodes["h3"].cli("announce", "late", "81", "--timeout", "1s")
         assert done.returncode == 5 and "sent, but not committed" in done.stdout, done
         assert nodes["d2"].json("services", "late"), "a living host's changes still reach DNS"
         assert nodes["c3"].members() == sorted(ROLES), "nobody is removed without a quorum"
         assert serving(nodes["d2"]) == ["h1", "h2", "h3", "h4"]
-        nodes["h1"].ask("announce", "news", "82")
+        nodes["h1"].cli("announce", "news", "82")
 
         net.heal()
         start = time.monotonic()
@@ -84,14 +84,14 @@ def test_a_dns_server_that_is_out_of_date():
         net.add("10.9.0.254/24")
         zone = "dns: {zones: [{name: home.arpa, update: [{tsig: admin}]}]}\n"
         control, one, other = [cluster.add(
-            name, PORT, role, f"join: [{net.places[0].address}]\n" + text, host=place.address)
-            for (name, role, text), place in zip([
-                ("c1", "control", "control: {bootstrap: true}\n"), ("d1", "dns", zone), ("d2", "dns", zone)], net.places)]
+            name, PORT, role, f"join: [{net.namespaces[0].address}]\n" + text, host=netns.address)
+            for (name, role, text), netns in zip([
+                ("c1", "control", "control: {bootstrap: true}\n"), ("d1", "dns", zone), ("d2", "dns", zone)], net.namespaces)]
 
         def change(node, *words):
-            return node.ask(f"dns {words[0]}", *words[1:], "--timeout", "1s").returncode
-        for node, place in zip((control, one, other), net.places):
-            node.inside = place.inside
+            return node.cli(f"dns {words[0]}", *words[1:], "--timeout", "1s").returncode
+        for node, netns in zip((control, one, other), net.namespaces):
+            node.inside = netns.inside
             node.start()
             until(f"{node.name} is ready", node.is_healthy)
             if node is control:
@@ -102,11 +102,11 @@ def test_a_dns_server_that_is_out_of_date():
         def delete(name):
             """By an UPDATE to the server that is cut off."""
             sent = dnsupdate.message("home.arpa", changes=[dnsupdate.record(f"{name}.home.arpa", A, dnsupdate.ANY)])
-            return dnsupdate.ask((net.places[2].address, 53), dnsupdate.sign(sent, "admin", secret), timeout=20)
+            return dnsupdate.send_update((net.namespaces[2].address, 53), dnsupdate.sign(sent, "admin", secret), timeout=20)
         until("updates are taken", lambda: delete("none") == "NOERROR")
         record = ["60", "A", "10.1.0.1"]
         assert change(one, "add", "home.arpa", "old", *record) == 0
-        until("both have it", lambda: "old" in other.ask("dns list", "home.arpa").stdout)
+        until("both have it", lambda: "old" in other.cli("dns list", "home.arpa").stdout)
         net.cut([(0, 2), (1, 2), (2, 0), (2, 1)])
         assert change(one, "remove", "home.arpa", "old") == 0
         assert change(one, "add", "home.arpa", "new", *record) == 0
@@ -115,8 +115,8 @@ def test_a_dns_server_that_is_out_of_date():
         assert delete("new") == "SERVFAIL"
         net.heal()
         until("it is well", other.is_healthy)
-        until("both tell the same", lambda: other.ask("dns list", "home.arpa").stdout ==
-              one.ask("dns list", "home.arpa").stdout != "")
+        until("both tell the same", lambda: other.cli("dns list", "home.arpa").stdout ==
+              one.cli("dns list", "home.arpa").stdout != "")
         assert change(other, "add", "home.arpa", "old", *record) == 0
         assert change(other, "add", "home.arpa", "old", *record) == 0
         assert change(one, "remove", "home.arpa", "none") == 3
@@ -129,15 +129,15 @@ def test_an_address_that_changes():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net = namespaces.Net(2)
         stack.callback(net.close)
-        one, other = net.places
+        one, other = net.namespaces
         one.move(one.address)
         control = cluster.add("c1", PORT, "control", "control: {bootstrap: true}\n", host=one.address)
         host = cluster.add("h1", PORT, "host",
                            f"join: [{one.address}]\nservices: [{{name: web, port: 80}}]\n",
                            host=other.address)
-        for node, place in (control, one), (host, other):
+        for node, netns in (control, one), (host, other):
             node.file.write_text(re.sub("(?m)^advertise:.*\n", "", node.text))
-            node.inside = place.inside
+            node.inside = netns.inside
             node.start()
             until(f"{node.name} is ready", node.is_healthy)
 
@@ -177,7 +177,7 @@ def test_dns_at_every_address():
                            "dns: {zones: [{name: home.arpa}]}\n", host="10.9.0.1")
         with hold("10.9.0.1"):  # by a DNS server that was installed since the last start
             until("the other roles run", node.start().is_healthy)
-            assert "10.9.0.1:53: in use by another process" in node.ask("status").stdout
+            assert "10.9.0.1:53: in use by another process" in node.cli("status").stdout
         ports = itertools.count(1)
 
         def answers(address):
@@ -190,17 +190,17 @@ def test_dns_at_every_address():
             assert answers("10.9.0.1")
         until("the other one is free", lambda: answers("10.9.0.2"), 60)
         assert answers("10.9.0.1") and answers("10.9.0.3")
-        told = [line for line in node.log.read_text().splitlines() if "dns cannot listen" in line]
-        assert len(told) == 2, told  # each address once
+        output = [line for line in node.log.read_text().splitlines() if "dns cannot listen" in line]
+        assert len(output) == 2, output  # each address once
         assert re.search(r"addr=10\.9\.0\.2:53 .* is in use by python3 \(pid \d+\); set dns.listen "
-                         "to choose", told[1]), told
+                         "to choose", output[1]), output
         net.remove("10.9.0.3/24")
 
         def is_free():
             with contextlib.suppress(OSError), hold("10.9.0.3"):
                 return True
         # However much happens in the cluster meanwhile.
-        until("what is gone is let go", lambda: node.ask("announce", "web", next(ports)).returncode == 0
+        until("what is gone is let go", lambda: node.cli("announce", "web", next(ports)).returncode == 0
               and is_free())
         assert answers("10.9.0.1") and answers("10.9.0.2")
 
@@ -209,22 +209,22 @@ def begin_alone(cluster, stack, role, text):
     """A place with a default route, and a node for it that finds its address by itself."""
     net = namespaces.Net(1)
     stack.callback(net.close)
-    place, = net.places
-    place.move(place.address)
+    netns, = net.namespaces
+    netns.move(netns.address)
     node = cluster.add("one", PORT, role, text)
     node.file.write_text(re.sub("(?m)^advertise:.*\n", "", node.text))
-    node.inside = place.inside
-    return place, node
+    node.inside = netns.inside
+    return netns, node
 
 
 def test_a_lookup_that_outlives_its_node():
     """It ends after the node has started again at another address, and harms nobody there."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        place, host = begin_alone(cluster, stack, "host", "join: [10.9.0.9, control.example]\n")
-        place.silence_names(stack, cluster.dir, 8)  # longer than until it looks at its address
+        netns, host = begin_alone(cluster, stack, "host", "join: [10.9.0.9, control.example]\n")
+        netns.silence_names(stack, cluster.dir, 8)  # longer than until it looks at its address
         host.start()
         until("it starts", lambda: host.logged("msg=starting"))
-        place.move("10.9.0.77")
+        netns.move("10.9.0.77")
         until("it starts again", lambda: host.logged("addr=10.9.0.77:9610 data="))
         until("its own lookup has ended", lambda: not host.alive() or host.logged("cannot resolve join address"))
         assert host.alive(), host.process.poll()
@@ -233,17 +233,17 @@ def test_a_lookup_that_outlives_its_node():
 def test_a_lost_address_and_unresponsive_name_servers():
     """A node that waits for an address still answers."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        place, control = begin_alone(cluster, stack, "control",
+        netns, control = begin_alone(cluster, stack, "control",
                                      "join: [control.example]\ncontrol: {bootstrap: true}\n")
-        hosts = namespaces.cover(stack, cluster.dir, "/etc/hosts", f"{place.address} control.example\n")
+        hosts = namespaces.override_file(stack, cluster.dir, "/etc/hosts", f"{netns.address} control.example\n")
         control.start()
         until("it is ready", control.is_healthy)
         hosts.write_text("")
-        place.silence_names(stack, cluster.dir, 30)
-        place.leave()
+        netns.silence_names(stack, cluster.dir, 30)
+        netns.leave()
         until("it says so", lambda: control.logged("address lost"))
-        told = control.ask("status", "--timeout", "10s")
-        assert told.returncode == 1 and f"waiting for the previous address {place.address}" in told.stdout, told
-        place.move("10.9.0.77")
+        result = control.cli("status", "--timeout", "10s")
+        assert result.returncode == 1 and f"waiting for the previous address {netns.address}" in result.stdout, result
+        netns.move("10.9.0.77")
         until("it is well elsewhere",
               lambda: control.logged("addr=10.9.0.77:9610 data=") and control.is_healthy())

@@ -52,7 +52,7 @@ def test_failed_hosts():
         observer.expect(("service_down", "shop"), ("node_failed", "h1"), ("node_failed", "h2"))
         observer.add("h3", "host", service)  # replaces one of the failed hosts
         observer.expect(("node_failed", "h2"))
-        assert observer.node.ask("emit", "hivemind.forget", "h2").returncode == 0
+        assert observer.node.cli("emit", "hivemind.forget", "h2").returncode == 0
         observer.expect()
 
 
@@ -62,10 +62,10 @@ def test_withdrawn_service_is_not_down():
         first, second = (observer.add(name, "host") for name in ("h1", "h2"))
         port = free_ports(1)[0]
         for host in first, second:
-            assert host.ask("announce", "shop", port).returncode == 0
+            assert host.cli("announce", "shop", port).returncode == 0
         first.kill()
         observer.expect(("node_failed", "h1"))
-        assert second.ask("withdraw", "shop").returncode == 0
+        assert second.cli("withdraw", "shop").returncode == 0
         until("no instance is left", lambda: not observer.node.json("services"))
         observer.expect(("node_failed", "h1"))
 
@@ -78,7 +78,7 @@ def test_failing_check_on_another_host():
         observer.expect()
         backend.close()
         observer.expect(("service_down", "shop"))
-        assert host.ask("drain").returncode == 0
+        assert host.cli("drain").returncode == 0
         observer.expect()
 
 
@@ -125,7 +125,7 @@ def test_route_to_an_unknown_service():
         host = observer.add("h1", "host", "services: [{name: shop, port: 1, vhosts: [shop.test], routes: [/a=API, /b=api, /c=Shop]}]\n")
         observer.expect(("route_broken", "shop"))
         assert "unknown service API" in observer.problems()[0]["title"]
-        assert host.ask("announce", "api", free_ports(1)[0]).returncode == 0
+        assert host.cli("announce", "api", free_ports(1)[0]).returncode == 0
         observer.expect()
 
 
@@ -141,7 +141,7 @@ def test_expiring_token():
         token_id = until("the token is reported", observer.problems)[0]["subject"]
         observer.expect(("token_expiring", token_id))
         assert f"join token {token_id} expires" in hivemind("doctor", "-c", host.file).stdout
-        assert observer.node.ask("token revoke", token_id).returncode == 0
+        assert observer.node.cli("token revoke", token_id).returncode == 0
         observer.expect()
 
 
@@ -150,14 +150,14 @@ def test_advice_for_a_drained_instance_selects_only_that_instance():
         host = Observer(cluster).add("h1", "host")
         ports = [backend.getsockname()[1] for backend in (first, second)]
         for instance in [ports[0]], [ports[1], "--address", "127.0.0.2"], [ports[1]]:
-            assert host.ask("announce", "web", *instance).returncode == 0
-        assert host.ask("drain", "web").returncode == 0
+            assert host.cli("announce", "web", *instance).returncode == 0
+        assert host.cli("drain", "web").returncode == 0
         for count in 3, 2, 1:
             def find_advice(expected=count):
                 commands = re.findall(r"`hivemind undrain(.*?)`", str(host.json("doctor")["notes"]))
                 return len(commands) == expected and commands[-1].split()
 
-            done = host.ask("undrain", *until(f"doctor has specific advice for {count} instances", find_advice))
+            done = host.cli("undrain", *until(f"doctor has specific advice for {count} instances", find_advice))
             assert done.returncode == 0, done
         until("no instance is drained", lambda: "drained" not in str(host.json("doctor")["notes"]))
 
@@ -167,7 +167,7 @@ def test_last_dns_server_fails():
         observer = Observer(cluster)
         first, second = (observer.add(name, "dns", f"dns: {{listen: ['127.0.0.1:{free_ports(1)[0]}'], zones: [{zones}]}}\n")
                          for name, zones in (("d1", "{name: a.test}"), ("d2", "{name: a.test}, {name: b.test}")))
-        until("both zones are committed", lambda: "b.test" in first.ask("dns zones").stdout)
+        until("both zones are committed", lambda: "b.test" in first.cli("dns zones").stdout)
         second.kill()
         observer.expect(("zone_down", "b.test"), ("node_failed", "d2"))
         first.kill()

@@ -12,25 +12,25 @@ from test_control import by_name, control_plane, voters
 from test_http import Api
 
 
-class Asker(threading.Thread):
+class QueryLoop(threading.Thread):
     """Asks for a name all the time; what is not answered as ever is noted."""
 
     def __init__(self, server, name):
         super().__init__(daemon=True)
-        self.server, self.name, self.wrong, self.asked = server, name, [], 0
+        self.server, self.name, self.wrong, self.requests = server, name, [], 0
         self.stop = threading.Event()
 
     def run(self):
         while not self.stop.wait(0.02):
-            reply = dnsquery.ask(self.server, self.name, dnsquery.A)
-            self.asked += 1
+            reply = dnsquery.lookup(self.server, self.name, dnsquery.A)
+            self.requests += 1
             if not reply or reply[0] != dnsquery.NOERROR or len(reply[1]) != 1:
                 self.wrong.append(reply)
 
     def end(self):
         self.stop.set()
         self.join()
-        assert self.asked > 20 and not self.wrong, (self.asked, self.wrong[:3])
+        assert self.requests > 20 and not self.wrong, (self.requests, self.wrong[:3])
 
 
 def start(cluster, roles="control"):
@@ -44,7 +44,7 @@ def start(cluster, roles="control"):
                        f"{join}services:\n  - name: web\n    port: 8080\n").start()
     for node in (dns, host):
         until(f"{node.name} is ready", node.is_healthy)
-    until("the name is served", lambda: (dnsquery.ask(server, "web.corp.internal", dnsquery.A)
+    until("the name is served", lambda: (dnsquery.lookup(server, "web.corp.internal", dnsquery.A)
                                          or (1, []))[1])
     return nodes, join, dns, host, server
 
@@ -69,7 +69,7 @@ def serve_http(node):
 
 
 def rcode(server, name):
-    reply = dnsquery.ask(server, name, dnsquery.A)
+    reply = dnsquery.lookup(server, name, dnsquery.A)
     return reply[0] if reply else None
 
 
@@ -78,7 +78,7 @@ def lose_majority(nodes):
     first, survivor, last = nodes
     first.kill()
     last.kill()
-    until("degraded", lambda: survivor.ask("control status").returncode == 5)
+    until("degraded", lambda: survivor.cli("control status").returncode == 5)
     return first, survivor, last
 
 
@@ -89,67 +89,67 @@ def test_a_survivor_continues():
         nodes[2].file.with_suffix(".d").mkdir(exist_ok=True)
         (nodes[2].file.with_suffix(".d") / "store.yaml").write_text("roles: [store]\n")
         nodes[2].start()
-        until("it has a dataset", lambda: "replicas on c3" in nodes[2].ask("store create", "shared").stdout)
-        until("and a row", lambda: nodes[2].ask("store set", "shared", "k1", "name=Ann").returncode == 0)
+        until("it has a dataset", lambda: "replicas on c3" in nodes[2].cli("store create", "shared").stdout)
+        until("and a row", lambda: nodes[2].cli("store set", "shared", "k1", "name=Ann").returncode == 0)
         until("all three vote", lambda: voters(nodes[1]) == 3 and nodes[2].is_healthy())
-        early = nodes[1].ask("control recover", "--yes")
+        early = nodes[1].cli("control recover", "--yes")
         assert early.returncode == 1 and "nothing to recover" in early.stderr, early
-        asker = Asker(server, "web.corp.internal")
-        asker.start()
+        query_loop = QueryLoop(server, "web.corp.internal")
+        query_loop.start()
         serial = dnsquery.serial(server, "corp.internal")
         first, survivor, last = lose_majority(nodes)
 
-        asked = survivor.ask("control recover")  # without a terminal: no
-        assert "join tokens become invalid" in asked.stdout, asked
-        assert asked.returncode == 1 and "nothing was changed" in asked.stderr, asked
-        assert "epoch 65537 replaces epoch 1" in asked.stdout and "c3 at" in asked.stdout, asked
-        assert "its services are not served until" in asked.stdout, asked
-        assert survivor.ask("control status").returncode == 5
-        done = survivor.ask("control recover", "--yes")
+        attempt = survivor.cli("control recover")  # without a terminal: no
+        assert "join tokens become invalid" in attempt.stdout, attempt
+        assert attempt.returncode == 1 and "nothing was changed" in attempt.stderr, attempt
+        assert "epoch 65537 replaces epoch 1" in attempt.stdout and "c3 at" in attempt.stdout, attempt
+        assert "its services are not served until" in attempt.stdout, attempt
+        assert survivor.cli("control status").returncode == 5
+        done = survivor.cli("control recover", "--yes")
         assert done.returncode == 0 and "epoch 65537" in done.stdout, done
         until("it has a quorum of one", lambda: voters(survivor) == 1)
-        assert survivor.ask("control status").returncode == 0
+        assert survivor.cli("control status").returncode == 0
         # The others follow by themselves, and what they serve is of the new epoch.
         until("the dns server follows", lambda: dns.facts().get("epoch") == "65537")
         until("the host follows", lambda: host.facts().get("epoch") == "65537")
         until("they are healthy", lambda: dns.is_healthy() and host.is_healthy())
         until("the serial is another",
               lambda: dnsquery.serial(server, "corp.internal") >= serial + (1 << 20))
-        done = host.ask("announce", "api", "9090", "--timeout", "10s")
+        done = host.cli("announce", "api", "9090", "--timeout", "10s")
         assert done.returncode == 0, done
 
         # An old voter with its disk is fenced, stays so over a restart, and comes back anew.
         old = serve_dns(last)  # it answered for the zone, too
         last.start()
-        until("it is fenced", lambda: "fenced" in last.ask("status").stdout)
+        until("it is fenced", lambda: "fenced" in last.cli("status").stdout)
         until("it answers nothing any more",
               lambda: rcode(old, "web.corp.internal") == dnsquery.SERVFAIL)
-        refused = last.ask("members", "--all")
+        refused = last.cli("members", "--all")
         assert refused.returncode == 1 and "control rejoin" in refused.stderr, refused
         assert last.stop() == 0
         last.start()
-        until("it is still fenced", lambda: "fenced" in last.ask("control status").stdout)
+        until("it is still fenced", lambda: "fenced" in last.cli("control status").stdout)
         assert rcode(old, "web.corp.internal") == dnsquery.SERVFAIL
         assert last.facts()["dns.complete"] == "no: fenced", last.facts()
         assert by_name(survivor).keys() == {"c2"}, by_name(survivor)
         # The survivor tells who has to come back, and how.
-        told = survivor.facts()["control.fenced"]
-        assert f"c1 (127.0.0.1:{first.port})" in told and f"c3 (127.0.0.1:{last.port})" in told, told
-        said = hivemind("doctor", "-c", survivor.file).stdout
-        assert f"c3 (127.0.0.1:{last.port}) is still running" in said and "c1 (" not in said, said
-        assert "hivemind control rejoin --yes" in said, said
+        message = survivor.facts()["control.fenced"]
+        assert f"c1 (127.0.0.1:{first.port})" in message and f"c3 (127.0.0.1:{last.port})" in message, message
+        output = hivemind("doctor", "-c", survivor.file).stdout
+        assert f"c3 (127.0.0.1:{last.port}) is still running" in output and "c1 (" not in output, output
+        assert "hivemind control rejoin --yes" in output, output
         for words in (), ("--yes",):  # it is not even asked
-            done = host.ask("control rejoin", *words)
+            done = host.cli("control rejoin", *words)
             assert done.returncode == 1 and "not fenced" in done.stderr, done
             assert "will move its control data" not in done.stdout, done
-        done = last.ask("control rejoin")
+        done = last.cli("control rejoin")
         assert done.returncode == 1 and "join the recovered control plane" in done.stdout, done
-        assert "fenced" in last.ask("control status").stdout
-        done = last.ask("control rejoin", "--yes", "--format", "json")
+        assert "fenced" in last.cli("control status").stdout
+        done = last.cli("control rejoin", "--yes", "--format", "json")
         assert done.returncode == 0 and json.loads(done.stdout) == {"rejoins": True}, done
         until("it is a member again", last.is_healthy)
         until("it answers again", lambda: rcode(old, "web.corp.internal") == dnsquery.NOERROR)
-        until("the rows that it alone has are there", lambda: "Ann" in last.ask("store list", "shared").stdout)
+        until("the rows that it alone has are there", lambda: "Ann" in last.cli("store list", "shared").stdout)
         assert (last.data / "quarantine-1" / "identity").exists()
         assert list((last.data / "quarantine-1").glob("journal-*"))
         # One that lost its disk is new. A machine at its address is not taken for it, whatever its name.
@@ -161,9 +161,9 @@ def test_a_survivor_continues():
         assert survivor.members() == ["c2", "c3", "c4", "d1", "h1"]
         assert "control.fenced" not in survivor.facts()
         survivor.kill()
-        done = host.ask("announce", "late", "9091", "--timeout", "15s")
+        done = host.cli("announce", "late", "9091", "--timeout", "15s")
         assert done.returncode == 0, done
-        asker.end()
+        query_loop.end()
 
 
 def test_two_recoveries_fence_each_other():
@@ -176,30 +176,30 @@ def test_two_recoveries_fence_each_other():
         # Each goes on alone, unaware of the other.
         for node in (nodes[1], nodes[2]):
             node.start()
-            until("degraded", lambda node=node: node.ask("control status").returncode == 5)
+            until("degraded", lambda node=node: node.cli("control status").returncode == 5)
             until("it recovers", lambda node=node:
-                  node.ask("control recover", "--yes").returncode == 0)  # once it has started
+                  node.cli("control recover", "--yes").returncode == 0)  # once it has started
             until("it goes on", lambda node=node: voters(node) == 1)
             node.kill()
         for node in (nodes[1], nodes[2]):
             node.start()
         for node in (nodes[1], nodes[2]):
-            until(f"{node.name} is fenced", lambda node=node: "fenced" in node.ask("status").stdout)
+            until(f"{node.name} is fenced", lambda node=node: "fenced" in node.cli("status").stdout)
         until("it answers nothing", lambda: rcode(server, "corp.internal") == dnsquery.SERVFAIL)
         assert api.get("/livez") == "ok\n"
         for path in ("/readyz", "/services"):
-            status, headers, said = api.send("GET", path)
-            assert (status, headers["Retry-After"]) == (503, "1") and "recover" in str(said), (path, status, said)
+            status, headers, response = api.send("GET", path)
+            assert (status, headers["Retry-After"]) == (503, "1") and "recover" in str(response), (path, status, response)
         nodes[1].kill()
         nodes[1].start()
-        until("it is still fenced", lambda: "fenced" in nodes[1].ask("status").stdout)
-        assert "same epoch" in nodes[1].ask("status").stdout, "`control rejoin` on both would leave no log"
+        until("it is still fenced", lambda: "fenced" in nodes[1].cli("status").stdout)
+        assert "same epoch" in nodes[1].cli("status").stdout, "`control rejoin` on both would leave no log"
         # People say which one counts.
-        done = nodes[1].ask("control recover", "--yes")
+        done = nodes[1].cli("control recover", "--yes")
         assert done.returncode == 0 and "epoch 131073" in done.stdout, done
         until("it is healthy", nodes[1].is_healthy)
         until("it answers again", lambda: rcode(server, "corp.internal") == dnsquery.NOERROR)
-        assert nodes[2].ask("control rejoin", "--yes").returncode == 0
+        assert nodes[2].cli("control rejoin", "--yes").returncode == 0
         until("one control plane", nodes[2].is_healthy)
         assert nodes[1].members() == nodes[2].members() == ["c2", "c3"]
 
@@ -211,7 +211,7 @@ def ids(node):
 def begin_with_a_snapshot(nodes):
     """What they had comes from a backup: the log before it is in nobody's journal."""
     file = nodes[0].cluster.dir / "backup"
-    assert nodes[0].ask("control backup", file).returncode == 0
+    assert nodes[0].cli("control backup", file).returncode == 0
     for node in nodes:
         node.kill()
         shutil.rmtree(node.data)
@@ -252,8 +252,8 @@ def test_a_voter_with_an_empty_journal_is_another():
         victim = nodes[1]
         before = ids(nodes[0])[victim.name]
         for number in range(10):  # damage in the last write would be taken for a power cut
-            assert nodes[0].ask("emit", "mark", f"number {number}").returncode == 0
-        until("it has them", lambda: "number 9" in victim.ask("events").stdout)
+            assert nodes[0].cli("emit", "mark", f"number {number}").returncode == 0
+        until("it has them", lambda: "number 9" in victim.cli("events").stdout)
         victim.kill()
         file = min(victim.data.glob("journal-*"))
         file.write_bytes(file.read_bytes().replace(b"number 0", b"damage 0"))
@@ -282,12 +282,12 @@ def test_an_image_from_when_it_alone_voted():
             first.kill()
             shutil.rmtree(first.data)
             shutil.move(cluster.dir / "image", first.data)
-            until("the others go on", lambda: others[0].ask("announce", "late", "8080").returncode == 0)
+            until("the others go on", lambda: others[0].cli("announce", "late", "8080").returncode == 0)
             first.start()
-            until("it tells of them", lambda: "with different voters" in first.ask("status").stdout)
-            assert others[0].ask("announce", "later", "8080").returncode == 0 and others[0].leader() != "c0"
-            assert first.ask("control rejoin", "--yes").returncode == 0
-            until("it is one of them", lambda: "later" in first.ask("services").stdout)
+            until("it tells of them", lambda: "with different voters" in first.cli("status").stdout)
+            assert others[0].cli("announce", "later", "8080").returncode == 0 and others[0].leader() != "c0"
+            assert first.cli("control rejoin", "--yes").returncode == 0
+            until("it is one of them", lambda: "later" in first.cli("services").stdout)
 
 
 def test_an_older_copy_of_a_host():
@@ -300,7 +300,7 @@ def test_an_older_copy_of_a_host():
         for _ in range(starts):
             host.start()
             until("it is in", host.is_healthy)
-            assert host.ask("announce", "web", "8080").returncode == 0
+            assert host.cli("announce", "web", "8080").returncode == 0
             host.stop()
             if not copy.exists():
                 shutil.copytree(host.data, copy)
@@ -309,6 +309,6 @@ def test_an_older_copy_of_a_host():
         until("no start is ahead of the clock", lambda: time.time() > begun + starts + 1)
         host.start()
         until("it is in", host.is_healthy)
-        done = host.ask("announce", "api", "9090", "--timeout", "5s")
+        done = host.cli("announce", "api", "9090", "--timeout", "5s")
         assert done.returncode == 0, (done.stdout, done.stderr)
         assert not host.logged("EXPIRED")

@@ -6,7 +6,7 @@ from cluster import Cluster, free_ports, hivemind, until
 
 
 def addresses(server, name):
-    reply = dnsquery.ask(server, name, dnsquery.A)
+    reply = dnsquery.lookup(server, name, dnsquery.A)
     return [data[-1] for kind, _, data in reply[1] if kind == dnsquery.A] if reply else []
 
 
@@ -40,12 +40,12 @@ def test_many_hosts_at_once():
         assert addresses(server, "web.corp.internal")[0] == 1, "suspects come last"
         for number in range(1, 5):  # where the SRV records lead
             assert addresses(server, f"h{number}.host.corp.internal") == [number]
-        said = control.ask("status").stdout
-        assert "3 hosts failed together: the removal brake keeps" in said, said
-        told = {one["host"]: one["reason"] for one in control.json("services")}
-        assert told["h1"] == "" and "removal brake" in told["h2"], told
-        said = hivemind("doctor", "-c", control.file).stdout
-        assert "membership: healthy, but 3 hosts failed together" in said and "hivemind services" in said, said
+        output = control.cli("status").stdout
+        assert "3 hosts failed together: the removal brake keeps" in output, output
+        report = {one["host"]: one["reason"] for one in control.json("services")}
+        assert report["h1"] == "" and "removal brake" in report["h2"], report
+        output = hivemind("doctor", "-c", control.file).stdout
+        assert "membership: healthy, but 3 hosts failed together" in output and "hivemind services" in output, output
 
         until("they are let go", lambda: control.facts()["removal_brake.hosts"] == "0")
         until("only the living one is answered",

@@ -13,7 +13,7 @@ import pytest
 import dnsquery
 import previous_release
 from cluster import BUILD, DEADLINE_S, hivemind, until
-from secure import done
+from secure import run_ok
 from upgrade_cluster import API_TOKEN, SITE, ZONE, UpgradeCluster
 
 pytestmark = [pytest.mark.plain, pytest.mark.slow, pytest.mark.needs("nginx_module")]
@@ -68,7 +68,7 @@ def rotate(servers, number):
 def resolve(cluster, servers, name):
     """Like a resolver, fails over after a timeout or SERVFAIL, and accepts any other answer."""
     for server in servers:
-        reply = dnsquery.ask((server.address, cluster.dns_port), name, dnsquery.A)
+        reply = dnsquery.lookup((server.address, cluster.dns_port), name, dnsquery.A)
         if reply and reply[0] != dnsquery.SERVFAIL:
             return sorted(socket.inet_ntoa(data) for kind, _, data in reply[1] if kind == dnsquery.A)
     return None
@@ -119,7 +119,7 @@ def write_row(cluster, number):
 def append_entry(cluster, number):
     failures = []
     for host in rotate(cluster.hosts, number):
-        result = host.ask("log append", "audit", number)
+        result = host.cli("log append", "audit", number)
         if result.returncode == 0:
             return
         failures.append(result.stderr)
@@ -131,7 +131,7 @@ def read_rows(replica):
 
 
 def read_entries(node):
-    return {int(json.loads(line)["data"]) for line in node.ask("log read", "audit", "--format", "json").stdout.splitlines()}
+    return {int(json.loads(line)["data"]) for line in node.cli("log read", "audit", "--format", "json").stdout.splitlines()}
 
 
 # ---- the procedure ----
@@ -140,14 +140,14 @@ def install(cluster, clients, node, build):
     """Restarts a node with the programs of `build`. The clients must make progress during and after the restart."""
     is_proxy = node in cluster.proxies
     if is_proxy:
-        done(node.host, "drain")
+        run_ok(node.host, "drain")
         await_addresses(cluster, SITE, [host for host in cluster.hosts if host is not node.host])
         await_progress(clients)
     assert node.stop() == 0
     await_progress(clients)
     cluster.start_build(node, build)
     if is_proxy:
-        done(node.host, "undrain")
+        run_ok(node.host, "undrain")
     for name in SITE, f"web.{ZONE}":
         await_addresses(cluster, name, cluster.hosts)
     await_progress(clients)
@@ -157,7 +157,7 @@ def check_announcements(cluster, service):
     """A new service of each host reaches each DNS server and nginx, whichever releases these nodes run."""
     for host in cluster.hosts:
         name = f"{service}-{host.name}"
-        done(host, "announce", name, cluster.backend_port, "--vhost", f"www-{name}.{ZONE}")
+        run_ok(host, "announce", name, cluster.backend_port, "--vhost", f"www-{name}.{ZONE}")
         await_addresses(cluster, f"{name}.{ZONE}", [host])
         until(f"each nginx proxies to {name}", lambda: all(
             send_request(proxy.host.address, cluster.http_port, "GET", "/", {"Host": f"www-{name}.{ZONE}"})[0] == 200
@@ -218,9 +218,9 @@ def check_restore(cluster, backup, entry_count):
 def test_rolling_upgrade():
     with UpgradeCluster() as cluster:
         cluster.start_previous_release()
-        done(cluster.controls[0], "log create", "audit")
-        done(cluster.controls[0], "store create", "orders")
-        until("three replicas are ready", lambda: all(node.ask("store status").stdout.count("ready") == 3 for node in cluster.replicas))
+        run_ok(cluster.controls[0], "log create", "audit")
+        run_ok(cluster.controls[0], "store create", "orders")
+        until("three replicas are ready", lambda: all(node.cli("store status").stdout.count("ready") == 3 for node in cluster.replicas))
         check_announcements(cluster, "initial")
         await_addresses(cluster, SITE, cluster.hosts)
         join_token = cluster.create_join_token("joiner")
@@ -231,7 +231,7 @@ def test_rolling_upgrade():
             row_writer, log_writer = clients[:2]
             await_progress(clients)
             entries_in_backup = log_writer.completed
-            done(cluster.controls[0], "control backup", backup)
+            run_ok(cluster.controls[0], "control backup", backup)
             upgrade_all_nodes(cluster, clients)
         print("requests without an error:", ", ".join(f"{client.name} {client.completed}" for client in clients))
 

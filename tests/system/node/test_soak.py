@@ -14,7 +14,7 @@ import pytest
 
 from cluster import until
 from soak_changes import Changes
-from soak_checks import check_logs, check_use, find_faults, tell
+from soak_checks import check_logs, check_use, find_faults, log_progress
 from soak_cluster import CONTROLS, NAMES, SERVERS, Site
 
 pytestmark = [
@@ -38,7 +38,7 @@ def crash(machine, _):
 
 
 def stop(machine, _):
-    until(f"{machine} takes signals", lambda: machine.node.ask("status").stdout)
+    until(f"{machine} takes signals", lambda: machine.node.cli("status").stdout)
     machine.node.signal(signal.SIGTERM)
     code = machine.node.wait(60)
     assert code == 0, f"{machine} ends with {code} when it is to stop"
@@ -46,7 +46,7 @@ def stop(machine, _):
 
 
 def leave(machine, _):
-    machine.node.ask("leave")
+    machine.node.cli("leave")
     if machine.node.alive():
         machine.node.kill()  # without a quorum it stays
     return machine.start
@@ -108,7 +108,7 @@ def jump(machine, site):
 def move(machine, site):
     """Its address is another from now on, or again."""
     if machine.name not in site.fixed:
-        machine.place.move(machine.away if machine.place.address == machine.home else machine.home)
+        machine.netns.move(machine.away if machine.netns.address == machine.home else machine.home)
 
 
 def lose_data(machine, _):
@@ -167,7 +167,7 @@ def storm(site, accidents):
             if undo[at]:
                 undo[at]()
             continue
-        tell(f"{name}: {accident.__name__} for {end - when:.1f} s")
+        log_progress(f"{name}: {accident.__name__} for {end - when:.1f} s")
         if accident in LOSSES:
             site.changes.forget(name)
         undo[at] = accident(site.machines[name], site)
@@ -188,13 +188,13 @@ def soak(seed, seconds):
         first, number, end = {}, 0, time.monotonic() + seconds
         while True:
             start = time.monotonic()
-            last, shown = [], []
+            last, displayed = [], []
 
             def is_well():
                 found = find_faults(site)
-                if found and found != shown and time.monotonic() > start + SLOW_S:
-                    tell("not yet: " + "; ".join(found)[:600])
-                    shown[:] = found
+                if found and found != displayed and time.monotonic() > start + SLOW_S:
+                    log_progress("not yet: " + "; ".join(found)[:600])
+                    displayed[:] = found
                 last[:] = found
                 return not found
             try:
@@ -204,15 +204,15 @@ def soak(seed, seconds):
                     raise
                 raise AssertionError(f"seed {seed}, storm {number}: not well after {CALM_S} s:\n" +
                                      "\n".join(last)) from None
-            tell(f"well after {time.monotonic() - start:.1f} s; {changes.acknowledged} commands answered, "
-                 f"{changes.unanswered} not")
+            log_progress(f"well after {time.monotonic() - start:.1f} s; {changes.acknowledged} commands answered, "
+                         f"{changes.unanswered} not")
             changes.settle()
             wrong = check_logs(site) + check_use(site, first)
             assert not wrong, f"seed {seed}, storm {number}:\n" + "\n".join(wrong)
             if time.monotonic() > end:
                 break
             number += 1
-            tell(f"storm {number}")
+            log_progress(f"storm {number}")
             for machine in site.all():
                 if rng.random() < 0.3:
                     machine.keep_copy()

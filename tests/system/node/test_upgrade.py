@@ -18,7 +18,7 @@ def stopped_node(cluster):
     node = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
     until("the node is ready", node.is_healthy)
     backup = cluster.dir / "backup"
-    assert node.ask("control backup", backup).returncode == 0
+    assert node.cli("control backup", backup).returncode == 0
     assert node.stop() == 0
     return node, backup
 

@@ -11,7 +11,7 @@ import threading
 import previous_release
 import requirements
 from cluster import BUILD, DEADLINE_S, Cluster, Node, free_ports, until
-from secure import done, voters
+from secure import run_ok, voters
 
 ZONE = "home.arpa"
 SITE = f"shop.{ZONE}"
@@ -95,7 +95,7 @@ class UpgradeCluster(Cluster):
 
     def create_join_token(self, name):
         """Returns the file of a single-use token that the running cluster has created."""
-        output = done(self.controls[0], "token create", "--roles", "host", "--name", name)
+        output = run_ok(self.controls[0], "token create", "--roles", "host", "--name", name)
         return self.write_secret(f"{name}.token", re.search(r"hm1-[^\s@]+", output)[0])
 
     def start_previous_release(self):
@@ -117,7 +117,7 @@ class UpgradeCluster(Cluster):
         for host in self.hosts:
             backend = http.server.ThreadingHTTPServer((host.address, self.backend_port), Backend)
             threading.Thread(target=backend.serve_forever, daemon=True).start()
-            done(host, "announce", "web", self.backend_port, "--vhost", SITE)
+            run_ok(host, "announce", "web", self.backend_port, "--vhost", SITE)
 
     def start_build(self, node, build):
         """Starts a stopped node with the programs of `build`, and waits until the node is healthy."""

@@ -48,10 +48,10 @@ def layout(headers, flags):
                              f"sizeof(((struct {name} *)0)->{field}));")
             if name not in GROWS:
                 lines.append(f'printf("{name} %zu\\n", sizeof(struct {name}));')
-    with tempfile.TemporaryDirectory() as place:
-        subprocess.run(["cc", "-D_GNU_SOURCE", *flags, "-x", "c", "-", "-o", f"{place}/layout"], check=True, text=True,
+    with tempfile.TemporaryDirectory() as directory:
+        subprocess.run(["cc", "-D_GNU_SOURCE", *flags, "-x", "c", "-", "-o", f"{directory}/layout"], check=True, text=True,
                        input="\n".join([*lines, "}"]))
-        return subprocess.run([f"{place}/layout"], stdout=subprocess.PIPE, text=True,
+        return subprocess.run([f"{directory}/layout"], stdout=subprocess.PIPE, text=True,
                               check=True).stdout.splitlines()
 
 
@@ -65,18 +65,18 @@ def test_nothing_moves():
         assert len(before) > 150, before
         assert before == layout(number / "hivemind", NOW), number
     # A field in between would be seen.
-    with tempfile.TemporaryDirectory() as place:
-        (pathlib.Path(place) / "hivemind").mkdir()
+    with tempfile.TemporaryDirectory() as directory:
+        (pathlib.Path(directory) / "hivemind").mkdir()
         for header in (ROOT / "core" / "include" / "hivemind").glob("*.h"):
             text = header.read_text().replace("struct hm_reply {", "struct hm_reply {\n    int other;")
-            (pathlib.Path(place) / "hivemind" / header.name).write_text(text)
-        assert before != layout(number / "hivemind", frozen(place))
+            (pathlib.Path(directory) / "hivemind" / header.name).write_text(text)
+        assert before != layout(number / "hivemind", frozen(directory))
 
 
 def test_functions_stay():
-    there = subprocess.run(["nm", "-D", "--defined-only", HIVEMIND], stdout=subprocess.PIPE, text=True,
-                           check=True).stdout
-    there = {line.split()[-1] for line in there.splitlines()}
+    exported = subprocess.run(["nm", "-D", "--defined-only", HIVEMIND], stdout=subprocess.PIPE, text=True,
+                              check=True).stdout
+    exported = {line.split()[-1] for line in exported.splitlines()}
     for number in numbers():
         every = set()
         for header in (number / "hivemind").glob("*.h"):
@@ -84,7 +84,7 @@ def test_functions_stay():
                           header.read_text().replace("\\\n", ""), flags=re.S | re.M)
             text = re.sub(r"\{[^{}]*(\{[^{}]*\}[^{}]*)*\}", " ", text)
             called = set(re.findall(r"\b(hm_\w+)\((?!\*)", text))
-            assert called <= there, (header, called - there)
+            assert called <= exported, (header, called - exported)
             every |= called
         assert {"hm_module_request", "hm_cli_request", "hm_conf_text", "hm_buf_printf"} <= every, every
 
@@ -115,11 +115,11 @@ def test_an_old_module_runs():
                                f"control: {{bootstrap: true}}\nmodules: [{modules}]\nold: {{word: aha}}\n")
             node.start()
             until("it is healthy", node.is_healthy)
-            assert node.ask("emit", "deploy").returncode == 0
+            assert node.cli("emit", "deploy").returncode == 0
             until("its module has heard of all", lambda node=node: node.facts().get("old") ==
                   "node=a members=1 events=1 posted=1 answer=OK aha")
             environment = {**ENVIRONMENT, "HIVEMIND_MODULES": str(modules)}
-            for options, said in (([], "again\n"), (["--format", "json"], '{\n  "said": "again"\n}\n')):
+            for options, expected in (([], "again\n"), (["--format", "json"], '{\n  "said": "again"\n}\n')):
                 done = subprocess.run([HIVEMIND, "old", "echo", "again", "--socket", node.socket, *options],
                                       stdout=subprocess.PIPE, text=True, check=True, env=environment)
-                assert done.stdout == said, done.stdout
+                assert done.stdout == expected, done.stdout

@@ -11,7 +11,7 @@ import pytest
 
 import cluster as system
 from cluster import Cluster, free_ports, hivemind, until
-from dnsquery import NOERROR, SERVFAIL, SOA, ask
+from dnsquery import NOERROR, SERVFAIL, SOA, lookup
 from paths import ROOT
 from test_deletion import deleted, run, scratch_tree
 
@@ -71,7 +71,7 @@ dns:
 """).start()
 
         def rcode(port, zone):
-            return (ask(("127.0.0.1", port), zone, SOA) or [None])[0]
+            return (lookup(("127.0.0.1", port), zone, SOA) or [None])[0]
 
         until("the zones are committed", lambda: rcode(complete_port, "plain.test") == NOERROR)
         with use_program_of(tree):

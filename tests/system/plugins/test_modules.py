@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
-from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, SERVFAIL, TXT, ask
+from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, SERVFAIL, TXT, lookup
 from test_dns_filters import WEB, Servers
 from test_events import ROOT
 from test_http import Api
@@ -20,28 +20,28 @@ pytestmark = pytest.mark.plain
 DOC = (ROOT / "docs/develop/plugins.md").read_text()
 
 
-def install(place):
+def install(directory):
     """What a module is built with: the compiler's flags."""
     subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--tags", "devel", "--destdir",
-                    place], check=True, capture_output=True)
-    pc = next(place.rglob("hivemind.pc"))
-    env = {**os.environ, "PKG_CONFIG_PATH": str(pc.parent), "PKG_CONFIG_SYSROOT_DIR": str(place)}
+                    directory], check=True, capture_output=True)
+    pc = next(directory.rglob("hivemind.pc"))
+    env = {**os.environ, "PKG_CONFIG_PATH": str(pc.parent), "PKG_CONFIG_SYSROOT_DIR": str(directory)}
     flags = subprocess.run(["pkg-config", "--cflags", "hivemind"], env=env, check=True,
                            capture_output=True, text=True).stdout.split()
     return ["cc", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", *flags]
 
 
-def build(place):
+def build(directory):
     """Each ```c block under the name before it, and the example; the folder of the modules."""
-    compiler = install(place)
-    modules = place / "modules"
+    compiler = install(directory)
+    modules = directory / "modules"
     modules.mkdir()
     sources = {name: text for name, text in
                re.findall(r"^`(\w+)\.c`[^\n]*:\n\n```c\n(.*?)^```", DOC, re.S | re.M)}
     assert sorted(sources) == ["hello", "readonly"], sources
     sources["load"] = (ROOT / "docs" / "examples" / "role_load.c").read_text()
     for name, text in sources.items():
-        subprocess.run([*compiler, "-x", "c", "-", "-o", modules / f"{name}.so"], check=True, cwd=place,
+        subprocess.run([*compiler, "-x", "c", "-", "-o", modules / f"{name}.so"], check=True, cwd=directory,
                        input=text, text=True)
     return modules
 
@@ -53,22 +53,22 @@ def runs_without_a_file(directory, modules):
     with subprocess.Popen([HIVEMIND, *words], env={**ENVIRONMENT, "XDG_RUNTIME_DIR": str(directory)},
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as dev:
         try:
-            said = ""
-            while "Ctrl-C" not in said:
+            output = ""
+            while "Ctrl-C" not in output:
                 line = dev.stdout.readline()
-                assert line, f"it ended: {said}"
-                said += line
-            assert f"export HIVEMIND_MODULES={modules}\n" in said, said
-            places = [pathlib.Path(f"/run/hivemind/{name}.sock"), directory / "hivemind" / f"{name}.sock"]
-            socket = next(place for place in places if place.exists())
+                assert line, f"it ended: {output}"
+                output += line
+            assert f"export HIVEMIND_MODULES={modules}\n" in output, output
+            paths = [pathlib.Path(f"/run/hivemind/{name}.sock"), directory / "hivemind" / f"{name}.sock"]
+            socket = next(folder for folder in paths if folder.exists())
             assert hivemind("emit", "deploy", "--socket", socket).returncode == 0
             until("the plugin receives the event", lambda: re.search(r"hello.received +1\b", hivemind(
                 "status", "--all", "--socket", socket).stdout))
-            victim, survivor = (int(re.search(rf"kill -9 (\d+)    # {name}-{n}\n", said).group(1)) for n in (3, 2))
+            victim, survivor = (int(re.search(rf"kill -9 (\d+)    # {name}-{n}\n", output).group(1)) for n in (3, 2))
 
             def states():
-                told = json.loads(hivemind("control", "status", "--socket", socket, "--format", "json").stdout)
-                return sorted(node["state"] for node in told["nodes"] if node["voter"])
+                report = json.loads(hivemind("control", "status", "--socket", socket, "--format", "json").stdout)
+                return sorted(node["state"] for node in report["nodes"] if node["voter"])
             until("three nodes vote", lambda: states() == ["follower", "follower", "leader"])
             os.kill(victim, signal.SIGKILL)
             until("one is gone", lambda: states() == ["follower", "leader", "unreachable"])
@@ -90,7 +90,7 @@ def test_what_the_document_shows():
         nodes = [cluster.add("web1", ports[0], "control, hello, load, http", "control: {bootstrap: true}\n" + text)]
         nodes[0].start()
         until("the first one is healthy", nodes[0].is_healthy)
-        assert nodes[0].ask("emit", "deploy").returncode == 0
+        assert nodes[0].cli("emit", "deploy").returncode == 0
         until("the plugin receives the event", lambda: nodes[0].facts().get("hello.received") == "1")
 
         # A join changes something: the middleware keeps the second one out, until it is taken away.
@@ -98,7 +98,7 @@ def test_what_the_document_shows():
         nodes[1].start()
         until("the middleware refuses", lambda: "msg=\"refused\" module=readonly request=join" in
               nodes[0].log.read_text())
-        until("the second one says so", lambda: "a middleware" in nodes[1].ask("status").stdout)
+        until("the second one says so", lambda: "a middleware" in nodes[1].cli("status").stdout)
         assert nodes[0].stop() == 0
         nodes[0].file.write_text(nodes[0].text.replace(", readonly", ""))
         nodes[0].start()
@@ -155,11 +155,11 @@ def test_a_role_with_records():
         assert run(hosts[1], "take", "scanner", "--for", "30m").returncode == 0
         assert run(hosts[0], "take", "short", "--for", "10ms").returncode == 0
         until("its time is over", lambda: held(hosts[1]) == {"printer": "h0", "scanner": "h1"})
-        for words, code, said in ((("printer",), 1, "h0 has it for another"), (("a b",), 2, "the name of a lease"),
-                                  (("a", "--for", "2h"), 2, "lease: {longest: ..}"),
-                                  (("a", "--for", "soon"), 2, "--for must be a duration such as 500ms, 2s, 5m, 1h or 7d, not 'soon'")):
+        for words, code, expected in ((("printer",), 1, "h0 has it for another"), (("a b",), 2, "the name of a lease"),
+                                      (("a", "--for", "2h"), 2, "lease: {longest: ..}"),
+                                      (("a", "--for", "soon"), 2, "--for must be a duration such as 500ms, 2s, 5m, 1h or 7d, not 'soon'")):
             done = run(hosts[1], "take", *words)
-            assert done.returncode == code and said in done.stderr, done
+            assert done.returncode == code and expected in done.stderr, done
         # Parameters come to the role in one order, wherever the client writes them.
         api = Api(ports[5], "0123456789abcdef")
         assert api.send("POST", "/lease/paper", {"for": "20m"})[2] == {"taken": True}
@@ -292,8 +292,8 @@ def test_a_module_with_faults():
         assert done.returncode == 0 and left_out in done.stderr, done
         until("it is a member", node.is_healthy)
         assert node.logged(left_out)
-        status, said = Api(ports[1]).refusal("GET", "/bad/one")
-        assert status == 404 and said.startswith("role bad on node n1 does not accept messages"), said
+        status, output = Api(ports[1]).refusal("GET", "/bad/one")
+        assert status == 404 and output.startswith("role bad on node n1 does not accept messages"), output
         done = subprocess.run([HIVEMIND, "http", "document"], text=True, capture_output=True, check=False,
                               env={**ENVIRONMENT, "HIVEMIND_MODULES": str(modules)})
         assert "### `GET /bad/one`" in done.stdout and left_out in done.stderr, done
@@ -327,11 +327,11 @@ def test_a_role_that_lies_to_doctor():
         ports = free_ports(2)
         node = cluster.add("n1", ports[0], "control", "control: {bootstrap: true}\n").start()
         cluster.add("h1", ports[1], ", ".join(("host", *answers)), f"join: [127.0.0.1:{ports[0]}]\nmodules: [{modules}]\n").start()
-        said = until("doctor hears of it", lambda: "dataset blog is lost" in (
-            said := hivemind("doctor", "-c", node.file).stdout) and said)
-        assert "hivemind store status blog  #" in said and re.search(r"\d problems found$", said), said
-        commands = [line for line in said.splitlines() if line.startswith(" ")]
-        assert not [line for line in commands if "evil" in line.replace("'a;evil?    evil'", "")], said
+        output = until("doctor hears of it", lambda: "dataset blog is lost" in (
+            output := hivemind("doctor", "-c", node.file).stdout) and output)
+        assert "hivemind store status blog  #" in output and re.search(r"\d problems found$", output), output
+        commands = [line for line in output.splitlines() if line.startswith(" ")]
+        assert not [line for line in commands if "evil" in line.replace("'a;evil?    evil'", "")], output
 
 
 def test_a_control_node_skips_invalid_control_sides():
@@ -415,30 +415,30 @@ def test_a_role_that_forges_records():
         cluster.add("h1", ports[1], "store, dc, forger",
                     f"join: [127.0.0.1:{ports[0]}]\nmodules: [{cluster.dir}/forger.so]\n" + dc).start()
         for step in "first", "second":
-            until("there is a dataset", lambda: node.ask("store create", step).returncode == 0)
+            until("there is a dataset", lambda: node.cli("store create", step).returncode == 0)
             until("the records are there", lambda: f"failing gip {step}.done" in node.facts())
-            said = node.ask("status", "--all").stdout + node.ask("dc list").stdout
-            assert "evil" not in said, said
+            output = node.cli("status", "--all").stdout + node.cli("dc list").stdout
+            assert "evil" not in output, output
         assert not list(cluster.dir.rglob("evil*"))
 
         # An address of all sites that is not a VIP can be removed.
         alone = cluster.add("vip-1", ports[2], "control, host, vip, dc, dns, forger",
                             f"control: {{bootstrap: true}}\nmodules: [{cluster.dir}/forger.so]\n{dc}"
                             f"dns: {{listen: ['127.0.0.1:{ports[3]}'], zones: [{{name: example}}]}}\n").start()
-        assert "no longer" in until("it is removed", lambda: alone.ask("vip remove", "10.9.0.100").stdout)
-        assert "is not a VIP" in alone.ask("vip remove", "10.9.0.100").stderr
+        assert "no longer" in until("it is removed", lambda: alone.cli("vip remove", "10.9.0.100").stdout)
+        assert "is not a VIP" in alone.cli("vip remove", "10.9.0.100").stderr
 
-        until("a quote hides no GIP", lambda: "a+b.example" in alone.ask("dc gip list").stdout)
+        until("a quote hides no GIP", lambda: "a+b.example" in alone.cli("dc gip list").stdout)
 
         # Records of role dc without a GIP can be removed. A name with an escape is never served.
         for name in "plain.example", "a+b.example":
-            until("it is served", lambda: "6.6.6.6" in alone.ask("dns query", name, "A").stdout)
-            assert "6.6.6.6" not in alone.ask("dns query", r"p\.q.example", "A").stdout
-            said = alone.ask("dns query", name, "TXT").stdout + alone.ask("dns list", "example").stdout
-            assert "federation" in said and "evil" not in said, said
-            assert "removed GIP" in alone.ask("dc gip remove", name).stdout
-            until("it is gone", lambda: "6.6.6.6" not in alone.ask("dns query", name, "A").stdout)
-        until("no GIP is left", lambda: "example" not in alone.ask("dc gip list").stdout)
+            until("it is served", lambda: "6.6.6.6" in alone.cli("dns query", name, "A").stdout)
+            assert "6.6.6.6" not in alone.cli("dns query", r"p\.q.example", "A").stdout
+            output = alone.cli("dns query", name, "TXT").stdout + alone.cli("dns list", "example").stdout
+            assert "federation" in output and "evil" not in output, output
+            assert "removed GIP" in alone.cli("dc gip remove", name).stdout
+            until("it is gone", lambda: "6.6.6.6" not in alone.cli("dns query", name, "A").stdout)
+        until("no GIP is left", lambda: "example" not in alone.cli("dc gip list").stdout)
 
 
 def test_forged_sessions_leave_the_leader_time():
@@ -452,7 +452,7 @@ def test_forged_sessions_leave_the_leader_time():
         thief = cluster.add("sessions", ports[1], "control, forger",
                             f"join: [127.0.0.1:{ports[0]}]\nmodules: [{cluster.dir}/forger.so]\n").start()
         until("the records are there", lambda: "failing gip last.done" in node.facts(), 60)
-        assert thief.ask("leave").returncode == 0
+        assert thief.cli("leave").returncode == 0
         first = int(node.facts()["control.commit"])
         until("sessions end", lambda: int(node.facts().get("control.commit", 0)) > first + 200, 60)
         assert all(int(ms) < 3000 for ms in re.findall(r"event loop stalled.* ms=(\d+)", node.log.read_text()))
@@ -469,12 +469,12 @@ def test_a_dns_filter():
             return [f"plugin: {{file: {library}, settings: {{{settings}}}}}"]
         one = Servers(cluster, block("names: [ads.example, Web.corp.internal]")).wait("corp.internal")
         server, node = one.servers[0], one.nodes[0]
-        assert ask(server, "x.ADS.example", A) == ask(server, WEB, A) == (NXDOMAIN, [])
-        assert ask(server, "bads.example", A)[0] == REFUSED
+        assert lookup(server, "x.ADS.example", A) == lookup(server, WEB, A) == (NXDOMAIN, [])
+        assert lookup(server, "bads.example", A)[0] == REFUSED
         one.rewrite(block("names: ads.example, address: 10.0.0.9"))
-        until("they have an address", lambda: ask(server, "ads.example", A) ==
+        until("they have an address", lambda: lookup(server, "ads.example", A) ==
               (NOERROR, [(A, 60, bytes([10, 0, 0, 9]))]))
-        assert ask(server, "ads.example", TXT) == (NOERROR, [])
+        assert lookup(server, "ads.example", TXT) == (NOERROR, [])
         # Its own table reads its settings.
         for settings, finding in (("name: [ads.example]", "did you mean 'names'"), ("names: [a..b]", "a..b"),
                                   ("names: [a.b], address: '::1'", "must be an IPv4 address"), ("", "names")):
@@ -482,7 +482,7 @@ def test_a_dns_filter():
             line = node.text[:node.text.index("plugin:")].count("\n") + 1
             done = hivemind("check-config", "--modules", node.file)
             assert done.returncode == 2 and f":{line}:" in done.stderr and finding in done.stderr, done
-        assert ask(server, "ads.example", A)[0] == NOERROR
+        assert lookup(server, "ads.example", A)[0] == NOERROR
 
 
 def test_a_dns_backend():
@@ -492,8 +492,8 @@ def test_a_dns_backend():
         subprocess.run([*install(cluster.dir), ROOT / "docs/examples/dns_whoami.c", "-o", library], check=True)
         name = "whoami.corp.internal"
         server = Servers(cluster, [f"plugin: {{file: {library}, settings: {{name: {name}}}}}"]).wait().servers[0]
-        assert ask(server, name, A, source="127.0.0.3") == (NOERROR, [(A, 0, bytes([127, 0, 0, 3]))])
-        assert ask(server, name, TXT) == (NOERROR, [])
+        assert lookup(server, name, A, source="127.0.0.3") == (NOERROR, [(A, 0, bytes([127, 0, 0, 3]))])
+        assert lookup(server, name, TXT) == (NOERROR, [])
 
 
 LATE_BACKEND = """#include <hivemind/dns.h>
@@ -523,8 +523,8 @@ def test_a_reload_waits_until_a_dns_backend_has_loaded():
             subprocess.run([*compiler, f"-DTICKS={ticks}", "-x", "c", "-", "-o", library], check=True, input=LATE_BACKEND, text=True)
             for client in (f"127.0.{ticks}.{i}" for i in range(1, 5)):
                 def is_reloaded(denied=client):
-                    is_denied = ask(server, WEB, A, source=denied)[0] == REFUSED
-                    assert ask(server, WEB, A)[0] == NOERROR, "the backend was queried before it had loaded"
+                    is_denied = lookup(server, WEB, A, source=denied)[0] == REFUSED
+                    assert lookup(server, WEB, A)[0] == NOERROR, "the backend was queried before it had loaded"
                     return is_denied
 
                 servers.rewrite([f"acl: {{deny: [{client}/32]}}", f"plugin: {{file: {library}}}"])
@@ -539,11 +539,11 @@ def test_an_invalid_record_of_a_dns_backend_is_logged():
         name, event = "whoami.corp.internal", "invalid response from DNS backend"
         servers = Servers(cluster, [f"plugin: {{file: {library}, settings: {{name: {name}}}}}"]).wait()
         server, node = servers.servers[0], servers.nodes[0]
-        assert ask(server, name, TXT) == (NOERROR, []) and not node.logged(event)
-        assert ask(server, name, A) == (SERVFAIL, [])
+        assert lookup(server, name, TXT) == (NOERROR, []) and not node.logged(event)
+        assert lookup(server, name, A) == (SERVFAIL, [])
         until("the fault is logged", lambda: node.logged(event))
         assert re.search(f"{event}.* backend=whoami .*TTL", node.log.read_text())
         for _ in range(1000):
-            assert ask(server, name, A) == (SERVFAIL, [])
+            assert lookup(server, name, A) == (SERVFAIL, [])
         assert node.stop() == 0
         assert node.log.read_text().count(event) < 10

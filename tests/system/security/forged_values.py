@@ -19,11 +19,11 @@ def read_layouts():
     layouts = {}
     modules = ROOT / "modules"
     tables = "".join(path.read_text() for path in (ROOT / "core/wire/messages.def", *sorted(modules.glob("*/messages.def"))))
-    for macro, first, most in re.findall(r"HM_(STRUCT|MESSAGE|CODEC_MESSAGE|FIELD|NEST|LIST)\((\w+), (?:\w+, (\d+),)?", tables):
+    for macro, first, limit in re.findall(r"HM_(STRUCT|MESSAGE|CODEC_MESSAGE|FIELD|NEST|LIST)\((\w+), (?:\w+, (\d+),)?", tables):
         if macro in ("STRUCT", "MESSAGE", "CODEC_MESSAGE"):
             fields = layouts[int(first) if first.isdigit() else first] = []
         elif layouts:
-            fields.append((macro, first, int(most or 0)))
+            fields.append((macro, first, int(limit or 0)))
     for header in modules.glob("*/messages.h"):  # the modules that tag their messages
         layouts |= {int(tag): layouts[name] for tag, name in re.findall(r"\bX\((\d+), (\w+)\)", header.read_text())}
     return layouts
@@ -35,7 +35,7 @@ UNTAGGED_RECORDS = ["pool_order", "dc_record", "dc_offers"]  # record values wit
 
 def find_fields(reader, layout, found):
     """Appends (type, start, end, most items) for each field and list. Raises IndexError at a value that ends too soon."""
-    for macro, kind, most in layout:
+    for macro, kind, limit in layout:
         start = reader.at
         if macro != "FIELD":
             count = reader.varint() if macro == "LIST" else 1
@@ -57,7 +57,7 @@ def find_fields(reader, layout, found):
                 reader.varint()
         else:
             reader.take({"u8": 1, "flag": 1, "id": 16, "rest": len(reader.data) - start}.get(kind) or reader.varint())
-        found.append((kind, start, reader.at, most))
+        found.append((kind, start, reader.at, limit))
 
 
 def some_number(chance, bits):
@@ -81,7 +81,7 @@ def forge_bytes(chance, data):
                           *[data[:at] + bytes([some_number(chance, 8)] * size) + data[at + size:] for size in (1, 1, 1, 2, 4, 8)]])
 
 
-def forge_field(chance, kind, data, most, items):
+def forge_field(chance, kind, data, limit, items):
     if kind in BITS:
         return bytes([some_number(chance, BITS[kind])]) if BITS[kind] <= 8 else varint(some_number(chance, BITS[kind]))
     if kind == "id":
@@ -89,7 +89,7 @@ def forge_field(chance, kind, data, most, items):
     if kind == "addr":
         return chance.choice([b"\0", b"\4" + bytes(5), b"\6" + bytes(16) + b"\1", b"\4\x7f\0\0\1\1"])
     if kind == "list":
-        count = chance.choice([0, 1, 2, most]) if items else 0
+        count = chance.choice([0, 1, 2, limit]) if items else 0
         return varint(count) + b"".join(chance.choice(items) for _ in range(count))
     if kind == "rest":
         return forge_bytes(chance, data)
@@ -119,12 +119,12 @@ def forge_value(chance, value):
         fields = next(filter(None, (match_layout(value, 0, layout) for layout in UNTAGGED_RECORDS)), [])
     if not fields:
         return forge_bytes(chance, value)
-    kind, start, end, most = chance.choices(fields, [WEIGHTS.get(field[0], 1) for field in fields])[0]
+    kind, start, end, limit = chance.choices(fields, [WEIGHTS.get(field[0], 1) for field in fields])[0]
     items = [value[first:last] for what, first, last, _ in fields if what == "item" and start <= first and last <= end]
-    forged = value[body:start] + forge_field(chance, kind, value[start:end], most, items) + value[end:]
+    forged = value[body:start] + forge_field(chance, kind, value[start:end], limit, items) + value[end:]
     return forged if number is None else varint(number) + sized(forged)
 
 
 def forge_key(chance, key):
-    """No key has NUL, and a puppet reads it as a line."""
+    """No key has NUL, and an attacker reads it as a line."""
     return b"" if chance.random() < 0.1 else re.sub(b"[\0\n]", b"", forge_bytes(chance, key))[:4096]

@@ -4,7 +4,7 @@ import shutil
 import subprocess
 
 from cluster import ENVIRONMENT, HIVEMIND, free_ports, generate_keys, hivemind, until, write_token
-from secure import Secure, allow_what_it_says, done, is_served, refused, roles_of, said, set_roles
+from secure import Secure, allow_pending_node, run_ok, is_served, run_refused, roles_of, status_line, set_roles
 
 WEB = "services: [{name: web, port: 8080}]\n"
 
@@ -23,14 +23,14 @@ def test_the_tokens_of_keygen_admit_any_number_of_machines():
         assert token["offline"] and token["uses"] == 0 and token["joined"] == ["h1", "h2"], token
 
         # The token does not let a machine take the name of another.
-        done(hosts[1], "leave")
+        run_ok(hosts[1], "leave")
         hosts[1].wait()
         shutil.rmtree(hosts[1].data)
         hosts[1].start()
-        until("it names the fix", lambda: "belongs to another machine" in said(hosts[1]))
-        assert "token create --name h2" in said(hosts[1])
+        until("it names the fix", lambda: "belongs to another machine" in status_line(hosts[1]))
+        assert "token create --name h2" in status_line(hosts[1])
 
-        output = done(c1, "token revoke", token["id"], "--members")
+        output = run_ok(c1, "token revoke", token["id"], "--members")
         assert "Revoked h1, h2." in output and "last instance: web" in output, output
         until("the service is gone", lambda: not is_served(dns, "web"))
 
@@ -39,8 +39,8 @@ def test_a_node_without_a_token_reports_what_to_do():
     with Secure() as cluster:
         c1 = cluster.found()
         host = cluster.node("h1", "host", admitted=False).start()
-        until("it names the fix", lambda: "token_file" in said(host))
-        assert "token create" in refused(c1, "allow", "h1", "host") and c1.members() == ["c1"]
+        until("it names the fix", lambda: "token_file" in status_line(host))
+        assert "token create" in run_refused(c1, "allow", "h1", "host") and c1.members() == ["c1"]
 
 
 def test_errors_name_the_token_file_and_the_fix():
@@ -53,16 +53,16 @@ def test_errors_name_the_token_file_and_the_fix():
                 assert result.returncode != 0 and all(str(part) in result.stderr for part in (file, reason, fix)), result
 
         def is_rejected(reason):
-            until("it is rejected", lambda started=host.start(): reason in said(started))
-            assert str(file) in said(host) and "hivemind token create" in said(host)
+            until("it is rejected", lambda started=host.start(): reason in status_line(started))
+            assert str(file) in status_line(host) and "hivemind token create" in status_line(host)
             host.kill()
 
         refuses_to_start("No such file", "token create")
-        good = write_token(file, cluster.root, "--roles", "host", "--uses", "1").read_text()
+        valid_token = write_token(file, cluster.root, "--roles", "host", "--uses", "1").read_text()
         file.chmod(0o644)
         refuses_to_start("other users", "chmod 0600")
         file.chmod(0o600)
-        for damaged in good[:58], good[:-9], good[:30]:
+        for damaged in valid_token[:58], valid_token[:-9], valid_token[:30]:
             file.write_text(damaged)
             refuses_to_start("cannot use the token file", "token create")
             assert file.read_text() == damaged
@@ -73,9 +73,9 @@ def test_errors_name_the_token_file_and_the_fix():
         write_token(file, cluster.root, "--roles", "host", "--expires", "1ms")
         is_rejected("is expired")
         write_token(file, cluster.root, "--roles", "host")
-        done(c1, "token revoke", file)
+        run_ok(c1, "token revoke", file)
         is_rejected("is revoked")
-        file.write_text(good)
+        file.write_text(valid_token)
         until("another machine has used it", node_with_token(cluster, "h2", "host", file).start().is_healthy)
         is_rejected("is used up")
 
@@ -89,9 +89,9 @@ def test_errors_name_the_token_file_and_the_fix():
 def test_an_ephemeral_token_admits_a_container_again():
     with Secure() as cluster:
         c1, file = cluster.found(), cluster.dir / "token"
-        assert "7 days" in refused(c1, "token create", "--expires", "90d")
+        assert "7 days" in run_refused(c1, "token create", "--expires", "90d")
         file.touch(0o600)
-        file.write_text(done(c1, "token create", "--ephemeral", "--expires", "90d", "--roles", "host"))
+        file.write_text(run_ok(c1, "token create", "--ephemeral", "--expires", "90d", "--roles", "host"))
         box = node_with_token(cluster, "box", "host", file)
         for _ in range(2):
             until("it is admitted", box.start().is_healthy, 60)
@@ -104,14 +104,14 @@ def test_roles_need_allow_or_the_root_key():
         c1 = cluster.found()
         dns, host = cluster.admit("d1", "dns"), cluster.admit("h1", "host", WEB)
         set_roles(host, "host, store")
-        until("it names the command", lambda: "hivemind allow h1 store" in said(host))
+        until("it names the command", lambda: "hivemind allow h1 store" in status_line(host))
         assert roles_of(c1, "h1") == ["host"] and is_served(dns, "web")
-        assert "such as c1" in refused(dns, "allow", "h1", "store")
-        assert "did you mean 'store'?" in refused(c1, "allow", "h1", "stroe")
-        assert "only with lite" in refused(c1, "allow", "--all", "store")
-        allow_what_it_says(c1, host)
+        assert "such as c1" in run_refused(dns, "allow", "h1", "store")
+        assert "did you mean 'store'?" in run_refused(c1, "allow", "h1", "stroe")
+        assert "only with lite" in run_refused(c1, "allow", "--all", "store")
+        allow_pending_node(c1, host)
         until("it has the role", lambda: roles_of(c1, "h1") == ["host", "store"])
-        assert "is using role store" in refused(c1, "allow", "--undo", "h1", "store")
+        assert "is using role store" in run_refused(c1, "allow", "--undo", "h1", "store")
 
         set_roles(host, "host, store, control")  # the harness now configures the root key
         until("it has role control", lambda: "control" in roles_of(c1, "h1") and host.leader() == "c1", 40)
@@ -122,19 +122,19 @@ def test_revoke():
         c1 = cluster.found()
         dns, host = cluster.admit("d1", "dns"), cluster.admit("h1", "host", WEB)
         until("it is served", lambda: is_served(dns, "web"))
-        assert "no machine is named h9" in refused(c1, "revoke", "h9")
-        assert "it is the leader" in refused(c1, "revoke", "c1", "--yes")
+        assert "no machine is named h9" in run_refused(c1, "revoke", "h9")
+        assert "it is the leader" in run_refused(c1, "revoke", "c1", "--yes")
         refusal = hivemind("revoke", "c1", "--socket", host.socket).stderr
         assert "not a control node" in refusal and "Type 'yes'" not in refusal, refusal
-        lines = done(c1, "revoke", "h1").splitlines()
+        lines = run_ok(c1, "revoke", "h1").splitlines()
         assert lines[0] == "Revoked h1." and lines[1].endswith("last instance: web.") and len(lines) == 3, lines
-        assert "already revoked" in refused(c1, "revoke", "h1")
+        assert "already revoked" in run_refused(c1, "revoke", "h1")
         until("it is not served", lambda: not is_served(dns, "web"))
-        until("it reports the revocation", lambda: "has revoked" in said(host))
+        until("it reports the revocation", lambda: "has revoked" in status_line(host))
 
         # A new token does not help the old key, but admits a new key.
         host.stop()
-        until("it is still revoked", lambda started=host.start(): "has revoked" in said(started))
+        until("it is still revoked", lambda started=host.start(): "has revoked" in status_line(started))
         host.stop()
         (host.data / "node.key").unlink()
         host.credentials = None  # the harness signs a new token

@@ -1,4 +1,4 @@
-"""A compromised node (liar.c) sends forged responses and floods of requests. Role http and commands run by root must
+"""A compromised node (response_forger.c) sends forged responses and floods of requests. Role http and commands run by root must
 stay correct, with bounded resource usage."""
 
 import concurrent.futures
@@ -10,12 +10,12 @@ import urllib.request
 
 import commands
 from cluster import free_ports, until
-from secure import Secure, done
+from secure import Secure, run_ok
 from test_modules import build_intruder
 
 
-def admit_liar(cluster, roles):
-    return cluster.admit("liar", roles, f"modules: [{build_intruder(cluster, 'liar')}]\nmiddlewares: [liar]\n")
+def admit_forger(cluster, roles):
+    return cluster.admit("forger", roles, f"modules: [{build_intruder(cluster, 'response_forger', name='forger')}]\nmiddlewares: [forger]\n")
 
 
 def admit_api(cluster):
@@ -34,18 +34,18 @@ def admit_api(cluster):
 
 def test_a_host_lists_instances_when_queried_why_its_check_fails():
     with Secure() as cluster:
-        done(cluster.found("control, host"), "announce", "db", "5432")
+        run_ok(cluster.found("control, host"), "announce", "db", "5432")
         get = admit_api(cluster)
-        admit_liar(cluster, "host").ask("announce", "db", "1", "--check", "tcp")
-        until("its instance is known", lambda: "liar" in get("/v1/catalog/service/db")[1])
+        admit_forger(cluster, "host").cli("announce", "db", "1", "--check", "tcp")
+        until("its instance is known", lambda: "forger" in get("/v1/catalog/service/db")[1])
         status, text = get("/v1/health/service/db")
-        assert status == 200 and "liar" in text and "203.0.113.66" not in text, text
+        assert status == 200 and "forger" in text and "203.0.113.66" not in text, text
 
 
 def test_pages_of_zones_without_an_end():
     with Secure() as cluster:
         cluster.found()
-        admit_liar(cluster, "dns")
+        admit_forger(cluster, "dns")
         status, text = admit_api(cluster)("/zones")
         assert status == 502 and "exceeds the size limit" in text, (status, text[:200])
 
@@ -53,18 +53,18 @@ def test_pages_of_zones_without_an_end():
 def test_answers_of_a_store():
     with Secure() as cluster:
         control = cluster.found()
-        admit_liar(cluster, "store")
-        assert 50000 < len(done(control, "store status")) < 1 << 20, "a wide cell is printed once, and pads no other row"
+        admit_forger(cluster, "store")
+        assert 50000 < len(run_ok(control, "store status")) < 1 << 20, "a wide cell is printed once, and pads no other row"
         assert admit_api(cluster)("/store/news", Accept="text/event-stream")[0] == 410, "a follower begins anew once"
 
 
 def test_sites_of_an_nginx_are_shown_as_a_list():
     with Secure() as cluster:
         control = cluster.found()
-        cluster.admit("liar", "nginx", f"modules: [{build_intruder(cluster, 'liar', '-DNGINX', name='nginx')}]\n")
-        result = control.ask("https on")
-        said = result.stdout + result.stderr
-        assert "\n  a.example?[2J\n  hivemind: first" in said, said
+        cluster.admit("forger", "nginx", f"modules: [{build_intruder(cluster, 'response_forger', '-DNGINX', name='nginx')}]\n")
+        result = control.cli("https on")
+        output = result.stdout + result.stderr
+        assert "\n  a.example?[2J\n  hivemind: first" in output, output
 
 
 @contextlib.contextmanager
@@ -74,14 +74,14 @@ def slow_selects(host, store):
     sql = b"WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT count(*) FROM c"
     body = commands.varint(store_read) + commands.sized(commands.name("news") + bytes(10) + commands.sized(sql))
     ends = threading.Event()
-    with contextlib.closing(commands.Control(host.socket)) as asker:
+    with contextlib.closing(commands.Control(host.socket)) as requester:
         def flood():
             while not ends.wait(0.05):
-                asker.ask_role("store", store_id, read, body)
+                requester.send_role_request("store", store_id, read, body)
         thread = threading.Thread(target=flood)
         thread.start()
         try:
-            assert b"second" in asker.exactly(int.from_bytes(asker.exactly(4), "little")), "the first one has run"
+            assert b"second" in requester.exactly(int.from_bytes(requester.exactly(4), "little")), "the first one has run"
             yield
         finally:
             ends.set()
@@ -90,16 +90,16 @@ def slow_selects(host, store):
 
 def test_a_host_leaves_a_store_time_for_the_selects_of_others():
     """Also when it asks a store without a replica, which passes the questions on."""
-    for asked in "replica", "other":
+    for target in "replica", "other":
         with Secure() as cluster:
             control = cluster.found()
             replica = cluster.admit("replica", "store")
-            done(control, "store create", "news", "--replicas", "1")
+            run_ok(control, "store create", "news", "--replicas", "1")
             cluster.admit("other", "store")
-            with slow_selects(cluster.admit("h1", "host"), cluster.nodes[asked]):
+            with slow_selects(cluster.admit("h1", "host"), cluster.nodes[target]):
                 began = time.monotonic()
                 for _ in range(3):
-                    done(replica, "store query", "news", "SELECT 1")
+                    run_ok(replica, "store query", "news", "SELECT 1")
                 assert time.monotonic() - began < 8, "each has waited for one of the host's at most"
 
 
@@ -108,12 +108,12 @@ def test_hosts_get_as_much_time_at_a_store_as_others():
     sql = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 300000) SELECT count(*) FROM c"
     with Secure() as cluster:
         store, host = cluster.found("control, store"), cluster.admit("h1", "host")
-        done(store, "store create", "news")
+        run_ok(store, "store create", "news")
         answered = []
 
         def repeat(node):
             while len(answered) < 48:
-                node.ask("store query", "news", sql)
+                node.cli("store query", "news", sql)
                 answered.append(node)
         with concurrent.futures.ThreadPoolExecutor(12) as pool:
             list(pool.map(repeat, [store, host] * 6))

@@ -12,7 +12,7 @@ from collections import namedtuple
 from pathlib import Path
 
 from cluster import until
-from secure import Secure, done, is_served
+from secure import Secure, run_ok, is_served
 
 SODIUM = ctypes.CDLL(ctypes.util.find_library("sodium"))
 SHARED, HELLO, ANSWER, FULL = 1, 4, 5, 6
@@ -148,7 +148,7 @@ def test_a_revoked_node_removes_no_member():
     with Secure() as cluster:
         start_cluster(cluster)
         revoked = cluster.nodes.pop("h2")
-        done(cluster.nodes["c1"], "revoke", "h2")
+        run_ok(cluster.nodes["c1"], "revoke", "h2")
         revoked.kill()
         nodes = list(cluster.nodes.values())
         Attacker(revoked, bytes.fromhex((revoked.data / "node.key").read_text())).attack(nodes, nodes)

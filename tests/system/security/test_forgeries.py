@@ -26,8 +26,8 @@ import nginx_https
 from cluster import ENVIRONMENT, HIVEMIND, free_ports, hivemind, until
 from forged_values import Reader, forge_key, forge_value
 from nginx import start_backend
-from secure import Secure, done
-from test_compromised_roles import LIST, WRITE, Puppet, Refused, modules
+from secure import Secure, run_ok
+from test_compromised_roles import LIST, WRITE, Attacker, Refused, modules
 from test_nginx_acme import Authority
 from test_nginx_revoked import add_nginx, https
 
@@ -76,8 +76,8 @@ class Victims:
         (self.dir / "tokens").touch(0o600)
         (self.dir / "tokens").write_text(f"{TOKEN} admin\n")
         assert hivemind("keygen", "-o", self.dir / "federation.key").returncode == 0
-        self.nodes = [self.add_node(cluster, "c1", f"control, puppet, {ROLES}"), self.add_node(cluster, "n2", ROLES)]
-        self.puppet, self.nginx = Puppet(self.nodes[0], "puppet"), add_nginx(cluster, stack, "front")
+        self.nodes = [self.add_node(cluster, "c1", f"control, attacker, {ROLES}"), self.add_node(cluster, "n2", ROLES)]
+        self.attacker, self.nginx = Attacker(self.nodes[0], "attacker"), add_nginx(cluster, stack, "front")
         self.far = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {self.dir}/federation.key}}\n")
         self.nginx.authority = Authority(self.dir / "acme", self.nginx.values["proof"])
         stack.callback(self.nginx.authority.stop)
@@ -87,7 +87,7 @@ class Victims:
     def add_node(self, cluster, name, roles):
         node = cluster.node(name, roles, join=None if name == "c1" else "c1")
         (node.api,) = free_ports(1)
-        node.file.write_text(re.sub("(?m)^dns: .*", "", node.text) + (modules(cluster, "puppet") if name == "c1" else "") + f"""
+        node.file.write_text(re.sub("(?m)^dns: .*", "", node.text) + (modules(cluster, "attacker") if name == "c1" else "") + f"""
 dc: {{key_file: {self.dir}/federation.key}}
 http: {{listen: '127.0.0.1:{node.api}', tokens: {self.dir}/tokens, consul: yes}}
 autoscaler: {{pools: [{{service: pool, min: 1, start: /bin/true, stop: /bin/true}}]}}
@@ -105,7 +105,7 @@ dns:
             node.data.mkdir(mode=0o700)
             (node.data / "founder").touch()
         node.start()
-        until("it answers", lambda: node.ask("dns zones").returncode == 0)
+        until("it answers", lambda: node.cli("dns zones").returncode == 0)
         return node
 
     def fill(self):
@@ -119,7 +119,7 @@ dns:
                 (self.far, ["announce web 80", "dc gip add shop.home.arpa --service web --address 203.0.113.2"])):
             for line in lines:
                 until(line, lambda: self.command(node, line, "10s").returncode == 0)
-        self.secret = re.search(r"[\w+/]{43}=", done(c1, "dns key export", "dhcp"))[0]
+        self.secret = re.search(r"[\w+/]{43}=", run_ok(c1, "dns key export", "dhcp"))[0]
         for lock in "gone", "lock":
             self.words[SESSION] = json.loads(self.request(c1, "PUT", "session/create", '{"TTL": "1h", "LockDelay": "60s"}'))["ID"]
             self.request(c1, "PUT", f"kv/{lock}?acquire=SESSION", "x")
@@ -134,7 +134,7 @@ dns:
             until(f"scope {scope} has a record", lambda: self.records(scope))
 
     def records(self, scope):
-        reader, found = Reader(self.puppet.do(LIST, scope)), {}
+        reader, found = Reader(self.attacker.do(LIST, scope)), {}
         while reader.at < len(reader.data):
             key = reader.take(reader.varint())
             found[key] = reader.take(reader.varint())
@@ -142,7 +142,7 @@ dns:
 
     def write(self, scope, key, value):
         with contextlib.suppress(Refused):
-            self.puppet.do(WRITE, scope, key, value)
+            self.attacker.do(WRITE, scope, key, value)
 
     def command(self, node, line, timeout="1s"):
         words = [self.words.get(word, word) for word in shlex.split(line)]
@@ -154,7 +154,7 @@ dns:
 
     def work(self):
         """The entries of the log, and the clock ticks of CPU time that the nodes have used."""
-        index = re.search(r"(?m)^hivemind_control_commit_index (\d+)", done(self.nodes[0], "metrics"))[1]
+        index = re.search(r"(?m)^hivemind_control_commit_index (\d+)", run_ok(self.nodes[0], "metrics"))[1]
         stats = [pathlib.Path(f"/proc/{node.process.pid}/stat").read_text().split() for node in (*self.nodes, self.far)]
         return int(index), sum(int(stat[13]) + int(stat[14]) for stat in stats)
 
@@ -202,7 +202,7 @@ dns:
         assert not ended, ended[0]
 
 
-def forge(victims, chance, scopes, true, told):
+def forge(victims, chance, scopes, true, history):
     """Forges a few records of one role, and returns that role."""
     role = ROLE_OF[chance.choice(scopes)]
     for _ in range(chance.choice([1, 2, 3, 6])):
@@ -214,27 +214,27 @@ def forge(victims, chance, scopes, true, told):
         for _ in range(chance.choice([1, 1, 2]) * (how > 0.15)):
             value = forge_value(chance, value)[:700000]
         value = chance.choice([b"", *true[scope].values()]) if how > 0.9 else value
-        told.append(f"{scope} {key[:300]} ({len(key)}) = {value[:600]} ({len(value)})")
+        history.append(f"{scope} {key[:300]} ({len(key)}) = {value[:600]} ({len(value)})")
         victims.write(scope, key, value)
         if chance.random() < 0.04 and len(value) < 20000:
             at, size = chance.choice([0, len(key) // 2, len(key)]), chance.choice([3, 3, 60, 4000])
-            told.append(f"and 300 times with {size} digits at {at}")
+            history.append(f"and 300 times with {size} digits at {at}")
             for number in range(300):
                 victims.write(scope, (key[:at] + b"%0*d" % (size, number) + key[at:])[:4096], value)
     return role
 
 
-def one_round(victims, chance, scopes, true, told):
-    role = forge(victims, chance, scopes, true, told)
+def one_round(victims, chance, scopes, true, history):
+    role = forge(victims, chance, scopes, true, history)
     lines = [*chance.choices(READERS[role], k=8), chance.choice(OF_ALL)] + ["revoke --secrets"] * (chance.random() < 0.01)
-    told.append(str(lines))
+    history.append(str(lines))
     with concurrent.futures.ThreadPoolExecutor(3) as threads:
         list(threads.map(victims.read, chance.choices(victims.nodes, k=len(lines)), lines))
     if chance.random() < 0.05:
-        told.append("n2 starts again")
+        history.append("n2 starts again")
         assert (code := victims.nodes[1].stop()) == 0, f"n2 ended with {code}"
         node = victims.nodes[1].start()
-        until("it has the records", lambda: victims.check() or node.ask("dns zones").returncode == 0)
+        until("it has the records", lambda: victims.check() or node.cli("dns zones").returncode == 0)
     victims.await_rest()
     for scope, records in true.items():
         for _ in range(4):  # a long list comes in part
@@ -254,15 +254,15 @@ def test_forged_records():
         subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
     for line in "link add eth0 up type veth peer eth1", "link set eth1 up", "address add 10.9.0.1/24 dev eth0":
         subprocess.run(["ip", *line.split()], check=True)
-    chance, told = random.Random(seed), []
+    chance, history = random.Random(seed), []
     with Secure() as cluster, Secure() as elsewhere, contextlib.ExitStack() as stack:
         victims = Victims(cluster, elsewhere, stack)
         true = {scope: victims.records(scope) for scope in ROLE_OF}
         try:
             for number in range(rounds):
-                told.append(f"round {number}")
-                one_round(victims, chance, scopes, true, told)
-            until("all answer", lambda: victims.check() or all(node.ask("emit", "end").returncode == 0 for node in victims.nodes))
+                history.append(f"round {number}")
+                one_round(victims, chance, scopes, true, history)
+            until("all answer", lambda: victims.check() or all(node.cli("emit", "end").returncode == 0 for node in victims.nodes))
         except BaseException:
-            print(victims.nginx.log()[-2000:], *told[-16:], sep="\n", file=sys.stderr)
+            print(victims.nginx.log()[-2000:], *history[-16:], sep="\n", file=sys.stderr)
             raise

@@ -12,7 +12,7 @@ import struct
 import threading
 
 import cluster as system
-from dnsquery import A, ask
+from dnsquery import A, lookup
 
 DATAGRAMS = 10000  # a round, to each port
 STREAMS = 150      # a round, to each port and socket
@@ -38,8 +38,8 @@ class Proxy:
                 threading.Thread(target=self.pump, args=(client,), daemon=True).start()
 
     def pump(self, client):
-        kept = bytearray()
-        self.streams.append(kept)
+        captured = bytearray()
+        self.streams.append(captured)
         with contextlib.suppress(OSError), client, selectors.DefaultSelector() as ready, \
                 socket.create_connection(("127.0.0.1", self.to)) as server:
             ready.register(client, selectors.EVENT_READ, server)
@@ -50,14 +50,14 @@ class Proxy:
                     if not data:
                         return
                     if key.fileobj is client:
-                        kept += data
+                        captured += data
                     key.data.sendall(data)
 
     def close(self):
         self.listener.close()
 
 
-def take_place(other, port):
+def impersonate(other, port):
     """Kills a node and listens in its place, for datagrams and streams, so that the others ask for a
     while whether it lives. What they say."""
     frames = []
@@ -81,11 +81,11 @@ def eavesdrop(cluster, node, port, proxy_port):
     other = cluster.add("other", other_port, "host", f"join: ['127.0.0.1:{proxy_port}']\n").start()
     system.until("the other one is ready", other.is_healthy)
     system.until("it is a member", lambda: "other" in node.members())
-    frames = take_place(other, other_port)
+    frames = impersonate(other, other_port)
     while not frames:  # found dead before its place was taken: once more
         other.start()
         system.until("the other one is back", other.is_healthy)
-        frames = take_place(other, other_port)
+        frames = impersonate(other, other_port)
     proxy.close()
     streams = [bytes(stream) for stream in proxy.streams if len(stream) > 64]
     assert streams, "the other one joined without a stream"
@@ -108,16 +108,16 @@ def mutated(draw, data):
     return bytes(data)
 
 
-def bad(draw, samples, most=1500):
+def bad(draw, samples, limit=1500):
     """Garbage, or something real that was changed, or is only repeated."""
     kind = draw.randrange(8)
     if kind < 2:
-        return draw.randbytes(draw.randrange(most))
+        return draw.randbytes(draw.randrange(limit))
     if kind == 2:
         return draw.choice(samples)
     if kind == 3:  # starts as it should
         return draw.choice(samples)[:draw.choice((1, 2, 5, 13, 24, 27))] + draw.randbytes(
-            draw.randrange(most))
+            draw.randrange(limit))
     return mutated(draw, draw.choice(samples))
 
 
@@ -183,7 +183,7 @@ def resident_kib(node):
 
 
 def answers(dns, over):
-    reply = ask(("127.0.0.1", dns), "web.demo.test", A, over)
+    reply = lookup(("127.0.0.1", dns), "web.demo.test", A, over)
     return reply and reply[0] == 0 and [(kind, data) for kind, _, data in reply[1]] == [
         (A, b"\x7f\0\0\1")]
 
@@ -240,17 +240,17 @@ def test_torn_tail():
         port, = system.free_ports(1)
         node = cluster.add("one", port, "control, host", "control: {bootstrap: true}\n").start()
         system.until("it is healthy", node.is_healthy)
-        assert node.ask("announce", "web", 8001).returncode == 0
+        assert node.cli("announce", "web", 8001).returncode == 0
         node.kill()
         journal = sorted(node.data.glob("journal-*"))[-1]
-        whole = journal.read_bytes()
-        end = len(whole.rstrip(b"\0"))
-        journal.write_bytes(whole[:end] + b"\x40\0\0\0half of a record"[:len(whole) - end] +
-                            whole[end + 20:])
+        original = journal.read_bytes()
+        end = len(original.rstrip(b"\0"))
+        journal.write_bytes(original[:end] + b"\x40\0\0\0half of a record"[:len(original) - end] +
+                            original[end + 20:])
         node.start()
         system.until("it is healthy again", node.is_healthy)
         assert node.logged('msg="journal recovered"'), node.log.read_text()
         # Healthy is the node; what it announced comes back with its own log a moment later.
         system.until("it serves what it did",
-                     lambda: node.ask("services", "web").returncode == 0)
+                     lambda: node.cli("services", "web").returncode == 0)
         assert node.stop() == 0

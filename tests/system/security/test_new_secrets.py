@@ -11,7 +11,7 @@ import pytest
 
 from cluster import free_ports, hivemind, until
 from dns_validator import CLOCK_LIBRARY, ZONE, check, dig, unbound
-from secure import Secure, done, refused, roles_of, set_roles
+from secure import Secure, run_ok, run_refused, roles_of, set_roles
 from test_modules import build_forger
 
 pytestmark = pytest.mark.full
@@ -26,7 +26,7 @@ class Servers(Secure):
         self.env = {"LD_PRELOAD": CLOCK_LIBRARY, "HIVEMIND_CLOCK": str(self.clock), "ASAN_OPTIONS": "verify_asan_link_order=0"}
         self.control = self.found()
         servers = [self.admit(f"d{n}", "dns") for n in range(1, count + 1)]
-        self.ds = until("the zone has a key", lambda: self.control.ask("dns ds", ZONE).stdout.strip())
+        self.ds = until("the zone has a key", lambda: self.control.cli("dns ds", ZONE).stdout.strip())
         self.add_key(servers[0], "office")
         for server in servers:
             until("it has the keys", lambda: self.knows(server, "office") and keys(server))
@@ -39,11 +39,11 @@ class Servers(Secure):
         return node
 
     def add_key(self, server, name):
-        done(server, "dns key add", name)
-        (self.dir / name).write_text(until("it is there", lambda: server.ask("dns key export", name).stdout))
+        run_ok(server, "dns key add", name)
+        (self.dir / name).write_text(until("it is there", lambda: server.cli("dns key export", name).stdout))
 
     def knows(self, server, name):
-        return server.ask("dns key export", name).stdout == (self.dir / name).read_text()
+        return server.cli("dns key export", name).stdout == (self.dir / name).read_text()
 
     def pass_time(self, seconds):
         self.clock.write_text(str(int(self.clock.read_text()) + seconds))
@@ -64,15 +64,15 @@ def test_what_no_node_reads_ends_with_the_revocation():
         control, old = cluster.control, keys(server)
         build_forger(cluster)
         thief = cluster.node("junk", "dns, forger", f"modules: [{cluster.dir}/forger.so]\n").start()
-        until("its last record is listed", lambda: "6.6.6.6" in server.ask("dns list", ZONE).stdout)
-        done(control, "revoke", "junk")
-        until("doctor says why nothing is replaced", lambda: "has the secret of role dns" in server.ask("doctor").stdout, 60)
-        done(server, "dns key remove", "zz", "--force")
+        until("its last record is listed", lambda: "6.6.6.6" in server.cli("dns list", ZONE).stdout)
+        run_ok(control, "revoke", "junk")
+        until("doctor says why nothing is replaced", lambda: "has the secret of role dns" in server.cli("doctor").stdout, 60)
+        run_ok(server, "dns key remove", "zz", "--force")
         until("the zone has another key", lambda: keys(server) - old, 60)
         assert len(secrets(server)) == 2
         host = cluster.admit("host", "host")
-        said = host.ask("announce", "web", 80, "--vhost", "bank.com")
-        assert "outside vhosts_allow" in said.stderr, said
+        result = host.cli("announce", "web", 80, "--vhost", "bank.com")
+        assert "outside vhosts_allow" in result.stderr, result
 
 
 @pytest.mark.needs("unbound")
@@ -83,11 +83,11 @@ def test_dns_server_is_revoked():
         away.stop()
         section = re.search("^dns:.*\n", thief.text, re.MULTILINE)[0]
         thief.text = thief.text.replace(section, "")
-        done(control, "allow", "d3", "host")
+        run_ok(control, "allow", "d3", "host")
         set_roles(thief, "host")  # which does not make it forget
         until("it has given its role up", lambda: roles_of(control, "d3") == ["host"])
-        told = done(control, "revoke", "d3")
-        assert "Rotate now: TSIG keys" in told and "DS record" in told and len(told.splitlines()) <= 6, told
+        output = run_ok(control, "revoke", "d3")
+        assert "Rotate now: TSIG keys" in output and "DS record" in output and len(output.splitlines()) <= 6, output
 
         def second_key(before):
             now = keys(first)
@@ -103,7 +103,7 @@ def test_dns_server_is_revoked():
         (thief.data / "node.key").unlink()
         set_roles(thief, "dns", section)
         until("it has the new secret", lambda: cluster.knows(thief, "later"))
-        done(control, "revoke", "d3")
+        run_ok(control, "revoke", "d3")
         until("it is drawn anew", lambda: len(secrets(first)) == 3)
         first.kill()
         first.start()
@@ -115,10 +115,10 @@ def test_dns_server_is_revoked():
         until("the new key signs", lambda: "must be added to the parent zone" in first.facts()[f"dns.signed.{ZONE}"])
 
         # A server that has only the stolen secret, as the thief, reads nothing new, and serves the rest.
-        shown = keys(first)
+        displayed = keys(first)
         first.stop()
         away.start()
-        until("it has the records", lambda: "with the old key" in away.facts().get(f"dns.signed.{ZONE}", "") and keys(away) == shown)
+        until("it has the records", lambda: "with the old key" in away.facts().get(f"dns.signed.{ZONE}", "") and keys(away) == displayed)
         assert cluster.knows(away, "office") and not cluster.knows(away, "later") and not cluster.knows(away, "last")
         server = "127.0.0.1", away.dns_port
         cluster.clock.write_text("0")  # as that of unbound
@@ -140,9 +140,9 @@ def test_a_server_with_pending_requests_declares_no_key_lost():
         (second.data / "dns-keys").unlink()
         first.signal(signal.SIGSTOP)
         second.start()
-        told = until("it has the zone", lambda: second.facts().get(f"dns.signed.{ZONE}"))
+        output = until("it has the zone", lambda: second.facts().get(f"dns.signed.{ZONE}"))
         first.signal(signal.SIGCONT)
-        assert "from the other DNS servers" in told, told
+        assert "from the other DNS servers" in output, output
         until("it has the keys", lambda: cluster.knows(second, "office"))
 
 
@@ -153,7 +153,7 @@ def test_new_secret_is_lost():
         stolen, old = secrets(thief), keys(last)
         lost.stop()
         last.stop()
-        done(cluster.control, "revoke", "d3")
+        run_ok(cluster.control, "revoke", "d3")
         lost.start()
         until("it is drawn anew", lambda: len(secrets(lost)) == 2)
         lost.kill()
@@ -169,7 +169,7 @@ def test_signatures_are_renewed_without_the_new_secret():
         lost, last = cluster.begin(2)
         old = keys(last)
         last.stop()
-        done(cluster.control, "revoke", "--secrets")
+        run_ok(cluster.control, "revoke", "--secrets")
         until("the zone has a second key", lambda: keys(lost) - old, 60)
         lost.kill()
         last.start()
@@ -181,12 +181,12 @@ def test_signatures_are_renewed_without_the_new_secret():
         cluster.pass_time(24 * 86400)
         until("the signatures are renewed", lambda: expiry() > before, 60)
         assert f"dns.signatures.{ZONE}" not in last.facts()
-        assert done(last, "dns ds", ZONE).strip() == cluster.ds
+        assert run_ok(last, "dns ds", ZONE).strip() == cluster.ds
         assert "--lost" in last.facts()[f"failing key {ZONE}"]
         lost_key = keys(last) - old
-        assert "its DS record remain" in done(last, "dns rollover", ZONE, "--lost", "--yes")
+        assert "its DS record remain" in run_ok(last, "dns rollover", ZONE, "--lost", "--yes")
         until("the replacement begins again", lambda: keys(last) - old - lost_key, 60)
-        assert old < keys(last) and done(last, "dns ds", ZONE).strip() == cluster.ds
+        assert old < keys(last) and run_ok(last, "dns ds", ZONE).strip() == cluster.ds
 
 
 def test_no_ds_record_of_a_lost_key():
@@ -194,15 +194,15 @@ def test_no_ds_record_of_a_lost_key():
     with Servers() as cluster:
         lost, last = cluster.begin(2)
         last.stop()
-        done(cluster.control, "revoke", "--secrets")
+        run_ok(cluster.control, "revoke", "--secrets")
         until("the zone has a second key", lambda: len(keys(lost)) == 2, 60)
         cluster.pass_time(3 * 3600)
-        until("it signs", lambda: lost.ask("dns ds", ZONE).stdout.strip() not in ("", cluster.ds), 60)
+        until("it signs", lambda: lost.cli("dns ds", ZONE).stdout.strip() not in ("", cluster.ds), 60)
         lost.kill()
         last.start()
         for command in "dns ds", "dns rollover":
-            until("it is refused", lambda: "would break DNSSEC validation" in last.ask(command, ZONE).stderr, 60)
-        assert "Discarded" in done(last, "dns rollover", ZONE, "--lost", "--yes")
+            until("it is refused", lambda: "would break DNSSEC validation" in last.cli(command, ZONE).stderr, 60)
+        assert "Discarded" in run_ok(last, "dns rollover", ZONE, "--lost", "--yes")
 
 
 def test_lost_key_is_forgotten_by_a_server_without_the_zone():
@@ -212,15 +212,15 @@ def test_lost_key_is_forgotten_by_a_server_without_the_zone():
         other.file.write_text(other.text.replace(ZONE, "other.example").replace(", dnssec: {}", ""))
         old = keys(last)
         last.stop()
-        done(cluster.control, "revoke", "--secrets")
+        run_ok(cluster.control, "revoke", "--secrets")
         until("the zone has a second key", lambda: keys(lost) - old, 60)
         cluster.add_key(lost, "later")
         lost.kill()
         last.start()
         other.start()
-        told = until("it is forgotten", lambda: re.search("Discarded.*", other.ask("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
-        assert "its DS record remain" in told, told
-        assert until("it answers", lambda: last.ask("dns ds", ZONE).stdout.strip()) == cluster.ds
+        output = until("it is forgotten", lambda: re.search("Discarded.*", other.cli("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
+        assert "its DS record remain" in output, output
+        assert until("it answers", lambda: last.cli("dns ds", ZONE).stdout.strip()) == cluster.ds
         until("the TSIG key stops the next one", lambda: "cannot generate a new key" in last.facts().get(f"failing key {ZONE}", ""))
 
 
@@ -229,23 +229,23 @@ def test_lost_key_is_forgotten_by_a_new_server():
     with Servers() as cluster:
         lost, last = cluster.begin(2)
         last.stop()
-        done(cluster.control, "revoke", "--secrets")
+        run_ok(cluster.control, "revoke", "--secrets")
         until("the zone has a second key", lambda: len(keys(lost)) == 2, 60)
         lost.kill()
         last.start()
         new = cluster.node("d3", "dns").start()
-        told = until("it is forgotten", lambda: re.search("Discarded.*", new.ask("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
-        assert "its DS record remain" in told, told
+        output = until("it is forgotten", lambda: re.search("Discarded.*", new.cli("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
+        assert "its DS record remain" in output, output
         until("the new server signs, too", lambda: keys(new), 90)
-        assert done(new, "dns ds", ZONE).strip() == cluster.ds
+        assert run_ok(new, "dns ds", ZONE).strip() == cluster.ds
 
 
 def test_secrets_are_replaced_without_a_machine():
     with Servers() as cluster:
         server, other = cluster.begin(2)
         old = keys(server)
-        assert cluster.control.ask("revoke", "--secrets", "d2").returncode == cluster.control.ask("revoke").returncode == 2
-        assert "TSIG keys" in done(cluster.control, "revoke", "--secrets")
+        assert cluster.control.cli("revoke", "--secrets", "d2").returncode == cluster.control.cli("revoke").returncode == 2
+        assert "TSIG keys" in run_ok(cluster.control, "revoke", "--secrets")
         until("both have a new secret", lambda: len(secrets(server)) == 2 and secrets(other) == secrets(server))
         until("the zone gets another key", lambda: keys(server) != old)
 
@@ -255,9 +255,9 @@ def test_restore_from_before_the_revocation():
     with Servers() as cluster:
         server, thief = cluster.begin(2)
         control, backup, old = cluster.control, cluster.dir / "backup", keys(server)
-        done(control, "control backup", str(backup))
+        run_ok(control, "control backup", str(backup))
         thief.kill()
-        done(control, "revoke", "d2")
+        run_ok(control, "revoke", "d2")
         until("it is drawn anew", lambda: len(secrets(server)) == 2)
         control.kill()
         shutil.rmtree(control.data)
@@ -274,7 +274,7 @@ def test_restore_from_before_the_revocation():
         new.file.write_text(new.file.read_text().replace(", dnssec: {}", ""))
         until("it is back", new.start().is_healthy)
         until("it has the state", lambda: new.facts().get("dns.complete") == "yes")
-        told = refused(new, "dns commit", ZONE)
-        assert "would disable DNSSEC" in told, told
+        output = run_refused(new, "dns commit", ZONE)
+        assert "would disable DNSSEC" in output, output
         assert keys(new) == old
-        done(server, "dns commit", ZONE)
+        run_ok(server, "dns commit", ZONE)

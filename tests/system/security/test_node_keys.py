@@ -12,7 +12,7 @@ import pytest
 
 import commands
 from cluster import BUILD, HIVEMIND, hivemind, until
-from secure import Secure, allow_what_it_says, done, is_served, refused, said, set_roles, voters
+from secure import Secure, allow_pending_node, run_ok, is_served, run_refused, status_line, set_roles, voters
 
 pytestmark = pytest.mark.slow
 
@@ -39,12 +39,12 @@ def test_no_node_reads_the_session_of_another():
     with Secure() as cluster:
         control = cluster.found()
         host = cluster.admit("web", "host")
-        done(control, "log create", "audit")
-        done(control, "log append", "audit", "paid 1")
-        session = re.search(r'"session": ?"(.*?)"', done(host, "log read", "audit", "--format", "json"))[1]
-        assert "shortened session ID" in host.ask("log append", "audit", "junk", "--session", session, "--seq", 2).stderr
-        done(control, "log append", "audit", "paid 2")
-        assert "paid 2" in done(control, "log read", "audit")
+        run_ok(control, "log create", "audit")
+        run_ok(control, "log append", "audit", "paid 1")
+        session = re.search(r'"session": ?"(.*?)"', run_ok(host, "log read", "audit", "--format", "json"))[1]
+        assert "shortened session ID" in host.cli("log append", "audit", "junk", "--session", session, "--seq", 2).stderr
+        run_ok(control, "log append", "audit", "paid 2")
+        assert "paid 2" in run_ok(control, "log read", "audit")
 
 
 def test_revoked_host_reports_no_commit():
@@ -53,13 +53,13 @@ def test_revoked_host_reports_no_commit():
         c1 = cluster.found()
         host = cluster.admit("h1", "host", WEB)
         wiki = ("announce", "wiki", "8082", "--vhost", "wiki.home.arpa", "--internal")
-        until("the internal site is committed", lambda: host.ask(*wiki).returncode == 0)
-        done(c1, "revoke", "h1")
-        until("the host reports its revocation", lambda: "has revoked" in said(host), 70)
+        until("the internal site is committed", lambda: host.cli(*wiki).returncode == 0)
+        run_ok(c1, "revoke", "h1")
+        until("the host reports its revocation", lambda: "has revoked" in status_line(host), 70)
         unchanged = (wiki, ("announce", "web", "8080"), ("undrain",))
         changing = (("announce", "api", "8081"), ("drain", "web"), ("withdraw", "api"), ("drain",))
         for command in unchanged + changing:
-            result = host.ask(*command, "--timeout", "300ms")
+            result = host.cli(*command, "--timeout", "300ms")
             assert result.returncode == 5 and "committed (log index" not in result.stdout, result
 
 
@@ -70,14 +70,14 @@ def test_no_node_is_advised_to_start_a_revoked_voter():
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
         c3.kill()
         until("it is gone", lambda: "c3" not in c1.members())
-        done(c1, "revoke", "c3")
+        run_ok(c1, "revoke", "c3")
         revoked = f"control node c3 (127.0.0.1:{c3.port}) was revoked"
-        for told in said(c1), done(c2, "control status"), hivemind("doctor", "-c", c1.file).stdout:
-            assert revoked in told and "another machine" in told and "start" not in told, told
+        for expected in status_line(c1), run_ok(c2, "control status"), hivemind("doctor", "-c", c1.file).stdout:
+            assert revoked in expected and "another machine" in expected and "start" not in expected, expected
         c2.kill()
-        until("there is no quorum", lambda: "cannot reach a majority" in c1.ask("control status").stdout)
-        told = hivemind("doctor", "-c", c1.file).stdout
-        assert revoked in told and "on c2:" in told and "on c3:" not in told, told
+        until("there is no quorum", lambda: "cannot reach a majority" in c1.cli("control status").stdout)
+        expected = hivemind("doctor", "-c", c1.file).stdout
+        assert revoked in expected and "on c2:" in expected and "on c3:" not in expected, expected
 
 
 def test_a_revoked_voter_registers_no_name():
@@ -86,10 +86,10 @@ def test_a_revoked_voter_registers_no_name():
         c1 = cluster.found()
         c2, _ = cluster.admit("c2", "control, names"), cluster.admit("c3", "control")
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
-        until("names work", lambda: c2.ask("names register", "a", "--owner", "x").returncode == 0)
-        done(c1, "revoke", "c2", "--yes")
-        until("it knows why", lambda: "has revoked" in said(c2))
-        assert "has not admitted node c2" in refused(c2, "names register", "b", "--owner", "x")
+        until("names work", lambda: c2.cli("names register", "a", "--owner", "x").returncode == 0)
+        run_ok(c1, "revoke", "c2", "--yes")
+        until("it knows why", lambda: "has revoked" in status_line(c2))
+        assert "has not admitted node c2" in run_refused(c2, "names register", "b", "--owner", "x")
 
 
 def test_a_node_with_a_named_token_loses_its_key():
@@ -121,9 +121,9 @@ def refuses_to_start_without_key(node, reason):
 def test_the_only_copy_of_the_names_outlasts_a_lost_key():
     with Secure() as cluster:
         c1, c2 = cluster.found(), cluster.admit("c2", "control, names")
-        until("it is registered", lambda: c1.ask("names register", "printer", "--owner", "alice").returncode == 0)
+        until("it is registered", lambda: c1.cli("names register", "printer", "--owner", "alice").returncode == 0)
         refuses_to_start_without_key(c2, "role names may have its only copy here")
-        until("the name is there", lambda: "alice" in c1.ask("names check", "printer").stdout)
+        until("the name is there", lambda: "alice" in c1.cli("names check", "printer").stdout)
         cluster.admit("c3", "control")
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
         c2.stop()
@@ -141,13 +141,13 @@ def test_a_voter_that_a_log_needs_keeps_its_data_without_its_key():
         until("it is back", c1.is_healthy)
         cluster.admit("c3", "control")
         until("all vote", lambda: len(voters(c1)) == 3)
-        done(c1, "log create", "a")
-        until("all vote there", lambda: c1.ask("log members a").stdout.count("voter") == 3)
-        done(c1, "log remove a c1")
-        until("two do", lambda: c2.ask("log members a").stdout.count("voter") == 2)
-        done(c2, "log append a first")
+        run_ok(c1, "log create", "a")
+        until("all vote there", lambda: c1.cli("log members a").stdout.count("voter") == 3)
+        run_ok(c1, "log remove a c1")
+        until("two do", lambda: c2.cli("log members a").stdout.count("voter") == 2)
+        run_ok(c2, "log append a first")
         refuses_to_start_without_key(c2, "a named log has no quorum without this node")
-        until("the log goes on", lambda: c1.ask("log append a second").returncode == 0)
+        until("the log goes on", lambda: c1.cli("log append a second").returncode == 0)
 
 
 def test_key_files():
@@ -181,7 +181,7 @@ def test_a_restore_that_failed_is_repeated():
     with Secure() as cluster:
         c1, backup = cluster.found(), cluster.dir / "backup"
         host = cluster.admit("h1", "host")
-        done(c1, "control backup", str(backup))
+        run_ok(c1, "control backup", str(backup))
         c2 = cluster.admit("c2", "control")
         until("the host knows it", lambda: "c2" in host.members())
 
@@ -192,7 +192,7 @@ def test_a_restore_that_failed_is_repeated():
 
         def is_followed():
             c1.start()
-            return until("the host writes", lambda: host.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
+            return until("the host writes", lambda: host.cli("emit", "on", "--timeout", "1s").returncode == 0, 40)
 
         c1.stop()
         assert not restore(c2, "prlimit", "--fsize=1000") and restore(c2)
@@ -205,7 +205,7 @@ def test_without_control_nodes():
     with Secure() as cluster:
         c1 = cluster.found()
         backup = c1.data.parent / "backup"
-        done(c1, "control backup", str(backup))
+        run_ok(c1, "control backup", str(backup))
         c1.stop()
         shutil.rmtree(c1.data)
         restored = hivemind("control", "restore", backup, "-c", c1.file, "--yes")
@@ -218,7 +218,7 @@ def test_without_control_nodes():
             node.kill()
         host.start()
         until("it is a member", lambda: host.facts().get("phase") in ("ready", "member, not ready"))
-        host.ask("announce", "shop", "8081", "--timeout", "1s")
+        host.cli("announce", "shop", "8081", "--timeout", "1s")
         d1.start()
         until("both serve it", lambda: is_served(d1, "shop") and is_served(d2, "shop"))
 
@@ -231,16 +231,16 @@ def test_a_restore_spares_no_revoked_host():
             server, evil = cluster.admit("ns", "dns"), cluster.admit("evil", "host", WEB)
             evil.kill()
             until("it has failed", lambda: "evil" not in c1.members())
-            done(c1, "control backup", str(backup))
+            run_ok(c1, "control backup", str(backup))
             evil.start()
             until("it is served", lambda: is_served(server, "web") and evil.is_healthy())
-            done(evil, "announce", "more", "81")  # only what was committed is spared
+            run_ok(evil, "announce", "more", "81")  # only what was committed is spared
             until("the server has the record", lambda: server.facts()["index"] == c1.facts()["index"])
             if is_revoked_in_backup:
                 server.signal(signal.SIGSTOP)
-                done(c1, "revoke", "evil")
+                run_ok(c1, "revoke", "evil")
                 backup.unlink()
-                done(c1, "control backup", str(backup))
+                run_ok(c1, "control backup", str(backup))
             c1.kill()
             evil.kill()
             assert hivemind("control", "restore", backup, "-c", c1.file, "--yes", "--replace").returncode == 0
@@ -249,7 +249,7 @@ def test_a_restore_spares_no_revoked_host():
             until("the server follows", lambda: server.logged("control plane recovered") and server.is_healthy())
             if not is_revoked_in_backup:
                 assert is_served(server, "web")
-                done(c1, "revoke", "evil")
+                run_ok(c1, "revoke", "evil")
             until("it is not served", lambda: not is_served(server, "web"), 5)
 
 
@@ -258,7 +258,7 @@ def test_nodes_that_follow_an_earlier_restore_are_reported():
         c1 = cluster.found()
         early = cluster.admit("h1", "host")
         backup = c1.data.parent / "backup"
-        done(c1, "control backup", str(backup))
+        run_ok(c1, "control backup", str(backup))
         late = cluster.admit("h2", "host")
 
         def restore():
@@ -277,10 +277,10 @@ def test_nodes_that_follow_an_earlier_restore_are_reported():
         # They stay with the first restore, which has the same epoch, until they are called over.
         for _ in "second", "third":
             restore()
-            until("it names the way out", lambda: re.search("h1 .*follows a different.*`hivemind control recover`", said(c1)))
-            done(c1, "control recover", "--yes")
-            assert "follows a different" not in said(c1)
-            until("it has come", lambda: early.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
+            until("it names the way out", lambda: re.search("h1 .*follows a different.*`hivemind control recover`", status_line(c1)))
+            run_ok(c1, "control recover", "--yes")
+            assert "follows a different" not in status_line(c1)
+            until("it has come", lambda: early.cli("emit", "on", "--timeout", "1s").returncode == 0, 40)
 
 
 def test_nodes_that_a_recovered_voter_never_knew_return_by_their_tokens():
@@ -291,14 +291,14 @@ def test_nodes_that_a_recovered_voter_never_knew_return_by_their_tokens():
         c3.kill()
         until("it is gone", lambda: "c3" not in c1.members())
         set_roles(known, "host, store")
-        allow_what_it_says(c1, known)
+        allow_pending_node(c1, known)
         until("it has the role", known.is_healthy)
         late = [cluster.admit(name, "host") for name in ("h1", "h2")]  # neither is alone
         c1.kill()
         c2.kill()
         c3.start()
-        until("it recovers", lambda: c3.ask("control recover", "--yes").returncode == 0)
-        allow_what_it_says(c3, known)
+        until("it recovers", lambda: c3.cli("control recover", "--yes").returncode == 0)
+        allow_pending_node(c3, known)
         until("they are in", lambda: {"h1", "h2"} <= set(c3.members()) and all(host.is_healthy() for host in late), 60)
 
 
@@ -309,7 +309,7 @@ def test_restores_over_a_cluster_that_runs():
         others = [cluster.admit(name, "control") for name in ("c2", "c3")]
         host, backup = cluster.admit("h1", "host"), cluster.dir / "backup"
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
-        done(others[0], "control backup", str(backup))
+        run_ok(others[0], "control backup", str(backup))
         epochs = set()
         for _ in "first", "second":
             command = "control", "restore", backup, "-c", c1.file, "--yes"
@@ -322,10 +322,10 @@ def test_restores_over_a_cluster_that_runs():
             until("it is restored", lambda started=c1.start(): started.is_healthy() and started.facts().get("control.voters") == "1")
             epochs.add(c1.facts()["epoch"])
             for node in others:
-                until("it is fenced", lambda started=node.start(): "fenced" in said(started))
-                done(node, "control rejoin", "--yes")
+                until("it is fenced", lambda started=node.start(): "fenced" in status_line(started))
+                run_ok(node, "control rejoin", "--yes")
             until("all vote again", lambda: voters(c1) == ["c1", "c2", "c3"], 40)
-            until("the host has come", lambda: host.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
+            until("the host has come", lambda: host.cli("emit", "on", "--timeout", "1s").returncode == 0, 40)
         assert len(epochs) == 2, epochs
 
 
@@ -334,31 +334,31 @@ def test_control_nodes_that_return_together_are_fenced():
     with Secure() as cluster:
         c1, backup = cluster.found(), cluster.dir / "backup"
         others = [cluster.admit("c2", "control")]
-        done(c1, "control backup", str(backup))
+        run_ok(c1, "control backup", str(backup))
         others.append(cluster.admit("c3", "control"))
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
         for node in c1, *others:
             node.stop()
         assert hivemind("control", "restore", backup, "-c", c1.file, "--yes", "--replace").returncode == 0
         until("it is restored", lambda started=c1.start(): started.facts().get("control.voters") == "1")
-        done(c1, "control recover", "--yes")
+        run_ok(c1, "control recover", "--yes")
         fenced = c1.facts().get("control.fenced", "")
         assert "c2" in fenced and "c1" not in fenced, fenced
         for node in others:
             node.start()
-        until("both are fenced", lambda: all("fenced" in said(node) for node in others))
+        until("both are fenced", lambda: all("fenced" in status_line(node) for node in others))
 
 
 def test_a_voter_gives_up_its_role_while_a_log_has_no_other_candidate():
     with Secure() as cluster:
         c1, _, c3 = cluster.found(), cluster.admit("c2", "control"), cluster.admit("c3", "control")
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
-        done(c1, "log create", "a")
-        until("all carry the log", lambda: done(c1, "log members", "a").count("voter") == 3)
-        done(c1, "log remove", "a", "c2")
+        run_ok(c1, "log create", "a")
+        until("all carry the log", lambda: run_ok(c1, "log members", "a").count("voter") == 3)
+        run_ok(c1, "log remove", "a", "c2")
         cluster.admit("c4", "control")
         set_roles(c3, "host")
-        until("it is a host", lambda: c3.is_healthy() and "\nc3 " not in done(c1, "log members", "a"))
+        until("it is a host", lambda: c3.is_healthy() and "\nc3 " not in run_ok(c1, "log members", "a"))
 
 
 def test_voters_go_one_after_the_other():
@@ -366,12 +366,12 @@ def test_voters_go_one_after_the_other():
         nodes = [cluster.found()] + [cluster.admit(name, "control") for name in ("c2", "c3")]
         until("all vote", lambda: voters(nodes[0]) == ["c1", "c2", "c3"])
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            leave = pool.submit(nodes[1].ask, "leave")
+            leave = pool.submit(nodes[1].cli, "leave")
             until("it has left", lambda: "member left" in nodes[0].log.read_text())
-            done(nodes[0], "revoke", "c3", "--yes")
+            run_ok(nodes[0], "revoke", "c3", "--yes")
             assert leave.result().returncode == 0
         until("one is left", lambda: voters(nodes[0]) == ["c1"])
-        done(nodes[0], "emit", "on")
+        run_ok(nodes[0], "emit", "on")
 
 
 def test_a_voter_that_revokes_itself_gets_the_answer():
@@ -380,8 +380,8 @@ def test_a_voter_that_revokes_itself_gets_the_answer():
         nodes = [c1] + [cluster.node(name, "control").start() for name in ("c2", "c3")]
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
         follower = next(node for node in nodes if node.name != c1.facts()["control.leader"])
-        assert f"Revoked {follower.name}" in done(follower, "revoke", follower.name, "--yes")
-        until("it knows", lambda: "has revoked" in said(follower))
+        assert f"Revoked {follower.name}" in run_ok(follower, "revoke", follower.name, "--yes")
+        until("it knows", lambda: "has revoked" in status_line(follower))
         assert [node.facts().get("net.forged", "0") for node in nodes if node is not follower] == ["0", "0"]
 
 
@@ -403,7 +403,7 @@ def test_hosts_follow_control_nodes_that_have_moved():
             for last, node in enumerate(controls, 2):
                 move(node, last, hosts[0]).start()
             for host in hosts:
-                until(f"{host.name} commits", lambda: host.ask("emit", "on", "--timeout", "1s").returncode == 0, 60)
+                until(f"{host.name} commits", lambda: host.cli("emit", "on", "--timeout", "1s").returncode == 0, 60)
 
 
 def test_a_host_queries_the_first_node_of_a_role_without_a_control_node():
@@ -412,10 +412,10 @@ def test_a_host_queries_the_first_node_of_a_role_without_a_control_node():
         for i in range(3):
             cluster.admit(f"d{i}", "dns")
         host, store = cluster.admit("h1", "host"), cluster.admit("s1", "store")
-        done(store, "store create", "blog")
+        run_ok(store, "store create", "blog")
         until("it is listed", lambda: bytes.fromhex(store.facts()["id"]) in (host.data / "trusted").read_bytes())
         c1.kill()
-        done(host, "store set", "blog", "one", "a=1")
+        run_ok(host, "store set", "blog", "one", "a=1")
 
 
 def test_control_certificates():
@@ -428,7 +428,7 @@ def test_control_certificates():
         last = c1
         for name in "c2", "c3":
             new = cluster.admit(name, "control", join=last.name)
-            until("it leaves", lambda: last.ask("leave").returncode == 0)
+            until("it leaves", lambda: last.cli("leave").returncode == 0)
             last.wait()
             until("it leads", lambda: new.leader() == name and new.is_healthy())
             last = new
@@ -443,8 +443,8 @@ def test_a_host_leaves_space_for_commands_at_a_dns_server():
     with Secure() as cluster:
         cluster.found()
         server, host = cluster.admit("ns", "dns"), cluster.admit("h1", "host")
-        with contextlib.closing(commands.Control(host.socket)) as asker:
+        with contextlib.closing(commands.Control(host.socket)) as requester:
             server_id = server.facts()["id"]
             for _ in range(60):
-                asker.ask_role("dns", server_id, served, b"9" * 15, 5000)
-            assert b"too many commands" in asker.exactly(int.from_bytes(asker.exactly(4), "little"))
+                requester.send_role_request("dns", server_id, served, b"9" * 15, 5000)
+            assert b"too many commands" in requester.exactly(int.from_bytes(requester.exactly(4), "little"))

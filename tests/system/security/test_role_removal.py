@@ -4,7 +4,7 @@ import signal
 
 import dnsquery
 from cluster import hivemind, until
-from secure import Secure, allow_what_it_says, done, is_served, said, set_roles
+from secure import Secure, allow_pending_node, run_ok, is_served, status_line, set_roles
 
 SERVFAIL = 2
 
@@ -18,16 +18,16 @@ def test_a_dns_server_without_its_role_stops_answering():
             until("it has a copy", lambda: is_served(server, "web") and (server.data / "state").exists())
             server.process.send_signal(signal.SIGSTOP)
             until("it is gone", lambda: "d1" not in c1.members())
-            assert "Earlier tokens for this name are now invalid" in done(c1, "allow --undo d1 dns")
+            assert "Earlier tokens for this name are now invalid" in run_ok(c1, "allow --undo d1 dns")
             if restarts:
                 server.kill()
                 server.start()
             else:
                 server.process.send_signal(signal.SIGCONT)
             until("it knows", lambda: server.logged("access to records withdrawn"))
-            until("it is back", lambda: "hivemind allow d1 dns" in said(server) and not (server.data / "state").exists())
-            until("resolvers ask another", lambda: (dnsquery.ask(("127.0.0.1", server.dns_port), "web.home.arpa", dnsquery.A) or [0])[0] == SERVFAIL)
-            allow_what_it_says(c1, server)
+            until("it is back", lambda: "hivemind allow d1 dns" in status_line(server) and not (server.data / "state").exists())
+            until("resolvers ask another", lambda: (dnsquery.lookup(("127.0.0.1", server.dns_port), "web.home.arpa", dnsquery.A) or [0])[0] == SERVFAIL)
+            allow_pending_node(c1, server)
             until("it answers again", lambda: is_served(server, "web"))
 
 
@@ -42,7 +42,7 @@ def test_a_copy_that_cannot_be_removed_is_not_served():
             file.unlink(missing_ok=True)
             file.mkdir()
         until("it is gone", lambda: "d1" not in c1.members())
-        done(c1, "allow --undo d1 dns")
+        run_ok(c1, "allow --undo d1 dns")
         server.process.send_signal(signal.SIGCONT)
         until("it knows", lambda: server.logged("stopped serving zones") and not is_served(server, "web"))
         cluster.admit("d2", "dns")
@@ -56,11 +56,11 @@ def test_a_role_that_came_after_the_backup_ends():
     with Secure() as cluster:
         c1 = cluster.found()
         server = cluster.admit("d1", "host", "services: [{name: web, port: 8080}]\n")
-        done(c1, "control backup", cluster.dir / "backup")
+        run_ok(c1, "control backup", cluster.dir / "backup")
         set_roles(server, "host, dns", f"dns: {{listen: ['127.0.0.1:{server.dns_port}'], zones: [{{name: home.arpa}}]}}\n")
-        allow_what_it_says(c1, server)
+        allow_pending_node(c1, server)
         for number in range(5):
-            done(cluster.admit(f"h{number}", "host"), "leave")
+            run_ok(cluster.admit(f"h{number}", "host"), "leave")
         until("it answers", lambda: is_served(server, "web"))
         server.stop()
         c1.kill()

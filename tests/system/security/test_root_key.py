@@ -12,8 +12,8 @@ import pytest
 
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from paths import ROOT
-from secure import done, is_served, set_roles, voters
-from test_recovery import Asker
+from secure import run_ok, is_served, set_roles, voters
+from test_recovery import QueryLoop
 
 PAGES = ROOT / "docs" / "security"
 
@@ -54,7 +54,7 @@ class Machines(Cluster):
     def join(self, name, roles, control):
         token = self.dir / f"{name}.token"
         token.touch(mode=0o600)
-        token.write_text(re.search(r"hm1-[^\s@]+", done(control, "token create", "--roles", roles))[0])
+        token.write_text(re.search(r"hm1-[^\s@]+", run_ok(control, "token create", "--roles", roles))[0])
         node = self.machine(name, roles, [control], f"token_file: {token}\n")
         until(f"{name} is a member", node.start().is_healthy)
         return node
@@ -62,7 +62,7 @@ class Machines(Cluster):
     def serve(self, control):
         """Adds a DNS server, and a host with the service web."""
         dns, host = self.join("d1", "dns", control), self.join("h1", "host", control)
-        done(host, "announce", "web", "8080")
+        run_ok(host, "announce", "web", "8080")
         until("web resolves", lambda: is_served(dns, "web"))
         return dns, host
 
@@ -101,7 +101,7 @@ def test_promotion_and_demotion():
         cluster.join("c4", "control", first)
         set_roles(third, "host")
         until("the demoted node deletes the root key", lambda: not third.root.exists(), 60)
-        done(second, "leave")
+        run_ok(second, "leave")
         until("the node that left deletes the root key", lambda: not second.root.exists())
 
 
@@ -118,7 +118,7 @@ def test_cluster_key_alone_admits_no_node():
             (victim.data / name).unlink()
         shutil.copy(true_keys / "cluster.key", victim.key)
         victim.start()
-        until("the victim rejects the answer", lambda: "no valid control certificate" in victim.ask("status").stdout, 60)
+        until("the victim rejects the answer", lambda: "no valid control certificate" in victim.cli("status").stdout, 60)
         assert int(victim.facts()["cluster"], 16) == 0
 
 
@@ -127,7 +127,7 @@ def test_restore_needs_only_the_root_key():
         first = cluster.init()
         dns, host = cluster.serve(first)
         backup = cluster.make_directory("backup") / "control.backup"
-        done(first, "control backup", backup)
+        run_ok(first, "control backup", backup)
         assert first.root.read_bytes()[5:69] not in backup.read_bytes()
         old_key = first.facts()["node_key"]
         first.kill()
@@ -142,7 +142,7 @@ def test_restore_needs_only_the_root_key():
         until("the restored node runs", first.start().is_healthy)
         assert first.facts()["node_key"] != old_key and has_root_key(first)
         until("the members follow", lambda: {node.facts()["epoch"] for node in (dns, host)} == {first.facts()["epoch"]}, 60)
-        done(host, "announce", "api", "8081")
+        run_ok(host, "announce", "api", "8081")
         until("api resolves", lambda: is_served(dns, "api"))
 
 
@@ -231,10 +231,10 @@ def test_compromised_control_node():
         other_dns = cluster.join("d2", "dns", first)
         until("three vote", lambda: len(voters(first)) == 3)
         until("all have the root key", lambda: has_root_key(second) and has_root_key(stolen))
-        askers = [Asker(("127.0.0.1", server.dns_port), "web.home.arpa") for server in (dns, other_dns)]
+        query_loops = [QueryLoop(("127.0.0.1", server.dns_port), "web.home.arpa") for server in (dns, other_dns)]
         until("web resolves", lambda: is_served(other_dns, "web"))
-        for asker in askers:
-            asker.start()
+        for query_loop in query_loops:
+            query_loop.start()
 
         stolen.kill()
         until("the others have a leader", lambda: first.leader() in ("c1", "c2"))
@@ -251,13 +251,13 @@ def test_compromised_control_node():
             script = next(rotation)
             for node in nodes:
                 if node in (dns, other_dns):
-                    asker = askers.pop(0)
-                    until("it has sent enough queries", lambda: asker.asked > 20)
-                    asker.end()
+                    query_loop = query_loops.pop(0)
+                    until("it has sent enough queries", lambda: query_loop.requests > 20)
+                    query_loop.end()
                 run_commands(node, script)
                 if node in (dns, other_dns):
-                    askers.append(Asker(("127.0.0.1", node.dns_port), "web.home.arpa"))
-                    askers[-1].start()
+                    query_loops.append(QueryLoop(("127.0.0.1", node.dns_port), "web.home.arpa"))
+                    query_loops[-1].start()
         run_commands(first, next(rotation))
         run_commands(first, next(recovery))
         assert first.root.read_text() == second.root.read_text() == new_root != stolen.root.read_text()
@@ -266,16 +266,16 @@ def test_compromised_control_node():
         epoch = first.facts()["epoch"]
         stolen.key.write_text(first.key.read_text()[:64] + stolen.key.read_text()[64:])
         stolen.start()
-        until("the attacker recovers", lambda: stolen.ask("control recover", "--yes").returncode == 0)
+        until("the attacker recovers", lambda: stolen.cli("control recover", "--yes").returncode == 0)
         host.stop()
         host.file.write_text(re.sub(r"join: .*", f"join: ['127.0.0.1:{stolen.port}']", host.text))
         until("the host is back", host.start().is_healthy, 60)
         cluster.keys = first.key.parent
         replacement = cluster.join("c4", "control", first)
         until("the replacement has the new root key", lambda: has_root_key(replacement))
-        done(host, "announce", "api", "8081")
+        run_ok(host, "announce", "api", "8081")
         until("api resolves", lambda: is_served(dns, "api") and is_served(other_dns, "api"))
         assert {node.facts()["epoch"] for node in nodes} == {epoch} != {stolen.facts()["epoch"]}
         assert first.members() == ["c1", "c2", "c4", "d1", "d2", "h1"]
-        for asker in askers:
-            asker.end()
+        for query_loop in query_loops:
+            query_loop.end()

@@ -28,38 +28,38 @@ def network():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net = namespaces.Net(3)
         stack.callback(net.close)
-        first, second, third = net.places
+        first, second, third = net.namespaces
         texts = {"c1": ("control, dns", "control: {bootstrap: true}\ndns: {listen: "
                         f"['{first.address}:5353'], zones: [{{name: home.arpa}}]}}\n"),
                  "h1": ("host", f"join: [{first.address}]\n")}
-        for (name, (roles, text)), place in zip(texts.items(), net.places):
-            node = cluster.add(name, PORT, roles, text, host=place.address)
-            node.inside = place.inside
+        for (name, (roles, text)), netns in zip(texts.items(), net.namespaces):
+            node = cluster.add(name, PORT, roles, text, host=netns.address)
+            node.inside = netns.inside
             node.start()
             until(f"{name} is ready", node.is_healthy)
         yield cluster, net, third
 
 
 def create(node, *options):
-    told = node.json("token create", *options)
-    assert told, node.ask("token create", *options)
-    return told["token"]
+    report = node.json("token create", *options)
+    assert report, node.cli("token create", *options)
+    return report["token"]
 
 
-def join(place, token, name, *options):
-    return subprocess.run([*place.inside, BUILD / "tests" / "system" / "enroll", name, *options],
+def join(netns, token, name, *options):
+    return subprocess.run([*netns.inside, BUILD / "tests" / "system" / "enroll", name, *options],
                           env=ENVIRONMENT, input=token + "\n", capture_output=True, text=True,
                           timeout=60, check=False)
 
 
-def joined(place, token, name, *options):
-    done = join(place, token, name, *options)
+def joined(netns, token, name, *options):
+    done = join(netns, token, name, *options)
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
 
 
-def refused(place, token, name, why):
-    done = join(place, token, name)
+def refused(netns, token, name, why):
+    done = join(netns, token, name)
     assert done.returncode != 0 and why in done.stderr, done
     assert token.split("@")[0] not in done.stderr
     return done.returncode
@@ -67,25 +67,25 @@ def refused(place, token, name, why):
 
 @pytest.mark.namespaces("net")
 def test_any_member_gives_the_key():
-    with network() as there:
-        if not there:
+    with network() as environment:
+        if not environment:
             return
-        cluster, net, machine = there
+        cluster, net, machine = environment
         host = cluster.nodes["h1"]
         control = cluster.nodes["c1"]
-        done = control.ask("token create", "--roles", "control,dns,host,http,names,store,vip,dc,nginx")
+        done = control.cli("token create", "--roles", "control,dns,host,http,names,store,vip,dc,nginx")
         assert done.returncode == 2 and "at most 8 roles" in done.stderr, done
-        assert "not a control node" in host.ask("token create").stderr
+        assert "not a control node" in host.cli("token create").stderr
         assert joined(machine, create(control), "new-0")["becomes_control"]
         code, address = create(control, "--uses", "2").split("@")
-        assert address == net.places[0].address and len(code) == 58
-        token = f"{code}@{net.places[1].address}"
-        told = joined(machine, token, "new-1")
-        assert told["key_id"] == cluster.key_id, told
-        assert told["controls"] == [f"{net.places[0].address}:{PORT}"] and told["control_total"] == 1
-        assert told["zones"] == ["home.arpa"] and not told["becomes_control"], told
-        assert told["seen"].startswith(machine.address), told
-        assert joined(machine, token, "new-1") == told, "the answer may have been lost"
+        assert address == net.namespaces[0].address and len(code) == 58
+        token = f"{code}@{net.namespaces[1].address}"
+        report = joined(machine, token, "new-1")
+        assert report["key_id"] == cluster.key_id, report
+        assert report["controls"] == [f"{net.namespaces[0].address}:{PORT}"] and report["control_total"] == 1
+        assert report["zones"] == ["home.arpa"] and not report["becomes_control"], report
+        assert report["seen"].startswith(machine.address), report
+        assert joined(machine, token, "new-1") == report, "the answer may have been lost"
         assert not joined(machine, token, "new-2", "--no-control")["becomes_control"]
         refused(machine, token, "new-3", "is used up")
         done = join(machine, token, "new-1", "--other")  # one who knows all of the machine but its secret
@@ -95,11 +95,11 @@ def test_any_member_gives_the_key():
         assert [(t["state"], t["used"], sorted(t["joined"])) for t in listed if t["uses"] == 2] == \
             [("used up", 2, ["new-1", "new-2"])], listed
 
-        assert "cannot combine" in control.ask("token create", "--roles", "host", "--like", "c1").stderr
+        assert "cannot combine" in control.cli("token create", "--roles", "host", "--like", "c1").stderr
         made = control.json("token create", "--roles", "host")
         token = made["token"]
         refused(machine, token, "c1", "Choose another name with --name")
-        assert control.ask("token revoke", made["id"]).returncode == 0
+        assert control.cli("token revoke", made["id"]).returncode == 0
         refused(machine, token, "new-3", "is revoked")
         log = "".join(node.log.read_text() for node in cluster.nodes.values())
         assert token.split("@")[0] not in log and "cluster key given" in log
@@ -136,24 +136,24 @@ def test_token_is_typed():
     os.read(ours, 1000)
     with subprocess.Popen([HIVEMIND, "join", "-", "--dry-run"], env=ENVIRONMENT, stdin=theirs, stdout=theirs, stderr=theirs) as joins:
         os.close(theirs)
-        said = b""
+        output = b""
         with contextlib.suppress(OSError):  # the end
             while select.select([ours], [], [], 20)[0] and (more := os.read(ours, 1000)):
                 if b"input is hidden" in more:
                     until("it is hidden", lambda: not termios.tcgetattr(ours)[3] & termios.ECHO)
                     os.write(ours, b"hm1-secret\n")
-                said += more
+                output += more
         joins.terminate()
     os.close(ours)
-    assert joins.returncode > 0 and b"join token" in said and b"secret" not in said, said
+    assert joins.returncode > 0 and b"join token" in output and b"secret" not in output, output
 
 
 @pytest.mark.namespaces("net")
 def test_only_its_owner_makes_one():
-    with network() as there:
-        if not there:
+    with network() as environment:
+        if not environment:
             return
-        cluster = there[0]
+        cluster = environment[0]
         node = cluster.nodes["c1"]
         cluster.dir.chmod(0o755)
         node.socket.chmod(0o666)  # as a member of the group sees it
@@ -182,12 +182,12 @@ class Relay(threading.Thread):
         self.start()
 
     def run(self):
-        asker = None
+        requester = None
         with contextlib.suppress(OSError):
             while True:
                 data, source = self.socket.recvfrom(2048)
                 if source != self.member:
-                    asker = source
+                    requester = source
                     self.questions.append(data)
                     self.socket.sendto(data, self.member)
                 elif len(self.answers) < self.losses:
@@ -195,21 +195,21 @@ class Relay(threading.Thread):
                 else:
                     self.answers.append(data)
                     if self.stale:
-                        self.socket.sendto(self.stale, asker)
-                    self.socket.sendto(data, asker)
+                        self.socket.sendto(self.stale, requester)
+                    self.socket.sendto(data, requester)
 
 
 @pytest.mark.namespaces("net")
 def test_man_in_the_middle():
-    with network() as there:
-        if not there:
+    with network() as environment:
+        if not environment:
             return
-        cluster, net, machine = there
+        cluster, net, machine = environment
         host = cluster.nodes["h1"]
         net.add(f"{RELAY}/24")
-        relay = Relay(net.places[1].address, 2)
+        relay = Relay(net.namespaces[1].address, 2)
         token = create(cluster.nodes["c1"]).split("@")[0] + f"@{RELAY}"
-        told = joined(machine, token, "new-1")
+        report = joined(machine, token, "new-1")
         assert len(set(relay.answers[:3])) == 1, "the challenge, three times"
         assert len(set(relay.answers)) == len(set(relay.questions)) == 2
         key = bytes.fromhex(cluster.key.read_text()[:64])
@@ -221,31 +221,31 @@ def test_man_in_the_middle():
         index = host.json("status")["details"]["index"]
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as attacker:
             attacker.settimeout(5)
-            attacker.sendto(relay.questions[-1], (net.places[1].address, PORT))
+            attacker.sendto(relay.questions[-1], (net.namespaces[1].address, PORT))
             assert attacker.recv(2048) == relay.answers[-1]
             # Another member has no cached answer, and forwards the request to the leader.
-            attacker.sendto(relay.questions[-1], (net.places[0].address, PORT))
+            attacker.sendto(relay.questions[-1], (net.namespaces[0].address, PORT))
             assert attacker.recv(2048)
         assert not cluster.nodes["c1"].logged("cluster key given")
         assert host.json("status")["details"]["index"] == index
         relay.stale = relay.answers[-1]
         token = create(cluster.nodes["c1"]).split("@")[0] + f"@{RELAY}"
-        assert joined(machine, token, "new-2")["key_id"] == told["key_id"]
+        assert joined(machine, token, "new-2")["key_id"] == report["key_id"]
         relay.socket.close()
 
 
 @pytest.mark.namespaces("net")
 def test_no_reply():
-    with network() as there:
-        if not there:
+    with network() as environment:
+        if not environment:
             return
-        cluster, net, machine = there
+        cluster, net, machine = environment
         code = create(cluster.nodes["c1"]).split("@")[0]
         assert refused(machine, f"{code}@{machine.address}", "new-1", "no node is listening at") == 4
         assert refused(machine, code, "new-1", "append a member's address") == 2
         net.add(f"{SILENT}/24")
         with contextlib.ExitStack() as stack:
-            namespaces.cover(stack, cluster.dir, "/etc/resolv.conf", "nameserver 127.0.0.1\n")
+            namespaces.override_file(stack, cluster.dir, "/etc/resolv.conf", "nameserver 127.0.0.1\n")
             assert refused(machine, f"{code}@nowhere.invalid", "new-1", "cannot resolve") == 2
             for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM):
                 quiet = stack.enter_context(socket.socket(socket.AF_INET, kind))
@@ -253,9 +253,9 @@ def test_no_reply():
             quiet.listen()
             assert refused(machine, f"{code}@{SILENT}", "new-1", f"port {PORT}/udp") == 4
         # One that answers is enough.
-        assert joined(machine, f"{code}@{SILENT},{net.places[0].address}", "new-1")
+        assert joined(machine, f"{code}@{SILENT},{net.namespaces[0].address}", "new-1")
         cluster.nodes["c1"].kill()
-        assert refused(machine, f"{code}@{net.places[1].address}", "new-2",
+        assert refused(machine, f"{code}@{net.namespaces[1].address}", "new-2",
                        "the control plane has no quorum") == 5
 
 
@@ -271,22 +271,22 @@ def test_like_copies_the_services():
             node.start()
             until(f"{node.name} is ready", node.is_healthy)
         tags = ["a'; echo $(id) `id` #", "--help", "check=/bin/sh", "long " * 30 + "tag", "turned \u202e round"]
-        dead.ask("announce", "shop", 8080, "--weight", 3, "--vhost", "*.shop.example", *(f"--tag={tag}" for tag in tags))
-        dead.ask("announce", "told", 8081, "--tag", "check=told every=60000")
+        dead.cli("announce", "shop", 8080, "--weight", 3, "--vhost", "*.shop.example", *(f"--tag={tag}" for tag in tags))
+        dead.cli("announce", "told", 8081, "--tag", "check=told every=60000")
         dead.kill()
-        until("it is removed", lambda: "h1" not in control.ask("members", "--all").stdout)
-        done = control.ask("token create", "--like", "h1")
+        until("it is removed", lambda: "h1" not in control.cli("members", "--all").stdout)
+        done = control.cli("token create", "--like", "h1")
         assert done.returncode == 0 and done.stdout.count("\n") == 1, done
         lines = [line.strip() for line in done.stderr.splitlines() if line.startswith("  hivemind ")]
         assert len(lines) == 2 and lines[0].startswith("hivemind announce db 5432  # its check"), done.stderr
         words = subprocess.run(["sh", "-c", "printf '%s\\n' " + lines[1]], capture_output=True, text=True, check=True).stdout.splitlines()
         tags[-1] = "turned ??? round"
         assert words == ["hivemind", "announce", "shop", "8080", "--weight=3", "--vhost=*.shop.example", *(f"--tag={tag}" for tag in tags)], words
-        assert "announce" not in control.ask("token create", "--like", "h2").stderr, "it is known to have nothing"
-        successor.ask(*shlex.split(lines[1])[1:])
-        until("the successor has the same", lambda: lines[1] in control.ask("token create", "--like", "h2").stderr)
-        assert "--like h2 means --roles host" in control.ask("token create", "--like", "h2").stderr
-        assert "announce" not in control.ask("token create", "--like", "c1").stderr, "it has no role host"
+        assert "announce" not in control.cli("token create", "--like", "h2").stderr, "it is known to have nothing"
+        successor.cli(*shlex.split(lines[1])[1:])
+        until("the successor has the same", lambda: lines[1] in control.cli("token create", "--like", "h2").stderr)
+        assert "--like h2 means --roles host" in control.cli("token create", "--like", "h2").stderr
+        assert "announce" not in control.cli("token create", "--like", "c1").stderr, "it has no role host"
         assert "different cluster key" not in done.stderr
 
 
@@ -303,10 +303,10 @@ services: [{name: mail, port: 25, tags: [own-address=127.0.0.9]}, {name: shop, p
         for node in control, quiet, busy:
             node.start()
             until(f"{node.name} is ready", node.is_healthy)
-        assert quiet.ask("drain", "shop").returncode == 0
+        assert quiet.cli("drain", "shop").returncode == 0
 
         def like():
-            return control.ask("token create", "--like", "h1").stderr
+            return control.cli("token create", "--like", "h1").stderr
 
         def lines():
             return sorted(line for line in like().splitlines() if line.startswith("  hivemind "))
@@ -315,7 +315,7 @@ services: [{name: mail, port: 25, tags: [own-address=127.0.0.9]}, {name: shop, p
                   "  hivemind announce shop 80 --weight=3 --vhost=shop.example  # it was drained, or not ready"]
         assert lines() == wanted, like()
         for change in range(120):  # more than HM_STATE_EVENTS_BYTES_MAX
-            assert busy.ask("announce", "shop", 80, "--tag", f"t{change}").returncode == 0
+            assert busy.cli("announce", "shop", 80, "--tag", f"t{change}").returncode == 0
         assert lines() == wanted and "health checks from the configuration" in like(), like()
         quiet.kill()
         until("the limit is named", lambda: "cannot find any services of h1" in like())

@@ -135,7 +135,7 @@ def dns_client(system, service):
 def time_registration(system, host, service):
     """Returns the seconds from sending a registration until DNS resolves the service."""
     with dns_client(system, service) as client, system.registering(host, service) as start:
-        return race({"resolved": client.ask}, start, seconds=90, pause=0.0001)[0]["resolved"]
+        return race({"resolved": client.query}, start, seconds=90, pause=0.0001)[0]["resolved"]
 
 
 def time_removal(system, signal_number):
@@ -144,9 +144,9 @@ def time_removal(system, signal_number):
     time.sleep(SETTLE_SECONDS)
     process = system.process("victim")
     with dns_client(system, "fragile") as client:
-        assert client.ask(), "the service does not resolve before the failure"
+        assert client.query(), "the service does not resolve before the failure"
         process.send_signal(signal_number)
-        seconds = race({"removed": lambda: not client.ask()}, time.monotonic(), seconds=120, pause=0.01)[0]["removed"]
+        seconds = race({"removed": lambda: not client.query()}, time.monotonic(), seconds=120, pause=0.01)[0]["removed"]
     process.kill()
     process.wait()
     system.restart("victim")

@@ -22,14 +22,14 @@ import dnsquery
 import namespaces
 from cluster import until
 from figures import Figures
-from federation_cluster import says, site, three
+from federation_cluster import assert_output, site, three
 
 
 @contextlib.contextmanager
-def web_server(place):
+def web_server(netns):
     """Runs a web server in the network namespace `place`, and yields its process."""
     with tempfile.TemporaryDirectory(prefix="hm-web-") as empty:
-        web = subprocess.Popen([*place.inside, sys.executable, "-m", "http.server", "80", "-d", empty],
+        web = subprocess.Popen([*netns.inside, sys.executable, "-m", "http.server", "80", "-d", empty],
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         yield web
         web.kill()
@@ -42,7 +42,7 @@ def time_answer(server, name, address, web):
     web.kill()
     wanted = bytes(map(int, address.split(".")))
     until(f"{name} resolves to {address}", lambda: wanted in [data for _, _, data in (
-        dnsquery.ask(server, name, dnsquery.A) or (0, []))[1]], 300)
+        dnsquery.lookup(server, name, dnsquery.A) or (0, []))[1]], 300)
     return time.monotonic() - start
 
 
@@ -54,17 +54,17 @@ def measure_name():
     for _ in range(options.rounds):
         with three(1, [text] * 3, roles="control, dc, dns, host") as dcs, contextlib.ExitStack() as stack:
             subprocess.run(["ip", "address", "add", "10.9.0.254/24", "dev", "bridge0"], check=True)
-            webs = [stack.enter_context(web_server(dc.places[0])) for dc in dcs]
+            webs = [stack.enter_context(web_server(dc.namespaces[0])) for dc in dcs]
             until("all data centers are initialized", lambda: all("dc-0" in dc.rows() for dc in dcs))
-            says(dcs[0].dc("add", site("sto", dcs[1]), "--as", "ber"), "list version 2")
+            assert_output(dcs[0].dc("add", site("sto", dcs[1]), "--as", "ber"), "list version 2")
             start = time.monotonic()
-            says(dcs[0].dc("add", site("dc-1", dcs[2])), "list version 3")
+            assert_output(dcs[0].dc("add", site("dc-1", dcs[2])), "list version 3")
             added = time.monotonic() - start
             for number, dc in enumerate(dcs, 1):
                 until("the data center has joined", lambda dc=dc: len(dc.rows()) == 3)
-                says(dc.dc("gip", "add", "shop.example", "--service", "web", "--address", f"203.0.113.{number}"), "is a GIP")
+                assert_output(dc.dc("gip", "add", "shop.example", "--service", "web", "--address", f"203.0.113.{number}"), "is a GIP")
             until("all data centers offer the service", lambda: dcs[0].dc("list").stdout.count(" 1  ") == 3)
-            server = dcs[0].places[0].address, 5353
+            server = dcs[0].namespaces[0].address, 5353
             worst = [max(pair) for pair in zip(worst, (time_answer(server, "shop.example", "203.0.113.2", webs[0]), added))]
             print(f"-- max so far: failover {worst[0]:.2f} s, dc add {worst[1]:.2f} s", file=sys.stderr, flush=True)
     return worst
@@ -76,7 +76,7 @@ def measure_gdnsd():
         stack.callback(net.close)
         net.add("10.9.0.254/24")
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="hm-gdnsd-")))
-        webs = [stack.enter_context(web_server(place)) for place in net.places]
+        webs = [stack.enter_context(web_server(netns)) for netns in net.namespaces]
         (folder / "zones").mkdir()
         (folder / "zones" / "example").write_text(
             "@ SOA ns1 hostmaster 1 7200 1800 259200 900\n@ NS ns1\nns1 A 10.9.0.254\nshop 5 DYNA simplefo!shop\n")
@@ -89,14 +89,14 @@ def measure_gdnsd():
         server = subprocess.Popen(["gdnsd", "-c", folder, "start"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         stack.callback(server.wait)
         stack.callback(server.kill)
-        until("gdnsd responds", lambda: (dnsquery.ask(("127.0.0.1", 5353), "shop.example", dnsquery.A) or (0, []))[1])
+        until("gdnsd responds", lambda: (dnsquery.lookup(("127.0.0.1", 5353), "shop.example", dnsquery.A) or (0, []))[1])
         return time_answer(("127.0.0.1", 5353), "shop.example", "10.9.0.2", webs[0])
 
 
 def main():
-    barred = namespaces.enter()
-    if barred:
-        sys.exit(f"bench federation: cannot create network namespaces ({barred}); run the benchmark as root")
+    namespace_error = namespaces.enter()
+    if namespace_error:
+        sys.exit(f"bench federation: cannot create network namespaces ({namespace_error}); run the benchmark as root")
     figures = Figures()
     name, added = measure_name()
     figures.add("service crash to DNS failover to another data center, max", name, "s", 0.5, "gdnsd", measure_gdnsd())

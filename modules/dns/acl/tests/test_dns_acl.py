@@ -4,7 +4,7 @@ import socket
 import time
 
 from cluster import Cluster, until
-from dnsquery import A, NOERROR, REFUSED, ask, query, send
+from dnsquery import A, NOERROR, REFUSED, lookup, query, send
 from test_dns_filters import Servers, WEB
 
 
@@ -12,23 +12,23 @@ def test_acl():
     with Cluster() as cluster:
         one = Servers(cluster, ["acl: {allow: [127.0.0.0/30], zones: [corp.internal]}"]).wait()
         server = one.servers[0]
-        assert ask(server, WEB, A, source="127.0.0.3")[0] == NOERROR
-        assert ask(server, WEB, A, source="127.0.0.4") == (REFUSED, [])
-        assert ask(server, WEB, A, tcp=True, source="127.0.0.4") == (REFUSED, [])
-        assert ask(server, "other.example", A)[0] == REFUSED  # as ever
+        assert lookup(server, WEB, A, source="127.0.0.3")[0] == NOERROR
+        assert lookup(server, WEB, A, source="127.0.0.4") == (REFUSED, [])
+        assert lookup(server, WEB, A, tcp=True, source="127.0.0.4") == (REFUSED, [])
+        assert lookup(server, "other.example", A)[0] == REFUSED  # as ever
 
         # Another chain in the middle of many questions: all of them are answered.
         with socket.socket(type=socket.SOCK_DGRAM) as sock:
             sock.settimeout(5)
             sock.connect(server)
             one.rewrite(["acl: {deny: [127.0.0.4/30], action: drop}"])
-            asked = 0
+            attempt = 0
             deadline = time.monotonic() + 20
-            while not one.nodes[0].logged('msg="configuration read"') or asked < 2000:
+            while not one.nodes[0].logged('msg="configuration read"') or attempt < 2000:
                 assert time.monotonic() < deadline
                 sock.sendall(query(WEB, A))
                 assert sock.recv(4096)[3] & 15 == NOERROR
-                asked += 1
+                attempt += 1
         until("dropped now", lambda: send(server, query(WEB, A), timeout=0.2, source="127.0.0.5") is None)
-        assert ask(server, WEB, A, source="127.0.0.3")[0] == NOERROR
+        assert lookup(server, WEB, A, source="127.0.0.3")[0] == NOERROR
         assert int(one.nodes[0].facts()["dns.filter_dropped"]) > 0

@@ -31,7 +31,7 @@ def start(cluster, *more, env=None, dnssec="{}", transfer=True):
                        f"dns: {{listen: ['127.0.0.1:{dns}'], threads: 1, zones: [{zones}]}}\n").start(env)
     until("it is ready", node.is_healthy)
     until("it answers", lambda: serial(("127.0.0.1", dns), ZONE))
-    ds = until("the zone has a key", lambda: node.ask("dns ds", ZONE).stdout.strip())
+    ds = until("the zone has a key", lambda: node.cli("dns ds", ZONE).stdout.strip())
     return node, ("127.0.0.1", dns), ds
 
 
@@ -56,7 +56,7 @@ def test_unbound_validates_the_zone():
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         node, server, ds = start(cluster)
         (cluster.dir / "zone").write_text(RECORDS)
-        done = node.ask("dns import", cluster.dir / "zone", ZONE)
+        done = node.cli("dns import", cluster.dir / "zone", ZONE)
         assert done.returncode == 0, done.stderr
         resolver = unbound(server, free_ports(1)[0], pathlib.Path(directory), ds)
         try:
@@ -100,12 +100,12 @@ def test_secondaries_get_signatures():
         node, server, _ = start(cluster)
         serial_after_start(server, ZONE)
         (cluster.dir / "records").write_text(RECORDS)
-        done = node.ask("dns import", cluster.dir / "records", ZONE)
+        done = node.cli("dns import", cluster.dir / "records", ZONE)
         assert done.returncode == 0, done.stderr
         until("the records are there", lambda: any("naptr" in record for record in transfer(server[1], "AXFR")))
         before = transfer(server[1], "AXFR")
-        assert node.ask("announce", "web", "8080").returncode == 0
-        assert node.ask("dns remove", ZONE, "mail").returncode == 0
+        assert node.cli("announce", "web", "8080").returncode == 0
+        assert node.cli("dns remove", ZONE, "mail").returncode == 0
         until("both changes are there", lambda: (
             names := {record.split()[0] for record in transfer(server[1], "AXFR")}) and
             f"web.{ZONE}." in names and f"mail.{ZONE}." not in names)
@@ -123,8 +123,8 @@ def test_zones_below():
     """The chain of trust leads into a signed zone below; one that is not signed is known to be so."""
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         node, server, ds = start(cluster, f"{{name: safe.{ZONE}, dnssec: {{}}}}", f"{{name: open.{ZONE}}}")
-        until("the other has a key", lambda: node.ask("dns ds", f"safe.{ZONE}").stdout)
-        assert node.ask("announce", "web", "8080").returncode == 0
+        until("the other has a key", lambda: node.cli("dns ds", f"safe.{ZONE}").stdout)
+        assert node.cli("announce", "web", "8080").returncode == 0
         resolver = unbound(server, free_ports(1)[0], pathlib.Path(directory), ds)
         try:
             until("unbound answers", resolver.answers)
@@ -137,9 +137,9 @@ def test_zones_below():
             code, flags, records = dig(resolver.server[1], "web.open", "A")
             assert code == "NOERROR" and "ad" not in flags and len(records) == 1, (code, flags, records)
             # What changes is signed at once, and what is gone is denied.
-            assert node.ask("announce", "api", "8081").returncode == 0
+            assert node.cli("announce", "api", "8081").returncode == 0
             check(resolver, server, "api", "A")
-            assert node.ask("withdraw", "api").returncode == 0
+            assert node.cli("withdraw", "api").returncode == 0
             check(resolver, server, "_api._tcp", "SRV")
         finally:
             resolver.stop()
@@ -161,19 +161,19 @@ def test_another_key():
         set_clock(45)
         node, server, ds = start(cluster, f"{{name: {below}, dnssec: {{key_lifetime: 30d}}}}", env={
             "LD_PRELOAD": CLOCK_LIBRARY, "HIVEMIND_CLOCK": str(clock), "ASAN_OPTIONS": "verify_asan_link_order=0"})
-        first = until("the other has a key", lambda: node.ask("dns ds", below).stdout)
-        assert node.ask("announce", "web", "8080").returncode == 0
+        first = until("the other has a key", lambda: node.cli("dns ds", below).stdout)
+        assert node.cli("announce", "web", "8080").returncode == 0
         set_clock(13)
         until("the key is too old", lambda: stage(below) == "published")
-        until("so is the other", lambda: "Published a new key" in node.ask("dns rollover", ZONE).stdout)
+        until("so is the other", lambda: "Published a new key" in node.cli("dns rollover", ZONE).stdout)
         resolver = unbound(server, free_ports(1)[0], pathlib.Path(directory), ds, cache_s=0)
         try:
             until("unbound answers", resolver.answers)
             check(resolver, server, "web.safe", "A")
-            assert node.ask("dns ds", below).stdout == first
+            assert node.cli("dns ds", below).stdout == first
             set_clock(12.9)
             until("the other keys sign", lambda: (stage(below), stage(ZONE)) == ("retiring", "pending"))
-            second = node.ask("dns ds", below).stdout
+            second = node.cli("dns ds", below).stdout
             assert second and second != first
             check(resolver, server, "safe", "DS")
             check(resolver, server, "web.safe", "A")
@@ -181,10 +181,10 @@ def test_another_key():
             until("the old key is gone", lambda: len(dig(server[1], "safe", "DNSKEY")[2]) == 1)
             check(resolver, server, "web.safe", "A")
             check(resolver, server, "nothing.safe", "A")
-            assert node.ask("dns ds", below).stdout == second
+            assert node.cli("dns ds", below).stdout == second
             # Resolvers have the record of this one, so nobody can look whether they have the new one.
             assert "DS record" in node.facts()[f"dns.signed.{ZONE}"]
-            until("that is believed", lambda: "No further action" in node.ask("dns rollover", ZONE, "--skip-ds-check").stdout)
+            until("that is believed", lambda: "No further action" in node.cli("dns rollover", ZONE, "--skip-ds-check").stdout)
             check(resolver, server, "web", "A")
         finally:
             resolver.stop()
@@ -201,7 +201,7 @@ def test_key_of_another_operator():
             return sorted(line.split(maxsplit=3)[3] for line in dig(server[1], "@", "DNSKEY", *options)[2]
                           if line.split()[2] == "dnskey")
         (own,) = until("it has its own", keys)
-        assert node.ask("dns add", ZONE, "@", "1h", "DNSKEY", other).returncode == 0
+        assert node.cli("dns add", ZONE, "@", "1h", "DNSKEY", other).returncode == 0
         until("both are there", lambda: len(keys()) == 2)
         assert keys() == keys("+dnssec") and own in keys(), keys("+dnssec")
         resolver = unbound(server, free_ports(1)[0], pathlib.Path(directory), ds)
@@ -211,7 +211,7 @@ def test_key_of_another_operator():
             check(resolver, server, "nobody", "A")
         finally:
             resolver.stop()
-        assert node.ask("dns remove", ZONE, "@", "DNSKEY").returncode == 0
+        assert node.cli("dns remove", ZONE, "@", "DNSKEY").returncode == 0
         until("the own one is left", lambda: keys() == keys("+dnssec") == [own])
 
 
@@ -229,22 +229,22 @@ def test_key_of_another_server():
                 return pathlib.Path(directory) / done.stdout.strip()
             node, server, before = start(cluster, dnssec=dnssec)
             key, other = make("-f", "KSK"), make()
-            done = node.ask("dns rollover", ZONE, "--key", f"{other}.private", "--yes")
+            done = node.cli("dns rollover", ZONE, "--key", f"{other}.private", "--yes")
             assert done.returncode != 0 and "the key that the DS record refers to" in done.stderr, done
-            done = node.ask("dns rollover", ZONE, "--key", f"{directory}/k.private", "--yes")
+            done = node.cli("dns rollover", ZONE, "--key", f"{directory}/k.private", "--yes")
             assert done.returncode != 0 and "k.key, which must contain the key's DNSKEY record: No such file" in done.stderr, done
             stranger = make("-f", "KSK")
             pathlib.Path(f"{stranger}.private").write_text(pathlib.Path(f"{key}.private").read_text())
-            done = node.ask("dns rollover", ZONE, "--key", f"{stranger}.private", "--yes")
+            done = node.cli("dns rollover", ZONE, "--key", f"{stranger}.private", "--yes")
             assert done.returncode != 0 and re.search("not match", done.stderr), done
-            assert node.ask("dns ds", ZONE).stdout.strip() == before
+            assert node.cli("dns ds", ZONE).stdout.strip() == before
             public = pathlib.Path(f"{key}.key")
             record = public.read_text()
             public.write_text(f"$ORIGIN {ZONE}.\n$TTL 60\n{record}")  # a .key file is a zone file
-            done = node.ask("dns rollover", ZONE, "--key", f"{key}.private", "--yes")
+            done = node.cli("dns rollover", ZONE, "--key", f"{key}.private", "--yes")
             assert done.returncode == 0, done
             public.write_text(record)
-            ds = until("it has another record", lambda b=before, n=node: (now := n.ask("dns ds", ZONE).stdout.strip()) != b and now)
+            ds = until("it has another record", lambda b=before, n=node: (now := n.cli("dns ds", ZONE).stdout.strip()) != b and now)
             theirs = subprocess.run([shutil.which("dnssec-dsfromkey", path=PATH), "-2", f"{key}.key"], capture_output=True,
                                     text=True, check=True).stdout.strip()
             assert ds.lower() == theirs.lower(), (ds, theirs)
@@ -265,7 +265,7 @@ def test_a_new_key_needs_a_quorum():
         until("all vote", lambda: node.facts().get("control.voters") == "3")
         for other in others:
             other.signal(signal.SIGSTOP)
-        done = node.ask("dns rollover", ZONE, "--timeout", "3s")
+        done = node.cli("dns rollover", ZONE, "--timeout", "3s")
         assert done.returncode == 5 and "cannot confirm" in done.stderr and "0.1" not in done.stderr, done
 
 
@@ -282,41 +282,41 @@ def test_doctor_queries_the_parent():
         until("it is ready", parent.is_healthy)
 
         def have(*records):
-            parent.ask("dns remove", "internal", "corp", "DS")
+            parent.cli("dns remove", "internal", "corp", "DS")
             for one in records:
-                done = parent.ask("dns add", "internal", "corp", 60, "DS", one.split(" IN DS ")[1])
+                done = parent.cli("dns add", "internal", "corp", 60, "DS", one.split(" IN DS ")[1])
                 assert done.returncode == 0, done
 
-        def look(server=f"127.0.0.1:{dns}"):
-            done = node.ask("doctor", "-c", node.file, "--format", "json", "--resolver", server)
-            told = json.loads(done.stdout)
-            return (" ".join(one["what"] + " " + one["fix"] for one in told["findings"] if one["check"] == "dns-parent"),
-                    " ".join(one["what"] for one in told["notes"] if one["check"] == "dns-parent"))
+        def sample(server=f"127.0.0.1:{dns}"):
+            done = node.cli("doctor", "-c", node.file, "--format", "json", "--resolver", server)
+            report = json.loads(done.stdout)
+            return (" ".join(one["what"] + " " + one["fix"] for one in report["findings"] if one["check"] == "dns-parent"),
+                    " ".join(one["what"] for one in report["notes"] if one["check"] == "dns-parent"))
 
-        assert look() == ("", ""), "the name is not in the parent zone"
-        assert parent.ask("dns add", "internal", "corp", 60, "NS", "ns1.example.org.").returncode == 0
-        found, note = until("it is delegated", lambda: any(now := look()) and now)
+        assert sample() == ("", ""), "the name is not in the parent zone"
+        assert parent.cli("dns add", "internal", "corp", 60, "NS", "ns1.example.org.").returncode == 0
+        found, note = until("it is delegated", lambda: any(now := sample()) and now)
         assert not found and record in note, note
         other = record[:-1] + ("1" if record[-1] == "0" else "0")
         have(other)
-        found, note = look()
+        found, note = sample()
         assert record in found and other in found and not note, (found, note)
         have(record, other)
-        assert look() == ("", "")
+        assert sample() == ("", "")
         have(record)
         for server in "127.0.0.1:1", f"127.0.0.1:{own[1]}":
-            found, note = look(server)
+            found, note = sample(server)
             assert not found and "--resolver" in note, (found, note)
-        assert "new key" in node.ask("dns rollover", ZONE).stdout
+        assert "new key" in node.cli("dns rollover", ZONE).stdout
         clock.write_text(str(int(-12.9 * 86400)))
-        second = until("the other key signs", lambda: (now := node.ask("dns ds", ZONE).stdout.strip()) != record and now)
-        found, note = look()
+        second = until("the other key signs", lambda: (now := node.cli("dns ds", ZONE).stdout.strip()) != record and now)
+        found, note = sample()
         assert not found and second in note, (found, note)
-        assert "No further action" in node.ask("dns rollover", ZONE, "--skip-ds-check").stdout
-        found, note = look()
+        assert "No further action" in node.cli("dns rollover", ZONE, "--skip-ds-check").stdout
+        found, note = sample()
         assert "removed at 20" in found and second in found and not note, (found, note)
         have(second)
-        assert look() == ("", "")
+        assert sample() == ("", "")
 
 
 @pytest.mark.needs("unbound", "delv")
@@ -327,9 +327,9 @@ def test_compact_denial():
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         node, server, ds = start(cluster, f"{{name: open.{ZONE}}}", dnssec=settings, transfer=False)
         (cluster.dir / "records").write_text(RECORDS)
-        done = node.ask("dns import", cluster.dir / "records", ZONE)
+        done = node.cli("dns import", cluster.dir / "records", ZONE)
         assert done.returncode == 0, done.stderr
-        assert node.ask("announce", "web", "8080").returncode == 0
+        assert node.cli("announce", "web", "8080").returncode == 0
         resolver = unbound(server, free_ports(1)[0], pathlib.Path(directory), ds)
         try:
             until("unbound answers", resolver.answers)
@@ -345,10 +345,10 @@ def test_compact_denial():
             resolver.stop()
         assert "; negative response, fully validated" in delv(server, ds, "nothing", "A")
         assert "; negative response, fully validated" in delv(server, ds, "web", "TXT")
-        whole = subprocess.run(["dig", "@127.0.0.1", "-p", str(server[1]), "+dnssec", "+norecurse", f"nothing.{ZONE}",
-                                "A"], stdout=subprocess.PIPE, text=True, check=True).stdout
+        complete = subprocess.run(["dig", "@127.0.0.1", "-p", str(server[1]), "+dnssec", "+norecurse", f"nothing.{ZONE}",
+                                   "A"], stdout=subprocess.PIPE, text=True, check=True).stdout
         assert re.search(rf"^nothing\.{ZONE}\.\s+\d+\s+IN\s+NSEC\s+\\000\.nothing\.{ZONE}\. RRSIG NSEC "
-                         r"(TYPE128|NXNAME)$", whole, re.MULTILINE), whole
+                         r"(TYPE128|NXNAME)$", complete, re.MULTILINE), complete
         node.file.write_text(node.text.replace(settings, f"{settings}, transfer: {{to: [127.0.0.1]}}"))
         done = system.hivemind("check-config", node.file)
         assert done.returncode != 0 and "secondaries cannot sign" in done.stderr + done.stdout, done
@@ -385,7 +385,7 @@ def test_p256():
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         node, server, ds = start(cluster, dnssec="{algorithm: ecdsap256sha256}")
         assert ds.split()[4] == "13", ds
-        assert node.ask("announce", "web", "8080").returncode == 0
+        assert node.cli("announce", "web", "8080").returncode == 0
         resolver = unbound(server, free_ports(1)[0], pathlib.Path(directory), ds)
         try:
             until("unbound answers", resolver.answers)
@@ -398,11 +398,11 @@ def test_p256():
         node.file.write_text(node.text.replace("{algorithm: ecdsap256sha256}", "{}"))
         node.signal(signal.SIGHUP)
         until("it tells", lambda: "algorithm differs" in node.facts().get(f"dns.signed.{ZONE}", ""))
-        assert node.ask("dns ds", ZONE).stdout.strip() == ds
-        done = node.ask("dns rollover", ZONE)
+        assert node.cli("dns ds", ZONE).stdout.strip() == ds
+        done = node.cli("dns rollover", ZONE)
         assert done.returncode == 1 and "--lost" in done.stderr, done
-        assert node.ask("dns rollover", ZONE, "--lost", "--yes").returncode == 0
-        until("it has an Ed25519 key", lambda: node.ask("dns ds", ZONE).stdout.split()[4:5] == ["15"])
+        assert node.cli("dns rollover", ZONE, "--lost", "--yes").returncode == 0
+        until("it has an Ed25519 key", lambda: node.cli("dns ds", ZONE).stdout.split()[4:5] == ["15"])
         until("it signs", lambda: len(signatures(server[1], "web", "A")) == 2)
 
 
@@ -415,7 +415,7 @@ def test_all_servers_sign_alike():
     """A server that comes later gets the keys; until then it does not answer without signatures."""
     with Cluster() as cluster:
         node, server, ds = start(cluster)
-        assert node.ask("announce", "web", "8080").returncode == 0
+        assert node.cli("announce", "web", "8080").returncode == 0
         port, dns = free_ports(2)
         other = cluster.add("n2", port, "dns", f"join: ['127.0.0.1:{node.port}']\n"
                             f"dns: {{listen: ['127.0.0.1:{dns}'], threads: 1, zones: [{{name: {ZONE}}}]}}\n").start()
@@ -427,7 +427,7 @@ def test_all_servers_sign_alike():
             assert code in ("SERVFAIL", "REFUSED") or len(records) == 2, (code, records)
             return len(records) == 2
         until("the other one answers", answers)
-        assert other.ask("dns ds", ZONE).stdout.strip() == ds
+        assert other.cli("dns ds", ZONE).stdout.strip() == ds
         for name, kind in ("web", "A"), ("@", "DNSKEY"), ("@", "NS"), ("_web._tcp", "SRV"):
             until("both have the same", lambda n=name, k=kind: signatures(dns, n, k) == signatures(server[1], n, k))
 
@@ -436,13 +436,13 @@ def test_ds_is_of_the_zone():
     """A record that somebody else's zone would get, or none that exists, is no answer."""
     with Cluster() as cluster:
         node, _, _ = start(cluster, "{name: open.example}")
-        until("the other zone is there", lambda: "open.example" in node.ask("dns zones").stdout)
+        until("the other zone is there", lambda: "open.example" in node.cli("dns zones").stdout)
         for words, why in (("corp.internl",), "does not exist"), (("open.example",), "is not signed"), \
                 ((ZONE, "example.com"), "not one of the zone's reverse zones"), \
                 ((ZONE, "126.in-addr.arpa"), "not one of the zone's reverse zones"):
-            done = node.ask("dns ds", *words)
+            done = node.cli("dns ds", *words)
             assert done.returncode == 3 and why in done.stderr and not done.stdout, (words, done)
-        assert node.ask("dns ds", ZONE, "127.in-addr.arpa.").stdout.startswith("127.in-addr.arpa. IN DS ")
+        assert node.cli("dns ds", ZONE, "127.in-addr.arpa.").stdout.startswith("127.in-addr.arpa. IN DS ")
 
 
 def counts_from(port):
@@ -469,7 +469,7 @@ def test_wrong_clocks():
         other.start(env(right))
         until("the only control node has signed for later", lambda: (counts_from(dns) or year) > year)
         assert "are not valid yet" in other.facts()[f"dns.signatures.{ZONE}"]
-        assert f"{ZONE} are not valid yet" in other.ask("doctor", "-c", other.file).stdout
+        assert f"{ZONE} are not valid yet" in other.cli("doctor", "-c", other.file).stdout
         wrong.write_text("0")
         until("that is mended", lambda: counts_from(dns) in (year, year + 1))
         assert f"dns.signatures.{ZONE}" not in other.facts()
@@ -486,16 +486,16 @@ def test_lost_keys():
     with Cluster() as cluster:
         node, server, ds = start(cluster)
         assert "with key" in node.facts()[f"dns.signed.{ZONE}"]
-        done = node.ask("dns rollover", ZONE, "--lost", "--yes")
+        done = node.cli("dns rollover", ZONE, "--lost", "--yes")
         assert done.returncode != 0 and "is not lost" in done.stderr, done
-        assert node.ask("dns ds", ZONE).stdout.strip() == ds
+        assert node.cli("dns ds", ZONE).stdout.strip() == ds
         node.kill()
         (node.data / "dns-keys").unlink()
         node.start()
         until("it knows", lambda: "cannot read the zone's keys" in node.facts().get(f"dns.signed.{ZONE}", ""))
         assert dig(server[1], "ns1", "A", "+norecurse")[0] == "SERVFAIL"
-        told = system.hivemind("doctor", "-c", node.file).stdout
-        assert "SERVFAIL" in told and f"hivemind dns rollover {ZONE} --lost" in told, told
-        until("that is believed", lambda: node.ask("dns rollover", ZONE, "--lost", "--yes").returncode == 0)
-        until("there is another key", lambda: node.ask("dns ds", ZONE).stdout.strip() not in ("", ds))
+        output = system.hivemind("doctor", "-c", node.file).stdout
+        assert "SERVFAIL" in output and f"hivemind dns rollover {ZONE} --lost" in output, output
+        until("that is believed", lambda: node.cli("dns rollover", ZONE, "--lost", "--yes").returncode == 0)
+        until("there is another key", lambda: node.cli("dns ds", ZONE).stdout.strip() not in ("", ds))
         until("it signs", lambda: len(signatures(server[1], "ns1", "A")) == 2)

@@ -11,7 +11,7 @@ import subprocess
 import pytest
 
 from cluster import DEADLINE_S, Cluster, free_ports, until
-from dnsquery import A, NOERROR, NXDOMAIN, ask
+from dnsquery import A, NOERROR, NXDOMAIN, lookup
 from test_dns_filters import WEB, Servers
 from test_forward import PATH
 
@@ -24,9 +24,9 @@ ACCEPT, READY = 1, 4
 class Capture:
     """fstrm_capture, which writes what comes to a file."""
 
-    def __init__(self, place, file):
+    def __init__(self, listen_options, file):
         self.file = file
-        self.process = subprocess.Popen([shutil.which("fstrm_capture", path=PATH), "-t", CONTENT, *place, "-w", file],
+        self.process = subprocess.Popen([shutil.which("fstrm_capture", path=PATH), "-t", CONTENT, *listen_options, "-w", file],
                                         stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def stop(self):
@@ -53,23 +53,23 @@ def test_receivers_of_debian():
         port = free_ports(1)[0]
         path = cluster.dir / "tap.sock"
         one = Servers(cluster, [f"dnstap: {{socket: {path}}}"], [f"dnstap: {{address: '127.0.0.1:{port}'}}"]).wait()
-        for i, place in enumerate([["-u", path], ["-a", "127.0.0.1", "-p", str(port)]]):
+        for i, listen_options in enumerate([["-u", path], ["-a", "127.0.0.1", "-p", str(port)]]):
             node, server = one.nodes[i], one.servers[i]
 
-            def told(event, count, log=node.log):
+            def reported(event, count, log=node.log):
                 until(f"{event}, {count} times", lambda: log.read_text().count(f"dnstap receiver {event}") == count)
-            told("unreachable", 1)
-            first = Capture(place, cluster.dir / f"{node.name}-first")
+            reported("unreachable", 1)
+            first = Capture(listen_options, cluster.dir / f"{node.name}-first")
             try:
-                told("connected", 1)
+                reported("connected", 1)
             finally:
                 first.stop()
-            told("unreachable", 2)
-            assert ask(server, "between.corp.internal", A, tcp=True)[0] == NXDOMAIN
-            second = Capture(place, cluster.dir / f"{node.name}-second")
+            reported("unreachable", 2)
+            assert lookup(server, "between.corp.internal", A, tcp=True)[0] == NXDOMAIN
+            second = Capture(listen_options, cluster.dir / f"{node.name}-second")
             try:
-                told("connected", 2)
-                assert ask(server, "last.corp.internal", A)[0] == NXDOMAIN
+                reported("connected", 2)
+                assert lookup(server, "last.corp.internal", A)[0] == NXDOMAIN
                 assert node.stop() == 0
             finally:
                 second.stop()
@@ -106,7 +106,7 @@ def test_receivers_at_fault():
 
             def lost():
                 for _ in range(200):
-                    assert ask(server, WEB, A)[0] == NOERROR
+                    assert lookup(server, WEB, A)[0] == NOERROR
                 return node.logged("dnstap messages lost")
             until("messages are lost", lost, 60)
             assert node.stop() == 0

@@ -6,7 +6,7 @@ import tempfile
 
 import cluster as system
 from cluster import Cluster, free_ports, until
-from dnsquery import A, NOERROR, NXDOMAIN, ask, serial
+from dnsquery import A, NOERROR, NXDOMAIN, lookup, serial
 from test_dns_records import ZONE, dig
 
 # As people write them: relative and missing names, parentheses, comments, files in files.
@@ -80,7 +80,7 @@ def test_file_is_a_source():
         servers = [("127.0.0.1", port) for port in ports[2:]]
 
         def addresses(server, name):
-            reply = ask(server, f"{name}.{ZONE}", A)
+            reply = lookup(server, f"{name}.{ZONE}", A)
             return reply and [".".join(map(str, record[2])) for record in reply[1]]
 
         until("the other one tells what to do", lambda: f"`hivemind dns commit {ZONE}`" in
@@ -89,7 +89,7 @@ def test_file_is_a_source():
             until("the file is answered", lambda s=server: addresses(s, "last") == ["10.0.0.9"])
             assert addresses(server, "a.hosts") == ["10.1.0.1"] and not addresses(server, "other")
             assert dig(server[1], "x.lab", "A")[2][1], "no referral"
-        assert nodes[0].ask("dns add", ZONE, "last", 60, "A", "10.0.0.10").returncode == 0
+        assert nodes[0].cli("dns add", ZONE, "last", 60, "A", "10.0.0.10").returncode == 0
         until("what was added comes first", lambda: addresses(servers[1], "last") == ["10.0.0.10"])
 
         changed = FILE.replace("10.0.0.2\n", "10.0.0.3\n").replace("key     TXT", "new A 10.0.0.4\nkey     TXT")
@@ -119,10 +119,10 @@ def test_file_is_a_source():
         nodes[0].file.write_text(nodes[0].text.replace("[cluster, records, {file", "[cluster, {file").replace("}]}]}", "}, records]}]}"))
         nodes[0].signal(signal.SIGHUP)
         until("the file comes first", lambda: addresses(servers[1], "last") == ["10.0.0.9"])
-        done = nodes[1].ask("dns add", ZONE, "mail", 60, "A", "10.0.0.1")
+        done = nodes[1].cli("dns add", ZONE, "mail", 60, "A", "10.0.0.1")
         assert done.returncode == 1 and "in the zone's configuration" in done.stderr, done
 
-        assert nodes[1].ask("dns commit", ZONE).returncode == 0
+        assert nodes[1].cli("dns commit", ZONE).returncode == 0
         for server in servers:
             until("the other file is answered", lambda s=server: addresses(s, "other") == ["10.0.0.1"])
             assert not addresses(server, "new")
@@ -145,15 +145,15 @@ def test_files_of_other_servers():
                            f"    - {{name: alias.example, sources: [{{file: {folder}/alias}}]}}\n"
                            f"    - {{name: 0/25.2.0.192.in-addr.arpa, sources: [{{file: {folder}/reverse}}]}}\n"
                            "    - {name: _msdcs.corp.example.}\n").start()
-        until("records are taken", lambda: node.ask("dns add", "_msdcs.corp.example", "_x", 60, "A", "10.0.0.1").returncode == 0)
-        until("both are answered", lambda: all((ask(server, name, kind) or (0, []))[1] for name, kind in (
+        until("records are taken", lambda: node.cli("dns add", "_msdcs.corp.example", "_x", 60, "A", "10.0.0.1").returncode == 0)
+        until("both are answered", lambda: all((lookup(server, name, kind) or (0, []))[1] for name, kind in (
             ("_x._msdcs.corp.example", A), ("1.0/25.2.0.192.in-addr.arpa", 12))))
-        code, records = ask(server, "ns.dep7.alias.example", A)
+        code, records = lookup(server, "ns.dep7.alias.example", A)
         assert code == NOERROR and [kind for kind, *_ in records][:2] == [39, 5], records
         until("the last is delegated", lambda: dig(dns, "www.dep2000", "A")[2][1])
         missing = [i for i in range(1, 2001, 37) if not dig(dns, f"www.dep{i}", "A")[2][1]]
         assert not missing, missing
-        assert node.ask("dns add", ZONE, "one-more", 60, "NS", "ns.dep1").returncode == 0
+        assert node.cli("dns add", ZONE, "one-more", 60, "NS", "ns.dep1").returncode == 0
         until("one more is delegated", lambda: dig(dns, "www.one-more", "A")[2][1])
 
         system.os.mkfifo(pipe := pathlib.Path(folder) / "pipe")
@@ -179,7 +179,7 @@ def test_many_zones():
         until("the last one is served", lambda: serial(("127.0.0.1", dns), "z399.example"))
         facts = node.facts()
         assert facts["more"].endswith("more details omitted") and len(facts) == 255, facts
-        until("there is a dataset", lambda: node.ask("store create", "blog").returncode == 0)
+        until("there is a dataset", lambda: node.cli("store create", "blog").returncode == 0)
         until("what is only here is told all the same", lambda: "dataset blog" in node.facts().get("unreplicated", ""))
         assert len(node.json("dns zones")) == 400
         # One that is no control node hears that a write is committed before it has the records.
@@ -207,7 +207,7 @@ def test_reload_adds_zones():
                               for i in range(count)) + "]}\n")
 
         def is_answered(i):
-            status, records = (ask(("127.0.0.1", dns), f"www.z{i}.example", A) or (0, []))[:2]
+            status, records = (lookup(("127.0.0.1", dns), f"www.z{i}.example", A) or (0, []))[:2]
             assert status != NXDOMAIN, i
             return records
 
@@ -229,8 +229,8 @@ def test_one_broken_file():
             zones.append(f"{{name: {name}.internal, sources: [cluster, {{file: {path}}}]}}")
         node = cluster.add("n1", control, "control, host, dns", "control: {bootstrap: true}\ndns: {listen: "
                            f"['127.0.0.1:{dns}'], threads: 1, zones: [{', '.join(zones)}]}}\n").start()
-        until("the good one is answered", lambda: (ask(("127.0.0.1", dns), "a.good.internal", A) or (0, []))[1])
+        until("the good one is answered", lambda: (lookup(("127.0.0.1", dns), "a.good.internal", A) or (0, []))[1])
         assert "not loaded" in node.facts()["dns.file.broken.internal"]
-        done = node.ask("announce", "a", 80)  # a name of the file
+        done = node.cli("announce", "a", 80)  # a name of the file
         assert "a.good.internal has static A records" in done.stderr, done
         assert node.logged('reason="a.good.internal is a service of the cluster'), "and not: added records are no source"

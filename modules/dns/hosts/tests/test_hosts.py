@@ -7,7 +7,7 @@ import threading
 import pytest
 
 from cluster import BUILD, Cluster, free_ports, hivemind, until
-from dnsquery import A, AAAA, NOERROR, NXDOMAIN, REFUSED, SOA, TXT, ask, query, read, send
+from dnsquery import A, AAAA, NOERROR, NXDOMAIN, REFUSED, SOA, TXT, lookup, query, read, send
 
 pytestmark = pytest.mark.skipif(not (BUILD / "modules" / "hosts.so").exists(), reason="-Dmodules omits the plugin")
 
@@ -34,7 +34,7 @@ dns:
     - plugin: {{name: hosts, settings: {{file: {path}}}}}
 {more_filters}""").start()
     server = "127.0.0.1", dns_port
-    until("the zone is served", lambda: (ask(server, "corp.internal", SOA) or [None])[0] == NOERROR)
+    until("the zone is served", lambda: (lookup(server, "corp.internal", SOA) or [None])[0] == NOERROR)
     return node, server, path
 
 
@@ -42,22 +42,22 @@ def test_answers():
     with Cluster() as cluster:
         many = "".join(f"10.1.0.{i} many.lan\n" for i in range(1, 61))
         _, server, _ = start_server(cluster, f"10.0.0.5 {NAS} nas\nfd00::5 {NAS}\n10.0.0.6 mail.corp.internal\n{many}")
-        assert ask(server, NAS.upper(), A) == ask(server, "nas", A) == (NOERROR, [address("10.0.0.5")])
-        assert ask(server, NAS, AAAA) == (NOERROR, [address("fd00::5")])
+        assert lookup(server, NAS.upper(), A) == lookup(server, "nas", A) == (NOERROR, [address("10.0.0.5")])
+        assert lookup(server, NAS, AAAA) == (NOERROR, [address("fd00::5")])
         for ip in "10.0.0.5", "fd00::5":
-            assert ask(server, ipaddress.ip_address(ip).reverse_pointer, PTR) == (
+            assert lookup(server, ipaddress.ip_address(ip).reverse_pointer, PTR) == (
                 NOERROR, [(PTR, 60, b"\3nas\3lab\4corp\10internal\0")])
 
         # Other types come from the zone, and an existing name is never NXDOMAIN.
-        until("the zone has its record", lambda: ask(server, "mail.corp.internal", TXT) == (NOERROR, [(TXT, 60, b"\1x")]))
+        until("the zone has its record", lambda: lookup(server, "mail.corp.internal", TXT) == (NOERROR, [(TXT, 60, b"\1x")]))
         for name, kind in ("mail.corp.internal", AAAA), (NAS, TXT), ("lab.corp.internal", A):
             reply = send(server, query(name, kind))
             assert reply[3] & 15 == NOERROR and [record[0] for record in read(reply)] == [SOA], name
-        assert ask(server, "other.corp.internal", A)[0] == NXDOMAIN
-        assert ask(server, "lan", A)[0] == ask(server, "other.lan", A)[0] == REFUSED
+        assert lookup(server, "other.corp.internal", A)[0] == NXDOMAIN
+        assert lookup(server, "lan", A)[0] == lookup(server, "other.lan", A)[0] == REFUSED
 
         assert send(server, query("many.lan", A))[2] & 2, "the UDP response is not truncated"
-        assert len(ask(server, "many.lan", A, tcp=True)[1]) == 60
+        assert len(lookup(server, "many.lan", A, tcp=True)[1]) == 60
 
 
 def test_aliases_in_a_zone_resolve_to_names_in_the_file():
@@ -70,10 +70,10 @@ def test_aliases_in_a_zone_resolve_to_names_in_the_file():
                                     f"{{name: corp.internal, records: {records}}}")
         for alias in "files", "chain", "x.any", "nas.old", "outside", "shadowed":
             name = f"{alias}.corp.internal"
-            until(f"{name} resolves", lambda n=name: ask(server, n, A)[1][-1:] == [address("10.0.0.5")])
-            assert ask(server, name, TXT)[0] == NOERROR, name
-        assert ask(server, "dangling.corp.internal", A)[0] == NXDOMAIN
-        until("the TCP response is complete", lambda: len(ask(server, "large.corp.internal", A, tcp=True)[1]) == 61)
+            until(f"{name} resolves", lambda n=name: lookup(server, n, A)[1][-1:] == [address("10.0.0.5")])
+            assert lookup(server, name, TXT)[0] == NOERROR, name
+        assert lookup(server, "dangling.corp.internal", A)[0] == NXDOMAIN
+        until("the TCP response is complete", lambda: len(lookup(server, "large.corp.internal", A, tcp=True)[1]) == 61)
         assert send(server, query("large.corp.internal", A))[2] & 2, "the UDP response is not truncated"
 
 
@@ -82,10 +82,10 @@ def test_filters_and_signed_zones_take_precedence():
         _, server, _ = start_server(cluster, "10.0.0.5 nas.corp.internal nas.signed.internal\n",
                                     "{name: corp.internal}, {name: signed.internal, dnssec: {}}",
                                     "    - acl: {allow: [127.0.0.1/32]}\n")
-        assert ask(server, "nas.corp.internal", A, source="127.0.0.1") == (NOERROR, [address("10.0.0.5")])
-        assert ask(server, "nas.corp.internal", A, source="127.0.0.2") == (REFUSED, [])
+        assert lookup(server, "nas.corp.internal", A, source="127.0.0.1") == (NOERROR, [address("10.0.0.5")])
+        assert lookup(server, "nas.corp.internal", A, source="127.0.0.2") == (REFUSED, [])
         until("the signed zone denies the name",
-              lambda: ask(server, "nas.signed.internal", A, source="127.0.0.1") == (NXDOMAIN, []))
+              lambda: lookup(server, "nas.signed.internal", A, source="127.0.0.1") == (NXDOMAIN, []))
 
 
 def test_reload_while_answering():
@@ -95,15 +95,15 @@ def test_reload_while_answering():
 
         def keep_querying():
             while not stop.wait(0.001):
-                answers.append(ask(server, NAS, A))
+                answers.append(lookup(server, NAS, A))
         client = threading.Thread(target=keep_querying)
         client.start()
         try:
             path.write_text(f"10.0.0.2 {NAS}\nnonsense\n")
-            until("the edit is served", lambda: ask(server, NAS, A) == (NOERROR, [address("10.0.0.2")]))
+            until("the edit is served", lambda: lookup(server, NAS, A) == (NOERROR, [address("10.0.0.2")]))
             path.with_suffix(".new").write_text(f"10.0.0.3 {NAS}\n")
             os.replace(path.with_suffix(".new"), path)
-            until("the new file is served", lambda: ask(server, NAS, A) == (NOERROR, [address("10.0.0.3")]))
+            until("the new file is served", lambda: lookup(server, NAS, A) == (NOERROR, [address("10.0.0.3")]))
         finally:
             stop.set()
             client.join()
@@ -113,6 +113,6 @@ def test_reload_while_answering():
         path.unlink()
         os.mkfifo(path)
         until("the failure is logged", lambda: node.logged("not a regular file"))
-        assert ask(server, NAS, A) == (NOERROR, [address("10.0.0.3")])
+        assert lookup(server, NAS, A) == (NOERROR, [address("10.0.0.3")])
         checked = hivemind("check-config", node.file)
         assert checked.returncode == 2 and "cannot load the hosts file" in checked.stderr, checked

@@ -9,7 +9,7 @@ import pytest
 
 import cluster as system
 from cluster import Cluster, free_ports, until
-from dnsquery import A, NOERROR, NXDOMAIN, ask, serial
+from dnsquery import A, NOERROR, NXDOMAIN, lookup, serial
 from test_dns_files import FILE, QUERIES, RARE, write_files
 from test_dns_records import RECORDS, ZONE, Nsd, dig, simplified, start
 from test_forward import PATH
@@ -20,7 +20,7 @@ def test_import_answers_as_nsd():
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-nsd-") as folder:
         directory = pathlib.Path(folder)
         (node,), (server,) = start(cluster)
-        done = node.ask("dns import", write_files(directory), ZONE)
+        done = node.cli("dns import", write_files(directory), ZONE)
         assert done.returncode == 0 and "serial 2024010101. The cluster continues" in done.stdout, done
         until("the serial has risen", lambda: 2024010102 <= (serial(server, ZONE) or 0) < 2024010200)
         port = free_ports(1)[0]
@@ -48,26 +48,26 @@ def test_import_by_transfer():
         for options in ("", "provide-xfr: 127.0.0.1 NOKEY"):
             nsd = Nsd(directory, port, FILE, options)
             try:
-                done = node.ask("dns import", f"127.0.0.1:{port}", ZONE)
+                done = node.cli("dns import", f"127.0.0.1:{port}", ZONE)
             finally:
                 nsd.stop()
             assert options or (done.returncode == 2 and "refuses the transfer" in done.stderr), done
         assert done.returncode == 0 and "serial 2024010101" in done.stdout and "14 names written" in done.stdout, done
-        done = node.ask("dns import", write_files(pathlib.Path(tempfile.mkdtemp(dir=folder))), ZONE)
+        done = node.cli("dns import", write_files(pathlib.Path(tempfile.mkdtemp(dir=folder))), ZONE)
         assert "14 unchanged" in done.stdout, done
-        done = node.ask("dns import", f"127.0.0.1:{port}", ZONE)
+        done = node.cli("dns import", f"127.0.0.1:{port}", ZONE)
         assert done.returncode == 2 and "refused" in done.stderr, done
 
-        assert node.ask("dns key add", "ns2").returncode == 0
-        key = until("the key is read", lambda: node.ask("dns key export", "ns2", "--server-type", "nsd").stdout)
+        assert node.cli("dns key add", "ns2").returncode == 0
+        key = until("the key is read", lambda: node.cli("dns key export", "ns2", "--server-type", "nsd").stdout)
         nsd = Nsd(directory, port, FILE, "provide-xfr: 127.0.0.1 ns2\n" + key)
         try:
-            done = node.ask("dns import", f"127.0.0.1:{port}", ZONE)
+            done = node.cli("dns import", f"127.0.0.1:{port}", ZONE)
             assert done.returncode == 2 and "refuses the transfer" in done.stderr, done
-            done = node.ask("dns import", f"127.0.0.1:{port}", ZONE, "--tsig", "ns2")
+            done = node.cli("dns import", f"127.0.0.1:{port}", ZONE, "--tsig", "ns2")
             assert done.returncode == 0 and "14 unchanged" in done.stdout, done
-            assert node.ask("dns key add", "ns3").returncode == 0
-            done = node.ask("dns import", f"127.0.0.1:{port}", ZONE, "--tsig", "ns3")
+            assert node.cli("dns key add", "ns3").returncode == 0
+            done = node.cli("dns import", f"127.0.0.1:{port}", ZONE, "--tsig", "ns3")
             assert done.returncode == 2, done
         finally:
             nsd.stop()
@@ -80,28 +80,28 @@ def test_import_changes():
         path = write_files(pathlib.Path(folder))
 
         def imports(*options, code=0):
-            done = node.ask("dns import", path, ZONE, "--format", "json", *options)
+            done = node.cli("dns import", path, ZONE, "--format", "json", *options)
             assert done.returncode == code, done
             return system.json.loads(done.stdout) if code == 0 else done.stderr
 
-        assert node.ask("dns add", ZONE, "mail", 60, "A", "10.0.0.26").returncode == 0
-        assert node.ask("dns add", ZONE, "old", 60, "A", "10.0.0.1").returncode == 0
+        assert node.cli("dns add", ZONE, "mail", 60, "A", "10.0.0.26").returncode == 0
+        assert node.cli("dns add", ZONE, "old", 60, "A", "10.0.0.1").returncode == 0
         tried = imports("--dry-run")
-        assert tried["written"] == 14 and not ask(server, f"last.{ZONE}", A)[1], tried
+        assert tried["written"] == 14 and not lookup(server, f"last.{ZONE}", A)[1], tried
         assert imports()["written"] == 14
         assert imports()["unchanged"] == 14
-        until("both are answered", lambda: len(ask(server, f"mail.{ZONE}", A)[1]) == 2)
+        until("both are answered", lambda: len(lookup(server, f"mail.{ZONE}", A)[1]) == 2)
 
-        assert node.ask("announce", "web", 80, "--vhost", f"last.{ZONE}", "--timeout", "10s").returncode == 0
+        assert node.cli("announce", "web", 80, "--vhost", f"last.{ZONE}", "--timeout", "10s").returncode == 0
         result = imports("--replace")
         assert (result["written"], result["removed"], result["unchanged"]) == (1, 1, 13), result
-        until("one name is gone", lambda: ask(server, f"old.{ZONE}", A)[0] == NXDOMAIN)
-        until("another has the file's address alone", lambda: len(ask(server, f"mail.{ZONE}", A)[1]) == 1)
+        until("one name is gone", lambda: lookup(server, f"old.{ZONE}", A)[0] == NXDOMAIN)
+        until("another has the file's address alone", lambda: len(lookup(server, f"mail.{ZONE}", A)[1]) == 1)
 
         path.write_text("$TTL 1h\nweb A 10.0.0.1\nweb MX 10 mail\n")
         (hidden,) = imports()["not_served"]
         assert hidden.startswith(f"web.{ZONE} is a service of the cluster"), hidden
-        until("the rest is answered", lambda: ask(server, f"web.{ZONE}", 15)[0] == NOERROR)
+        until("the rest is answered", lambda: lookup(server, f"web.{ZONE}", 15)[0] == NOERROR)
 
         path.write_text("$TTL 1h\nnew A 10.0.0.1\nwww A 10.0.0.1\n")
         assert "www has existing records that conflict" in imports(code=1)
@@ -111,7 +111,7 @@ def test_import_changes():
         assert "named-compilezone -f raw" in imports(code=2)
         path.write_text("$TTL 1h\n" + "".join(f"h{i} A 10.0.0.1\n" for i in range(10001)))
         assert "10000" in imports("--replace", code=1)
-        assert ask(server, f"new.{ZONE}", A)[0] == NXDOMAIN and ask(server, f"h1.{ZONE}", A)[0] == NXDOMAIN
+        assert lookup(server, f"new.{ZONE}", A)[0] == NXDOMAIN and lookup(server, f"h1.{ZONE}", A)[0] == NXDOMAIN
 
         path.write_text("$TTL 1h\n" + "".join(f"h{i} A 10.0.0.1\n" for i in range(10000)))
         result = imports("--replace")
@@ -121,7 +121,7 @@ def test_import_changes():
             """Returns the result, and how many names each commit adds and removes: a failure may come after any."""
             path.write_text("$TTL 1h\n" + "".join(f"{prefix}{i} A 10.0.0.1\n" for i in range(300)))
             done = imports("--replace")
-            events = node.ask("events", "--from", result["index"] + 1, "--format", "json").stdout.splitlines()
+            events = node.cli("events", "--from", result["index"] + 1, "--format", "json").stdout.splitlines()
             return done, [(line.count("present=yes"), line.count("present=no")) for line in events if "dns.zone_records" in line]
 
         result, commits = replace("a")  # in a full zone each name takes the place of another
@@ -144,10 +144,10 @@ def test_export_is_loaded():
         path = pathlib.Path(folder) / "exported"
         path.write_text("$TTL 300\n" + "".join(f"{name} {data}\n" for name, _, data in
                                                (line.split(maxsplit=2) for line in RECORDS.strip().splitlines())) + RARE)
-        assert node.ask("dns import", path, ZONE).returncode == 0
-        assert node.ask("announce", "web", 80, "--timeout", "10s").returncode == 0
-        until("all of it is exported", lambda: f"\nweb.{ZONE}. 5 IN A 127.0.0.1\n" in node.ask("dns export", ZONE).stdout)
-        text = node.ask("dns export", ZONE).stdout
+        assert node.cli("dns import", path, ZONE).returncode == 0
+        assert node.cli("announce", "web", 80, "--timeout", "10s").returncode == 0
+        until("all of it is exported", lambda: f"\nweb.{ZONE}. 5 IN A 127.0.0.1\n" in node.cli("dns export", ZONE).stdout)
+        text = node.cli("dns export", ZONE).stdout
         assert text.startswith(f"{ZONE}. 3600 IN SOA ns1.{ZONE}. ") and f"\n_web._tcp.{ZONE}. 5 IN SRV" in text, text
         path.write_text(text)
         for checker in checkers:
@@ -157,11 +157,11 @@ def test_export_is_loaded():
 
         # A zone of several pages, and the same file read again.
         path.write_text("$TTL 300\n" + "".join(f"h{i} TXT {'x' * 200}\n" for i in range(3000)))
-        assert node.ask("dns import", path, ZONE, "--replace").returncode == 0
-        path.write_text(node.ask("dns export", ZONE).stdout)
-        again = node.ask("dns import", path, ZONE, "--dry-run")
+        assert node.cli("dns import", path, ZONE, "--replace").returncode == 0
+        path.write_text(node.cli("dns export", ZONE).stdout)
+        again = node.cli("dns import", path, ZONE, "--dry-run")
         assert again.returncode == 0 and "3000 unchanged" in again.stdout, again
-        assert node.ask("dns export", "other.internal").returncode == 3
+        assert node.cli("dns export", "other.internal").returncode == 3
 
 
 def test_import_reports_unreachable_records():
@@ -191,26 +191,26 @@ mail A 10.0.0.6
         expected = [f"lab.{ZONE} MX", f"x.lab.{ZONE} A", f"y.x.lab.{ZONE} TXT", f"*.wild.{ZONE} NS",
                     f"www.dev.{ZONE} belongs to zone dev.{ZONE}"]
         for options in ("--dry-run",), ():
-            told = node.json("dns import", path, ZONE, *options)["not_served"]
-            assert sorted(line.split(":")[0].split(",")[0] for line in told) == sorted(expected), told
-        text = node.ask("dns list", ZONE).stdout
+            report = node.json("dns import", path, ZONE, *options)["not_served"]
+            assert sorted(line.split(":")[0].split(",")[0] for line in report) == sorted(expected), report
+        text = node.cli("dns list", ZONE).stdout
         assert all(text.count(f"Not served: {line}") == 1 for line in expected) and text.count("Not served") == 5, text
         assert "a.old" not in text, text
         for words, why in ((("lab", 60, "MX", "10 a"), f"lab.{ZONE} has NS records"),
                            (("www.dev", 60, "MX", "10 a"), f"belongs to zone dev.{ZONE}"),
                            (("mail2", 60, "MX", "10 a"), ""),
                            (("mail2", 60, "NS", "ns.lab"), "has MX records, which the new record would hide")):
-            done = node.ask("dns add", ZONE, *words)
+            done = node.cli("dns add", ZONE, *words)
             assert (done.returncode == 0) == (not why) and why in done.stderr, (words, done)
         path.write_text("$TTL 1h\na MX 10 192.0.2.25\nb MX 10 192.0.2.25.\nc CNAME 4.lab\n")
-        told = node.ask("dns import", path, ZONE, "--dry-run").stdout
-        assert "1 records, such as MX or CNAME, have an IP address" in told, told
+        report = node.cli("dns import", path, ZONE, "--dry-run").stdout
+        assert "1 records, such as MX or CNAME, have an IP address" in report, report
         path.write_text("$TTL 1h\nmail SSHFP 1 1 00\n")
-        assert f"mail.{ZONE}: the SSHFP data is malformed" in node.ask("dns import", path, ZONE).stderr
+        assert f"mail.{ZONE}: the SSHFP data is malformed" in node.cli("dns import", path, ZONE).stderr
         path.write_text("$TTL 1h\n@ DNAME other.example.\n")
-        told = node.ask("dns import", path, f"dev.{ZONE}").stdout
-        assert "becomes an alias" in told and "Not served" not in told + node.ask("dns list", f"dev.{ZONE}").stdout, told
-        assert "at the zone apex" in node.ask("dns add", ZONE, "@", 60, "DNAME", "other.example.").stderr
+        report = node.cli("dns import", path, f"dev.{ZONE}").stdout
+        assert "becomes an alias" in report and "Not served" not in report + node.cli("dns list", f"dev.{ZONE}").stdout, report
+        assert "at the zone apex" in node.cli("dns add", ZONE, "@", 60, "DNAME", "other.example.").stderr
 
 
 def test_warning_for_records_that_leave_the_zone():
@@ -219,7 +219,7 @@ def test_warning_for_records_that_leave_the_zone():
         (node,), _ = start(cluster)
 
         def warns(command, *words):
-            done = node.ask(command, *words)
+            done = node.cli(command, *words)
             assert done.returncode == 0, done
             return "dnsmasq" in done.stdout and "unbound" in done.stdout
         assert warns("dns add", ZONE, "db", 60, "CNAME", "db7.provider.example.")

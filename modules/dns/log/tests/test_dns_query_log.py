@@ -5,7 +5,7 @@ import re
 import socket
 
 from cluster import Cluster, until
-from dnsquery import A, NXDOMAIN, TXT, ask, query, send
+from dnsquery import A, NXDOMAIN, TXT, lookup, query, send
 from test_dns_filters import Servers, WEB
 
 
@@ -13,7 +13,7 @@ def test_log():
     with Cluster() as cluster:
         one = Servers(cluster, ["acl: {deny: [127.0.0.9/32], action: drop}", "log: {}"]).wait()
         node, server = one.nodes[0], one.servers[0]
-        ask(server, "No-Such.corp.internal", TXT, tcp=True)
+        lookup(server, "No-Such.corp.internal", TXT, tcp=True)
         assert send(server, query(WEB, 65), source="127.0.0.9", timeout=0.2) is None
         for line in ("over=udp name=\"web.corp.internal\" type=A answer=NOERROR records=1 bytes=51",
                      "over=tcp name=\"no-such.corp.internal\" type=TXT answer=NXDOMAIN records=0 bytes=",
@@ -23,7 +23,7 @@ def test_log():
         one.rewrite(["log: {sample: 10%}"])
         until("it is read", lambda: node.logged('msg="configuration read"'))
         for i in range(600):
-            assert ask(server, f"sampled{i}.corp.internal", A)[0] == NXDOMAIN
+            assert lookup(server, f"sampled{i}.corp.internal", A)[0] == NXDOMAIN
         until("some are logged", lambda: 20 < node.log.read_text().count('name="sampled') < 150)
 
 

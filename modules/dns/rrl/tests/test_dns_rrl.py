@@ -1,7 +1,7 @@
 """Tests the filter `rrl` with real packets, together with `cookies`."""
 
 from cluster import Cluster, until
-from dnsquery import A, FORMERR, NOERROR, ask, options, query, send
+from dnsquery import A, FORMERR, NOERROR, lookup, options, query, send
 from test_dns_filters import COOKIE, NSID, Servers, WEB, flood
 
 
@@ -17,7 +17,7 @@ def test_rrl_and_cookies():
             cut = [reply for reply in replies if reply[2] & 2]
             assert len(cut) > 100 and max(map(len, cut)) <= len(question), len(cut)
             assert len(replies) - len(cut) <= 20 * 5 and sum(map(len, replies)) <= sent
-        assert ask(server, WEB, A, tcp=True)[0] == NOERROR
+        assert lookup(server, WEB, A, tcp=True)[0] == NOERROR
         assert int(one.nodes[0].facts()["dns.filter_dropped"]) > 100
 
         first = send(server, query(WEB, A, options={COOKIE: b"8 bytes."}), source="127.1.0.1")

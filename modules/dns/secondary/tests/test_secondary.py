@@ -16,7 +16,7 @@ import cluster as system
 from cluster import Cluster, free_ports, until
 from dns_transfer_client import transferred
 from dns_validator import CLOCK_LIBRARY, check, dig as dig_answer, unbound
-from dnsquery import A, NOERROR, SERVFAIL, SOA, ask, query, send, serial
+from dnsquery import A, NOERROR, SERVFAIL, SOA, lookup, query, send, serial
 from requirements import require
 from test_dns_records import ZONE, dig
 from test_forward import PATH
@@ -223,8 +223,8 @@ def follow(kind):
     with Cluster() as cluster:
         port = free_ports(1)[0]
         nodes, servers = add_nodes(cluster, [port], tsig=f", tsig: {KEY}")
-        until("a key", lambda: nodes[0].ask("dns key add", KEY).returncode == 0)
-        done = nodes[0].ask("dns key export", KEY, "--server-type", kind.form)
+        until("a key", lambda: nodes[0].cli("dns key add", KEY).returncode == 0)
+        done = nodes[0].cli("dns key export", KEY, "--server-type", kind.form)
         assert done.returncode == 0, done
         with running(kind, port, [server[1] for server in servers], done.stdout) as primary:
             for server in servers:
@@ -237,17 +237,17 @@ def follow(kind):
                 primary.change(RECORDS.replace("mail A 10.0.0.25", f"mail A 10.0.1.{change}\nm{change} A 10.0.0.1"))
                 for server in servers:
                     until("the change is there", lambda at=server, now=change: serial(at, ZONE) == now)
-                    assert ask(server, f"mail.{ZONE}", A)[1] == [(A, 300, bytes([10, 0, 1, change]))]
-                    assert ask(server, f"m{change}.{ZONE}", A)[0] == NOERROR
-                    assert ask(server, f"m{change - 1}.{ZONE}", A)[1] == []
+                    assert lookup(server, f"mail.{ZONE}", A)[1] == [(A, 300, bytes([10, 0, 1, change]))]
+                    assert lookup(server, f"m{change}.{ZONE}", A)[0] == NOERROR
+                    assert lookup(server, f"m{change - 1}.{ZONE}", A)[1] == []
                 assert f"m{change}.{ZONE}. 300 in a 10.0.0.1" in transferred(servers[0][1]), "others take it from here"
             for node in nodes:
                 assert node.logged(f"serial=4 from=127.0.0.1:{port} how={kind.how}"), node.log.read_text()
-            told = nodes[1].json("dns zones")[0]["transfers"]
-            assert [(one["node"], one["from"], one["serial"]) for one in told if "from" in one] == \
-                [(node.name, f"127.0.0.1:{port}", 4) for node in nodes], told
-            assert all(one["expires"] > one["time"] and "problem" not in one for one in told if "from" in one), told
-            text = nodes[1].ask("dns zones").stdout
+            report = nodes[1].json("dns zones")[0]["transfers"]
+            assert [(one["node"], one["from"], one["serial"]) for one in report if "from" in one] == \
+                [(node.name, f"127.0.0.1:{port}", 4) for node in nodes], report
+            assert all(one["expires"] > one["time"] and "problem" not in one for one in report if "from" in one), report
+            text = nodes[1].cli("dns zones").stdout
             assert re.search(rf"^{ZONE} +n1 +from 127.0.0.1:{port} +4 +refreshed \d+ s ago, expires in \d d$",
                              text, re.M), text
 
@@ -275,35 +275,35 @@ def test_primary_dies():
             primary.start()
             (node,), (server,) = add_nodes(cluster, ports, 1)
             until("the zone is there", lambda: serial(server, ZONE) == 2)
-            done = node.ask("dns serial", ZONE, 9)
+            done = node.cli("dns serial", ZONE, 9)
             assert done.returncode and "raise the serial on its primary" in done.stderr, done
             (file,) = until("it is on disk", lambda: list(node.data.glob("dns/secondary-" + "[0-9a-f]" * 16)))
             primary.stop()
             node.kill()
             node.start()
             until("it is answered after a restart", lambda: serial(server, ZONE) == 2)
-            until("it has expired", lambda: ask(server, f"mail.{ZONE}", A)[0] == SERVFAIL)
+            until("it has expired", lambda: lookup(server, f"mail.{ZONE}", A)[0] == SERVFAIL)
             until("it is told", lambda: "expired" in node.facts().get(f"dns.transfer.{ZONE}", ""))
             assert "refused" in node.facts()[f"dns.transfer.{ZONE}"].lower()
-            done = node.ask("dns export", ZONE)
+            done = node.cli("dns export", ZONE)
             assert f"mail.{ZONE}. 300 IN A 10.0.0.25" in done.stdout, ("the last records are still to be had", done.stderr)
-            (told,) = node.json("dns zones")[0]["transfers"]
-            assert told["node"] == "n1" and told["from"] == f"127.0.0.1:{ports[1]}", told
-            assert "expired" in told["state"] and f"127.0.0.1:{ports[1]}: " in told["problem"], told
-            found = json.loads(node.ask("doctor", "-c", node.file, "--format", "json").stdout)["findings"]
+            (report,) = node.json("dns zones")[0]["transfers"]
+            assert report["node"] == "n1" and report["from"] == f"127.0.0.1:{ports[1]}", report
+            assert "expired" in report["state"] and f"127.0.0.1:{ports[1]}: " in report["problem"], report
+            found = json.loads(node.cli("doctor", "-c", node.file, "--format", "json").stdout)["findings"]
             found = next(one for one in found if one["check"] == "dns-transfers")
             assert ZONE in found["what"] and f"127.0.0.1:{ports[1]}: " in found["what"] and found["fix"], found
             primary.times = "1 1 1w"
             primary.write(RECORDS)
             primary.start()
-            until("it is back", lambda: ask(server, f"mail.{ZONE}", A)[0] == NOERROR)
+            until("it is back", lambda: lookup(server, f"mail.{ZONE}", A)[0] == NOERROR)
             node.kill()
             gone = file.with_name("secondary-0123456789abcdef")  # of a zone that is not in the configuration
             gone.write_bytes(file.read_bytes())
             file.write_bytes(file.read_bytes()[:-99] + bytes(99))
             node.start()
             until("a damaged file is told", lambda: node.logged(f'file={file} reason="the file is corrupt'))
-            until("the zone is transferred", lambda: ask(server, f"mail.{ZONE}", A)[0] == NOERROR)
+            until("the zone is transferred", lambda: lookup(server, f"mail.{ZONE}", A)[0] == NOERROR)
             assert not gone.exists()
             until("it is on disk again", file.exists)
             primary.stop()
@@ -336,16 +336,16 @@ dns:
 
         def tries_again():
             """A new key has it ask at once."""
-            node.ask("dns key remove", "any", "--force")
-            node.ask("dns key add", "any")
+            node.cli("dns key remove", "any", "--force")
+            node.cli("dns key add", "any")
 
         def wait_for_problem(text):
             until(f"the status reports: {text}", lambda: text in problem() or tries_again())
         until("it is ready", node.is_healthy)
         wait_for_problem(f"`hivemind dns key add {KEY} --secret-file FILE`")
-        assert node.ask("dns key add", KEY).returncode == 0
+        assert node.cli("dns key add", KEY).returncode == 0
         wait_for_problem(f"127.0.0.1:{port}: connection refused")
-        key = node.ask("dns key export", KEY, "--server-type", "knot").stdout
+        key = node.cli("dns key export", KEY, "--server-type", "knot").stdout
         with running(Knot, port, []):
             wait_for_problem(f"the server does not have key {KEY} (BADKEY)")
         other = re.sub(r'secret: "?.', lambda found: found[0][:-1] + ("B" if found[0][-1] == "A" else "A"), key)
@@ -359,13 +359,13 @@ dns:
             primary.change(RECORDS)
             until("the change is there", lambda: serial(("127.0.0.1", dns), ZONE) == 2 or tries_again())
             sites = [word for site in ("www", "new.wild", "shop") for word in ("--vhost", f"{site}.{ZONE}")]
-            told = node.ask("announce", "web", "80", *sites).stderr
-            assert f"shop.{ZONE} does not resolve: {ZONE} is a secondary zone" in told and told.count("does not resolve") == 1, told
+            output = node.cli("announce", "web", "80", *sites).stderr
+            assert f"shop.{ZONE} does not resolve: {ZONE} is a secondary zone" in output and output.count("does not resolve") == 1, output
         notification = query(ZONE, SOA)
         reply = send(("127.0.0.1", dns), notification[:2] + b"\x24\0" + notification[4:], source="127.0.0.9")
         assert reply[3] & 15 == 5, reply
         until("it is told who notifies", lambda: node.logged(f"zone={ZONE} from=127.0.0.9"))
-        with running(Nsd, port, [], node.ask("dns key export", KEY, "--server-type", "nsd").stdout, times="1 1 1w"):
+        with running(Nsd, port, [], node.cli("dns key export", KEY, "--server-type", "nsd").stdout, times="1 1 1w"):
             wait_for_problem("serial 1 is lower than the local serial 2")
         wait_for_problem("connection refused")
         for word in "refused", "BADKEY", "BADSIG", "BADTIME", "serial 1 is lower":
@@ -386,14 +386,14 @@ def test_two_primaries():
             until("the first one's change is there", lambda: serial(server, ZONE) == 3)
             assert node.logged(f"serial=2 from=127.0.0.1:{ports[1]}") and node.logged(f"serial=3 from=127.0.0.1:{ports[0]}")
 
-            done = node.ask("dns import", f"127.0.0.1:{ports[0]}", ZONE, "--format", "json")
-            (told,) = json.loads(done.stdout)["not_served"]
-            assert "is a secondary zone" in told, told
+            done = node.cli("dns import", f"127.0.0.1:{ports[0]}", ZONE, "--format", "json")
+            (output,) = json.loads(done.stdout)["not_served"]
+            assert "is a secondary zone" in output, output
             node.file.write_text(re.sub(r"sources: .*?}}]", "sources: [records]", node.file.read_text()))
             node.signal(signal.SIGHUP)
 
             def is_own():
-                assert ask(server, f"mail.{ZONE}", A)[1], "a gap"
+                assert lookup(server, f"mail.{ZONE}", A)[1], "a gap"
                 return serial(server, ZONE) > 3
             until("it is the cluster's, without a gap", is_own)
 
@@ -414,13 +414,13 @@ def test_primary_is_permanently_lost():
             node.signal(signal.SIGHUP)
             until("it says what would be lost", lambda at=node: at.logged(f"`hivemind dns import FILE {ZONE}`"))
         saved = cluster.dir / "saved"
-        saved.write_text(nodes[0].ask("dns export", ZONE).stdout)
+        saved.write_text(nodes[0].cli("dns export", ZONE).stdout)
         assert all(serial(server, ZONE) == 2026122401 for server in servers), "it is still the copy"
-        done = nodes[0].ask("dns import", saved, ZONE)
+        done = nodes[0].cli("dns import", saved, ZONE)
         assert done.returncode == 0, done
 
         def is_own(server):
-            assert ask(server, f"mail.{ZONE}", A)[1], "a gap"
+            assert lookup(server, f"mail.{ZONE}", A)[1], "a gap"
             return serial(server, ZONE) > 2026122401  # outside secondaries know that one
         for server in servers:
             until("it is the cluster's, without a gap", lambda at=server: is_own(at))
@@ -448,15 +448,15 @@ def test_serial_decreases():
             assert found == [2100000001], found
             assert node.logged("serial 2100000001 is lower than the local serial 4000000001"), node.log.read_text()
             set_back(0)
-            done = until("it is taken by command", lambda: (done := node.ask("dns transfer", ZONE)).returncode == 0 and done)
+            done = until("it is taken by command", lambda: (done := node.cli("dns transfer", ZONE)).returncode == 0 and done)
             assert f"{ZONE} has serial 1, from 127.0.0.1:{port}" in done.stdout, done
             until("it is answered", lambda: serial(server, ZONE) == 1)
-            (told,) = node.json("dns zones")
-            assert told["serial"] == 1 and told["names"] > 5, told
+            (report,) = node.json("dns zones")
+            assert report["serial"] == 1 and report["names"] > 5, report
             primary.stop()
-            done = node.ask("dns transfer", ZONE)
+            done = node.cli("dns transfer", ZONE)
             assert done.returncode != 0 and "connection refused" in done.stderr and serial(server, ZONE) == 1, done
-            assert node.ask("dns transfer", "other.example").returncode == 3
+            assert node.cli("dns transfer", "other.example").returncode == 3
 
 
 def follow_signed(policy, proved=True, alike=True):
@@ -492,7 +492,7 @@ def follow_signed(policy, proved=True, alike=True):
                 check(resolver, server, "svc", "HTTPS", proved)  # its capitals are signed
             finally:
                 resolver.stop()
-            done = node.ask("dns import", f"127.0.0.1:{port}", ZONE, "--dry-run")
+            done = node.cli("dns import", f"127.0.0.1:{port}", ZONE, "--dry-run")
             assert "zone was signed" in done.stdout and "`sources: [records]`" in done.stdout, done
             assert "DNSSEC" not in node.facts().get(f"dns.transfer.{ZONE}", "")
 
@@ -524,12 +524,12 @@ def test_settings():
     """What cannot be is told with its place."""
     with Cluster() as cluster:
         path = cluster.dir / "node.yaml"
-        for zone, told in (("sources: [records, {secondary: {from: [10.0.0.1]}}]", "cannot have other sources"),
-                           ("sources: [{secondary: {tsig: ns2}}]", "from is missing"),
-                           (f"sources: [{{secondary: {{from: {['10.0.0.1'] * 17}}}}}]", "more than 16"),
-                           ("sources: [{}]", "empty entry"),
-                           ("sources: [{secondary: {from: [10.0.0.1]}}], dnssec: {}", "dnssec: not allowed in a secondary zone"),
-                           ("sources: [{secondary: {from: ['10.0.0.1', '[fd00::1]:5353'], tsig: ns2}}]", "")):
+        for zone, expected in (("sources: [records, {secondary: {from: [10.0.0.1]}}]", "cannot have other sources"),
+                               ("sources: [{secondary: {tsig: ns2}}]", "from is missing"),
+                               (f"sources: [{{secondary: {{from: {['10.0.0.1'] * 17}}}}}]", "more than 16"),
+                               ("sources: [{}]", "empty entry"),
+                               ("sources: [{secondary: {from: [10.0.0.1]}}], dnssec: {}", "dnssec: not allowed in a secondary zone"),
+                               ("sources: [{secondary: {from: ['10.0.0.1', '[fd00::1]:5353'], tsig: ns2}}]", "")):
             path.write_text(f"key_file: {cluster.key}\nname: n1\nroles: [dns]\ndns: {{zones: [{{name: {ZONE}, {zone}}}]}}\n")
             done = system.hivemind("check-config", path)
-            assert (done.returncode == 0) == (not told) and told in done.stdout + done.stderr, (zone, done)
+            assert (done.returncode == 0) == (not expected) and expected in done.stdout + done.stderr, (zone, done)

@@ -16,7 +16,7 @@ import cluster as system
 import metrics_table
 from cluster import Cluster, free_ports, until
 from dns_transfer_client import ZONE, transferred
-from dnsquery import REFUSED, SOA, ask, serial, serial_after_start
+from dnsquery import REFUSED, SOA, lookup, serial, serial_after_start
 from paths import ROOT
 from requirements import require
 from test_forward import PATH
@@ -32,8 +32,8 @@ def stanza(program, port):
     found = re.findall(rf"```{program}\n(.*?)```", MANUAL.read_text(), re.DOTALL)
     assert len(found) == 1, f"{MANUAL.name} has {len(found)} stanzas for {program}"
     assert ZONE in found[0] and KEY in found[0]
-    text, places = re.subn(r"((?:request-xfr|address): |[{;] )10\.0\.0\.(1\d)", rf"\g<1>127.0.0.\g<2>{port}", found[0])
-    assert places == 3, text
+    text, replacements = re.subn(r"((?:request-xfr|address): |[{;] )10\.0\.0\.(1\d)", rf"\g<1>127.0.0.\g<2>{port}", found[0])
+    assert replacements == 3, text
     return text.replace("10.0.0.1", "127.0.0.1")
 
 
@@ -62,7 +62,7 @@ class Secondary:
 
 
 def export(node, *form):
-    done = node.ask("dns key export", KEY, *form)
+    done = node.cli("dns key export", KEY, *form)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -161,9 +161,9 @@ class PowerDns(Secondary):
                 "--allow-axfr-ips=127.0.0.1", "--gsqlite3-dnssec=yes")
 
 
-def sent_whole(node):
+def count_full_transfers(node):
     """How often it has sent a whole zone."""
-    return int(re.search(r'dns_transfers_total{result="axfr"} (\d+)', node.ask("metrics").stdout).group(1))
+    return int(re.search(r'dns_transfers_total{result="axfr"} (\d+)', node.cli("metrics").stdout).group(1))
 
 
 class Primaries:
@@ -171,8 +171,8 @@ class Primaries:
 
     def __init__(self, cluster, secondaries, count=3):
         self.port, *ports = free_ports(1 + count)
-        self.asked = {}  # AXFRs by this test, from each node
-        self.whole_before = 0  # by secondaries, from nodes that were killed since
+        self.requests = {}  # AXFRs by this test, from each node
+        self.full_transfers_before = 0  # by secondaries, from nodes that were killed since
         notify = ", ".join(f"'127.0.0.1:{port}'" for port in secondaries)
         self.nodes = []
         for i, port in enumerate(ports):
@@ -189,7 +189,7 @@ dns:
     - name: other.internal
 """).start())
             until("it is ready", self.nodes[-1].is_healthy)
-        done = self.nodes[0].ask("dns key add", KEY)
+        done = self.nodes[0].cli("dns key add", KEY)
         assert done.returncode == 0, done.stderr
         self.key = cluster.dir / "key-for-dig"
         self.key.write_text(export(self.nodes[0]))
@@ -200,20 +200,20 @@ dns:
         for i, node in enumerate(self.nodes):
             if node.alive():
                 found.append(transferred(self.port, f"127.0.0.{11 + i}", self.key))
-                self.asked[node.name] = self.asked.get(node.name, 0) + bool(found[-1])
+                self.requests[node.name] = self.requests.get(node.name, 0) + bool(found[-1])
         return found[0] if all(records == found[0] for records in found) else None
 
-    def whole(self, nodes=None):
+    def full_transfers(self, nodes=None):
         """How often secondaries took the whole zone, instead of its differences."""
-        count = self.whole_before
+        count = self.full_transfers_before
         for node in nodes or [node for node in self.nodes if node.alive()]:
-            count += sent_whole(node) - self.asked.get(node.name, 0)
+            count += count_full_transfers(node) - self.requests.get(node.name, 0)
         return count
 
     def kill_leader(self):
         leader = next(node for node in self.nodes if node.name in node.leader())
-        self.whole_before = self.whole([leader])
-        self.asked[leader.name] = 0
+        self.full_transfers_before = self.full_transfers([leader])
+        self.requests[leader.name] = 0
         leader.kill()
         return leader
 
@@ -223,7 +223,7 @@ def change(node, number):
     commands = [("dns add", ZONE, f"r{number}", 60, "MX", f"{number} mail.r{number - 3}"),
                 ("announce", f"web{number}", 8000 + number),
                 ("dns remove", ZONE, f"r{number - 2}")]
-    done = node.ask(*commands[number % 3])
+    done = node.cli(*commands[number % 3])
     assert done.returncode == 0 or "committed, but not yet served by all" in done.stderr, done.stderr
 
 
@@ -235,7 +235,7 @@ def test_secondaries():
         ports = free_ports(len(kinds))
         primaries = Primaries(cluster, ports)
         # A secondary that has missed some changes gets the whole zone if that is shorter. So the zone is long.
-        done = primaries.nodes[0].ask("dns add", ZONE, LONG, 60, "TXT", " ".join(["x" * 250] * 40))
+        done = primaries.nodes[0].cli("dns add", ZONE, LONG, 60, "TXT", " ".join(["x" * 250] * 40))
         assert done.returncode == 0, done.stderr
         secondaries = []
         for kind, port in zip(kinds, ports):
@@ -253,8 +253,8 @@ def test_secondaries():
                     until(f"{one.program} has our records", lambda o=one: (  # they may have changed again since
                         (theirs := transferred(o.port)) == before or theirs == primaries.records()))
                 except AssertionError:
-                    said = [line for line in one.log.read_text().splitlines() if "AXFR" not in line]
-                    print("\n".join([f"---- {one.program}", *said[-40:]]), file=sys.stderr)
+                    output = [line for line in one.log.read_text().splitlines() if "AXFR" not in line]
+                    print("\n".join([f"---- {one.program}", *output[-40:]]), file=sys.stderr)
                     raise
 
         check()
@@ -267,8 +267,8 @@ def test_secondaries():
             living = [node for node in primaries.nodes if node.alive()]
             change(living[number % len(living)], number)
             check()
-            once = primaries.whole() == len(kinds)
-            assert once or (number >= 7 and primaries.whole() <= 2 * len(kinds)), (number, primaries.whole())
+            once = primaries.full_transfers() == len(kinds)
+            assert once or (number >= 7 and primaries.full_transfers() <= 2 * len(kinds)), (number, primaries.full_transfers())
 
 
 def test_access_control():
@@ -280,45 +280,45 @@ def test_access_control():
         def take(*question, signed=True):
             return transferred(port, "127.0.0.11", key if signed else None, question)
 
-        whole = until("the zone is there", lambda: take(ZONE, "AXFR"))
+        full_zone = until("the zone is there", lambda: take(ZONE, "AXFR"))
         assert not take(ZONE, "AXFR", signed=False)
         assert not take("-b", "127.0.0.2", ZONE, "AXFR")
         # Who signs gets a refusal that he can believe: BIND takes another one for a wrong key.
         def refused(*options):
-            told = subprocess.run(["dig", "@127.0.0.11", "-p", str(port), "-k", key, *options, "AXFR"], stdout=subprocess.PIPE,
-                                  text=True, check=False).stdout
-            return "Transfer failed" in told and " NOERROR " in told and "Couldn't verify" not in told
+            report = subprocess.run(["dig", "@127.0.0.11", "-p", str(port), "-k", key, *options, "AXFR"], stdout=subprocess.PIPE,
+                                    text=True, check=False).stdout
+            return "Transfer failed" in report and " NOERROR " in report and "Couldn't verify" not in report
         assert refused("other.internal") and refused("other.internal")
         assert refused("-b", "127.0.0.2", ZONE)
         host = f"1.0.0.127.in-addr.arpa. 60 in ptr n1.host.{ZONE}."
         until("the reverse zone has the host", lambda: host in take("0.0.127.in-addr.arpa", "AXFR"))
 
         before = serial_after_start(("127.0.0.11", port), ZONE)
-        assert node.ask("dns add", ZONE, "new", 60, "A", "10.0.0.1").returncode == 0
+        assert node.cli("dns add", ZONE, "new", 60, "A", "10.0.0.1").returncode == 0
         record = f"new.{ZONE}. 60 in a 10.0.0.1"
         for way in "+tcp", "+notcp":
             until("the difference alone", lambda w=way: take(w, ZONE, f"IXFR={before}") == [record])
-        assert take(ZONE, "AXFR") == sorted([*whole, record])
+        assert take(ZONE, "AXFR") == sorted([*full_zone, record])
         assert "transferred" in node.facts()[f"dns.transfer.{ZONE}.127.0.0.1"]
         later = before + 1000000
         assert take(ZONE, f"IXFR={later}") == []
         assert f"`hivemind dns serial {ZONE} {later + 1}`" in node.facts()[f"dns.transfer.{ZONE}.127.0.0.1"]
-        told = next(one for one in node.json("dns zones")[0]["transfers"] if one["zone"] == ZONE)
-        assert told["to"] == "127.0.0.1" and told["serial"] == later and "ignores changes" in told["state"], told
+        report = next(one for one in node.json("dns zones")[0]["transfers"] if one["zone"] == ZONE)
+        assert report["to"] == "127.0.0.1" and report["serial"] == later and "ignores changes" in report["state"], report
         until("it is logged, too", lambda: node.logged(f"hivemind dns serial {ZONE} {later + 1}"))
         for client, why in ("127.0.0.1", "not signed with a key"), ("127.0.0.2", "address is not listed"):
             until(f"it is logged that {client} is refused", lambda c=client, w=why: re.search(
                 rf'msg="dns transfer refused".* client={re.escape(c)} zone={ZONE} reason=".*{w}', node.log.read_text()))
         until("it is logged that a zone has no secondaries", lambda: node.logged("zone=other.internal reason=\"no zone with this name"))
         assert node.log.read_text().count("zone=other.internal reason") == 1
-        assert node.ask("dns serial", ZONE, later + 1).returncode == 0
+        assert node.cli("dns serial", ZONE, later + 1).returncode == 0
         until("it takes changes", lambda: take(ZONE, f"IXFR={later}"))
 
         # A filter that has nobody answered leaves secondaries alone: the zone, and its SOA record to those with the key.
         node.text = node.text.replace("  threads: 1\n", "  threads: 1\n  filters: [{acl: {deny: [127.0.0.0/8]}}]\n")
         node.file.write_text(node.text)
         node.signal(signal.SIGHUP)
-        until("others are refused", lambda: ask(("127.0.0.11", port), ZONE, SOA) == (REFUSED, []))
+        until("others are refused", lambda: lookup(("127.0.0.11", port), ZONE, SOA) == (REFUSED, []))
         assert take(ZONE, "AXFR") and take("+notcp", ZONE, f"IXFR={before}")
         assert refused("-b", "127.0.0.2", ZONE)
 
@@ -327,13 +327,13 @@ def test_access_control():
                                   text=True, check=False).stdout
         assert soa("-k", key) and not soa() and not soa("-k", key, "-b", "127.0.0.2")
 
-        done = node.ask("dns key remove", KEY)
+        done = node.cli("dns key remove", KEY)
         assert done.returncode == 1 and f"`transfer` of zone {ZONE} uses key {KEY}" in done.stderr, done
-        assert node.ask("dns key remove", KEY, "--force").returncode == 0
+        assert node.cli("dns key remove", KEY, "--force").returncode == 0
         until("it is missing", lambda: f"`hivemind dns key add {KEY}`" in
               node.facts().get(f"dns.zone.{ZONE}.transfer.{KEY}", ""))
         assert node.logged('msg="key missing"')
-        assert "hivemind_dns_transfers_total" in metrics_table.check(node.ask("metrics").stdout)
+        assert "hivemind_dns_transfers_total" in metrics_table.check(node.cli("metrics").stdout)
 
         node.file.write_text(re.sub("transfer: {[^}]*}", "transfer: {to: [127.0.0.9]}", node.text))
         node.signal(signal.SIGHUP)
@@ -347,24 +347,24 @@ def test_notified_by_command():
         secondary.settimeout(0.5)
         port = secondary.getsockname()[1]
         primaries = Primaries(cluster, [port], count=2)
-        told = set()
+        output = set()
 
         def answered():
             """True when no notification comes."""
             with contextlib.suppress(TimeoutError):
                 message, sender = secondary.recvfrom(2000)
                 secondary.sendto(message[:2] + bytes([message[2] | 0x80]) + message[3:], sender)
-                told.add(sender[0])
+                output.add(sender[0])
                 return False
             return True
-        until("they are told", lambda: answered() and len(told) == 2)
+        until("they are told", lambda: answered() and len(output) == 2)
         until("it is quiet", lambda: all(answered() for _ in range(7)))
-        told.clear()
-        done = primaries.nodes[0].ask("dns notify", ZONE)
+        output.clear()
+        done = primaries.nodes[0].cli("dns notify", ZONE)
         assert done.returncode == 0 and f"127.0.0.1:{port}" in done.stdout, done
-        until("both tell it again", lambda: answered() and len(told) == 2)
-        assert told == {"127.0.0.11", "127.0.0.12"}
-        assert primaries.nodes[0].ask("dns notify", "other.internal").returncode == 3
+        until("both tell it again", lambda: answered() and len(output) == 2)
+        assert output == {"127.0.0.11", "127.0.0.12"}
+        assert primaries.nodes[0].cli("dns notify", "other.internal").returncode == 3
 
 
 def test_many_secondaries():
@@ -374,9 +374,9 @@ def test_many_secondaries():
         node = cluster.add("n1", own, "control, dns", "control: {bootstrap: true}\n"
                            f"dns: {{listen: ['127.0.0.1:{port}'], zones: [{{name: {ZONE}, transfer: {{to: [127.0.0.0/8]}}}}]}}\n")
         node.start()
-        until("the zone is transferred", lambda: (ask(("127.0.0.1", port), ZONE, 252, tcp=True, source="127.0.1.1") or (0, []))[1])
+        until("the zone is transferred", lambda: (lookup(("127.0.0.1", port), ZONE, 252, tcp=True, source="127.0.1.1") or (0, []))[1])
         for number in range(2, 101):
-            assert ask(("127.0.0.1", port), ZONE, 252, tcp=True, source=f"127.0.1.{number}")[1]
+            assert lookup(("127.0.0.1", port), ZONE, 252, tcp=True, source=f"127.0.1.{number}")[1]
         assert len(node.json("dns zones")[0]["transfers"]) == 100
 
 
@@ -395,8 +395,8 @@ dns:
 """).start()
         until("it is ready", node.is_healthy)
         for name in ("provider", "k8s", "other"):
-            assert node.ask("dns key add", name).returncode == 0
-            (cluster.dir / name).write_text(node.ask("dns key export", name).stdout)
+            assert node.cli("dns key add", name).returncode == 0
+            (cluster.dir / name).write_text(node.cli("dns key export", name).stdout)
         signers = []
         while b"k8s" not in signers:
             message, sender = secondary.recvfrom(2000)
@@ -407,7 +407,7 @@ dns:
         for name in ("provider", "k8s"):
             until(f"{name} gets it", lambda n=name: transferred(dns, "127.0.0.1", cluster.dir / n))
         assert not transferred(dns, "127.0.0.1", cluster.dir / "other") and not transferred(dns, "127.0.0.1")
-        done = node.ask("dns key remove", "k8s")
+        done = node.cli("dns key remove", "k8s")
         assert done.returncode == 1 and f"`transfer` of zone {ZONE} uses key k8s" in done.stderr, done
 
 
@@ -430,25 +430,25 @@ dns:
         def soa():
             return subprocess.run(["dig", "@127.0.0.1", "-p", str(dns), "+short", ZONE, "SOA"], capture_output=True, text=True,
                                   check=False).stdout.split()
-        said = until("it answers", soa)
-        assert said[:2] == [f"ns1.{ZONE}.", "dns\\.admin.example.org."] and said[3:] == ["7200", "900", "1814400", "7"], said
-        whole = until("the zone is there", lambda: transferred(dns))
+        output = until("it answers", soa)
+        assert output[:2] == [f"ns1.{ZONE}.", "dns\\.admin.example.org."] and output[3:] == ["7200", "900", "1814400", "7"], output
+        full_zone = until("the zone is there", lambda: transferred(dns))
         before = serial_after_start(("127.0.0.1", dns), ZONE)
         for number in range(5):
-            assert node.ask("dns set", ZONE, "x", 60, "TXT", *(f"{number}-{i}" for i in range(20))).returncode == 0
-        assert node.ask("dns set", ZONE, "x", 60, "TXT", "last").returncode == 0
+            assert node.cli("dns set", ZONE, "x", 60, "TXT", *(f"{number}-{i}" for i in range(20))).returncode == 0
+        assert node.cli("dns set", ZONE, "x", 60, "TXT", "last").returncode == 0
         record = f'x.{ZONE}. 60 in txt "last"'
-        until("the zone, instead of all that it was", lambda: transferred(dns, ask=(ZONE, f"IXFR={before}")) == sorted([*whole, record]))
-        assert node.ask("dns add", ZONE, "long", 60, "TXT", '"' + 'x" "'.join(["y" * 200] * 5) + '"').returncode == 0
-        until("it is there", lambda: len(transferred(dns)) == len(whole) + 2)
+        until("the zone, instead of all that it was", lambda: transferred(dns, query=(ZONE, f"IXFR={before}")) == sorted([*full_zone, record]))
+        assert node.cli("dns add", ZONE, "long", 60, "TXT", '"' + 'x" "'.join(["y" * 200] * 5) + '"').returncode == 0
+        until("it is there", lambda: len(transferred(dns)) == len(full_zone) + 2)
 
         def latest_serial():
             """Queries may still show an earlier one than transfers."""
-            shown = serial(("127.0.0.1", dns), ZONE)
-            return shown and not transferred(dns, ask=(ZONE, f"IXFR={shown}")) and shown
+            displayed = serial(("127.0.0.1", dns), ZONE)
+            return displayed and not transferred(dns, query=(ZONE, f"IXFR={displayed}")) and displayed
         before = until("queries show its serial", latest_serial)
-        assert node.ask("dns remove", ZONE, "x").returncode == 0
-        until("a small change", lambda: transferred(dns, ask=(ZONE, f"IXFR={before}")) == [record])
+        assert node.cli("dns remove", ZONE, "x").returncode == 0
+        until("a small change", lambda: transferred(dns, query=(ZONE, f"IXFR={before}")) == [record])
         node.text = node.text.replace("expire: 21d", "expire: 1h")
         node.file.write_text(node.text)
         done = system.hivemind("check-config", node.file)

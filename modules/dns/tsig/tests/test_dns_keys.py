@@ -46,13 +46,13 @@ def test_every_server_knows_a_key():
         secret = text.split('secret "')[1].split('"')[0]
         wrong = cluster.dir / "wrong.key"
         wrong.write_text(text.replace(secret, base64.b64encode(b"x" * 32).decode()))
-        assert "NOTAUTH" in (said := servers.dig(first, wrong).stdout) and "BADSIG" in said, said
+        assert "NOTAUTH" in (output := servers.dig(first, wrong).stdout) and "BADSIG" in output, output
         wrong.write_text(text.replace("ns2", "ns3"))
-        assert "NOTAUTH" in (said := servers.dig(first, wrong).stdout) and "BADKEY" in said, said
+        assert "NOTAUTH" in (output := servers.dig(first, wrong).stdout) and "BADKEY" in output, output
 
         # The control node has all records, and cannot read this one.
         assert first.stop() == 0
-        done = control.ask("dns key export", "ns2")
+        done = control.cli("dns key export", "ns2")
         assert done.returncode == 1 and "on a node with the dns role" in done.stderr, done
         raw = base64.b64decode(secret)
         files = [path for path in control.data.rglob("*") if path.is_file()]
@@ -67,9 +67,9 @@ def test_every_server_knows_a_key():
         replace(second)
         until("one without its disk accepts the key", lambda: servers.accepts(second, keys[0]))
 
-        assert control.ask("dns key remove", "ns2").returncode == 0
+        assert control.cli("dns key remove", "ns2").returncode == 0
         until("it is refused", lambda: "BADKEY" in servers.dig(first, keys[0]).stdout)
-        assert control.ask("dns key remove", "ns2").returncode == 3
+        assert control.cli("dns key remove", "ns2").returncode == 3
 
 
 def test_two_first_keys_at_once():
@@ -94,7 +94,7 @@ def test_commands_of_two_words():
                             ("hivemind dns key re", ["remove"]), ("hivemind dns key remove ", ["ns2"])):
             done = system.hivemind("complete", line, env={"HIVEMIND_SOCKET": str(node.socket)})
             assert [row.split("\t")[0] for row in done.stdout.splitlines()] == words, (line, done)
-        done = node.ask("dns key")
+        done = node.cli("dns key")
         assert done.returncode == 2 and "did you mean 'key add'" in done.stderr, done
 
 
@@ -107,10 +107,10 @@ def test_all_servers_are_replaced():
         path = cluster.dir / "secret"
         path.write_text(secret + "\n")
         add(node, "old", "--secret-file", path)
-        assert json.loads(node.ask("dns key export", "old", "--format", "json").stdout) == {
+        assert json.loads(node.cli("dns key export", "old", "--format", "json").stdout) == {
             "key": "old", "algorithm": "hmac-sha256", "secret": secret}
         for server, line in (("knot", f"    secret: {secret}"), ("nsd", f'    secret: "{secret}"')):
-            assert line in node.ask("dns key export", "old", "--server-type", server).stdout
+            assert line in node.cli("dns key export", "old", "--server-type", server).stdout
         cluster.dir.chmod(0o755)
         node.socket.chmod(0o666)  # as a member of the group sees it
 
@@ -121,27 +121,27 @@ def test_all_servers_are_replaced():
         done = by_another("dns", "key", "export", "old")
         assert done.returncode == 1 and "only root" in done.stderr and not done.stdout, done
         path.write_text("short")
-        done = node.ask("dns key add", "new", "--secret-file", path)
+        done = node.cli("dns key add", "new", "--secret-file", path)
         assert done.returncode == 2 and "base64" in done.stderr, done
-        done = node.ask("dns key add", "old")
+        done = node.cli("dns key add", "old")
         assert done.returncode == 1 and "key old already exists" in done.stderr, done
 
-        done = node.ask("leave")
+        done = node.cli("leave")
         assert done.returncode == 1 and "only this machine has the secret of role dns" in done.stderr, done
         key = servers.export("old")
-        kept = (node.data / "dns-keys").read_bytes()
-        replace(node, kept)
+        saved = (node.data / "dns-keys").read_bytes()
+        replace(node, saved)
         until("the copy of the secret is enough", lambda: servers.accepts(node, key))
         replace(node)
         until("it has the zone", lambda: servers.dig(node, None).returncode == 0)
         until("it says so", lambda: "not readable" in node.facts().get("dns.keys", ""))
-        assert "not readable" in node.ask("dns key list").stdout
-        done = node.ask("dns key add", "new", "--timeout", "1s")
+        assert "not readable" in node.cli("dns key list").stdout
+        done = node.cli("dns key add", "new", "--timeout", "1s")
         assert done.returncode != 0 and "remove the existing keys" in done.stderr, done
-        assert node.ask("dns key remove", "old").returncode == 0
+        assert node.cli("dns key remove", "old").returncode == 0
         add(node, "new")
         key = servers.export("new")
         assert servers.accepts(node, key)
         another = servers.add()
         until("another one has the secret", lambda: servers.accepts(another, key))
-        assert node.ask("leave").returncode == 0
+        assert node.cli("leave").returncode == 0

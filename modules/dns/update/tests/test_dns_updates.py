@@ -36,10 +36,10 @@ def test_clients_update_any_server():
             node, other = (first, second) if number % 2 else (second, first)
             line = f"{name}.{ZONE}. 60 TXT word{number}"
             assert servers.update(node, "acme", f"update add {line}", tcp=tcp, program=program) == "NOERROR"
-            assert servers.ask(node, name, "TXT") == [f'"word{number}"']
-            until("the other server answers so", lambda o=other, n=name, i=number: servers.ask(o, n, "TXT") == [f'"word{i}"'])
+            assert servers.query(node, name, "TXT") == [f'"word{number}"']
+            until("the other server answers so", lambda o=other, n=name, i=number: servers.query(o, n, "TXT") == [f'"word{i}"'])
             assert servers.update(other, "acme", f"update delete {name}.{ZONE}. TXT", tcp=tcp, program=program) == "NOERROR"
-            assert servers.ask(other, name, "TXT") == []
+            assert servers.query(other, name, "TXT") == []
 
 
 def test_what_keys_may_change():
@@ -47,8 +47,8 @@ def test_what_keys_may_change():
     with Cluster() as cluster:
         servers = Updated(cluster, 1)
         node = servers.dns[0]
-        assert servers.control.ask("announce", "web", 8080).returncode == 0
-        until("the service is answered", lambda: servers.ask(node, "web", "A"))
+        assert servers.control.cli("announce", "web", 8080).returncode == 0
+        until("the service is answered", lambda: servers.query(node, "web", "A"))
 
         def update(key, *lines):
             return servers.update(node, key, *(f"update {line}" for line in lines))
@@ -59,7 +59,7 @@ def test_what_keys_may_change():
         assert update("acme", f"add _acme-challenge.web.{ZONE} 60 SRV 0 0 1 x") == "REFUSED"
         assert update("acme", f"add web.{ZONE} 60 TXT 1") == "REFUSED"
         assert update("acme", f"add _acme-challenge.{ZONE} 60 TXT 2", f"add x.{ZONE} 60 TXT 1") == "REFUSED"
-        assert servers.ask(node, "_acme-challenge", "TXT") == ['"1"'], "a refused update leaves nothing behind"
+        assert servers.query(node, "_acme-challenge", "TXT") == ['"1"'], "a refused update leaves nothing behind"
         assert update("acme", f"delete _acme-challenge.web.{ZONE}") == "NOERROR"
         assert update("acme", f"delete nobody.{ZONE}") == "REFUSED"
         assert update("admin", f"add web.{ZONE} 60 TXT 1") == "NOERROR"
@@ -71,14 +71,14 @@ def test_what_keys_may_change():
         assert update(None, f"add x.{ZONE} 60 TXT 1") == "REFUSED"
         assert servers.update(node, "admin", f"prereq yxrrset web.{ZONE} A", f"update add x.{ZONE} 60 TXT 1") == "NOERROR"
         assert servers.update(node, "admin", f"prereq nxdomain web.{ZONE}", f"update add x.{ZONE} 60 TXT 2") == "YXDOMAIN"
-        assert servers.ask(node, "x", "TXT") == ['"1"']
+        assert servers.query(node, "x", "TXT") == ['"1"']
 
         # A prerequisite tells no more than a question, but of names that the key may change.
         node.text += f"  filters: [acl: {{deny: [127.0.0.4/32], zones: [{ZONE}]}}]\n"
         node.file.write_text(node.text)
         node.signal(signal.SIGHUP)
         server = ("127.0.0.1", servers.ports[node.name])
-        until("it is hidden", lambda: dnsquery.ask(server, f"web.{ZONE}", A, source="127.0.0.4")[0] == dnsquery.REFUSED)
+        until("it is hidden", lambda: dnsquery.lookup(server, f"web.{ZONE}", A, source="127.0.0.4")[0] == dnsquery.REFUSED)
         for condition, code in ((f"yxdomain web.{ZONE}", "REFUSED"), (f"nxdomain web.{ZONE}", "REFUSED"),
                                 (f"nxrrset _acme-challenge.{ZONE} TXT", "YXRRSET")):
             assert servers.update(node, "acme", "local 127.0.0.4", f"prereq {condition}") == code
@@ -89,37 +89,37 @@ def test_names_of_addresses():
     with Cluster() as cluster:
         servers = Updated(cluster, 2, ", reverse: [127.0.0.0/24, 'fd00::/64'], transfer: {to: [127.0.0.1]}")
         net, secrets = "0.0.127.in-addr.arpa", {key: servers.secret(key) for key in ("admin", "acme")}
-        place = "127.0.0.1", servers.ports["d2"]
+        location = "127.0.0.1", servers.ports["d2"]
         node = servers.control
 
         def names(address):
-            asked = [subprocess.run(["dig", "+short", "+time=2", "+tries=1", "@127.0.0.1", "-p", str(port), "-x", address],
-                                    capture_output=True, text=True, check=False).stdout.split() for port in servers.ports.values()]
-            return asked[0] if asked[0] == asked[1] else None
+            answers = [subprocess.run(["dig", "+short", "+time=2", "+tries=1", "@127.0.0.1", "-p", str(port), "-x", address],
+                                      capture_output=True, text=True, check=False).stdout.split() for port in servers.ports.values()]
+            return answers[0] if answers[0] == answers[1] else None
 
         def update(key, name, *changes):
             changes = changes or [record(f"{name}.{net}", 12, IN, 60, wire(f"laptop.{ZONE}"))]
-            return dnsupdate.ask(place, dnsupdate.sign(dnsupdate.message(net, changes=changes), key, secrets[key]))
+            return dnsupdate.send_update(location, dnsupdate.sign(dnsupdate.message(net, changes=changes), key, secrets[key]))
         host = until("the host has its name", lambda: names("127.0.0.1"))
         assert update("admin", 77) == "NOERROR"
         until("it has a name", lambda: names("127.0.0.77") == [f"laptop.{ZONE}."])
         assert update("acme", 78) == update("admin", 1) == "REFUSED"
         for name, kind, data, why in ((1, "PTR", "x.", "address of a host in the cluster"), (9, "NS", "x.", "cannot delegate")):
-            done = node.ask("dns add", net, name, "1h", kind, data)
+            done = node.cli("dns add", net, name, "1h", kind, data)
             assert done.returncode == 1 and why in done.stderr, done
-        assert node.ask("dns add", net, 80, "1h", "PTR", f"printer.{ZONE}.").returncode == 0
+        assert node.cli("dns add", net, 80, "1h", "PTR", f"printer.{ZONE}.").returncode == 0
         six = "0." * 14 + "d.f.ip6.arpa"
-        assert node.ask("dns add", six, "5" + ".0" * 15, "1h", "PTR", f"six.{ZONE}.").returncode == 0
+        assert node.cli("dns add", six, "5" + ".0" * 15, "1h", "PTR", f"six.{ZONE}.").returncode == 0
         file = cluster.dir / "reverse"
         file.write_text(f"$TTL 60\n@ SOA a b 1 1 1 1 1\n@ NS ns.old.example.\n81 PTR old.{ZONE}.\n1 PTR one.{ZONE}.\n82 CNAME 80\n")
-        done = node.ask("dns import", file, net)
+        done = node.cli("dns import", file, net)
         assert done.returncode == 0 and "address of a host in the cluster" in done.stdout + done.stderr, done
         for address, name in ("127.0.0.80", "printer"), ("127.0.0.81", "old"), ("fd00::5", "six"):
             until("it has a name", lambda a=address, n=name: names(a) == [f"{n}.{ZONE}."])
         until("the alias leads there", lambda: (names("127.0.0.82") or [""])[-1] == f"printer.{ZONE}.")
         assert names("127.0.0.1") == host
         assert {one["name"] for one in node.json("dns list", net)} == {"1", "77", "80", "81", "82"}
-        taken = subprocess.run(["dig", "@127.0.0.1", "-p", str(place[1]), "+noall", "+answer", net, "AXFR"], capture_output=True,
+        taken = subprocess.run(["dig", "@127.0.0.1", "-p", str(location[1]), "+noall", "+answer", net, "AXFR"], capture_output=True,
                                text=True, check=False).stdout
         assert f"laptop.{ZONE}." in taken and f"old.{ZONE}." in taken and host[0] in taken, taken
         assert update("admin", 77, at("x", A, ANY)) == "NOTZONE"
@@ -131,23 +131,23 @@ def test_a_repeated_update_is_done_once():
     """Also by another way: over TCP, at another server, and after somebody has undone it. It gets the first answer."""
     with Cluster() as cluster:
         servers = Updated(cluster, 2)
-        places = [("127.0.0.1", port) for port in servers.ports.values()]
+        addresses = [("127.0.0.1", port) for port in servers.ports.values()]
         secret = servers.secret("admin")
 
         def again(update):
-            return [dnsupdate.ask(place, update, tcp) for place in places for tcp in (False, True)]
+            return [dnsupdate.send_update(location, update, tcp) for location in addresses for tcp in (False, True)]
 
         def gone(name):
             for node in servers.dns:
-                until(f"{node.name} has it no more", lambda n=node: servers.ask(n, name, "A") == [])
+                until(f"{node.name} has it no more", lambda n=node: servers.query(n, name, "A") == [])
 
         free = dnsupdate.message(ZONE, [at("once", ANY, NONE)], [put("once", A, ONE)])
         signed = dnsupdate.sign(free, "admin", secret)
         assert again(signed) == ["NOERROR"] * 4
         late = dnsupdate.sign(dnsupdate.message(ZONE, [at("once", ANY, NONE)], [put("once", A, TWO)]), "admin", secret)
-        assert dnsupdate.ask(places[0], late) == "YXDOMAIN"
+        assert dnsupdate.send_update(addresses[0], late) == "YXDOMAIN"
         same = dnsupdate.sign(dnsupdate.message(ZONE, changes=[put("once", A, ONE)]), "admin", secret)
-        assert dnsupdate.ask(places[0], same) == "NOERROR", "nothing was to be changed"
+        assert dnsupdate.send_update(addresses[0], same) == "NOERROR", "nothing was to be changed"
         assert servers.update(servers.dns[0], "admin", f"update delete once.{ZONE} A") == "NOERROR"
         gone("once")
         assert again(signed) == again(same) == ["NOERROR"] * 4
@@ -178,8 +178,8 @@ def test_many_at_once():
                     codes[dnsupdate.CODES[reply[3] & 15]] += 1
         assert codes == {"NOERROR": 401, "YXDOMAIN": 19}, codes
         for node in servers.dns:
-            until("all are there", lambda n=node: len(servers.ask(n, "n3", "A")) == 40)
-            assert len(servers.ask(node, "first", "A")) == 1
+            until("all are there", lambda n=node: len(servers.query(n, "n3", "A")) == 40)
+            assert len(servers.query(node, "first", "A")) == 1
 
 
 def test_long_updates():
@@ -189,9 +189,9 @@ def test_long_updates():
         server = "127.0.0.1", servers.ports["d1"]
         update = dnsupdate.message(ZONE, changes=[put(f"n{i}", TXT, text("x" * 200)) for i in range(250)])
         assert len(update) > 50000
-        assert dnsupdate.ask(server, dnsupdate.sign(update, "admin", servers.secret("admin")), tcp=True) == "NOERROR"
-        assert servers.ask(servers.dns[0], "n249", "TXT") == [f'"{"x" * 200}"']
-        assert dnsupdate.ask(server, update[:2] + bytes(2) + update[4:], tcp=True) is None
+        assert dnsupdate.send_update(server, dnsupdate.sign(update, "admin", servers.secret("admin")), tcp=True) == "NOERROR"
+        assert servers.query(servers.dns[0], "n249", "TXT") == [f'"{"x" * 200}"']
+        assert dnsupdate.send_update(server, update[:2] + bytes(2) + update[4:], tcp=True) is None
 
 
 def test_without_a_quorum():
@@ -206,7 +206,7 @@ def test_without_a_quorum():
         servers.control.start()
         until("updates are taken again",
               lambda: servers.update(node, "admin", f"update add after.{ZONE} 60 A 10.0.0.1", tcp=True) == "NOERROR")
-        assert [servers.ask(node, name, "A") for name in ("before", "late", "after")] == [["10.0.0.1"], [], ["10.0.0.1"]]
+        assert [servers.query(node, name, "A") for name in ("before", "late", "after")] == [["10.0.0.1"], [], ["10.0.0.1"]]
 
 
 # ---- message by message, as BIND and Knot do ----
@@ -389,17 +389,17 @@ zone "{ZONE}" {{ type primary; file "zone.bind"; allow-update {{ key {name}; }};
         self.log.close()
 
 
-def name_at(message, place):
+def name_at(message, location):
     """A name, which may be compressed, and where the bytes behind it stand."""
     labels, behind = [], 0
-    while message[place]:
-        if message[place] >= 192:
-            behind = behind or place + 2
-            place = int.from_bytes(message[place:place + 2], "big") & 0x3fff
+    while message[location]:
+        if message[location] >= 192:
+            behind = behind or location + 2
+            location = int.from_bytes(message[location:location + 2], "big") & 0x3fff
         else:
-            labels.append(message[place + 1:place + 1 + message[place]].decode().lower())
-            place += 1 + message[place]
-    return ".".join(labels), behind or place + 1
+            labels.append(message[location + 1:location + 1 + message[location]].decode().lower())
+            location += 1 + message[location]
+    return ".".join(labels), behind or location + 1
 
 
 def questions_of(changes):
@@ -416,18 +416,18 @@ def questions_of(changes):
 def answered(server, name, kind):
     """The response code and the records of an answer."""
     reply = dnsquery.send(server, dnsquery.query(name, kind, options={}))
-    _, place = name_at(reply, 12)
-    place += 4
+    _, location = name_at(reply, 12)
+    location += 4
     records = []
     for _ in range(int.from_bytes(reply[6:8], "big")):
-        owner, place = name_at(reply, place)
-        found, _, ttl, size = struct.unpack("!HHIH", reply[place:place + 10])
-        place += 10
+        owner, location = name_at(reply, location)
+        found, _, ttl, size = struct.unpack("!HHIH", reply[location:location + 10])
+        location += 10
         before = {NS: 0, CNAME: 0, DNAME: 0, MX: 2, SRV: 6}.get(found)
-        data = reply[place:place + size] if before is None else \
-            (reply[place:place + before], name_at(reply, place + before)[0])
+        data = reply[location:location + size] if before is None else \
+            (reply[location:location + before], name_at(reply, location + before)[0])
         records.append((owner, found, ttl, data))
-        place += size
+        location += size
     return dnsupdate.CODES[reply[3] & 15], sorted(records, key=str)
 
 
@@ -446,7 +446,7 @@ def test_as_bind_and_knot_do():
             codes, zones = {}, {}
             for name, server in all_servers.items():
                 update = dnsupdate.message(ZONE, prerequisites, changes)
-                codes[name] = dnsupdate.ask(server, dnsupdate.sign(update, "admin", secret))
+                codes[name] = dnsupdate.send_update(server, dnsupdate.sign(update, "admin", secret))
                 zones[name] = {question: answered(server, *question) for question in questions_of(changes)}
             for peer in peers.servers:
                 explained = EXPLAINED.get(what, {}).get(peer)
@@ -459,7 +459,7 @@ def test_as_bind_and_knot_do():
                     wrong.append(f"{what}: no difference to {peer} any more")
         for what, key, message in MESSAGES:
             signed = dnsupdate.sign(message, key, secret) if key else message
-            codes = {name: dnsupdate.ask(server, signed) for name, server in all_servers.items()}
+            codes = {name: dnsupdate.send_update(server, signed) for name, server in all_servers.items()}
             wrong.extend(f"{what}: {codes}" for peer in peers.servers
                          if (codes["ours"] != codes[peer]) != (peer in EXPLAINED.get(what, {})))
         assert not wrong, "\n".join(wrong)

@@ -69,10 +69,10 @@ class Bench:
 def load(url, pid, seconds):
     """Runs wrk with 32 keep-alive connections. Returns the requests per second and per second of server CPU time."""
     before = cpu_seconds([pid])
-    said = subprocess.run(["wrk", "-t1", "-c32", f"-d{seconds}s", url], check=True, capture_output=True, text=True).stdout
+    output = subprocess.run(["wrk", "-t1", "-c32", f"-d{seconds}s", url], check=True, capture_output=True, text=True).stdout
     spent = cpu_seconds([pid]) - before
-    assert "Non-2xx" not in said and "Socket errors" not in said, said
-    count, took = re.search(r"(\d+) requests in ([\d.]+)s", said).groups()
+    assert "Non-2xx" not in output and "Socket errors" not in output, output
+    count, took = re.search(r"(\d+) requests in ([\d.]+)s", output).groups()
     return int(count) / float(took), int(count) / spent
 
 
@@ -85,7 +85,7 @@ def requests(bench, figures, seconds):
     nginx = subprocess.Popen(["nginx", "-p", directory, "-c", directory / "nginx.conf"], stderr=subprocess.DEVNULL,
                              env={**os.environ, "PATH": os.environ["PATH"] + ":/usr/sbin"})
     try:
-        until("nginx accepts connections", lambda: is_there(port))
+        until("nginx accepts connections", lambda: is_listening(port))
         own, peer = [], []
         for number in range(ROUNDS):
             progress(f"requests, round {number + 1} of {ROUNDS}")
@@ -100,7 +100,7 @@ def requests(bench, figures, seconds):
         figures.add(what, mine, "requests", peer="nginx, return 200", peer_value=theirs, times=times, more=True)
 
 
-def is_there(port):
+def is_listening(port):
     with contextlib.suppress(OSError), connect(port):
         return True
     return False
@@ -199,9 +199,9 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     system.HIVEMIND = pathlib.Path(options.build).resolve() / "bin" / "hivemind"
     allow_descriptors()
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-    if most < 2 * options.streams:
-        print(f"bench http: cannot open {options.streams} streams: each needs two file descriptors, and the limit is {most}. "
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+    if limit < 2 * options.streams:
+        print(f"bench http: cannot open {options.streams} streams: each needs two file descriptors, and the limit is {limit}. "
               "Raise the limit (ulimit -Hn), or lower --streams.", file=sys.stderr)
         return 2
     figures, busy = Figures(), busy_percent()

@@ -52,7 +52,7 @@ class Hivemind:
     def bring_up(self):
         self.nodes = store.three(self.cluster, http=self.ports)
         store.run(self.nodes[0], "create", "bench")
-        until("the dataset accepts writes", lambda: "saved on" in self.nodes[0].ask("store set", "bench", "a", "x=1").stdout)
+        until("the dataset accepts writes", lambda: "saved on" in self.nodes[0].cli("store set", "bench", "a", "x=1").stdout)
 
     def targets(self, _):
         return [self.nodes[0].socket]
@@ -97,7 +97,7 @@ def follow(side, figures):
         pass
     for number in range(FOLLOWED):
         start = time.monotonic()
-        store.ask(side.ports[0], "PUT", "/bench/followed", {"x": number})
+        store.http_request(side.ports[0], "PUT", "/bench/followed", {"x": number})
         while stream.next()[1] != {"x": number}:
             pass
         took.append((time.monotonic() - start) * 1000)
@@ -120,7 +120,7 @@ def partition(figures):
         stack.callback(net.close)
         nodes, took = store.three(cluster, net), []
         store.run(nodes[0], "create", "blog")
-        until("all replicas have the dataset", lambda: "of 3" in nodes[0].ask("store set", "blog", "a", "x=1").stdout
+        until("all replicas have the dataset", lambda: "of 3" in nodes[0].cli("store set", "blog", "a", "x=1").stdout
               and all(store.row(node, "a") for node in nodes))
         for number in range(PARTITIONS):
             progress(f"partition {number + 1} of {PARTITIONS}")
@@ -183,10 +183,10 @@ def main():
     figures, busy, sides = Figures(), busy_percent(), []
     try:
         with contextlib.ExitStack() as stack:
-            place = pathlib.Path(tempfile.tempdir)
-            sides = [Hivemind(stack), Redis(place, BUILD), Etcd(place, BUILD)]
+            location = pathlib.Path(tempfile.tempdir)
+            sides = [Hivemind(stack), Redis(location, BUILD), Etcd(location, BUILD)]
             if options.redis:
-                sides.append(Redis(place, BUILD, options.redis))
+                sides.append(Redis(location, BUILD, options.redis))
             for side in sides:
                 side.bring_up()
                 if side is not sides[0]:

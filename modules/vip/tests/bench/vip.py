@@ -30,13 +30,13 @@ WATCH_S = 8  # observation time after each failure
 class Hivemind:
     def __init__(self, stack):
         self.net, _, self.hosts = begin(stack.enter_context(Cluster()), stack)
-        assert self.hosts[0].ask("vip add", VIP, "--service", "web").returncode == 0
+        assert self.hosts[0].cli("vip add", VIP, "--service", "web").returncode == 0
 
     def holder(self):
         return holder(self.hosts[0], self.hosts)
 
-    def place(self, node):
-        return self.net.places[node.number]
+    def netns(self, node):
+        return self.net.namespaces[node.number]
 
     def kill(self, node):
         node.kill()
@@ -60,46 +60,46 @@ class Keepalived:
         stack.callback(self.net.close)
         self.dir = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="hm-keepalived-")))
         self.processes = {}
-        for place in self.net.places:
-            priority = 100 + self.net.places.index(place)
-            (self.dir / place.link).write_text(
+        for netns in self.net.namespaces:
+            priority = 100 + self.net.namespaces.index(netns)
+            (self.dir / netns.link).write_text(
                 f"vrrp_instance web {{\n interface eth0\n virtual_router_id 9\n priority {priority}\n"
                 f" virtual_ipaddress {{\n {VIP}/24\n }}\n}}\n")
-            self.start(place)
-        stack.callback(lambda: [self.kill(place) for place in self.net.places])
+            self.start(netns)
+        stack.callback(lambda: [self.kill(netns) for netns in self.net.namespaces])
 
     def holder(self):
-        def has_it(place):
-            return VIP in subprocess.run([*place.inside, "ip", "address", "show", "eth0"], capture_output=True, text=True,
+        def has_it(netns):
+            return VIP in subprocess.run([*netns.inside, "ip", "address", "show", "eth0"], capture_output=True, text=True,
                                          check=True).stdout
-        return until("a host holds the address", lambda: next(filter(has_it, reversed(self.net.places)), None))
+        return until("a host holds the address", lambda: next(filter(has_it, reversed(self.net.namespaces)), None))
 
-    def place(self, place):
-        return place
+    def netns(self, netns):
+        return netns
 
-    def start(self, place):
-        own = self.dir / place.link
-        self.processes[place] = subprocess.Popen(
-            [*place.inside, "keepalived", "-n", "-P", "-f", own, "-p", f"{own}.pid", "-r", f"{own}.vrrp"],
+    def start(self, netns):
+        own = self.dir / netns.link
+        self.processes[netns] = subprocess.Popen(
+            [*netns.inside, "keepalived", "-n", "-P", "-f", own, "-p", f"{own}.pid", "-r", f"{own}.vrrp"],
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
 
-    def kill(self, place):
+    def kill(self, netns):
         with contextlib.suppress(ProcessLookupError):
-            os.killpg(self.processes[place].pid, signal.SIGKILL)
-        self.processes[place].wait()
+            os.killpg(self.processes[netns].pid, signal.SIGKILL)
+        self.processes[netns].wait()
 
-    def stop(self, place):
-        self.processes[place].terminate()
-        self.processes[place].wait()
+    def stop(self, netns):
+        self.processes[netns].terminate()
+        self.processes[netns].wait()
 
-    def heal(self, place):
-        if self.processes[place].poll() is not None:
-            self.start(place)
+    def heal(self, netns):
+        if self.processes[netns].poll() is not None:
+            self.start(netns)
         time.sleep(WATCH_S)  # until the host with the highest priority holds the address again
 
 
 def link(side, node, state):
-    subprocess.run(["ip", "link", "set", side.place(node).link, state], check=True)
+    subprocess.run(["ip", "link", "set", side.netns(node).link, state], check=True)
 
 
 def watch(side, observer, node, inject_failure):
@@ -138,9 +138,9 @@ def measure(kind):
 
 
 def main():
-    barred = namespaces.enter()
-    if barred:
-        sys.exit(f"bench vip: cannot create network namespaces ({barred}); run the benchmark as root")
+    unprivileged = namespaces.enter()
+    if unprivileged:
+        sys.exit(f"bench vip: cannot create network namespaces ({unprivileged}); run the benchmark as root")
     ours, theirs = measure(Hivemind), measure(Keepalived)
     figures = Figures()
     for name, what, i, unit, goal in (

@@ -101,6 +101,6 @@ static enum hm_status on_request(struct hm_module_ctx *ctx, const struct hm_requ
 }
 
 const struct hm_module hm_module = {
-    .abi = HM_MODULE_ABI, .kind = HM_MODULE_MIDDLEWARE, .name = "liar", .request = on_request};
+    .abi = HM_MODULE_ABI, .kind = HM_MODULE_MIDDLEWARE, .name = "forger", .request = on_request};
 
 #endif
