@@ -7,19 +7,20 @@ export NINJA_STATUS='  %p ' # the same format as show_progress
 
 # verb | arguments | description. The function do_VERB below runs it.
 verbs='
-build   | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, san, fuzz
-demo    | [--once | WHICH]     | run a complete cluster on this machine; --once runs the failure scenarios and exits; WHICH: blog, federation
-test    | [TIER]               | run the quick tests (6 minutes); TIER: --integration (25 minutes), --full (all, hours)
-sim     | [SEED..] [--planted] | replay simulated clusters from seeds; --scenario [NAME]; find planted bugs
-fuzz    | [NAME] [SECONDS]     | run one fuzzer, or all, for SECONDS (60) each
-bench   | [NAME] [--json FILE] | run a benchmark against comparable software; without NAME, list the benchmarks
-tidy    |                      | check formatting and coding rules
-docs    |                      | build the manual as a searchable website in build/site
-install | [PREFIX]             | install under PREFIX (default /usr/local); $DESTDIR is prepended
-deb     | [--sign KEY]         | build packages for this Debian release, and an apt repository, in build/deb
-tarball |                      | build a tarball with a static binary for any Linux distribution, in build
-nginx   | SRC                  | build the nginx modules against an nginx source tree
-help    |                      | show this help
+build    | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, san, fuzz
+demo     | [--once | WHICH]     | run a complete cluster on this machine; --once runs the failure scenarios and exits; WHICH: blog, federation
+test     | [TIER]               | run the quick tests (6 minutes); TIER: --integration (25 minutes), --full (all, hours)
+coverage | [PYTEST-ARGUMENT..]  | report line and branch coverage per folder, of all tests or of some Python tests
+sim      | [SEED..] [--planted] | replay simulated clusters from seeds; --scenario [NAME]; find planted bugs
+fuzz     | [NAME] [SECONDS]     | run one fuzzer, or all, for SECONDS (60) each
+bench    | [NAME] [--json FILE] | run a benchmark against comparable software; without NAME, list the benchmarks
+tidy     |                      | check formatting and coding rules
+docs     |                      | build the manual as a searchable website in build/site
+install  | [PREFIX]             | install under PREFIX (default /usr/local); $DESTDIR is prepended
+deb      | [--sign KEY]         | build packages for this Debian release, and an apt repository, in build/deb
+tarball  |                      | build a tarball with a static binary for any Linux distribution, in build
+nginx    | SRC                  | build the nginx modules against an nginx source tree
+help     |                      | show this help
 '
 
 # Debian packages, grouped by purpose.
@@ -183,19 +184,23 @@ configure() {
     echo "$stamp" >"$dir/.configured"
 }
 
+# nginx_sources: prints the folder with nginx's headers, or nothing for the default. They come from Debian's nginx-dev. That
+# package depends on 120 others, so it is only unpacked.
+nginx_sources() {
+    if [ ! -e /usr/share/nginx/src ] && unpack build/nginx-dev nginx-dev; then
+        echo "$PWD/build/nginx-dev/usr/share/nginx/src"
+    fi
+}
+
 # configure_plain [tests]: configures build/ for installation below $prefix. Every option that meson would otherwise
 # guess from the installed packages is explicit, so that no result depends on which verb ran first. The tests take as
 # long to configure as the product, so they are omitted until a verb needs them.
 configure_plain() {
-    local tests=false nginx_src= multiarch
+    local tests=false multiarch
     if [ -n "${1:-}" ] || grep -qs '^build tests/' build/build.ninja; then tests=true; fi
-    # The nginx headers come from Debian's nginx-dev. That package depends on 120 others, so it is only unpacked.
-    if [ ! -e /usr/share/nginx/src ] && unpack build/nginx-dev nginx-dev; then
-        nginx_src=$PWD/build/nginx-dev/usr/share/nginx/src
-    fi
     multiarch=$(${CC:-gcc} -print-multiarch 2>/dev/null || true) # empty on systems that are not based on Debian
     # -g1 is enough for backtraces, and compiles faster than -g.
-    CC=${CC:-gcc} configure build -Dtests=$tests -Dnginx_src="$nginx_src" -Dc_args=-g1 -Dwerror="$werror" \
+    CC=${CC:-gcc} configure build -Dtests=$tests -Dnginx_src="$(nginx_sources)" -Dc_args=-g1 -Dwerror="$werror" \
         -Dprefix="$prefix" ${multiarch:+-Dlibdir=lib/$multiarch}
 }
 
@@ -284,6 +289,19 @@ do_test() {
         export PATH=$programs
     fi
     exec tests/run.sh "$@"
+}
+
+do_coverage() {
+    local dir=build-coverage
+    need $compiler $libraries $nginx_headers $running $testing $dns_peers $monitoring gcovr
+    mkdir -p $dir
+    gcc -c -fPIC tests/coverage_dump.c -o $dir/coverage_dump.o
+    # Threads share the counters. No library is unloaded, because each has a signal handler from coverage_dump.c.
+    CC=gcc configure $dir -Dtests=true -Doptimization=0 -Ddebug=false -Dnginx_src="$(nginx_sources)" \
+        -Dc_args='--coverage -fprofile-update=atomic -fprofile-abs-path' \
+        -Dc_link_args="$PWD/$dir/coverage_dump.o --coverage -Wl,-z,nodelete"
+    compile $dir all plain_tests
+    exec tests/coverage.sh $dir "$@"
 }
 
 do_sim() {
