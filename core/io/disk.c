@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #define LATEST           256u /* number of recent sync durations for the percentiles */
+#define MEDIAN_SYNCS     15u  /* number of those durations that the median uses */
 #define ZERO_BYTES       (256u << 10)
 #define RESERVE_EVERY_NS (60 * UINT64_C(1000000000))
 #define PATH_BYTES       (HM_DISK_FILE_BYTES_MAX + sizeof HM_DISK_SPARE_SUFFIX)
@@ -430,6 +431,26 @@ static void count_time(struct hm_disk_times *times, uint64_t us)
     times->all.sum += us;
 }
 
+static int compare_durations(const void *left, const void *right)
+{
+    const uint64_t *left_us = left;
+    const uint64_t *right_us = right;
+    return (*left_us > *right_us) - (*left_us < *right_us);
+}
+
+/* `doctor` judges the current state of the disk by the median. A quiet cluster rarely syncs, so the
+ * median of the full history could be days old. */
+static uint64_t compute_recent_median(const struct hm_disk *disk)
+{
+    uint64_t durations_us[MEDIAN_SYNCS];
+    size_t count = hm_min(disk->timed, MEDIAN_SYNCS);
+    for (size_t i = 0; i < count; i++) {
+        durations_us[i] = disk->latest[(disk->timed - 1 - i) % LATEST];
+    }
+    HM_SORT(durations_us, count, compare_durations);
+    return durations_us[(count - 1) / 2];
+}
+
 static void note_time(struct hm_disk *disk, uint64_t ns)
 {
     if (!disk->times || ns == 0) {
@@ -450,7 +471,7 @@ static void note_time(struct hm_disk *disk, uint64_t ns)
     }
     disk->sorted[at] = *oldest = us;
     count_time(disk->times, ns / 1000);
-    disk->times->p50_us = disk->sorted[(count - 1) / 2];
+    disk->times->p50_us = compute_recent_median(disk);
     disk->times->p99_us = disk->sorted[(count - 1) * 99 / 100];
 }
 

@@ -87,8 +87,8 @@ struct hm_disk;
 /* Statistics of the duration of fdatasync. */
 #define HM_DISK_SYNC_BOUNDS 13u
 struct hm_disk_times {
-    uint64_t p50_us; /* median duration of the latest 256 syncs; 0: no sync yet */
-    uint64_t p99_us;
+    uint64_t p50_us;                /* median duration of the latest 15 syncs; 0: no sync yet */
+    uint64_t p99_us;                /* 99th percentile of the latest 256 syncs */
     uint64_t reserve_used;          /* bytes of the reserve file that were released */
     struct hm_metric_histogram all; /* durations of all syncs since the start, in microseconds */
     uint64_t counts[HM_DISK_SYNC_BOUNDS + 1];

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 /* A directory, a loop, and what was reported. */
@@ -317,9 +318,23 @@ TEST(test_a_snapshot_that_does_not_fit_leaves_the_reserve)
 }
 
 static _Atomic int sync_fails_with;
+static _Atomic unsigned sync_delay_us; /* if not 0, a sync only advances the clock by this time */
+static _Atomic uint64_t clock_offset_ns;
+
+/* Overrides the clock of libuv, with which the disk measures syncs. */
+uint64_t uv_hrtime(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec + clock_offset_ns;
+}
 
 int fdatasync(int fd)
 {
+    if (sync_delay_us) {
+        clock_offset_ns += (uint64_t)sync_delay_us * 1000;
+        return 0;
+    }
     errno = atomic_exchange(&sync_fails_with, 0);
     return errno ? -1 : (int)syscall(SYS_fdatasync, fd);
 }
@@ -554,5 +569,38 @@ TEST(test_what_is_read_is_durable)
     assert_non_null(strstr((char *)error.data, world.directory));
     hm_buf_fini(&error);
     hm_disk_files_free(files, count);
+    world_fini(&world);
+}
+
+static void run_syncs(struct world *world, size_t count, unsigned delay_us)
+{
+    const struct hm_disk_op operation = op(HM_DISK_SYNC, "log", "", 0, 0);
+    sync_delay_us = delay_us;
+    for (size_t i = 0; i < count; i++) {
+        world->reported = 0;
+        hm_disk_submit(world->disk, &operation, 1, i + 1);
+        wait_for(world, 1);
+        assert_int_equal(world->statuses[0], HM_OK);
+    }
+    sync_delay_us = 0;
+}
+
+TEST(test_median_follows_a_change_of_latency_within_a_few_syncs)
+{
+    const unsigned fast_us = 1;
+    const unsigned slow_us = 1500000;
+    const struct hm_disk_op allocation = op(HM_DISK_ALLOCATE, "log", "", 0, 4096);
+    struct world world;
+    world_init(&world, false);
+    hm_disk_submit(world.disk, &allocation, 1, 1);
+    wait_for(&world, 1);
+    run_syncs(&world, 252, fast_us); /* the history wraps around during the slow syncs */
+    run_syncs(&world, 1, slow_us);
+    assert_true(world.times.p50_us < slow_us);
+    run_syncs(&world, 7, slow_us);
+    assert_true(world.times.p50_us >= slow_us);
+    run_syncs(&world, 15, fast_us);
+    assert_true(world.times.p50_us < slow_us);
+    assert_true(world.times.p99_us >= slow_us);
     world_fini(&world);
 }
