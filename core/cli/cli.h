@@ -189,7 +189,7 @@ bool hm_prompt_confirm(const struct hm_invocation *invocation);
 bool hm_prompt_read_secret(const char *what, char *out, size_t size);
 
 /* hm_invocation_read_data returns a command's data: `text` itself or, if `text` is "-", up to
- * `max_count` bytes of standard input, stored in `input`. The option HM_OPTION_TRIM removes a
+ * `max_bytes` bytes of standard input, stored in `input`. The option HM_OPTION_TRIM removes a
  * trailing newline. Returns EXIT_OK, or the exit code after printing the reason. */
 #define HM_OPTION_TRIM                                                                  \
     {                                                                                   \

@@ -6,7 +6,7 @@
 
 #include <sys/stat.h>
 
-/* Appends at most `max_count` + 1 bytes of the file and fills `about`. Returns NULL on success, or
+/* Appends at most `max_bytes` + 1 bytes of the file and fills `about`. Returns NULL on success, or
  * an error message such as "No such file or directory". */
 const char *hm_plain_file_read(const char *path, size_t max_bytes, struct hm_buf *out,
                                struct stat *about);

@@ -24,12 +24,12 @@ struct hm_failure_decision_config {
     uint32_t gone_max; /* maximum members removed per batch; at least 1 */
     hm_ms grace_ms;    /* how long the removal of an unresponsive member is postponed */
     void *context;
-    /* Writes up to `max_count` distinct observers of `target`: on each ring, the nearest
+    /* Writes up to `capacity` distinct observers of `target`: on each ring, the nearest
      * predecessor for which `is_live` is true. Returns the count. */
     size_t (*observers)(void *context, const struct hm_id *target,
                         bool (*is_live)(void *live_context, const struct hm_id *id),
                         void *live_context, struct hm_peer *out, size_t capacity);
-    /* Writes up to `max_count` control nodes. Returns the count. */
+    /* Writes up to `capacity` control nodes. Returns the count. */
     size_t (*controls)(void *context, struct hm_peer *out, size_t capacity);
     /* Looks up the address of a member. Returns false if the node is not a member. */
     bool (*member)(void *context, const struct hm_id *id, struct hm_peer *out);

@@ -156,7 +156,7 @@ void hm_lite_leases_submitted(struct hm_lite_leases *leases, hm_ms now, const st
 void hm_lite_leases_tick(struct hm_lite_leases *leases, hm_ms now);
 hm_ms hm_lite_leases_deadline(const struct hm_lite_leases *leases);
 
-/* Writes up to `max_count` candidates for a lite client, best first and suspect candidates last.
- * Returns the count. `max_count` <= HM_LITE_LEASES_RANKED_MAX. */
+/* Writes up to `capacity` candidates for a lite client, best first and suspect candidates last.
+ * Returns the count. `capacity` <= HM_LITE_LEASES_RANKED_MAX. */
 size_t hm_lite_leases_rank(const struct hm_lite_leases *leases, const struct hm_id *lite,
                            struct hm_peer *out, size_t capacity);

@@ -52,11 +52,11 @@ void hm_rings_fini(struct hm_rings *rings);
 void hm_rings_add(struct hm_rings *rings, uint32_t member);
 void hm_rings_remove(struct hm_rings *rings, uint32_t member);
 
-/* Writes up to `max_count` distinct successors of `id` on a ring, or predecessors if `forward` is
+/* Writes up to `capacity` distinct successors of `id` on a ring, or predecessors if `forward` is
  * false, nearest first. Excludes `id`, which need not be on the rings. Returns the count. */
 size_t hm_rings_neighbors(const struct hm_rings *rings, uint32_t ring, const struct hm_id *id,
                           bool forward, uint32_t *out, size_t capacity);
-/* Writes up to `max_count` distinct observers of `id`: on each ring, the nearest predecessor for
+/* Writes up to `capacity` distinct observers of `id`: on each ring, the nearest predecessor for
  * which `is_live` is true (NULL accepts all). `id` need not be on the rings. Returns the count. */
 size_t hm_rings_observers(const struct hm_rings *rings, const struct hm_id *id,
                           bool (*is_live)(void *context, const struct hm_id *id), void *context,

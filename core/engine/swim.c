@@ -537,7 +537,7 @@ static enum hm_status handle_ping(struct hm_swim *swim, hm_ms now, const struct 
     return HM_OK;
 }
 
-/* A node in poor health probes less often, but at least every `max_count` ms. If it has been
+/* A node in poor health probes less often, but at least every `max_ms` ms. If it has been
  * removed, no node probes it, and only the replies to its own probes reveal the removal. */
 static hm_ms slow_down(hm_ms again, uint32_t health, hm_ms max_ms)
 {

@@ -183,7 +183,7 @@ hm_ms hm_swim_deadline(const struct hm_swim *swim);
 enum hm_swim_state hm_swim_state(const struct hm_swim *swim, const struct hm_id *id);
 /* Resets the state of a node that has rejoined. */
 void hm_swim_forget(struct hm_swim *swim, hm_ms now, const struct hm_id *id);
-/* Writes up to `max_count` ids of monitored nodes that are suspect, stopping or gone. Returns the
+/* Writes up to `capacity` ids of monitored nodes that are suspect, stopping or gone. Returns the
  * count. */
 size_t hm_swim_unwell(const struct hm_swim *swim, struct hm_id *out, size_t capacity);
 /* Returns the highest known incarnation of this node or a monitored node, or 0 for other nodes. */

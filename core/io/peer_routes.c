@@ -31,7 +31,7 @@ struct hm_peer_route {
     /* The peer's salt, which frames refer to; with `id`, it identifies the session. */
     uint64_t salt;
     hm_ms used_at;
-    hm_ms unconfirmed_since;   /* time of the first payload in `is_held` */
+    hm_ms unconfirmed_since;   /* time of the first payload in `unconfirmed` */
     struct hm_buf unconfirmed; /* payloads sent since the peer's last frame: size u32, payload */
 };
 

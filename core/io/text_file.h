@@ -14,6 +14,6 @@ bool hm_text_read_in(const char *directory, const char *file, struct hm_buf *out
 bool hm_text_read_at(int directory, const char *file, struct hm_buf *out);
 /* Like hm_text_read, for /proc/PID/FILE. */
 bool hm_text_read_proc(int pid, const char *file, struct hm_buf *out);
-/* Like hm_text_read, but stops shortly after `max_count` bytes. A pipe is read to its end; a FIFO
+/* Like hm_text_read, but stops shortly after `max_bytes` bytes. A pipe is read to its end; a FIFO
  * without a writer yields no data instead of blocking. */
 bool hm_text_read_large(const char *path, size_t max_bytes, struct hm_buf *out);

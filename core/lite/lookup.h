@@ -18,7 +18,7 @@ bool lite_join_name_read(struct lite_join_name *target, const char *text, uint16
 /* Limits lookups to /etc/hosts and DNS. Other sources are plug-ins, which a static program cannot
  * load reliably. Called before the first lookup. */
 void lite_lookup_init(void);
-/* Resolves all targets, writes up to `max_count` distinct addresses to `out`, and returns their
+/* Resolves all targets, writes up to `capacity` distinct addresses to `out`, and returns their
  * number. May block for several seconds if no DNS server responds. */
 size_t lite_look_up(struct lite_join_name *targets, size_t count, struct hm_addr *out,
                     size_t capacity);

@@ -654,7 +654,7 @@ static void handle_other_generation(struct hm_node *node, const struct hm_sender
 }
 
 /* Reads the attachment that follows a message into `attachment`, and records it in `sender`. The
- * attachment is the requester of a role_call that a control node forwards, or the letter of a
+ * attachment is the requester of a role_call that a control node forwards, or the endorsement of a
  * joining node or a lite client. Returns false if the sender forwards a request but this node
  * cannot verify the sender's control role. */
 static bool read_attachment(struct hm_node *node, struct hm_sender *sender,

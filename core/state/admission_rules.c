@@ -286,8 +286,8 @@ static bool plan_by_token(const struct hm_state *state, struct admission *admiss
     return check_name(state, admission, out);
 }
 
-/* Plans the admission of an nginx key. A letter signed by the machine's daemon adds the key to
- * the machine's record. */
+/* Plans the admission of an nginx key. An endorsement signed by the machine's daemon adds the key
+ * to the machine's record. */
 static bool plan_by_daemon(const struct hm_state *state, const struct hm_endorsement *endorsement,
                            struct admission *admission, struct hm_outcome *out)
 {

@@ -112,7 +112,7 @@ bool hm_state_refuses_lapse(const struct hm_state *state, const struct hm_reques
  *
  *   HM_NOT_FOUND     the token is unknown
  *   HM_DENIED        the token is expired, used up, revoked, or for another name; or the daemon
- *                    that signed the letter lacks role nginx
+ *                    that signed the endorsement lacks role nginx
  *   HM_CONFLICT      the key was revoked
  *   HM_BAD_CONFIG    the key is bound to another name
  *   HM_NAME_TAKEN    the name belongs to another machine, which the token cannot replace

@@ -222,8 +222,8 @@ static bool has_public_tag(const struct hm_host_config *config, const struct hm_
                        hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_ANYBODY);
 }
 
-/* Lists the virtual hosts in `is_held` that belong to the rejected service. The host announces them
- * again with the service's current tags, so restricted virtual hosts are omitted if those tags
+/* Lists the virtual hosts in `retained` that belong to the rejected service. The host announces
+ * them again with the service's current tags, so restricted virtual hosts are omitted if those tags
  * would make them public. */
 static void list_retained(const struct hm_state *state, const struct hm_host_config *config,
                           const struct hm_claim *retained, uint32_t count,

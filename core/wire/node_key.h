@@ -29,7 +29,7 @@ bool hm_id_fits(const struct hm_id *id, const struct hm_id *key_id);
 /* Returns a node ID for the key, taking the first 4 bytes from `random`. */
 struct hm_id hm_node_key_name(const struct hm_node_key *key, struct hm_id random);
 
-/* The statement that a letter makes about a key. */
+/* The statement that an endorsement makes about a key. */
 enum hm_endorsement_kind {
     HM_ENDORSEMENT_JOINS = 1, /* a join token admits the key */
     HM_ENDORSEMENT_ROOT,      /* the root key admits the key, with any roles */
@@ -37,13 +37,15 @@ enum hm_endorsement_kind {
     HM_ENDORSEMENT_KEEPALIVE, /* a lite client signs a keepalive; `key` is its hash */
 };
 
-/* Signs the letter's `kind`, `key` and `public_key`. Allocates its `signer` and `signature` in
+/* Signs the endorsement's `kind`, `key` and `public_key`. Allocates its `signer` and `signature` in
  * `arena`. */
 void hm_endorsement_sign(const struct hm_node_key *signer, struct hm_endorsement *endorsement,
                          struct hm_arena *arena);
-/* Returns the key ID of the letter's claimed signer, or the zero ID if `signer` is malformed. */
+/* Returns the key ID of the endorsement's claimed signer, or the zero ID if `signer` is malformed.
+ */
 struct hm_id hm_endorsement_signer(const struct hm_endorsement *endorsement);
-/* Returns true if the letter's signature is valid for its claimed signer. Takes about 60 us. */
+/* Returns true if the endorsement's signature is valid for its claimed signer. Takes about 60 us.
+ */
 HM_MUST_USE bool hm_endorsement_is_signed(const struct hm_endorsement *endorsement);
 
 /* Returns the ID of the lite client with this key: the key ID, with the first 4 bytes set to the
@@ -60,5 +62,5 @@ bool hm_lite_key_equal(const struct hm_lite_key *a, const struct hm_lite_key *b)
  * hide the key as a secret (core/base/secrets.h). Returns false, with `out` unchanged, for any
  * other text. */
 HM_MUST_USE bool hm_lite_key_parse(const char *text, struct hm_lite_key *out);
-/* Returns the unsigned letter that follows this keepalive in its datagram. */
+/* Returns the unsigned endorsement that follows this keepalive in its datagram. */
 struct hm_endorsement hm_endorsement_of_keepalive(const struct hm_message *keepalive);

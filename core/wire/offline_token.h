@@ -34,7 +34,7 @@ void hm_endorsement_put_root(const struct hm_root_key *root, const struct hm_nod
                              struct hm_buf *out);
 void hm_endorsement_put_nginx(const struct hm_node_key *daemon, const struct hm_node_key *key,
                               struct hm_buf *out);
-/* Verifies all signatures of such a letter, and that its public key has its key id. The state
+/* Verifies all signatures of such an endorsement, and that its public key has its key id. The state
  * machine decides whether the token or the daemon may admit that key. */
 HM_MUST_USE bool hm_endorsement_is_authentic(const struct hm_endorsement *endorsement,
                                              const struct hm_roots *roots);

@@ -32,8 +32,8 @@ static bool is_peer(const struct hm_dns *dns, const struct hm_module_member *mem
     return hm_module_member_has_role(member, HM_DNS_ROLE) && !hm_id_equal(&member->id, &self);
 }
 
-/* Sends `request_id` to the next DNS peer and advances `cursor`, which starts at 0. Fills in the
- * role and node of `request_id`. Returns the peer and stores the request number, or returns NULL if
+/* Sends `request` to the next DNS peer and advances `cursor`, which starts at 0. Fills in the
+ * role and node of `request`. Returns the peer and stores the request number, or returns NULL if
  * no peer is left. */
 static const struct hm_module_member *query_next_peer(struct hm_dns *dns, size_t *cursor,
                                                       struct hm_outgoing_request request,

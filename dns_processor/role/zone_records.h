@@ -54,7 +54,7 @@ size_t hm_dns_record_count(const struct hm_records *records, const char *scope, 
 
 #define HM_DNS_CHANGES_MAX 256u /* limit on changes, and on conditions, per write */
 
-/* Returns an empty write with capacity for `max_count` conditions and `max_count` changes, in
+/* Returns an empty write with capacity for `capacity` conditions and `capacity` changes, in
  * `arena`. */
 struct hm_module_write hm_dns_write_new(struct hm_arena *arena, size_t capacity);
 /* Adds a change to the write, unless it already has HM_DNS_CHANGES_MAX changes. A caller that can

@@ -27,7 +27,7 @@ struct hm_http_node_request {
     void *user;
     /* If set, runs on the node's thread instead of a query to a role. If it sets `write` to a
      * write id (hm_module_write), that write's result is the reply. Otherwise the reply is the
-     * returned status and `output`. */
+     * returned status and `reply_text`. */
     enum hm_status (*run)(struct hm_module_ctx *ctx, struct hm_http_call *call,
                           struct hm_buf *reply_text, uint64_t *write);
     struct hm_name role; /* empty: the node */

@@ -46,7 +46,7 @@ struct hm_http_request {
 /* A streaming response. */
 struct hm_http_stream {
     const char *type; /* media type */
-    /* Writes at most `max_count` bytes to `out`, and returns how many. 0: nothing yet, and `fill`
+    /* Writes at most `capacity` bytes to `out`, and returns how many. 0: nothing yet, and `fill`
      * is called again after hm_http_resume. Below 0: the end. The server notices that a client has
      * gone only when it writes, so write something from time to time. */
     ssize_t (*fill)(struct hm_http_request *request, char *out, size_t capacity);

@@ -123,9 +123,10 @@ static enum hm_status find_key(const char *name, const struct hm_key *seed, bool
     return status;
 }
 
-/* Writes the letter, unless it is unchanged. A later step restarts a node that is older than its
- * letter. `forgets` removes the node's list of trusted nodes, which may be newer than the state
- * of a restored cluster. `daemon` signs for its nginx node; if it is NULL, the token signs. */
+/* Writes the endorsement, unless it is unchanged. A later step restarts a node that is older than
+ * its endorsement. `forgets` removes the node's list of trusted nodes, which may be newer than the
+ * state of a restored cluster. `daemon` signs for its nginx node; if it is NULL, the token signs.
+ */
 static enum hm_status write_endorsement(const struct data *data, const struct hm_setup *request,
                                         const struct data *daemon, enum hm_endorsement_kind kind,
                                         bool forgets, struct hm_buf *error)
@@ -143,7 +144,7 @@ static enum hm_status write_endorsement(const struct data *data, const struct hm
     }
     (void)hm_text_read_in(data->path, HM_NODE_ENDORSEMENT_FILE, &before);
     bool is_same = hm_bytes_equal(hm_buf_view(&before), hm_buf_view(&bytes));
-    /* A changed letter means that the daemon has a new key, as after `control restore`. */
+    /* A changed endorsement means that the daemon has a new key, as after `control restore`. */
     forgets = forgets || (kind == HM_ENDORSEMENT_NGINX && before.size && !is_same);
     bool had_list = forgets && unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0) == 0;
     if (is_same && !had_list) {

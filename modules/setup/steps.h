@@ -24,7 +24,7 @@ int hm_setup_step_user(struct hm_setup_steps *steps);
  * key step: with only the old key, `init` would bootstrap a new cluster that the lost cluster's
  * hosts mistake for their own. */
 int hm_setup_step_restore(struct hm_setup_steps *steps);
-/* Writes the daemon's node key and the token's letter. This precedes the cluster key and the
+/* Writes the daemon's node key and the token's endorsement. This precedes the cluster key and the
  * configuration, with which `hivemind join` would resume without a token. */
 int hm_setup_step_node_key(struct hm_setup_steps *steps);
 int hm_setup_step_key(struct hm_setup_steps *steps);
@@ -52,7 +52,7 @@ void hm_setup_print_result(const struct hm_setup_steps *steps);
 void hm_setup_print(struct hm_setup_steps *steps, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Writes the nginx node's key, and a letter signed by the daemon or, without a daemon, by the
+/* Writes the nginx node's key, and an endorsement signed by the daemon or, without a daemon, by the
  * token. Returns the exit code. */
 int hm_setup_give_nginx_key(const struct hm_setup_plan *plan);
 

@@ -1,4 +1,4 @@
-/* A dataset's SQLite file. The table `is_held` holds all rows, including tombstones, and the view
+/* A dataset's SQLite file. The table `kept` holds all rows, including tombstones, and the view
  * `rows` is for readers. Only one connection writes and checkpoints, because SQLite before
  * 3.51.3 can lose commits if two do. */
 #pragma once

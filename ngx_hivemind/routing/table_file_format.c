@@ -48,7 +48,7 @@ static void stop_reading(struct hm_table_file *file)
     file->reading = false;
 }
 
-/* Reads the next bytes of the file, at most `max_count`. */
+/* Reads the next bytes of the file, at most `max_bytes`. */
 static enum hm_status read_next(struct hm_table_file *file, size_t max_bytes, struct hm_buf *out)
 {
     struct stat about;

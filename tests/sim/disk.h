@@ -73,7 +73,7 @@ void sim_disk_copy(const struct sim_disk *disk, struct sim_image *out);
 /* Rolls the disk back to a snapshot. No process may be using the disk. */
 void sim_disk_set_back(struct sim_disk *disk, const struct sim_image *image);
 void sim_image_fini(struct sim_image *image);
-/* Renames the file `is_held`, and deletes all other files except those in the NULL-terminated list
+/* Renames the file `old_name`, and deletes all other files except those in the NULL-terminated list
  * `stay`. */
 void sim_disk_put_aside(struct sim_disk *disk, const char *old_name, const char *name,
                         const char *const *stay);

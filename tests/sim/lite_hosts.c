@@ -249,8 +249,8 @@ static void stop(struct cluster_lite *lite)
     }
 }
 
-/* Applies one random event to the lite host. A stopped host restarts within `max_count` ms, or
- * never if `max_count` is 0. */
+/* Applies one random event to the lite host. A stopped host restarts within `max_delay_ms` ms, or
+ * never if `max_delay_ms` is 0. */
 static void happen(struct cluster_lite *lite, hm_ms max_delay_ms)
 {
     struct sim_world *world = &lite->cluster->world;

@@ -470,8 +470,8 @@ static bool propose_batch(struct hm_node *node)
 }
 
 /* Drops the joins whose id does not belong to the signing key. The log looks up a join's permit
- * only by id, so this must hold when the join is proposed. The log may have rejected the letter
- * that was meant to prove the id. A legitimate joiner retries. */
+ * only by id, so this must hold when the join is proposed. The log may have rejected the
+ * endorsement that was meant to prove the id. A legitimate joiner retries. */
 static void drop_unproved(struct hm_node *node)
 {
     struct hm_join_requests *joins = node->join_requests;

@@ -33,7 +33,7 @@ static enum hm_status classify_refusal(const struct hm_node *node, const struct 
     return refusal == HM_EXISTS ? HM_EXISTS : HM_REMOVED;
 }
 
-/* Proposes the admission of a node, based on the letter that is attached to its join. */
+/* Proposes the admission of a node, based on the endorsement that is attached to its join. */
 static enum hm_status propose_admission(struct hm_node *node, const struct hm_sender *sender,
                                         const struct hm_member *joiner, struct hm_buf *why)
 {

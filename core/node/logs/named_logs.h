@@ -54,7 +54,7 @@ bool hm_named_logs_are_recovered(const struct hm_node *node);
  * if there is one, and is not excluded. */
 HM_MUST_USE bool hm_named_logs_is_carrier(const struct hm_listed_log *log,
                                           const struct hm_member *member);
-/* Stores up to `max_count` other members that should replicate the log in `out`, and returns their
+/* Stores up to `capacity` other members that should replicate the log in `out`, and returns their
  * count. */
 size_t hm_named_logs_carriers(const struct hm_node *node, const struct hm_listed_log *log,
                               struct hm_peer *out, size_t capacity);

@@ -8,7 +8,7 @@
 /* Returns this node's member record, built from its configuration. `roles` must have space for
  * HM_NODE_ROLES_MAX entries, and the record points to it. */
 struct hm_member hm_peers_own_member(const struct hm_node *node, struct hm_label *roles);
-/* Stores up to `max_count` members that have `role` in `out`, and returns their count. */
+/* Stores up to `capacity` members that have `role` in `out`, and returns their count. */
 size_t hm_peers_with_role(const struct hm_node *node, const char *role, struct hm_peer *out,
                           size_t capacity);
 /* Looks up a node's address in the member list, and then among the voters. Returns false if the
@@ -17,7 +17,7 @@ bool hm_peers_find(const struct hm_node *node, const struct hm_id *id, struct hm
 /* Returns true if this node is the only participant of the event log: there is not even a
  * learner. */
 bool hm_peers_is_only_voter(const struct hm_node *node);
-/* Stores up to `max_count` known consumers in `out`, and returns their count. The list follows the
+/* Stores up to `capacity` known consumers in `out`, and returns their count. The list follows the
  * ring after the node `behind`, which is excluded, so that different nodes start with different
  * consumers. */
 size_t hm_peers_consumers(const struct hm_node *node, const struct hm_id *behind,

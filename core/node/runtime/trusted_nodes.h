@@ -11,7 +11,7 @@
 
 #include "core/node/runtime/node_struct.h"
 
-/* Loads the node key, the letter, the root key and the trusted list at startup. Generates the
+/* Loads the node key, the endorsement, the root key and the trusted list at startup. Generates the
  * node key if its file is missing. Returns HM_DAMAGED and appends a message to `error` if the
  * key file is corrupt. */
 HM_MUST_USE enum hm_status hm_trust_load(struct hm_node *node, const struct hm_disk_file *files,

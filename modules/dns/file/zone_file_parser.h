@@ -10,7 +10,7 @@
 
 struct hm_dns_file_reader {
     void *context;
-    /* Reads a file, but at most `max_count` + 1 bytes, and sets its owner, group and mode in
+    /* Reads a file, but at most `max_bytes` + 1 bytes, and sets its owner, group and mode in
      * `about`. Returns NULL, or the reason of an error. */
     const char *(*open)(void *context, const char *path, size_t max_bytes, struct hm_buf *out,
                         struct stat *about);
