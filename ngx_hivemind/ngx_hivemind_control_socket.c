@@ -20,7 +20,7 @@ static ngx_int_t set_default_path(ngx_conf_t *cf, struct ngx_hivemind_conf *conf
 }
 
 /* True if the cycle has this socket: nginx then passes its descriptor to the new cycle. */
-static bool has_it(ngx_cycle_t *cycle, struct sockaddr_un *name)
+static bool cycle_has_socket(ngx_cycle_t *cycle, struct sockaddr_un *name)
 {
     ngx_listening_t *ls = cycle ? cycle->listening.elts : NULL;
     for (ngx_uint_t i = 0; ls && i < cycle->listening.nelts; i++) {
@@ -69,7 +69,7 @@ ngx_int_t ngx_hivemind_add_control(ngx_conf_t *cf, struct ngx_hivemind_conf *con
     ngx_memzero(&name, sizeof name);
     name.sun_family = AF_UNIX;
     ngx_memcpy(name.sun_path, conf->socket.data, conf->socket.len);
-    if (!has_it(cf->cycle->old_cycle, &name)) {
+    if (!cycle_has_socket(cf->cycle->old_cycle, &name)) {
         conf->made = make_socket(cf, name.sun_path);
         if (conf->made < 0) {
             return NGX_OK;

@@ -69,7 +69,7 @@ void ngx_hivemind_keep_sockets(struct ngx_hivemind_conf *conf, bool of_node)
  * each new worker, which would expose the certificate keys to other processes of the worker user
  * until init_process runs; an attacker could kill a worker to reopen that window. The filter
  * cannot be installed without CAP_SYS_ADMIN, for example in containers. */
-static void keep_hidden(void)
+static void prevent_dumpable_workers(void)
 {
     enum { LOAD = BPF_LD | BPF_W | BPF_ABS, IF = BPF_JMP | BPF_JEQ | BPF_K };
     struct sock_filter steps[] = {
@@ -100,7 +100,7 @@ static void in_child(void)
         ngx_hivemind_table.fd = ngx_hivemind_certificates.fd = -1;
         ngx_hivemind_keep_sockets(current, false);
         ngx_hivemind_watchdog_detach();
-        keep_hidden();
+        prevent_dumpable_workers();
     }
 }
 

@@ -265,7 +265,7 @@ static void no_node_runs(const struct hm_buf *why)
 
 /* Changes the directory's owner to the node's user, and its mode to 0700. In a container, root
  * may have only the capability to chown, so the mode is changed as the current owner. */
-static bool give_directory(int fd, uid_t owner, const struct ngx_hivemind_user *user)
+static bool chown_directory(int fd, uid_t owner, const struct ngx_hivemind_user *user)
 {
     (void)setfsuid(owner);
     bool closed = fchmod(fd, 0700) == 0;
@@ -293,11 +293,11 @@ static enum hm_status hand_over(int at, const char *path, const struct ngx_hivem
         return HM_IO;
     }
     bool done = user->uid == 0 || own.st_uid == user->uid || (own.st_uid != 0 && !locked);
-    bool gives =
+    bool should_chown =
         !done && (own.st_uid == core->user || (own.st_uid != 0 && getpwuid(own.st_uid) == NULL));
     bool empty = true;
     for (struct dirent *entry; !done && (entry = readdir(dir));) {
-        int fd = gives ? hm_disk_open_in(at, entry->d_name, O_PATH) : -1;
+        int fd = should_chown ? hm_disk_open_in(at, entry->d_name, O_PATH) : -1;
         if (fd >= 0 && fstat(fd, &about) == 0 && S_ISREG(about.st_mode) && about.st_nlink == 1 &&
             about.st_uid == own.st_uid) {
             (void)!fchownat(fd, "", user->uid, user->gid, AT_EMPTY_PATH);
@@ -305,8 +305,8 @@ static enum hm_status hand_over(int at, const char *path, const struct ngx_hivem
         hm_close(fd);
         empty = empty && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0);
     }
-    bool may = gives || empty;
-    done = done || (may && give_directory(copy, own.st_uid, user));
+    bool may = should_chown || empty;
+    done = done || (may && chown_directory(copy, own.st_uid, user));
     if (!done && may) {
         hm_buf_printf(why, "cannot change the owner of the directory %s to %s: %s", path,
                       user->name, strerror(errno));

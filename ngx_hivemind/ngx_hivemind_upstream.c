@@ -21,12 +21,12 @@
 
 #define ADDRESS_CACHE_SIZE 1024u /* size of the worker's cache of formatted addresses */
 
-static struct sockaddr_in nowhere = {.sin_family = AF_INET};
-ngx_addr_t ngx_hivemind_placeholder_addr = {(struct sockaddr *)&nowhere, sizeof nowhere,
-                                            ngx_string("hivemind")};
+static struct sockaddr_in placeholder_address = {.sin_family = AF_INET};
+ngx_addr_t ngx_hivemind_placeholder_addr = {(struct sockaddr *)&placeholder_address,
+                                            sizeof placeholder_address, ngx_string("hivemind")};
 
 struct hm_balance ngx_hivemind_balance;
-static ngx_queue_t under_way; /* this worker's in-flight requests, by start time */
+static ngx_queue_t active_requests; /* this worker's in-flight requests, by start time */
 static ngx_event_t watch;
 
 /* ---- the directive ---- */
@@ -172,7 +172,7 @@ static ngx_int_t format_endpoint(ngx_peer_connection_t *pc, struct ngx_hivemind_
 
 void ngx_hivemind_begin_try(struct ngx_hivemind_peer *peer)
 {
-    ngx_queue_insert_tail(&under_way, &peer->queue);
+    ngx_queue_insert_tail(&active_requests, &peer->queue);
     peer->under_way = true;
     peer->since = ngx_current_msec;
     peer->generation = 0;
@@ -210,7 +210,7 @@ enum hm_status ngx_hivemind_choose(struct ngx_hivemind_peer *peer, struct hm_tab
     return HM_OK;
 }
 
-void ngx_hivemind_log_nowhere(const struct ngx_hivemind_peer *peer, enum hm_status status)
+void ngx_hivemind_log_no_endpoint(const struct ngx_hivemind_peer *peer, enum hm_status status)
 {
     const struct hm_name *service = &peer->target.service;
     const char *kind = peer->conf->by_vhost ? "virtual host" : "service";
@@ -311,18 +311,18 @@ void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connecte
     ngx_add_timer(event, 0);
 }
 
-static void watch_requests(ngx_event_t *event)
+static void poll_active_requests(ngx_event_t *event)
 {
-    ngx_queue_t *end = ngx_queue_sentinel(&under_way);
+    ngx_queue_t *end = ngx_queue_sentinel(&active_requests);
     event->cancelable = 1; /* only waiting requests delay the exit of an old worker */
-    for (ngx_queue_t *at = ngx_queue_head(&under_way); at != end; at = ngx_queue_next(at)) {
+    for (ngx_queue_t *at = ngx_queue_head(&active_requests); at != end; at = ngx_queue_next(at)) {
         struct ngx_hivemind_peer *peer = ngx_queue_data(at, struct ngx_hivemind_peer, queue);
         event->cancelable &= !peer->waits;
         if (peer->waits || ngx_current_msec - peer->since >= WATCH_MS) {
             peer->watch(peer);
         }
     }
-    if (!ngx_queue_empty(&under_way)) {
+    if (!ngx_queue_empty(&active_requests)) {
         ngx_add_timer(event, event->cancelable ? WATCH_MS : WAKE_MS);
     }
 }
@@ -334,7 +334,8 @@ ngx_int_t ngx_hivemind_init_worker(ngx_cycle_t *cycle)
     static ngx_connection_t dummy_connection = {.fd = (ngx_socket_t)-1};
     hm_balance_init(&ngx_hivemind_balance, ngx_hivemind_counts ? &ngx_hivemind_counts->known : &own,
                     (uint64_t)ngx_random() << 32 ^ (uint64_t)ngx_pid);
-    ngx_queue_init(&under_way);
-    watch = (ngx_event_t){.handler = watch_requests, .data = &dummy_connection, .log = cycle->log};
+    ngx_queue_init(&active_requests);
+    watch = (ngx_event_t){
+        .handler = poll_active_requests, .data = &dummy_connection, .log = cycle->log};
     return NGX_OK;
 }

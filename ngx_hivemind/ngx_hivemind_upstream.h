@@ -88,7 +88,7 @@ ngx_int_t ngx_hivemind_init_worker(ngx_cycle_t *cycle);
 HM_MUST_USE enum hm_status ngx_hivemind_choose(struct ngx_hivemind_peer *peer,
                                                struct hm_table_endpoint *out);
 /* Logs why a request has no endpoint, unless the reason is that all endpoints are marked down. */
-void ngx_hivemind_log_nowhere(const struct ngx_hivemind_peer *peer, enum hm_status status);
+void ngx_hivemind_log_no_endpoint(const struct ngx_hivemind_peer *peer, enum hm_status status);
 /* Adds a request to the in-flight list, whether it has an endpoint or is waiting for one. */
 void ngx_hivemind_begin_try(struct ngx_hivemind_peer *peer);
 void ngx_hivemind_end_try(struct ngx_hivemind_peer *peer, enum hm_balance_end end);

@@ -266,7 +266,7 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
             return NGX_AGAIN;
         }
         if (peer->tries.count == 0) {
-            ngx_hivemind_log_nowhere(peer, status);
+            ngx_hivemind_log_no_endpoint(peer, status);
         }
         return NGX_BUSY;
     }
@@ -288,9 +288,9 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
         pc->free = free_authenticated_peer;
     }
     /* Do not log failed probes of down endpoints while requests are waiting. */
-    bool is_news = !peer->tries.probing || !may_wait(peer);
-    pc->log = is_news ? peer->pool->log : &silent;
-    pc->log_error = is_news ? NGX_ERROR_ERR : NGX_ERROR_INFO;
+    bool should_log = !peer->tries.probing || !may_wait(peer);
+    pc->log = should_log ? peer->pool->log : &silent;
+    pc->log_error = should_log ? NGX_ERROR_ERR : NGX_ERROR_INFO;
     /* nginx passes on a status listed in `proxy_next_upstream`, such as 503, only on the last
      * try. Without another endpoint, it would otherwise become a 502. */
     request->tries_left = pc->tries;
@@ -326,7 +326,7 @@ static void set_websocket_timeout(ngx_http_request_t *r, ngx_msec_t timeout)
     }
 }
 
-static void watch_request(struct ngx_hivemind_peer *peer)
+static void poll_active_request(struct ngx_hivemind_peer *peer)
 {
     const struct request *request = (struct request *)peer;
     const ngx_http_upstream_t *upstream = request->upstream;
@@ -464,7 +464,7 @@ static bool read_target(ngx_http_request_t *r, struct upstream_conf *upstream,
 
 /* Disables caching if the cache key cannot distinguish sites. Without `proxy_cache_key`, the key
  * contains the name of the upstream, which all sites share. */
-static void keep_sites_apart(ngx_http_request_t *r, const struct upstream_conf *upstream)
+static void disable_ambiguous_caching(ngx_http_request_t *r, const struct upstream_conf *upstream)
 {
 #if (NGX_HTTP_CACHE)
     static bool reported; /* this worker has logged the warning */
@@ -496,7 +496,7 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
     peer->pc = &r->upstream->peer;
     peer->pool = r->pool;
     peer->group = &us->host;
-    peer->watch = watch_request;
+    peer->watch = poll_active_request;
     request->has_connection_auth = ngx_http_hivemind_has_connection_auth(r);
     peer->kind = kind_of_connection(request);
 
@@ -505,7 +505,7 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
         follow_path_route(request);
     }
 
-    keep_sites_apart(r, upstream);
+    disable_ambiguous_caching(r, upstream);
     ngx_int_t loop = may_exist ? ngx_http_hivemind_mark(r, &peer->target.service) : NGX_OK;
     if (loop == NGX_ERROR) {
         return NGX_ERROR;

@@ -36,7 +36,7 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
         pc->name = peer->group;
         return NGX_BUSY;
     }
-    ngx_hivemind_log_nowhere(peer, status);
+    ngx_hivemind_log_no_endpoint(peer, status);
     return status == HM_OK ? NGX_OK : NGX_BUSY;
 }
 

@@ -192,8 +192,8 @@ static void print_problem(const struct hm_finding *problem)
 {
     struct hm_bytes rest = hm_buf_view(&problem->fix);
     struct hm_bytes line;
-    hm_complain("%s%s%.*s%s", problem->check ? problem->check : "", problem->check ? ": " : "",
-                HM_TEXT(problem->what), rest.size ? ". Run:" : "");
+    hm_print_error("%s%s%.*s%s", problem->check ? problem->check : "", problem->check ? ": " : "",
+                   HM_TEXT(problem->what), rest.size ? ". Run:" : "");
     while (hm_text_line(&rest, &line)) {
         fprintf(stderr, "  %.*s\n", HM_TEXT(line));
     }
@@ -214,13 +214,13 @@ int hm_admin_call_report(struct hm_admin_call *call, void (*hook)(struct hm_admi
         fprintf(notes, "  %.*s\n", HM_TEXT(note->what));
     }
     HM_EACH(skipped.items, skipped.count, warning) {
-        hm_complain("warning: %.*s", HM_TEXT(warning->what));
+        hm_print_error("warning: %.*s", HM_TEXT(warning->what));
     }
     HM_EACH(problems.items, problems.count, problem) {
         print_problem(problem);
     }
     if (call->failure != HM_OK) {
-        return hm_complain_unanswered(call->failure, call->timeout_ms);
+        return hm_print_no_response(call->failure, call->timeout_ms);
     }
     return call->has_problem ? EXIT_FAILED : EXIT_OK;
 }

@@ -199,11 +199,12 @@ static int declare_service(const struct hm_invocation *invocation)
     if (hm_may_declare(invocation)) {
         return hm_declare(service, own->announce.port, &lines);
     }
-    hm_complain("cannot use --check '%s': it is not /PATH, https/PATH, tcp or none, and only root "
-                "can add a check command, on a node that runs as the systemd unit hivemind. Add "
-                "these lines to the node's configuration and reload the node:\n"
-                "%s",
-                own->command, hm_buf_text(&lines));
+    hm_print_error(
+        "cannot use --check '%s': it is not /PATH, https/PATH, tcp or none, and only root "
+        "can add a check command, on a node that runs as the systemd unit hivemind. Add "
+        "these lines to the node's configuration and reload the node:\n"
+        "%s",
+        own->command, hm_buf_text(&lines));
     return EXIT_USAGE;
 }
 
@@ -437,7 +438,7 @@ static void warn_reversed_redirect(const struct hm_instance_view *before,
     if (!hm_bytes_equal(before->vhosts->name, now->vhosts->name) &&
         hm_tags_redirect(before->tags, before->tags_count, now->vhosts->name) &&
         hm_tags_redirect(now->tags, now->tags_count, before->vhosts->name)) {
-        hm_complain(
+        hm_print_error(
             "warning: browsers cache the previous, opposite redirect for an hour, which causes a "
             "redirect loop. Announce both names with --vhost until the hour has passed");
     }
@@ -456,7 +457,7 @@ static void warn_dropped_by_reload(const struct hm_instance_view *before,
                                          .vhosts_count = before->vhosts_count};
     hm_dropped_settings_describe(&previous, now, &warning);
     if (warning.size) {
-        hm_complain("warning: %s", hm_buf_text(&warning));
+        hm_print_error("warning: %s", hm_buf_text(&warning));
     }
 }
 
@@ -472,10 +473,11 @@ static void warn_loop(const struct hm_announce *announce, const struct hm_addr *
             return;
         }
         if (reply.loops) {
-            hm_complain("warning: port %u belongs to nginx, which has no `server` block for %s and "
-                        "would proxy requests to itself. Add a `server` block, or announce the "
-                        "port of the application",
-                        addr->port, host);
+            hm_print_error(
+                "warning: port %u belongs to nginx, which has no `server` block for %s and "
+                "would proxy requests to itself. Add a `server` block, or announce the "
+                "port of the application",
+                addr->port, host);
         }
     }
 }
@@ -504,18 +506,18 @@ static void warn_other_audience(const struct hm_announce *announce, const struct
                 !hm_addr_equal(&one->addr, addr) && has_site(one, announce->vhosts->name) &&
                     (hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_LISTED) != closes);
     if (other && closes && hm_tags_only(other->tags, other->tags_count, &list) == HM_FOR_ANYBODY) {
-        hm_complain(
+        hm_print_error(
             "warning: %s on %s announces this virtual host with the tag allow=any, so the virtual "
             "host becomes public whenever this instance is withdrawn. Remove that tag",
             announce->service.text, other->host.text);
     } else if (other && audience != HM_FOR_UNSAID) {
-        hm_complain(closes
-                        ? "warning: %s on %s announces this virtual host without --internal. The "
-                          "IP allowlist also applies to that instance, and remains after `hivemind "
-                          "withdraw`. To remove the allowlist, announce with --public"
-                        : "warning: %s on %s announces this virtual host with --internal. Access "
-                          "stays restricted until that instance is also announced with --public",
-                    announce->service.text, other->host.text);
+        hm_print_error(
+            closes ? "warning: %s on %s announces this virtual host without --internal. The "
+                     "IP allowlist also applies to that instance, and remains after `hivemind "
+                     "withdraw`. To remove the allowlist, announce with --public"
+                   : "warning: %s on %s announces this virtual host with --internal. Access "
+                     "stays restricted until that instance is also announced with --public",
+            announce->service.text, other->host.text);
     }
 }
 
@@ -532,11 +534,12 @@ static void warn_mixed(struct hm_invocation *invocation, const struct hm_announc
             HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count, one,
                     !hm_addr_equal(&one->addr, addr) && has_other_sites(&own, one));
         if (other) {
-            hm_complain("warning: %s on %s has a different virtual host, %.*s. nginx routes each "
-                        "virtual host to its own instances, but a lookup of service %s returns "
-                        "both. If these are different applications, use different service names",
-                        announce->service.text, other->host.text, HM_TEXT(other->vhosts->name),
-                        announce->service.text);
+            hm_print_error(
+                "warning: %s on %s has a different virtual host, %.*s. nginx routes each "
+                "virtual host to its own instances, but a lookup of service %s returns "
+                "both. If these are different applications, use different service names",
+                announce->service.text, other->host.text, HM_TEXT(other->vhosts->name),
+                announce->service.text);
         }
         warn_other_audience(announce, addr, &reply.instances_reply);
     }
@@ -560,7 +563,7 @@ static bool report_name_conflicts(struct hm_invocation *invocation,
                    .timeout_ms = invocation->client.timeout_ms / 2, .body = hm_buf_view(&names));
     if (query_quietly(invocation, &query, HM_MSG_answer, &reply) && reply.answer.status == HM_OK) {
         while (hm_text_line(&reply.answer.data, &line)) {
-            hm_complain("%.*s", HM_TEXT(line));
+            hm_print_error("%.*s", HM_TEXT(line));
             has_printed = true;
         }
     }
@@ -572,13 +575,15 @@ static int write_label(const struct arguments *own)
 {
     HM_LOCAL(hm_buf, bytes);
     if (own->takes || own->command || own->announce.ttl_s) {
-        hm_complain("--take-over, --ttl and check commands are not supported in container labels");
+        hm_print_error(
+            "--take-over, --ttl and check commands are not supported in container labels");
         return EXIT_USAGE;
     }
     const struct hm_name sites = hm_name_of(HM_SITES_SERVICE);
     if (hm_name_equal_nocase(&own->announce.service, &sites)) {
-        hm_complain(HM_SITES_SERVICE " receives the requests for all virtual hosts, so a container "
-                                     "cannot use this service name");
+        hm_print_error(HM_SITES_SERVICE
+                       " receives the requests for all virtual hosts, so a container "
+                       "cannot use this service name");
         return EXIT_USAGE;
     }
     hm_message_encode(&bytes,
@@ -596,14 +601,14 @@ static void remove_public_tag(struct hm_invocation *invocation, struct hm_messag
     struct hm_message repeated = *request;
     repeated.announce.timeout_ms /= 2; /* so that the report arrives before the timeout */
     if (!query_quietly(invocation, &repeated, HM_MSG_change_report, &reply)) {
-        hm_complain("warning: could not remove the temporary tag allow=any. Repeat the command "
-                    "without --public");
+        hm_print_error("warning: could not remove the temporary tag allow=any. Repeat the command "
+                       "without --public");
     } else if (status == HM_NAME_TAKEN) {
-        hm_complain("warning: --public has no effect on a rejected virtual host. Repeat the "
-                    "command when the service owns the virtual host");
+        hm_print_error("warning: --public has no effect on a rejected virtual host. Repeat the "
+                       "command when the service owns the virtual host");
     } else if (status == HM_NOT_COMMITTED) {
-        hm_complain("warning: --public was not saved because there is no quorum. Repeat the "
-                    "command when quorum is restored");
+        hm_print_error("warning: --public was not saved because there is no quorum. Repeat the "
+                       "command when quorum is restored");
     }
 }
 

@@ -66,7 +66,7 @@ static int send_to_leader(struct hm_invocation *invocation, struct hm_key_comman
     }
     *out = reply.answer;
     if (out->status != HM_OK) {
-        hm_complain("%.*s%s", HM_TEXT(out->reason), refusal_advice(&command, out));
+        hm_print_error("%.*s%s", HM_TEXT(out->reason), refusal_advice(&command, out));
     }
     return hm_status_exit_code((enum hm_status)out->status);
 }
@@ -129,9 +129,9 @@ static int run_allow(struct hm_invocation *invocation)
     HM_EACH(command->roles, checks_roles ? command->roles_count : 0, role) {
         HM_LOCAL(hm_buf, hint);
         if (!hm_role_is_known(role->name.text, &hint)) {
-            hm_complain("unknown role %s: no module on this machine has it (--force allows it "
-                        "anyway)%s",
-                        role->name.text, hm_buf_text(&hint));
+            hm_print_error("unknown role %s: no module on this machine has it (--force allows it "
+                           "anyway)%s",
+                           role->name.text, hm_buf_text(&hint));
             return EXIT_USAGE;
         }
     }
@@ -151,8 +151,9 @@ static int run_allow(struct hm_invocation *invocation)
         if (answer.reason.size) {
             hm_buf_printf(&text, "%.*s\n", HM_TEXT(answer.reason));
         } else if (command->undo) {
-            hm_complain("warning: earlier tokens for this name can still restore the role. Repeat "
-                        "this command when all nodes run release 1.1");
+            hm_print_error(
+                "warning: earlier tokens for this name can still restore the role. Repeat "
+                "this command when all nodes run release 1.1");
         }
     } else {
         hm_buf_printf(&text, "Updated the authorization of %s.\n", command->name.text);
@@ -343,9 +344,9 @@ static int confirm_control_node(struct hm_invocation *invocation, const struct h
     }
     const struct hm_member_view *self = hm_client_find_self(&reply.members_reply);
     if (self && !hm_member_has_role(&self->member, "control")) {
-        hm_complain("cannot revoke %s: this is not a control node. Run the command on a control "
-                    "node other than %s",
-                    name->text, name->text);
+        hm_print_error("cannot revoke %s: this is not a control node. Run the command on a control "
+                       "node other than %s",
+                       name->text, name->text);
         return hm_status_exit_code(HM_DENIED);
     }
     fprintf(stderr,

@@ -268,16 +268,16 @@ static bool print_restarts(const char *file, const struct hm_settings *settings)
         hm_buf_clear(&keys);
         status = hm_query_restarts(found.gl_pathv[i], path, &keys);
     }
-    bool restarts = keys.size > 0 && (status == HM_OK || status == HM_BAD_CONFIG);
+    bool needs_restart = keys.size > 0 && (status == HM_OK || status == HM_BAD_CONFIG);
     if (status == HM_BAD_CONFIG) {
-        hm_complain("the node cannot load the file and keeps its previous configuration: %s",
-                    hm_buf_text(&keys));
-    } else if (restarts) {
+        hm_print_error("the node cannot load the file and keeps its previous configuration: %s",
+                       hm_buf_text(&keys));
+    } else if (needs_restart) {
         fprintf(stderr, "%s: these changes require a restart of the node: %s", file,
                 hm_buf_text(&keys));
         print_restart(path);
     }
-    return restarts;
+    return needs_restart;
 }
 
 /* ---- the command ---- */
@@ -311,7 +311,7 @@ static void parse_option(struct hm_invocation *invocation, int key, char *text,
 static int compare_with_node(const char *file, const struct hm_settings *settings, pid_t reload)
 {
     if (reload && kill(reload, SIGHUP) != 0) {
-        hm_complain("cannot reload the node with process ID %d: %s", reload, strerror(errno));
+        hm_print_error("cannot reload the node with process ID %d: %s", reload, strerror(errno));
         return EXIT_FAILED;
     }
     return print_restarts(file, settings) && reload ? EXIT_FAILED : EXIT_OK;

@@ -51,9 +51,9 @@ bool hm_read_duration(const char *text, uint32_t *ms);
 struct hm_client {
     struct hm_control_client control;
     uint32_t timeout_ms;
-    struct hm_arena arena; /* memory of the last reply */
-    enum hm_status unsaid; /* an error status that is not printed; HM_OK: none */
-    char socket[108];      /* path of the control socket, for reconnecting */
+    struct hm_arena arena;        /* memory of the last reply */
+    enum hm_status silent_status; /* an error status that is not printed; HM_OK: none */
+    char socket[108];             /* path of the control socket, for reconnecting */
 };
 
 /* Connects to the node. Returns EXIT_OK, or the exit code after printing the reason to stderr. */
@@ -71,7 +71,7 @@ int hm_client_answer(struct hm_client *client, const struct hm_message *request,
 /* Returns the entry of the node that sent this list, or NULL if the list does not contain it. */
 const struct hm_member_view *hm_client_find_self(const struct hm_members_reply *members);
 /* Prints the error for a failed hm_control_request, and returns the exit code. */
-int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms);
+int hm_print_no_response(enum hm_status status, uint32_t waited_ms);
 
 /* ---- command_line.c: commands and groups ---- */
 
@@ -124,11 +124,11 @@ struct hm_command {
     /* For a group: returns the NULL-terminated commands of modules, either all of them or only the
      * command called `name`. May be NULL. */
     const struct hm_command *const *(*others)(const char *name);
-    bool alone;          /* needs no node, and lacks the common options */
-    bool alone_wordless; /* needs no node when called without arguments */
-    bool connects_late;  /* the command connects hm_invocation.client itself */
-    int alone_with;      /* key of an option with which it needs no node; 0: none */
-    const char *example; /* example arguments for help and usage errors; may be NULL */
+    bool alone;                      /* needs no node, and lacks the common options */
+    bool is_local_without_arguments; /* needs no node when called without arguments */
+    bool connects_late;              /* the command connects hm_invocation.client itself */
+    int alone_with;                  /* key of an option with which it needs no node; 0: none */
+    const char *example;             /* example arguments for help and usage errors; may be NULL */
     const struct argp_option *options;    /* excluding the common options */
     const struct hm_operation *operation; /* NULL: the command is not in operations.def */
     size_t context_bytes;                 /* size of hm_invocation.own */
@@ -217,12 +217,12 @@ void hm_json_print_line(json_t *json);
 void hm_json_print_index(uint64_t index);
 
 /* Prints "hivemind: ..." to stderr. */
-void hm_complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void hm_print_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Returns true for HM_OK, and otherwise prints `error`. Always frees `error`. */
-bool hm_went_well(enum hm_status status, struct hm_buf *error);
+bool hm_succeeded_or_report(enum hm_status status, struct hm_buf *error);
 /* Prints the reason of a failed request or, without a reason, the status text. Returns the exit
  * code. */
-int hm_complain_status(uint16_t status, struct hm_bytes reason);
+int hm_print_status_error(uint16_t status, struct hm_bytes reason);
 
 /* ---- the commands, most in separate files ---- */
 

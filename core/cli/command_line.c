@@ -139,7 +139,7 @@ static int unknown_command(const struct hm_command *group, const char *path, con
     const struct hm_renamed *renamed =
         hm_renamed_find(HM_RENAMED_COMMAND, skip_program_name(path), hm_bytes_of_text(word));
     if (renamed) {
-        hm_complain("%s", renamed->message);
+        hm_print_error("%s", renamed->message);
         return EXIT_USAGE;
     }
     const char *nearest = NULL;
@@ -152,14 +152,15 @@ static int unknown_command(const struct hm_command *group, const char *path, con
         nearest = hm_text_best_match(word, nearest, (*verb)->name);
     }
     if (word[0] == '-') {
-        hm_complain("option %s must come after the command: `%s COMMAND [OPTION...]`",
-                    HM_QUOTED(word), path);
+        hm_print_error("option %s must come after the command: `%s COMMAND [OPTION...]`",
+                       HM_QUOTED(word), path);
     } else if (nearest) {
-        hm_complain("unknown command %s: did you mean '%s'? Run `%s --help` to list all commands",
-                    HM_QUOTED(word), nearest, path);
+        hm_print_error(
+            "unknown command %s: did you mean '%s'? Run `%s --help` to list all commands",
+            HM_QUOTED(word), nearest, path);
     } else {
-        hm_complain("unknown command %s. Run `%s --help` to list all commands", HM_QUOTED(word),
-                    path);
+        hm_print_error("unknown command %s. Run `%s --help` to list all commands", HM_QUOTED(word),
+                       path);
     }
     return EXIT_USAGE;
 }
@@ -198,7 +199,7 @@ static int print_manual(int count, char **words)
     const struct hm_renamed *renamed =
         hm_renamed_find(HM_RENAMED_TOPIC, "", hm_bytes_of_text(words[0]));
     if (renamed) {
-        hm_complain("%s", renamed->message);
+        hm_print_error("%s", renamed->message);
         return EXIT_USAGE;
     }
     const struct hm_topic *topic = count == 1 ? hm_topic_find(words[0]) : NULL;
@@ -292,16 +293,16 @@ int hm_invocation_read_data(const struct hm_invocation *invocation, const char *
         input->size -= 65536 - got;
     }
     if (reads && ferror(stdin)) {
-        hm_complain("cannot read standard input: %s", strerror(errno));
+        hm_print_error("cannot read standard input: %s", strerror(errno));
         return EXIT_FAILED;
     }
     *out = reads ? hm_buf_view(input) : hm_bytes_of_text(text);
     out->size -=
         hm_invocation_option(invocation, 'n') && out->size && out->data[out->size - 1] == '\n';
     if (out->size > max_bytes) {
-        hm_complain("cannot send the data: it exceeds the limit of %zu bytes. Store large data "
-                    "elsewhere and send a reference to it",
-                    max_bytes);
+        hm_print_error("cannot send the data: it exceeds the limit of %zu bytes. Store large data "
+                       "elsewhere and send a reference to it",
+                       max_bytes);
         return EXIT_USAGE;
     }
     return EXIT_OK;
@@ -449,14 +450,15 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
     const struct hm_renamed *renamed = find_renamed_option(
         called->alias_of ? command->name : skip_program_name(argv[0]), argc, argv);
     if (renamed) {
-        hm_complain("%s", renamed->message);
+        hm_print_error("%s", renamed->message);
         return EXIT_USAGE;
     }
     const char *dashed = find_dashed(command, argc, argv);
     if (dashed) {
-        hm_complain("unknown option %s. If an argument contains a word that starts with -, quote "
-                    "the whole argument, or put -- before the arguments",
-                    HM_QUOTED(dashed));
+        hm_print_error(
+            "unknown option %s. If an argument contains a word that starts with -, quote "
+            "the whole argument, or put -- before the arguments",
+            HM_QUOTED(dashed));
         return EXIT_USAGE;
     }
     static const struct argp_child children[] = {{&hm_options_argp, 0, NULL, 0}, {0}};
@@ -479,7 +481,7 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
     argp_parse(&argp, argc, argv, argc > 1 && strcmp(argv[1], "--label") == 0 ? ARGP_NO_HELP : 0,
                NULL, &invocation);
     bool alone = command->alone || command->connects_late ||
-                 (command->alone_wordless && !invocation.words[0]) ||
+                 (command->is_local_without_arguments && !invocation.words[0]) ||
                  (command->alone_with && hm_invocation_option(&invocation, command->alone_with));
     int code = alone ? EXIT_OK : hm_client_open(&invocation.client, &invocation.options);
     if (code == EXIT_OK) {

@@ -30,7 +30,7 @@ bool hm_may_declare(const struct hm_invocation *invocation)
 }
 
 /* Validates the configuration and prints all errors, because systemd would show only the first. */
-static bool is_right(void)
+static bool validate_config(void)
 {
     char program[PATH_MAX];
     HM_LOCAL(hm_program_result, result);
@@ -47,8 +47,9 @@ static bool is_right(void)
 static int reload_node(void)
 {
     struct hm_buf error = {0};
-    return hm_went_well(hm_unit_run_verb("reload", NULL, UNIT, &error), &error) ? EXIT_OK
-                                                                                : EXIT_FAILED;
+    return hm_succeeded_or_report(hm_unit_run_verb("reload", NULL, UNIT, &error), &error)
+               ? EXIT_OK
+               : EXIT_FAILED;
 }
 
 /* Writes the file, or removes it if `text` is empty. */
@@ -59,7 +60,7 @@ static bool put_file(const char *path, struct hm_bytes text)
     if (text.size == 0) {
         return unlink(path) == 0;
     }
-    return hm_went_well(hm_file_write(path, text, &owner, true, &error), &error);
+    return hm_succeeded_or_report(hm_file_write(path, text, &owner, true, &error), &error);
 }
 
 /* Writes the common path prefix of the generated files, and returns its length. */
@@ -85,7 +86,7 @@ int hm_declare(const struct hm_name *service, uint16_t port, const struct hm_buf
         service->text, port, HM_TEXT(*lines));
     (void)hm_text_read(path, &before); /* the file may exist from an earlier announcement */
     if (put_file(path, hm_buf_view(&text))) {
-        bool right = is_right();
+        bool right = validate_config();
         code = right ? reload_node() : EXIT_USAGE;
         if (code != EXIT_OK && put_file(path, hm_buf_view(&before)) && right) {
             (void)reload_node();

@@ -20,13 +20,15 @@ bool hm_event_cursor_advance(struct hm_event_cursor *cursor, const struct hm_eve
         if (!is_later && event->epoch <= cursor->epoch) {
             return false;
         }
-        hm_complain("events may have been missed: the log was restored or replaced after log index "
-                    "%llu. Continuing at log index %llu",
-                    (unsigned long long)cursor->index, (unsigned long long)event->index);
+        hm_print_error(
+            "events may have been missed: the log was restored or replaced after log index "
+            "%llu. Continuing at log index %llu",
+            (unsigned long long)cursor->index, (unsigned long long)event->index);
     } else if (cursor->index && event->index > cursor->index + 1) {
-        hm_complain("missed the events from log index %llu to %llu: they are no longer retained. "
-                    "Run `hivemind doctor` to check the cluster",
-                    (unsigned long long)cursor->index + 1, (unsigned long long)event->index - 1);
+        hm_print_error(
+            "missed the events from log index %llu to %llu: they are no longer retained. "
+            "Run `hivemind doctor` to check the cluster",
+            (unsigned long long)cursor->index + 1, (unsigned long long)event->index - 1);
     }
     *cursor = (struct hm_event_cursor){event->index, event->epoch, event->time_ms};
     return true;
@@ -39,7 +41,7 @@ bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor, json
         if (errno == ENOENT) {
             return true;
         }
-        hm_complain("cannot read the state file %s: %s", path, strerror(errno));
+        hm_print_error("cannot read the state file %s: %s", path, strerror(errno));
         return false;
     }
     bool is_loadable = S_ISREG(file.st_mode) && file.st_size <= STATE_BYTES_MAX;
@@ -54,9 +56,10 @@ bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor, json
     bool is_complete = json_unpack(state, "{s:I, s:I, s:I, s:o}", "index", &index, "epoch", &epoch,
                                    "time_ms", &time_ms, "down", &services) == 0;
     if (!is_complete || index < 0 || time_ms < 0 || !json_is_object(services)) {
-        hm_complain("invalid state file %s: the file is corrupt, or was not written by `hivemind "
-                    "events`. Choose another path, or remove the corrupt file",
-                    path);
+        hm_print_error(
+            "invalid state file %s: the file is corrupt, or was not written by `hivemind "
+            "events`. Choose another path, or remove the corrupt file",
+            path);
         return false;
     }
     *cursor = (struct hm_event_cursor){(uint64_t)index, (uint64_t)epoch, (uint64_t)time_ms};

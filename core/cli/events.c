@@ -171,8 +171,8 @@ static enum hm_status save_state(const struct hm_invocation *invocation)
     HM_LOCAL(hm_buf, error);
     enum hm_status status = hm_event_cursor_save(path, &own->cursor, own->watch.down, &error);
     if (status != HM_OK && !own->is_save_failing) {
-        hm_complain("%s. Check the path of --state, its permissions and the free disk space",
-                    hm_buf_text(&error));
+        hm_print_error("%s. Check the path of --state, its permissions and the free disk space",
+                       hm_buf_text(&error));
     }
     own->is_save_failing = status != HM_OK;
     own->is_unsaved = status != HM_OK;
@@ -211,12 +211,12 @@ static void run_command(const char *command, const json_t *event)
     fputs(hm_buf_text(&result.output), stdout);
     fflush(stdout);
     if (status == HM_TIMEOUT) {
-        hm_complain("the command for event %s was killed after %u seconds", kind,
-                    COMMAND_MS / 1000);
+        hm_print_error("the command for event %s was killed after %u seconds", kind,
+                       COMMAND_MS / 1000);
     } else if (status != HM_OK) {
-        hm_complain("cannot run the command for event %s: %s", kind, hm_status_text(status));
+        hm_print_error("cannot run the command for event %s: %s", kind, hm_status_text(status));
     } else if (result.exit_code != 0) {
-        hm_complain("the command for event %s failed with exit code %d", kind, result.exit_code);
+        hm_print_error("the command for event %s failed with exit code %d", kind, result.exit_code);
     }
 }
 
@@ -292,9 +292,9 @@ static void print_event(const struct hm_invocation *invocation, const struct hm_
     }
     if (hm_message_decode_first(event->body, &arena, &body) != HM_OK) {
         if (is_new) {
-            hm_complain("cannot display event %llu: it was written by a newer version. Upgrade "
-                        "hivemind on this machine",
-                        (unsigned long long)event->index);
+            hm_print_error("cannot display event %llu: it was written by a newer version. Upgrade "
+                           "hivemind on this machine",
+                           (unsigned long long)event->index);
         }
         return;
     }
@@ -348,17 +348,17 @@ static int query_node(struct hm_invocation *invocation, const struct hm_message 
     if (is_answered) {
         status = hm_answer_status(reply, &reason);
     } else if (status == HM_BAD_BYTES) {
-        return hm_complain_unanswered(status, 0);
+        return hm_print_no_response(status, 0);
     } else {
         reason = hm_bytes_of_text("the node does not respond");
     }
     if (status == HM_DENIED) {
-        return hm_complain_status((uint16_t)status, reason);
+        return hm_print_status_error((uint16_t)status, reason);
     }
     if (status != HM_OK && !own->is_failing) {
-        hm_complain("cannot read the event log: %.*s. Retrying", HM_TEXT(reason));
+        hm_print_error("cannot read the event log: %.*s. Retrying", HM_TEXT(reason));
     } else if (status == HM_OK && own->is_failing) {
-        hm_complain("the event log is available again");
+        hm_print_error("the event log is available again");
     }
     own->is_failing = status != HM_OK;
     if (own->is_failing) {
@@ -410,8 +410,8 @@ static uint64_t print_page(const struct hm_invocation *invocation,
         return 0; /* the control node lags behind, or its log was restored */
     }
     if (own->cursor.index == 0 && lacks_older(own, page)) {
-        hm_complain("events before log index %llu are no longer retained",
-                    (unsigned long long)page->events[0].index);
+        hm_print_error("events before log index %llu are no longer retained",
+                       (unsigned long long)page->events[0].index);
     }
     for (uint32_t i = 0; i < page->events_count; i++) {
         print_event(invocation, &page->events[i]);

@@ -126,7 +126,7 @@ static int await_traffic(struct hm_invocation *invocation, const struct hm_messa
     }
     if (reply->kind == HM_MSG_change_report && report->reason.size) {
         /* Only the first report lists the dropped settings. */
-        hm_complain("waiting: %.*s", HM_TEXT(report->reason));
+        hm_print_error("waiting: %.*s", HM_TEXT(report->reason));
     }
     while (is_accepted(reply) && !(ready && status_of(reply) == HM_OK) && hm_now_ms() < deadline) {
         (void)poll(NULL, 0, POLL_MS);
@@ -159,9 +159,9 @@ int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_m
         code = hm_change_print(invocation, request, reply, subject, what);
     }
     if (code == EXIT_OK && status_of(reply) != HM_OK) {
-        hm_complain("--wait-healthy timed out after %g s. The change remains in effect; run "
-                    "`hivemind services` to see the current health",
-                    wait_ms / 1000.0);
+        hm_print_error("--wait-healthy timed out after %g s. The change remains in effect; run "
+                       "`hivemind services` to see the current health",
+                       wait_ms / 1000.0);
         return EXIT_FAILED;
     }
     return code;

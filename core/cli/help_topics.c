@@ -33,8 +33,8 @@ bool hm_document_read(const char *name, struct hm_buf *text)
 {
     bool found = read_document(name, text);
     if (!found) {
-        hm_complain("cannot read the manual page share/hivemind/help/%s: %s. Reinstall Hivemind",
-                    name, strerror(errno));
+        hm_print_error("cannot read the manual page share/hivemind/help/%s: %s. Reinstall Hivemind",
+                       name, strerror(errno));
     }
     return found;
 }
@@ -94,8 +94,8 @@ const struct hm_topic *hm_topic_find(const char *name)
 
 static int report_missing_manual(void)
 {
-    hm_complain("cannot find the topic in share/hivemind/help/" TOPIC_INDEX
-                ": the manual is missing or incomplete. Reinstall Hivemind");
+    hm_print_error("cannot find the topic in share/hivemind/help/" TOPIC_INDEX
+                   ": the manual is missing or incomplete. Reinstall Hivemind");
     return EXIT_FAILED;
 }
 
@@ -116,8 +116,8 @@ int hm_topic_print(const struct hm_topic *topic)
             return EXIT_OK;
         }
     }
-    hm_complain("topic '%s' not found in the manual page %s. Reinstall Hivemind", topic->name,
-                topic->file);
+    hm_print_error("topic '%s' not found in the manual page %s. Reinstall Hivemind", topic->name,
+                   topic->file);
     return EXIT_FAILED;
 }
 
@@ -178,7 +178,7 @@ static void search_page(struct search *search, const struct hm_topic *topic, str
 static int print_matches(struct search *search)
 {
     if (search->match_count == 0) {
-        hm_complain(
+        hm_print_error(
             "no command, help topic or heading matches '%s%s'. To list commands and topics, "
             "run:\n  hivemind help",
             search->words[0], search->word_count > 1 ? " ..." : "");

@@ -63,8 +63,8 @@ static void add_roles(struct hm_token_spec *spec, struct argp_state *state, char
         HM_LOCAL(hm_buf, hint);
         /* Only a warning, because the new machine may have the module. */
         if (!hm_role_is_known(role, &hint)) {
-            hm_complain("warning: no module on this machine has role %s%s", role,
-                        hm_buf_text(&hint));
+            hm_print_error("warning: no module on this machine has role %s%s", role,
+                           hm_buf_text(&hint));
         }
     }
 }
@@ -121,7 +121,7 @@ static bool choose_terms(const struct hm_token_spec *spec, bool offline, struct 
             ? "a token has at most 8 roles. Add the others later with `hivemind allow`"
             : hm_token_terms_fault(&checked, offline);
     if (fault) {
-        hm_complain("cannot create the token: %s", fault);
+        hm_print_error("cannot create the token: %s", fault);
     }
     return fault == NULL;
 }
@@ -179,7 +179,8 @@ int hm_token_make(struct hm_client *client, const struct hm_token_spec *spec,
                .lasts_ms = terms.until_ms, .timeout_ms = client->timeout_ms);
     int code = hm_client_request(client, &request, client->timeout_ms, HM_MSG_tokens_reply, &reply);
     if (code == EXIT_OK && reply.tokens_reply.key_hash.size != sizeof token.key_hash) {
-        hm_complain("cannot create the token: the node did not return the hash of the cluster key");
+        hm_print_error(
+            "cannot create the token: the node did not return the hash of the cluster key");
         code = EXIT_FAILED;
     }
     if (code == EXIT_OK) {
@@ -202,7 +203,7 @@ static int sign_token(const char *root_file, const struct hm_token_spec *spec,
 {
     HM_LOCAL(hm_root_key, root);
     struct hm_buf error = {0};
-    return hm_went_well(hm_key_file_read_root(root_file, &root, &error), &error)
+    return hm_succeeded_or_report(hm_key_file_read_root(root_file, &root, &error), &error)
                ? hm_token_make_offline(&root, spec, out)
                : EXIT_FAILED;
 }
@@ -266,8 +267,8 @@ static int find_roles(struct hm_invocation *invocation, const char *name,
         code = read_events(invocation, name, NULL);
     }
     if (code == EXIT_OK && spec->role_count == 0) {
-        hm_complain("cannot find the roles of %s in the recent events. Specify them with --roles",
-                    name);
+        hm_print_error(
+            "cannot find the roles of %s in the recent events. Specify them with --roles", name);
         code = EXIT_NOT_FOUND;
     }
     if (spec->nginx) {
@@ -280,7 +281,7 @@ static int find_roles(struct hm_invocation *invocation, const char *name,
     HM_EACH(spec->roles, spec->role_count, role) {
         hm_buf_printf(&roles, "%s%s", roles.size ? "," : "", role->name.text);
     }
-    hm_complain("--like %s means --roles %s", name, hm_buf_text(&roles));
+    hm_print_error("--like %s means --roles %s", name, hm_buf_text(&roles));
     return EXIT_OK;
 }
 
@@ -365,15 +366,15 @@ static void print_services(struct hm_invocation *invocation, const char *name)
         }
     } else {
         put_instances(invocation, &((struct hm_token_spec *)invocation->own)->like, &lines);
-        hm_complain(
+        hm_print_error(
             lines.size
                 ? "the commands below lack any health checks from the configuration files of %s"
                 : "cannot find any services of %s",
             name);
     }
     if (lines.size) {
-        hm_complain("when the applications run on the new machine, announce the services of %s:",
-                    name);
+        hm_print_error("when the applications run on the new machine, announce the services of %s:",
+                       name);
         fputs(hm_buf_text(&lines), stderr);
     }
 }
@@ -395,8 +396,8 @@ static void print_local_config(struct hm_invocation *invocation, const char *nam
         reply.answer.data.size == 0) {
         return;
     }
-    hm_complain("role %s on %s has local configuration, which you must copy to the new machine:",
-                role->text, name);
+    hm_print_error("role %s on %s has local configuration, which you must copy to the new machine:",
+                   role->text, name);
     while (hm_text_line(&reply.answer.data, &line)) {
         hm_buf_set(&text, line);
         hm_utf8_make_plain(text.data, text.size);
@@ -411,11 +412,11 @@ static int run_create(struct hm_invocation *invocation)
     const char *like = hm_invocation_option(invocation, 'l');
     const char *root = hm_invocation_option(invocation, KEY_ROOT);
     if (like && (spec->role_count || root)) {
-        hm_complain("cannot combine --like with --roles or --root");
+        hm_print_error("cannot combine --like with --roles or --root");
         return EXIT_USAGE;
     }
     if (root && spec->role_count == 0) {
-        hm_complain("--root requires --roles, for example --roles host");
+        hm_print_error("--root requires --roles, for example --roles host");
         return EXIT_USAGE;
     }
     int code = like ? find_roles(invocation, like, invocation->own) : EXIT_OK;
@@ -434,7 +435,7 @@ static int run_create(struct hm_invocation *invocation)
     }
     fflush(stdout);
     if (made.loopback) {
-        hm_complain(
+        hm_print_error(
             "warning: other machines cannot reach this node, because it is on loopback. Set "
             "`advertise: IP` in its configuration and restart it");
     }
@@ -494,7 +495,7 @@ static bool identify_token(const char *argument, struct hm_arena *arena,
     }
     if (hm_token_file_read(argument, NULL, &token, &error) != HM_OK) {
         hm_buf_fini(&error);
-        hm_complain(
+        hm_print_error(
             "invalid argument: expected 8 hex digits from `hivemind token list`, or a token "
             "file with mode 0600");
         return false;
@@ -517,7 +518,7 @@ static int run_revoke(struct hm_invocation *invocation)
     }
     uint32_t id = request.token_change.token;
     bool with_members = hm_invocation_option(invocation, KEY_MEMBERS) != NULL;
-    invocation->client.unsaid = HM_NOT_FOUND;
+    invocation->client.silent_status = HM_NOT_FOUND;
     int code = hm_client_answer(&invocation->client, &request, invocation->options.timeout_ms,
                                 HM_MSG_answer, &reply);
     if (with_members && id && (code == EXIT_OK || code == EXIT_NOT_FOUND)) {
@@ -525,9 +526,10 @@ static int run_revoke(struct hm_invocation *invocation)
         return hm_revoke_members_of(invocation, id);
     }
     if (code == EXIT_NOT_FOUND) {
-        hm_complain("token %08x not found. To revoke an offline token that was never used, specify "
-                    "its file",
-                    id);
+        hm_print_error(
+            "token %08x not found. To revoke an offline token that was never used, specify "
+            "its file",
+            id);
     } else if (code == EXIT_OK && invocation->options.json) {
         hm_json_print_index(reply.answer.index);
     } else if (code == EXIT_OK) {

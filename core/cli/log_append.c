@@ -114,7 +114,7 @@ static int query_log_time(struct hm_invocation *invocation, uint64_t *ms)
                                &clock) == HM_OK) {
         *ms = clock.log_clock.time_ms;
     } else if (reply.answer.status != HM_OK && reply.answer.status != HM_BAD_ARGUMENT) {
-        code = hm_complain_status(reply.answer.status, reply.answer.reason);
+        code = hm_print_status_error(reply.answer.status, reply.answer.reason);
     }
     return code;
 }
@@ -149,7 +149,7 @@ const struct hm_command hm_command_log_session = {
            "timestamp. With NAME, the timestamp comes from that log. Without NAME, it comes from "
            "this machine's clock, which must be accurate.",
     .example = "audit",
-    .alone_wordless = true,
+    .is_local_without_arguments = true,
     .check = check_session,
     .run = run_session,
 };

@@ -52,8 +52,8 @@ static int close_output(int code)
     bool is_left =
         poll(&output, 1, 0) > 0 && output.revents & POLLERR; /* the reader closed the pipe */
     if (code == EXIT_OK && !is_left) { /* a command that failed has printed its error already */
-        hm_complain("cannot write standard output%s%s", errno ? ": " : "",
-                    errno ? strerror(errno) : "");
+        hm_print_error("cannot write standard output%s%s", errno ? ": " : "",
+                       errno ? strerror(errno) : "");
     }
     return code == EXIT_OK ? EXIT_FAILED : code;
 }

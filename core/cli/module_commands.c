@@ -36,10 +36,11 @@ static int run_role_command(struct hm_invocation *invocation)
     if (code == EXIT_OK) {
         hm_cli_flush_output(&cli);
     } else if (cli.is_unknown) {
-        hm_complain("the node with role %s runs an older version that does not support this "
-                    "command. Upgrade that node. To list outdated nodes, run on a control node:\n"
-                    "  hivemind doctor",
-                    cli.role);
+        hm_print_error(
+            "the node with role %s runs an older version that does not support this "
+            "command. Upgrade that node. To list outdated nodes, run on a control node:\n"
+            "  hivemind doctor",
+            cli.role);
     }
     if (cli.is_open) {
         hm_client_close(&invocation->client);
@@ -104,7 +105,7 @@ int hm_cli_error(const struct hm_cli *, enum hm_status status, const char *forma
 {
     char text[1024];
     HM_FORMAT(text, format);
-    hm_complain("%s", text);
+    hm_print_error("%s", text);
     return hm_status_exit_code(status);
 }
 
@@ -144,9 +145,9 @@ int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t
     int code;
     hm_ms end = hm_now_ms() + BUSY_MS;
     do { /* retry here, because callers such as certbot run the command only once */
-        invocation->client.unsaid = HM_BUSY; /* reported after the last retry */
+        invocation->client.silent_status = HM_BUSY; /* reported after the last retry */
         code = hm_client_request(&invocation->client, &message, wait_ms, HM_MSG_answer, &reply);
-        invocation->client.unsaid = HM_OK;
+        invocation->client.silent_status = HM_OK;
         if (reply.kind == HM_MSG_NONE) {
             return code;
         }
@@ -158,7 +159,7 @@ int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t
     if (cli->is_unknown) {
         code = EXIT_FAILED;
     } else if (answer->status == HM_BUSY || (code == EXIT_OK && answer->status != HM_OK)) {
-        code = hm_complain_status((uint16_t)answer->status, hm_bytes_of_text(answer->reason));
+        code = hm_print_status_error((uint16_t)answer->status, hm_bytes_of_text(answer->reason));
     }
     return code;
 }
@@ -214,8 +215,8 @@ static const struct hm_command *make_command(const char *role, const struct hm_c
                                         .connects_late = true,
                                         .run = run_role_command};
     if (count_options(own) > HM_CLI_OPTIONS_MAX) {
-        hm_complain("command %s of module %s has more than %d options", own->name, role,
-                    HM_CLI_OPTIONS_MAX);
+        hm_print_error("command %s of module %s has more than %d options", own->name, role,
+                       HM_CLI_OPTIONS_MAX);
     }
     return &made->command;
 }
@@ -341,7 +342,7 @@ const struct hm_command *const *hm_module_commands(const char *name)
     if (!one[0] && hm_conf_name_fits(HM_CONF_LABEL, name)) {
         const struct module *module = load_module(&loader, name);
         if (module->error.size) {
-            hm_complain("%.*s", HM_TEXT(module->error));
+            hm_print_error("%.*s", HM_TEXT(module->error));
         }
     }
     return one;

@@ -15,19 +15,19 @@
 /* ---- choosing the node ---- */
 
 /* `unit` is the systemd unit of the unreachable node, or NULL if it is unknown. */
-static int complain_no_node(const char *what, const char *unit)
+static int report_unreachable_node(const char *what, const char *unit)
 {
     if (unit || access(HM_SETUP_FILE, F_OK) == 0) {
-        hm_complain(
+        hm_print_error(
             "%s. If the node does not start, `hivemind doctor` shows why. To start the node, run:\n"
             "  systemctl start %s",
             what, unit ? unit : "hivemind");
     } else {
-        hm_complain("%s. To set up a node, run one of:\n"
-                    "  hivemind init          # create a cluster\n"
-                    "  hivemind join TOKEN    # join an existing cluster\n"
-                    "  hivemind dev           # start a temporary node for testing",
-                    what);
+        hm_print_error("%s. To set up a node, run one of:\n"
+                       "  hivemind init          # create a cluster\n"
+                       "  hivemind join TOKEN    # join an existing cluster\n"
+                       "  hivemind dev           # start a temporary node for testing",
+                       what);
     }
     return EXIT_UNREACHABLE;
 }
@@ -39,9 +39,9 @@ static int open_named(struct hm_client *client, const char *path, const char *un
     enum hm_status status = hm_control_connect(path, &client->control, &error);
     snprintf(client->socket, sizeof client->socket, "%s", path);
     if (status == HM_UNREACHABLE) {
-        code = complain_no_node(hm_buf_text(&error), unit);
+        code = report_unreachable_node(hm_buf_text(&error), unit);
     } else if (status != HM_OK) {
-        hm_complain("%s", hm_buf_text(&error));
+        hm_print_error("%s", hm_buf_text(&error));
         code = EXIT_UNREACHABLE;
     }
     return code;
@@ -95,12 +95,12 @@ static void classify_node(struct nodes *kinds, const char *socket,
     hm_buf_printf(&kinds[kind].list, "\n  %s%s", socket, status == HM_OK ? "" : " (down)");
 }
 
-static int open_only(struct hm_client *client)
+static int connect_to_sole_node(struct hm_client *client)
 {
     HM_AUTO(globfree) glob_t found = hm_control_list();
     HM_AUTO(hm_machine_daemons_fini) struct hm_machine_daemons own = hm_machine_daemons_find();
     struct nodes kinds[KINDS] = {{0}};
-    enum kind meant = DAEMON;
+    enum kind intended = DAEMON;
     int code;
     for (size_t i = 0; i < own.count; i++) {
         classify_node(kinds, (const char *)own.items[i].socket.data, &own.items[i]);
@@ -110,23 +110,24 @@ static int open_only(struct hm_client *client)
             classify_node(kinds, found.gl_pathv[i], NULL);
         }
     }
-    while (meant < DEAD && kinds[meant].count == 0) {
-        meant++;
+    while (intended < DEAD && kinds[intended].count == 0) {
+        intended++;
     }
-    if (kinds[meant].count == 0) {
-        code = complain_no_node("no node is running on this machine (for a node with a custom "
-                                "socket path, use --socket)",
-                                NULL);
-    } else if (kinds[meant].count > 1 && (meant == DAEMON || meant == NGINX)) {
-        hm_complain("several nodes are running on this machine. Select one with --socket or "
-                    "$HIVEMIND_SOCKET:%.*s",
-                    HM_TEXT(kinds[meant].list));
+    if (kinds[intended].count == 0) {
+        code =
+            report_unreachable_node("no node is running on this machine (for a node with a custom "
+                                    "socket path, use --socket)",
+                                    NULL);
+    } else if (kinds[intended].count > 1 && (intended == DAEMON || intended == NGINX)) {
+        hm_print_error("several nodes are running on this machine. Select one with --socket or "
+                       "$HIVEMIND_SOCKET:%.*s",
+                       HM_TEXT(kinds[intended].list));
         code = EXIT_USAGE;
     } else {
-        code = open_named(client, kinds[meant].socket, kinds[meant].unit);
-        if (code != EXIT_OK && meant < NGINX && kinds[NGINX].count > 0) {
-            hm_complain("the node in nginx is running. To query that node, add `--socket %s`",
-                        kinds[NGINX].socket);
+        code = open_named(client, kinds[intended].socket, kinds[intended].unit);
+        if (code != EXIT_OK && intended < NGINX && kinds[NGINX].count > 0) {
+            hm_print_error("the node in nginx is running. To query that node, add `--socket %s`",
+                           kinds[NGINX].socket);
         }
     }
     for (size_t i = 0; i < KINDS; i++) {
@@ -139,7 +140,7 @@ int hm_client_open(struct hm_client *client, const struct hm_options *options)
 {
     const char *path = options->socket ? options->socket : getenv("HIVEMIND_SOCKET");
     *client = (struct hm_client){.timeout_ms = options->timeout_ms};
-    return path && *path ? open_named(client, path, NULL) : open_only(client);
+    return path && *path ? open_named(client, path, NULL) : connect_to_sole_node(client);
 }
 
 void hm_client_close(struct hm_client *client)
@@ -156,20 +157,22 @@ const struct hm_member_view *hm_client_find_self(const struct hm_members_reply *
                    memmem(one->state.data, one->state.size, "self", 4));
 }
 
-int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms)
+int hm_print_no_response(enum hm_status status, uint32_t waited_ms)
 {
     switch (status) {
     case HM_TIMEOUT:
-        hm_complain("the node did not respond within %u ms. Use --timeout to wait longer",
-                    waited_ms);
+        hm_print_error("the node did not respond within %u ms. Use --timeout to wait longer",
+                       waited_ms);
         return EXIT_UNREACHABLE;
     case HM_BAD_BYTES:
-        hm_complain("cannot parse the node's response. Check that the node runs the same version "
-                    "as this command (" HM_VERSION ")");
+        hm_print_error(
+            "cannot parse the node's response. Check that the node runs the same version "
+            "as this command (" HM_VERSION ")");
         return EXIT_FAILED;
     default:
-        hm_complain("the node closed the connection, possibly because it is restarting. Check the "
-                    "node's log");
+        hm_print_error(
+            "the node closed the connection, possibly because it is restarting. Check the "
+            "node's log");
         return EXIT_UNREACHABLE;
     }
 }
@@ -185,11 +188,11 @@ int hm_client_request(struct hm_client *client, const struct hm_message *request
         return EXIT_OK;
     }
     if (reply->kind == HM_MSG_answer && reply->answer.status != HM_OK) {
-        return reply->answer.status == client->unsaid
-                   ? hm_status_exit_code(client->unsaid)
-                   : hm_complain_status(reply->answer.status, reply->answer.reason);
+        return reply->answer.status == client->silent_status
+                   ? hm_status_exit_code(client->silent_status)
+                   : hm_print_status_error(reply->answer.status, reply->answer.reason);
     }
-    return hm_complain_unanswered(status, wait_ms);
+    return hm_print_no_response(status, wait_ms);
 }
 
 int hm_client_answer(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,
@@ -198,5 +201,5 @@ int hm_client_answer(struct hm_client *client, const struct hm_message *request,
     struct hm_bytes reason;
     int code = hm_client_request(client, request, wait_ms, want, reply);
     enum hm_status status = code == EXIT_OK ? hm_answer_status(reply, &reason) : HM_OK;
-    return status == HM_OK ? code : hm_complain_status((uint16_t)status, reason);
+    return status == HM_OK ? code : hm_print_status_error((uint16_t)status, reason);
 }

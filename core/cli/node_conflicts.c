@@ -50,8 +50,8 @@ static bool find_sibling_file(const struct search *search, int pid, char out[PAT
 
 /* Reports a conflict, and returns true, if `pid` is a node that was started from a sibling file.
  * `key` is the setting that selects the resource. */
-static bool check_holder(struct search *search, int pid, const char *resource, const char *value,
-                         const char *key)
+static bool report_if_sibling_node(struct search *search, int pid, const char *resource,
+                                   const char *value, const char *key)
 {
     char other[PATH_MAX];
     if (!find_sibling_file(search, pid, other)) {
@@ -69,8 +69,8 @@ static void check_data_directory(struct search *search, const char *directory)
 {
     HM_LOCAL(hm_buf, lock);
     if (hm_text_read_in(directory, HM_DISK_LOCK_FILE, &lock)) {
-        check_holder(search, atoi(hm_buf_text(&lock)), "data directory", directory,
-                     "`name` or `data_dir`");
+        report_if_sibling_node(search, atoi(hm_buf_text(&lock)), "data directory", directory,
+                               "`name` or `data_dir`");
     }
 }
 
@@ -83,7 +83,7 @@ static void check_socket(struct search *search, const char *path)
     if (hm_control_connect(path, &client, &ignored) == HM_OK) {
         (void)getsockopt(client.fd, SOL_SOCKET, SO_PEERCRED, &peer, &size);
         hm_control_close(&client);
-        check_holder(search, peer.pid, "control socket", path, "`name` or `socket`");
+        report_if_sibling_node(search, peer.pid, "control socket", path, "`name` or `socket`");
     }
 }
 
@@ -193,8 +193,9 @@ static void check_port(struct search *search, const struct listener *listener)
     size_t count = hm_port_owners(listener->addr.port, owners, HM_PORT_OWNERS_MAX);
     HM_EACH(owners, count, owner) {
         if (listener_overlaps(listener, &owner->addr) &&
-            check_holder(search, owner->pid ? owner->pid : infer_port_holder(search, &owner->addr),
-                         "port", HM_ADDR_TEXT(&owner->addr), listener->key)) {
+            report_if_sibling_node(
+                search, owner->pid ? owner->pid : infer_port_holder(search, &owner->addr), "port",
+                HM_ADDR_TEXT(&owner->addr), listener->key)) {
             return;
         }
     }

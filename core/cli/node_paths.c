@@ -82,7 +82,7 @@ struct hm_addr hm_node_paths_address(const char *const *join, size_t join_count,
     }
     if (last && !hm_addr_is_none(last) && hm_route_is_own(last)) {
         details.last = *last;
-        details.last_here = true;
+        details.is_last_assigned = true;
     }
     details.link_count = hm_route_link_addrs(links);
     (void)hm_route_default_source(4, &details.route4);
@@ -139,7 +139,7 @@ void hm_node_paths_keep_file(const struct hm_node_location *location, const char
 }
 
 /* Returns true if the node in this subdirectory of DATA_PARENT last ran with `file`. */
-static bool ran_with(const char *directory, const char *file)
+static bool last_ran_with_config(const char *directory, const char *file)
 {
     HM_LOCAL(hm_buf, path);
     HM_LOCAL(hm_buf, text);
@@ -174,10 +174,10 @@ enum hm_status hm_node_paths_check_name(const char *file, const struct hm_settin
     HM_LISTING(listing, begins && realpath(file, path) ? opendir(DATA_PARENT) : NULL);
     const struct dirent *entry = listing ? readdir(listing) : NULL;
     /* Consider only valid node names, which excludes *.old directories and shell metacharacters. */
-    while (entry &&
-           (!hm_conf_name_fits(HM_CONF_LABEL, entry->d_name) || !ran_with(entry->d_name, path) ||
-            (moves && strcmp(entry->d_name, location->name.text) != 0) ||
-            !was_here(entry->d_name))) {
+    while (entry && (!hm_conf_name_fits(HM_CONF_LABEL, entry->d_name) ||
+                     !last_ran_with_config(entry->d_name, path) ||
+                     (moves && strcmp(entry->d_name, location->name.text) != 0) ||
+                     !was_here(entry->d_name))) {
         entry = readdir(listing);
     }
     if (entry) {

@@ -82,7 +82,7 @@ static bool is_drained(const struct hm_instance_view *instance)
 }
 
 /* Returns true if the instance serves this virtual host. An empty `site` matches any. */
-static bool gets_site(const struct hm_instance_view *instance, struct hm_bytes site)
+static bool serves_vhost(const struct hm_instance_view *instance, struct hm_bytes site)
 {
     return site.size == 0 || instance->vhosts_count == 0 ||
            HM_FIND(instance->vhosts, instance->vhosts_count, one, hm_bytes_equal(one->name, site));
@@ -94,7 +94,7 @@ static bool is_served_by_another(const struct hm_instances_reply *all,
 {
     return HM_FIND(all->instances, all->instances_count, one,
                    one->served && hm_name_equal(&one->service, &drained->service) &&
-                       gets_site(one, site) &&
+                       serves_vhost(one, site) &&
                        !(hm_name_equal(&one->host, &drained->host) &&
                          hm_addr_equal(&one->addr, &drained->addr)));
 }
@@ -127,15 +127,16 @@ static void warn_of_last(struct hm_invocation *invocation, const struct hm_name 
         if (is_last &&
             one == HM_FIND(own->instances, own->instances_count, first,
                            is_drained(first) && hm_name_equal(&first->service, &one->service))) {
-            hm_complain("warning: no instance of %s is left. Until you run `hivemind undrain`, %s",
-                        one->service.text,
-                        one->vhosts_count ? "its virtual hosts return 502"
-                                          : "DNS returns no address for the service");
+            hm_print_error(
+                "warning: no instance of %s is left. Until you run `hivemind undrain`, %s",
+                one->service.text,
+                one->vhosts_count ? "its virtual hosts return 502"
+                                  : "DNS returns no address for the service");
         }
         HM_EACH(one->vhosts, is_drained(one) && !is_last ? one->vhosts_count : 0, site) {
             if (!is_served_by_another(all, one, site->name) &&
                 !hm_tags_redirect(one->tags, one->tags_count, site->name)) {
-                hm_complain(
+                hm_print_error(
                     "warning: no instance of %s is left for %.*s until you run `hivemind undrain`",
                     one->service.text, HM_TEXT(site->name));
             }
@@ -183,7 +184,7 @@ static int run_withdraw(struct hm_invocation *invocation)
         !hm_undeclare(invocation, &requested->service, requested->port, &code)) {
         return hm_change_request(invocation, request, requested->service.text, " withdrawn,");
     }
-    invocation->client.unsaid = HM_NOT_FOUND; /* the service may have no other instance */
+    invocation->client.silent_status = HM_NOT_FOUND; /* the service may have no other instance */
     code = code ? code
                 : hm_change_request(invocation, request, requested->service.text, " withdrawn,");
     if (code == EXIT_NOT_FOUND && invocation->options.json) {

@@ -64,7 +64,7 @@ void hm_json_print_index(uint64_t index)
 
 /* ---- errors ---- */
 
-void hm_complain(const char *format, ...)
+void hm_print_error(const char *format, ...)
 {
     va_list arguments;
     HM_AUTO_FREE char *text = NULL;
@@ -78,27 +78,28 @@ void hm_complain(const char *format, ...)
     hm_journald_log(HM_PRIORITY_ERROR, hm_buf_view(&line));
 }
 
-bool hm_went_well(enum hm_status status, struct hm_buf *error)
+bool hm_succeeded_or_report(enum hm_status status, struct hm_buf *error)
 {
     if (status != HM_OK) {
-        hm_complain("%s", hm_buf_text(error));
+        hm_print_error("%s", hm_buf_text(error));
     }
     hm_buf_fini(error);
     return status == HM_OK;
 }
 
-int hm_complain_status(uint16_t status, struct hm_bytes reason)
+int hm_print_status_error(uint16_t status, struct hm_bytes reason)
 {
     const char *text = hm_status_text((enum hm_status)status);
     if (status == HM_OK) { /* the response has an unexpected kind */
-        hm_complain("cannot parse the node's response. Check that the node runs the same version "
-                    "as this command (" HM_VERSION ")");
+        hm_print_error(
+            "cannot parse the node's response. Check that the node runs the same version "
+            "as this command (" HM_VERSION ")");
         return EXIT_FAILED;
     }
     if (reason.size) {
-        hm_complain("%s: %.*s", text, HM_TEXT(reason));
+        hm_print_error("%s: %.*s", text, HM_TEXT(reason));
     } else {
-        hm_complain("%s", text);
+        hm_print_error("%s", text);
     }
     return hm_status_exit_code((enum hm_status)status);
 }

@@ -21,7 +21,7 @@ bool hm_prompt_confirm(const struct hm_invocation *invocation)
         line[0] = '\0';
     }
     if (strcmp(line, "yes\n") != 0) {
-        hm_complain("canceled; nothing was changed. Use --yes to skip the confirmation");
+        hm_print_error("canceled; nothing was changed. Use --yes to skip the confirmation");
         return false;
     }
     return true;
@@ -54,8 +54,8 @@ bool hm_prompt_read_secret(const char *what, char *out, size_t size)
         fputc('\n', stderr);
     }
     if (!taken) {
-        hm_complain("cannot read the %s from standard input%s%s", what, ferror(stdin) ? ": " : "",
-                    ferror(stdin) ? strerror(errno) : "");
+        hm_print_error("cannot read the %s from standard input%s%s", what,
+                       ferror(stdin) ? ": " : "", ferror(stdin) ? strerror(errno) : "");
     }
     return taken;
 }

@@ -56,17 +56,17 @@ static void report_failure(struct hm_client *client, const struct hm_change_repo
                            HM_MSG_status_reply, &client->arena, &own) == HM_OK &&
         HM_FIND(own.status_reply.details, own.status_reply.details_count, field,
                 hm_text_is(field->key, "joining.obstacle"))) {
-        hm_complain("no node serves the change: %.*s", HM_TEXT(own.status_reply.verdict));
+        hm_print_error("no node serves the change: %.*s", HM_TEXT(own.status_reply.verdict));
         return;
     }
     HM_EACH(report->serving, report->serving_count, role) {
         if (role->missing.size) {
-            hm_complain("not served yet by these %s nodes: %.*s", role->role.text,
-                        HM_TEXT(role->missing));
+            hm_print_error("not served yet by these %s nodes: %.*s", role->role.text,
+                           HM_TEXT(role->missing));
         }
     }
     if (report->reason.size) {
-        hm_complain("%.*s", HM_TEXT(report->reason));
+        hm_print_error("%.*s", HM_TEXT(report->reason));
     }
 }
 
@@ -91,7 +91,7 @@ int hm_change_send(struct hm_invocation *invocation, const struct hm_message *re
     enum hm_status status = hm_control_request(&client->control, request, wait_ms,
                                                HM_MSG_change_report, &client->arena, reply);
     bool is_refused = reply->kind == HM_MSG_answer && reply->answer.status != HM_OK;
-    return status == HM_OK || is_refused ? EXIT_OK : hm_complain_unanswered(status, wait_ms);
+    return status == HM_OK || is_refused ? EXIT_OK : hm_print_no_response(status, wait_ms);
 }
 
 /* Returns true if the change is committed and has reached all nodes, whatever the health of the
@@ -116,12 +116,12 @@ int hm_change_print(struct hm_invocation *invocation, const struct hm_message *r
 {
     const struct hm_change_report *report = &reply->change_report;
     if (reply->kind == HM_MSG_answer) {
-        return reply->answer.status == invocation->client.unsaid
-                   ? hm_status_exit_code(invocation->client.unsaid)
-                   : hm_complain_status(reply->answer.status, reply->answer.reason);
+        return reply->answer.status == invocation->client.silent_status
+                   ? hm_status_exit_code(invocation->client.silent_status)
+                   : hm_print_status_error(reply->answer.status, reply->answer.reason);
     }
     if (!hm_change_is_made(reply)) {
-        return hm_complain_status(report->status, report->reason);
+        return hm_print_status_error(report->status, report->reason);
     }
     if (invocation->options.json) {
         hm_print_reply(invocation, reply);
@@ -130,7 +130,7 @@ int hm_change_print(struct hm_invocation *invocation, const struct hm_message *r
     }
     if (is_propagated(report)) {
         if (report->reason.size) {
-            hm_complain("warning: %.*s", HM_TEXT(report->reason));
+            hm_print_error("warning: %.*s", HM_TEXT(report->reason));
         }
         return EXIT_OK;
     }
@@ -153,7 +153,8 @@ void hm_warn_closed(const struct hm_name *service, const struct hm_addr *addr)
 {
     HM_LOCAL(hm_buf, why);
     if (!hm_port_is_open(addr, &why)) {
-        hm_complain("warning: %s. Connections to %s will fail until the application listens on %s",
-                    hm_buf_text(&why), service->text, HM_ADDR_TEXT(addr));
+        hm_print_error(
+            "warning: %s. Connections to %s will fail until the application listens on %s",
+            hm_buf_text(&why), service->text, HM_ADDR_TEXT(addr));
     }
 }

@@ -329,11 +329,11 @@ static bool ignores_hangup(const struct run *run)
 static void watch_signals(struct run *run)
 {
     static const int numbers[SIGNAL_COUNT] = {SIGTERM, SIGINT, SIGHUP};
-    bool deaf = ignores_hangup(run);
+    bool is_hangup_ignored = ignores_hangup(run);
     for (size_t i = 0; i < SIGNAL_COUNT; i++) {
         uv_signal_init(run->loop, &run->signals[i]);
         run->signals[i].data = run;
-        if (numbers[i] != SIGHUP || !deaf) {
+        if (numbers[i] != SIGHUP || !is_hangup_ignored) {
             uv_signal_start(&run->signals[i], on_signal, numbers[i]);
         }
         uv_unref((uv_handle_t *)&run->signals[i]);
@@ -525,7 +525,7 @@ static int run_node(struct run *run)
                      "status=%s", hm_status_name(run->end));
         code = hm_status_exit_code(run->end);
     } else {
-        hm_complain("%.*s", HM_TEXT(run->error));
+        hm_print_error("%.*s", HM_TEXT(run->error));
         code = status == HM_BAD_CONFIG ? EXIT_USAGE : EXIT_FAILED;
         run->end = status == HM_STALE ? status : run->end;
     }
@@ -540,7 +540,7 @@ static int quarantine_data(struct run *run)
     HM_LOCAL(hm_buf, where);
     HM_LOCAL(hm_buf, error);
     if (hm_disk_quarantine((const char *)run->location.data.data, &where, &error) != HM_OK) {
-        hm_complain("%s", hm_buf_text(&error));
+        hm_print_error("%s", hm_buf_text(&error));
         return EXIT_FAILED;
     }
     hm_log_event(&run->log, HM_LOG_WARN, "control data quarantined", "directory=%s",

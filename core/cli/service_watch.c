@@ -16,7 +16,7 @@ static json_t *query_down_services(struct hm_service_watch *watch, struct hm_cli
     }
     if (status != HM_OK && !watch->is_failing) {
         reason = reason.size ? reason : hm_bytes_of_text(hm_status_text(status));
-        hm_complain("cannot check which services are down: %.*s. Retrying", HM_TEXT(reason));
+        hm_print_error("cannot check which services are down: %.*s. Retrying", HM_TEXT(reason));
     }
     watch->is_failing = status != HM_OK;
     if (watch->is_failing) {

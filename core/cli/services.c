@@ -46,7 +46,7 @@ int hm_run_services(struct hm_invocation *invocation)
         return code;
     }
     if (services->status != HM_OK) {
-        return hm_complain_status(services->status, services->reason);
+        return hm_print_status_error(services->status, services->reason);
     }
     if (invocation->words[0]) {
         append_check_results(client, services);

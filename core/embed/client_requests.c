@@ -57,8 +57,8 @@ static enum hm_status open_call(struct hivemind_participant *participant, enum e
                           count, (unsigned long long)participant->queued_bytes);
     }
     struct hm_calls *calls = calls_of(participant, kind);
-    hm_ms patience = kind == EMBED_CHANGE_TRANSFER ? TRANSFER_MS : GIVE_UP_MS;
-    struct hm_call *call = hm_calls_add(calls, kind, 0, embed_now(server) + patience);
+    hm_ms timeout = kind == EMBED_CHANGE_TRANSFER ? TRANSFER_MS : GIVE_UP_MS;
+    struct hm_call *call = hm_calls_add(calls, kind, 0, embed_now(server) + timeout);
     hm_buf_append(&call->message, data.data, data.size);
     hm_calls_try_at(calls, call, 0);
     participant->queued_bytes += data.size + CALL_BYTES;
@@ -324,7 +324,7 @@ static enum hm_status send_to_leader(struct hivemind_participant *participant,
 
 /* Completes the call and returns true if it needs no further attempt. A result from the leader
  * is used once the local replica has reached its index. */
-static bool is_over(struct hivemind_participant *participant, struct embed_call *call)
+static bool try_complete_call(struct hivemind_participant *participant, struct embed_call *call)
 {
     unsigned kind = call->call.kind;
     uint64_t index = embed_index(participant);
@@ -355,7 +355,7 @@ static void settle_calls(struct hivemind_participant *participant, struct hm_cal
         if (needs_session(&call->call) && !participant->removed) {
             return;
         }
-        i += !is_over(participant, call);
+        i += !try_complete_call(participant, call);
     }
 }
 

@@ -90,10 +90,10 @@ static bool is_known(const struct hivemind_participant *participant, const struc
 static enum hm_status queue_change(struct hivemind_participant *participant,
                                    const struct hm_participant_change *change, uint64_t token)
 {
-    bool sound = change->what >= EMBED_CHANGE_ADD && change->what <= EMBED_CHANGE_TRANSFER &&
-                 !hm_id_is_none(&change->id) &&
-                 (change->what != EMBED_CHANGE_ADD || !hm_addr_is_none(&change->addr));
-    if (!sound) {
+    bool is_valid = change->what >= EMBED_CHANGE_ADD && change->what <= EMBED_CHANGE_TRANSFER &&
+                    !hm_id_is_none(&change->id) &&
+                    (change->what != EMBED_CHANGE_ADD || !hm_addr_is_none(&change->addr));
+    if (!is_valid) {
         return HM_BAD_ARGUMENT;
     }
     if (hm_raft_role(participant->raft) != HM_RAFT_LEADER) {

@@ -188,7 +188,7 @@ void embed_shorten(struct hivemind_participant *participant)
 {
     if (participant->shortens && may_shorten(participant) != HM_NOT_READY) {
         participant->shortens = false;
-        hm_participant_let_go(participant->log_end);
+        hm_participant_compact_in_background(participant->log_end);
     }
 }
 

@@ -29,7 +29,7 @@ static void reset_outbox(struct hm_outbox *outbox)
     }
 }
 
-void hm_outbox_lend(struct hm_outbox *outbox, const struct hm_effect *effect)
+void hm_outbox_push_borrowed(struct hm_outbox *outbox, const struct hm_effect *effect)
 {
     reset_outbox(outbox);
     add_effect(outbox, effect, outbox->bytes.size, effect->message.size);

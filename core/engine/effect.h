@@ -36,8 +36,8 @@ struct hm_effect {
 /* A queue of effects that owns their bytes. A zeroed struct is a valid empty outbox. first <=
  * count. The node drains the outbox after each call on the engine. */
 struct hm_outbox {
-    /* message.data is NULL while queued, because `bytes` may be reallocated. Only hm_outbox_lend
-     * sets the pointer. */
+    /* message.data is NULL while queued, because `bytes` may be reallocated. Only
+     * hm_outbox_push_borrowed sets the pointer. */
     struct hm_effect *effects;
     size_t *offsets; /* offset of each message in `bytes` */
     size_t first;    /* index of the next effect to pop */
@@ -50,7 +50,7 @@ void hm_outbox_push(struct hm_outbox *outbox, const struct hm_effect *effect,
                     const struct hm_message *message);
 /* Queues an effect without copying its message. The bytes must remain valid until the call that
  * follows the one that pops the effect. */
-void hm_outbox_lend(struct hm_outbox *outbox, const struct hm_effect *effect);
+void hm_outbox_push_borrowed(struct hm_outbox *outbox, const struct hm_effect *effect);
 /* Queue a SEND effect. hm_outbox_send_brief requests a brief frame. */
 void hm_outbox_send(struct hm_outbox *outbox, const struct hm_peer *to,
                     const struct hm_message *message);

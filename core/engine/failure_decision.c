@@ -58,7 +58,7 @@ void hm_failure_decision_init(struct hm_failure_decision *decision,
 void hm_failure_decision_clear(struct hm_failure_decision *decision)
 {
     for (size_t i = 0; i < decision->count; i++) {
-        hm_free(decision->inquiries[i].voices);
+        hm_free(decision->inquiries[i].votes);
     }
     decision->count = 0;
     hm_index_clear(&decision->by_id);
@@ -90,7 +90,7 @@ static void close_inquiry(struct hm_failure_decision *decision,
     uint32_t at = (uint32_t)(inquiry - decision->inquiries);
     uint32_t last = (uint32_t)decision->count - 1;
     hm_index_remove(&decision->by_id, hm_hash_id(0, &inquiry->target.id), at);
-    hm_free(inquiry->voices);
+    hm_free(inquiry->votes);
     *inquiry = decision->inquiries[last];
     hm_index_move(&decision->by_id, hm_hash_id(0, &inquiry->target.id), last, at);
     decision->count--;
@@ -113,15 +113,15 @@ bool hm_failure_decision_was_seen(const struct hm_failure_decision *decision,
 
 /* ---- observer responses ---- */
 
-static size_t count_voices(const struct hm_failure_decision_inquiry *inquiry, uint8_t response)
+static size_t count_votes(const struct hm_failure_decision_inquiry *inquiry, uint8_t response)
 {
-    return HM_SUM(inquiry->voices, inquiry->voice_count, one, one->response == response);
+    return HM_SUM(inquiry->votes, inquiry->vote_count, one, one->response == response);
 }
 
-static struct hm_failure_decision_voice *voice_of(const struct hm_failure_decision_inquiry *inquiry,
+static struct hm_failure_decision_vote *find_vote(const struct hm_failure_decision_inquiry *inquiry,
                                                   const struct hm_id *id)
 {
-    return HM_FIND(inquiry->voices, inquiry->voice_count, voice, hm_id_equal(&voice->peer.id, id));
+    return HM_FIND(inquiry->votes, inquiry->vote_count, vote, hm_id_equal(&vote->peer.id, id));
 }
 
 /* Returns true if all observers that report the target as gone belong to one family. `or_may`
@@ -130,15 +130,15 @@ static bool is_one_family(const struct hm_failure_decision_inquiry *inquiry, boo
 {
     const struct hm_id *first = NULL;
     bool is_any = false;
-    HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
-        if (voice->response != GONE && !(or_may && voice->response <= PROBING)) {
+    HM_EACH(inquiry->votes, inquiry->vote_count, vote) {
+        if (vote->response != GONE && !(or_may && vote->response <= PROBING)) {
             continue;
         }
-        bool is_known = !hm_id_is_none(&voice->family);
-        if (!voice->has_family || (is_known && first && !hm_id_equal(first, &voice->family))) {
+        bool is_known = !hm_id_is_none(&vote->family);
+        if (!vote->has_family || (is_known && first && !hm_id_equal(first, &vote->family))) {
             return false;
         }
-        first = is_known ? &voice->family : first;
+        first = is_known ? &vote->family : first;
         is_any = true;
     }
     return is_any;
@@ -156,33 +156,33 @@ static void send_suspect(struct hm_failure_decision *decision, const struct hm_p
 
 /* Returns a slot for another observer. At VOICES_MAX, reuses the slot of an unresponsive
  * observer, or returns NULL if there is none. */
-static struct hm_failure_decision_voice *make_room(struct hm_failure_decision_inquiry *inquiry)
+static struct hm_failure_decision_vote *make_room(struct hm_failure_decision_inquiry *inquiry)
 {
-    if (inquiry->voice_count < VOICES_MAX) {
-        inquiry->voices =
-            hm_resize(inquiry->voices, (size_t)inquiry->voice_count + 1, sizeof *inquiry->voices);
-        return &inquiry->voices[inquiry->voice_count++];
+    if (inquiry->vote_count < VOICES_MAX) {
+        inquiry->votes =
+            hm_resize(inquiry->votes, (size_t)inquiry->vote_count + 1, sizeof *inquiry->votes);
+        return &inquiry->votes[inquiry->vote_count++];
     }
-    return HM_FIND(inquiry->voices, inquiry->voice_count, voice, voice->response == SILENT);
+    return HM_FIND(inquiry->votes, inquiry->vote_count, vote, vote->response == SILENT);
 }
 
 static void query_observer(struct hm_failure_decision *decision, hm_ms now,
                            struct hm_failure_decision_inquiry *inquiry, const struct hm_peer *peer,
                            const struct hm_id *by)
 {
-    bool spoke = hm_id_equal(&peer->id, by);
-    if (voice_of(inquiry, &peer->id) || hm_id_equal(&peer->id, &inquiry->target.id)) {
+    bool is_reporter = hm_id_equal(&peer->id, by);
+    if (find_vote(inquiry, &peer->id) || hm_id_equal(&peer->id, &inquiry->target.id)) {
         return;
     }
-    struct hm_failure_decision_voice *voice = make_room(inquiry);
-    if (voice) {
-        *voice = (struct hm_failure_decision_voice){
-            .peer = *peer, .response = spoke ? PROBING : QUERIED, .at = now};
+    struct hm_failure_decision_vote *vote = make_room(inquiry);
+    if (vote) {
+        *vote = (struct hm_failure_decision_vote){
+            .peer = *peer, .response = is_reporter ? PROBING : QUERIED, .at = now};
         const struct hm_failure_decision_config *config = &decision->config;
-        voice->has_family =
-            config->family && config->family(config->context, &peer->id, &voice->family);
+        vote->has_family =
+            config->family && config->family(config->context, &peer->id, &vote->family);
     }
-    if (voice && !spoke) {
+    if (vote && !is_reporter) {
         send_suspect(decision, peer, inquiry, by, false);
     }
 }
@@ -192,8 +192,8 @@ static void query_observer(struct hm_failure_decision *decision, hm_ms now,
 static bool is_live(const struct hm_failure_decision *decision, const struct hm_id *id)
 {
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, id);
-    return !inquiry || (count_voices(inquiry, GONE) < LOW_WATERMARK && !inquiry->decided &&
-                        (inquiry->rounds == 0 || count_voices(inquiry, ALIVE) > 0));
+    return !inquiry || (count_votes(inquiry, GONE) < LOW_WATERMARK && !inquiry->decided &&
+                        (inquiry->rounds == 0 || count_votes(inquiry, ALIVE) > 0));
 }
 
 /* Context of a search for observers. */
@@ -210,7 +210,7 @@ static bool may_answer(void *context, const struct hm_id *id)
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(search->decision, id);
     return is_live(search->decision, id) &&
            (!inquiry || search->now < inquiry->opened_at + PROBE_RESULT_MS ||
-            count_voices(inquiry, ALIVE) > 0);
+            count_votes(inquiry, ALIVE) > 0);
 }
 
 static bool everyone_is_live(void *, const struct hm_id *)
@@ -222,9 +222,9 @@ static bool everyone_is_live(void *, const struct hm_id *)
 static size_t count_witnesses(const struct hm_failure_decision_inquiry *inquiry,
                               struct search *search)
 {
-    return HM_SUM(inquiry->voices, inquiry->voice_count, voice,
-                  voice->response == QUERIED ? may_answer(search, &voice->peer.id)
-                                             : voice->response != SILENT);
+    return HM_SUM(inquiry->votes, inquiry->vote_count, vote,
+                  vote->response == QUERIED ? may_answer(search, &vote->peer.id)
+                                            : vote->response != SILENT);
 }
 
 static void query_observers(struct hm_failure_decision *decision, hm_ms now,
@@ -280,7 +280,7 @@ static struct hm_failure_decision_inquiry *open_inquiry(struct hm_failure_decisi
 static bool is_suspected(const struct hm_failure_decision *decision, const struct hm_id *id)
 {
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, id);
-    return inquiry && inquiry->probe_failed && count_voices(inquiry, ALIVE) == 0;
+    return inquiry && inquiry->probe_failed && count_votes(inquiry, ALIVE) == 0;
 }
 
 /* Ignores observers that were removed after they responded, because they may have been
@@ -299,15 +299,15 @@ static bool is_gone(struct hm_failure_decision *decision,
     size_t d = 0;
     size_t gone = 0;
     size_t requested = 0; /* observers that were asked, and are still members */
-    HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
+    HM_EACH(inquiry->votes, inquiry->vote_count, vote) {
         struct hm_peer known;
-        requested += decision->config.member(decision->config.context, &voice->peer.id, &known);
-        if (voice->response == SILENT || !counts_as_observer(decision, &voice->peer.id) ||
-            (voice->response == QUERIED && is_suspected(decision, &voice->peer.id))) {
+        requested += decision->config.member(decision->config.context, &vote->peer.id, &known);
+        if (vote->response == SILENT || !counts_as_observer(decision, &vote->peer.id) ||
+            (vote->response == QUERIED && is_suspected(decision, &vote->peer.id))) {
             continue;
         }
         d++;
-        gone += voice->response == GONE;
+        gone += vote->response == GONE;
     }
     /* Where many were asked and few answer, those few must still be more than two. */
     size_t least = requested < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
@@ -358,9 +358,9 @@ static void refresh_reports(struct hm_failure_decision *decision,
                             const struct hm_failure_decision_inquiry *inquiry)
 {
     const struct hm_id none = {{0}};
-    HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
-        if (voice->response != ALIVE) {
-            send_suspect(decision, &voice->peer, inquiry, &none, false);
+    HM_EACH(inquiry->votes, inquiry->vote_count, vote) {
+        if (vote->response != ALIVE) {
+            send_suspect(decision, &vote->peer, inquiry, &none, false);
         }
     }
 }
@@ -395,7 +395,7 @@ static bool may_report(struct hm_failure_decision *decision, const struct hm_id 
     struct hm_peer peers[VOICES_MAX];
     const struct hm_failure_decision_config *config = &decision->config;
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, target);
-    if (inquiry && voice_of(inquiry, from)) {
+    if (inquiry && find_vote(inquiry, from)) {
         return true;
     }
     size_t count =
@@ -411,23 +411,23 @@ static void handle_suspect(struct hm_failure_decision *decision, hm_ms now,
         open_inquiry(decision, now, &suspect->target, suspect->incarnation, &suspect->by);
         return;
     }
-    struct hm_failure_decision_voice *voice = voice_of(inquiry, &from->id);
+    struct hm_failure_decision_vote *vote = find_vote(inquiry, &from->id);
     if (suspect->incarnation > inquiry->incarnation) {
         inquiry->incarnation = suspect->incarnation;
     }
     inquiry->probe_failed = true;
-    if (voice) {
-        voice->response = voice->response == GONE ? GONE : PROBING;
-        voice->at = now; /* the observer itself is alive */
+    if (vote) {
+        vote->response = vote->response == GONE ? GONE : PROBING;
+        vote->at = now; /* the observer itself is alive */
     }
     if (!suspect->suspected || inquiry->relayed >= RELAYED_MAX) {
         return;
     }
     inquiry->relayed++;
-    for (uint8_t i = 0; i < inquiry->voice_count; i++) {
-        if (!hm_id_equal(&inquiry->voices[i].peer.id, &suspect->by) &&
-            inquiry->voices[i].response != GONE) {
-            send_suspect(decision, &inquiry->voices[i].peer, inquiry, &suspect->by, true);
+    for (uint8_t i = 0; i < inquiry->vote_count; i++) {
+        if (!hm_id_equal(&inquiry->votes[i].peer.id, &suspect->by) &&
+            inquiry->votes[i].response != GONE) {
+            send_suspect(decision, &inquiry->votes[i].peer, inquiry, &suspect->by, true);
         }
     }
 }
@@ -444,12 +444,12 @@ static void handle_report(struct hm_failure_decision *decision, hm_ms now,
     }
     /* A substitute may have taken this observer's slot. */
     query_observer(decision, now, inquiry, from, &from->id);
-    struct hm_failure_decision_voice *voice = voice_of(inquiry, &from->id);
-    if (!voice) {
+    struct hm_failure_decision_vote *vote = find_vote(inquiry, &from->id);
+    if (!vote) {
         return;
     }
-    voice->response = report->gone ? GONE : ALIVE;
-    voice->at = now;
+    vote->response = report->gone ? GONE : ALIVE;
+    vote->at = now;
     if (report->gone && report->incarnation > inquiry->incarnation) {
         inquiry->incarnation = report->incarnation;
     }
@@ -459,15 +459,15 @@ static void handle_report(struct hm_failure_decision *decision, hm_ms now,
     if (!report->gone && !inquiry->decided) {
         end_grace(inquiry, HM_FAILURE_GRACE_UNUSED); /* the next pause gets a full period */
     }
-    if (count_voices(inquiry, GONE) + count_voices(inquiry, QUERIED) +
-            count_voices(inquiry, PROBING) ==
+    if (count_votes(inquiry, GONE) + count_votes(inquiry, QUERIED) +
+            count_votes(inquiry, PROBING) ==
         0) {
         close_inquiry(decision, inquiry);
     }
 }
 
 /* The invariants, asserted after every input. */
-static void check_inquiries(const struct hm_failure_decision *decision, hm_ms now)
+static void assert_inquiry_invariants(const struct hm_failure_decision *decision, hm_ms now)
 {
     bool has_batch = decision->decided_at != HM_NEVER || decision->settled_at != HM_NEVER;
     HM_ASSERT(decision->by_id.used == decision->count);
@@ -476,7 +476,7 @@ static void check_inquiries(const struct hm_failure_decision *decision, hm_ms no
         const struct hm_failure_decision_inquiry *inquiry =
             &decision->inquiries[hm_check_at(decision->count, now, i)];
         HM_ASSERT(find_inquiry(decision, &inquiry->target.id) == inquiry);
-        HM_ASSERT(inquiry->voice_count <= VOICES_MAX);
+        HM_ASSERT(inquiry->vote_count <= VOICES_MAX);
         HM_ASSERT(inquiry->relayed <= RELAYED_MAX);
         HM_ASSERT(!inquiry->decided || has_batch); /* every decision has a batch scheduled */
     }
@@ -497,7 +497,7 @@ void hm_failure_decision_input(struct hm_failure_decision *decision, hm_ms now,
     } else if (message->kind == HM_MSG_report) {
         handle_report(decision, now, &known, &message->report);
     }
-    check_inquiries(decision, now);
+    assert_inquiry_invariants(decision, now);
 }
 
 /* ---- time ---- */
@@ -506,39 +506,40 @@ void hm_failure_decision_input(struct hm_failure_decision *decision, hm_ms now,
  * may have stopped monitoring the target, which it does not announce. */
 static void requery_observer(struct hm_failure_decision *decision, hm_ms now,
                              struct hm_failure_decision_inquiry *inquiry,
-                             struct hm_failure_decision_voice *voice)
+                             struct hm_failure_decision_vote *vote)
 {
     struct hm_id none = {{0}};
-    voice->response = QUERIED;
-    voice->at = now;
-    send_suspect(decision, &voice->peer, inquiry, &none, false);
+    vote->response = QUERIED;
+    vote->at = now;
+    send_suspect(decision, &vote->peer, inquiry, &none, false);
 }
 
 /* Opens inquiries about unresponsive observers: after CONFIRM_MS if the target was suspected, and
  * after ANSWER_MS in any case. An observer sends nothing when its suspicion clears, so it is not
  * considered unresponsive once another observer has found the target alive. */
-static void review_voices(struct hm_failure_decision *decision, hm_ms now, size_t at)
+static void review_votes(struct hm_failure_decision *decision, hm_ms now, size_t at)
 {
-    uint8_t count = decision->inquiries[at].voice_count;
+    uint8_t count = decision->inquiries[at].vote_count;
     bool probe_failed = decision->inquiries[at].probe_failed;
-    bool disputed = count_voices(&decision->inquiries[at], GONE) > 0;
-    bool found = !disputed && count_voices(&decision->inquiries[at], ALIVE) > 0;
+    bool disputed = count_votes(&decision->inquiries[at], GONE) > 0;
+    bool found = !disputed && count_votes(&decision->inquiries[at], ALIVE) > 0;
     struct hm_id none = {{0}};
     for (uint8_t i = 0; i < count; i++) {
-        struct hm_failure_decision_voice *voice = &decision->inquiries[at].voices[i];
-        if (disputed && voice->response == ALIVE && now >= voice->at + VOICE_MS) {
-            requery_observer(decision, now, &decision->inquiries[at], voice);
+        struct hm_failure_decision_vote *vote = &decision->inquiries[at].votes[i];
+        if (disputed && vote->response == ALIVE && now >= vote->at + VOICE_MS) {
+            requery_observer(decision, now, &decision->inquiries[at], vote);
             continue;
         }
-        hm_ms limit = voice->response == GONE ? VOICE_MS : ANSWER_MS;
-        bool silent = voice->response != ALIVE && now >= voice->at + limit;
-        bool wordless = probe_failed && voice->response == QUERIED && now >= voice->at + CONFIRM_MS;
-        bool satisfied = found && voice->response == PROBING;
-        if (voice->response == SILENT || satisfied || (!silent && !wordless)) {
+        hm_ms limit = vote->response == GONE ? VOICE_MS : ANSWER_MS;
+        bool silent = vote->response != ALIVE && now >= vote->at + limit;
+        bool is_unresponsive =
+            probe_failed && vote->response == QUERIED && now >= vote->at + CONFIRM_MS;
+        bool satisfied = found && vote->response == PROBING;
+        if (vote->response == SILENT || satisfied || (!silent && !is_unresponsive)) {
             continue;
         }
-        voice->response = silent ? SILENT : QUERIED;
-        struct hm_id id = voice->peer.id;
+        vote->response = silent ? SILENT : QUERIED;
+        struct hm_id id = vote->peer.id;
         if (!find_inquiry(decision, &id)) {
             open_inquiry(decision, now, &id, 0, &none); /* may reallocate `inquiries` */
         }
@@ -548,7 +549,7 @@ static void review_voices(struct hm_failure_decision *decision, hm_ms now, size_
 static void review_inquiry(struct hm_failure_decision *decision, hm_ms now, size_t at)
 {
     struct hm_id none = {{0}};
-    review_voices(decision, now, at);
+    review_votes(decision, now, at);
     struct hm_failure_decision_inquiry *inquiry = &decision->inquiries[at];
     if (now >= inquiry->round_at) {
         inquiry->round_at = now + ANSWER_MS;
@@ -560,8 +561,8 @@ static void review_inquiry(struct hm_failure_decision *decision, hm_ms now, size
     }
     query_observers(decision, now, inquiry, &none);
     decide_inquiry(decision, now, inquiry);
-    bool found = inquiry->rounds > 0 && count_voices(inquiry, ALIVE) > 0;
-    if (count_voices(inquiry, GONE) == 0 && (found || inquiry->rounds >= ROUNDS_MAX)) {
+    bool found = inquiry->rounds > 0 && count_votes(inquiry, ALIVE) > 0;
+    if (count_votes(inquiry, GONE) == 0 && (found || inquiry->rounds >= ROUNDS_MAX)) {
         close_inquiry(decision, inquiry);
     }
 }
@@ -582,14 +583,14 @@ void hm_failure_decision_tick(struct hm_failure_decision *decision, hm_ms now)
         decision->tick_at = hm_min(next, decision->tick_at);
     }
     decision->tick_at = hm_max(decision->tick_at, now + TICK_INTERVAL_MS);
-    check_inquiries(decision, now);
+    assert_inquiry_invariants(decision, now);
 }
 
 /* Returns true if the target was suspected in this round and has not been found alive. */
 static bool is_new_suspicion(const struct hm_failure_decision_inquiry *inquiry)
 {
     return inquiry->probe_failed && !inquiry->decided && inquiry->rounds == 0 &&
-           count_voices(inquiry, ALIVE) == 0;
+           count_votes(inquiry, ALIVE) == 0;
 }
 
 /* Returns true if a decision is likely. Other decisions wait while a member is between the
@@ -597,9 +598,9 @@ static bool is_new_suspicion(const struct hm_failure_decision_inquiry *inquiry)
  * suspects all its subjects. */
 static bool is_between_watermarks(const struct hm_failure_decision_inquiry *inquiry)
 {
-    size_t least = inquiry->voice_count < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
+    size_t least = inquiry->vote_count < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
     return is_new_suspicion(inquiry) &&
-           count_voices(inquiry, PROBING) + count_voices(inquiry, GONE) >= least;
+           count_votes(inquiry, PROBING) + count_votes(inquiry, GONE) >= least;
 }
 
 /* Returns true if the pending decisions should wait for more. In a mass failure, the first
@@ -625,7 +626,7 @@ static bool is_unsettled(const struct hm_failure_decision *decision)
 {
     return HM_FIND(decision->inquiries, decision->count, inquiry,
                    inquiry->disputed && !inquiry->decided && inquiry->rounds <= UNSETTLED_ROUNDS &&
-                       count_voices(inquiry, GONE) > 0) != NULL;
+                       count_votes(inquiry, GONE) > 0) != NULL;
 }
 
 /* Returns true if some inquiries are undecided, and the leader has no sign that any other node is
@@ -637,10 +638,10 @@ static bool may_be_isolated(const struct hm_failure_decision *decision)
     bool has_undecided = false;
     HM_EACH(decision->inquiries, decision->count, inquiry) {
         has_undecided = has_undecided || !inquiry->decided;
-        HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
-            bool is_own = hm_id_equal(&voice->peer.id, &decision->config.self);
-            bool has_responded = voice->response != QUERIED && voice->response != SILENT;
-            if (voice->response == ALIVE || (has_responded && !is_own)) {
+        HM_EACH(inquiry->votes, inquiry->vote_count, vote) {
+            bool is_own = hm_id_equal(&vote->peer.id, &decision->config.self);
+            bool has_responded = vote->response != QUERIED && vote->response != SILENT;
+            if (vote->response == ALIVE || (has_responded && !is_own)) {
                 return false;
             }
         }
@@ -651,7 +652,7 @@ static bool may_be_isolated(const struct hm_failure_decision *decision)
 /* Returns when the next batch of decisions is due. */
 static hm_ms removal_due(const struct hm_failure_decision *decision)
 {
-    hm_ms apart = decision->reported_at ? decision->reported_at + APART_MS : 0;
+    hm_ms earliest_report_at = decision->reported_at ? decision->reported_at + APART_MS : 0;
     hm_ms at = HM_NEVER;
     if (decision->decided_at != HM_NEVER) {
         hm_ms wait_ms = may_be_isolated(decision) ? UNSETTLED_MS
@@ -663,7 +664,7 @@ static hm_ms removal_due(const struct hm_failure_decision *decision)
         hm_ms settled = decision->settled_at + (is_unsettled(decision) ? UNSETTLED_MS : 0);
         at = hm_min(settled, at);
     }
-    return hm_max(at, apart);
+    return hm_max(at, earliest_report_at);
 }
 
 size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
@@ -698,7 +699,7 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
     }
     /* The batch after a full batch is not delayed. */
     decision->reported_at = count && count < max_count ? now : decision->reported_at;
-    check_inquiries(decision, now);
+    assert_inquiry_invariants(decision, now);
     return count;
 }
 

@@ -40,7 +40,7 @@ struct hm_failure_decision_config {
 };
 
 /* An observer that was asked to probe, and its latest response. */
-struct hm_failure_decision_voice {
+struct hm_failure_decision_vote {
     struct hm_peer peer;
     struct hm_id family;
     bool has_family;
@@ -58,8 +58,8 @@ enum hm_failure_grace {
 struct hm_failure_decision_inquiry {
     struct hm_peer target;
     uint64_t incarnation; /* highest reported incarnation of the target */
-    struct hm_failure_decision_voice *voices;
-    uint8_t voice_count;
+    struct hm_failure_decision_vote *votes;
+    uint8_t vote_count;
     uint8_t rounds;    /* completed rounds of waiting for responses */
     uint8_t relayed;   /* number of suspicions forwarded to the observers */
     bool controls;     /* the control nodes are also probing */

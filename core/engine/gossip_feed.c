@@ -66,7 +66,7 @@ void hm_feed_fini(struct hm_feed *feed)
 
 static void forget_tries(struct hm_feed *feed)
 {
-    feed->rounds_in_vain = 0;
+    feed->rounds_without_progress = 0;
     for (size_t i = 0; i <= feed->count; i++) {
         feed->links[i].tried = false;
         feed->links[i].behind = false;
@@ -289,7 +289,7 @@ static void forward_event(struct hm_feed *feed, hm_ms now, struct hm_feed_positi
 }
 
 /* Drops a buffered out-of-order event that has since been delivered by another path. */
-static void drop_early(struct hm_feed *feed, uint64_t position)
+static void drop_out_of_order_event(struct hm_feed *feed, uint64_t position)
 {
     struct hm_feed_held *early = feed->early ? &feed->early[position % EARLY_MAX] : NULL;
     if (early && early->bytes.data && early->position == position) {
@@ -316,7 +316,7 @@ static void deliver_next(struct hm_feed *feed, hm_ms now, const struct hm_event 
         feed->history = raised ? raised->history : (struct hm_id){0};
     }
     feed->cursor = cursor;
-    drop_early(feed, cursor.position);
+    drop_out_of_order_event(feed, cursor.position);
     while (feed->held_bytes > feed->config.ring_bytes && feed->first_held < cursor.position) {
         drop_oldest(feed);
     }
@@ -385,9 +385,9 @@ static void retry_links(struct hm_feed *feed, hm_ms now)
             return;
         }
     }
-    uint32_t rounds = feed->rounds_in_vain;
+    uint32_t rounds = feed->rounds_without_progress;
     forget_tries(feed);
-    feed->rounds_in_vain = rounds + 1;
+    feed->rounds_without_progress = rounds + 1;
     feed->pull_at = now + PULL_TIMEOUT_MS;
 }
 
@@ -426,7 +426,7 @@ static bool pull_is_answered(struct hm_feed *feed, const struct hm_peer *by)
 
 /* Announces this node's position to the lagging links that requested announcements. If `all`,
  * includes the links that receive pushes. */
-static void send_news(struct hm_feed *feed, bool all)
+static void announce_position(struct hm_feed *feed, bool all)
 {
     struct hm_message message =
         HM_MSG(feed_news, .feed = feed->config.feed, .cursor = feed->cursor);
@@ -443,7 +443,7 @@ static void send_news(struct hm_feed *feed, bool all)
 void hm_feed_tick(struct hm_feed *feed, hm_ms now)
 {
     if (now >= feed->announce_at) {
-        send_news(feed, false);
+        announce_position(feed, false);
     }
     if (now >= feed->pull_until) {
         struct hm_feed_link *link = hm_feed_link_of(feed, &feed->puller);
@@ -579,8 +579,8 @@ static void deliver_buffered(struct hm_feed *feed, hm_ms now)
 }
 
 /* Buffers an out-of-order event. Returns false if the event is already buffered. */
-static bool keep_early(struct hm_feed *feed, const struct hm_event *event,
-                       struct hm_feed_position cursor)
+static bool buffer_out_of_order_event(struct hm_feed *feed, const struct hm_event *event,
+                                      struct hm_feed_position cursor)
 {
     if (!feed->early) {
         feed->early = hm_alloc(EARLY_MAX, sizeof *feed->early);
@@ -633,7 +633,7 @@ static enum hm_status handle_push(struct hm_feed *feed, hm_ms now, const struct 
             return HM_STALE;
         }
         plan_pull(feed, now + PULL_DELAY_MS);
-        if (!keep_early(feed, event, cursor)) {
+        if (!buffer_out_of_order_event(feed, event, cursor)) {
             hm_feed_link_repeated(feed, now, link);
         }
         return HM_OK;
@@ -682,7 +682,7 @@ static enum hm_status handle_range(struct hm_feed *feed, hm_ms now, const struct
     if (is_behind(feed)) {
         plan_pull(feed, now);
     } else if (feed->cursor.position > before && !forward) {
-        send_news(feed, true);
+        announce_position(feed, true);
     }
     return feed->cursor.position > before ? HM_OK : HM_STALE;
 }
@@ -708,7 +708,7 @@ static enum hm_status handle_quiet(struct hm_feed *feed, const struct hm_peer *f
     return link ? HM_OK : HM_STALE;
 }
 
-static bool is_for(const struct hm_feed *feed, const struct hm_message *message)
+static bool is_message_for_feed(const struct hm_feed *feed, const struct hm_message *message)
 {
     switch (message->kind) {
     case HM_MSG_feed_event:
@@ -731,7 +731,7 @@ static bool is_for(const struct hm_feed *feed, const struct hm_message *message)
 static enum hm_status handle_message(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
                                      const struct hm_message *message)
 {
-    if (!is_for(feed, message)) {
+    if (!is_message_for_feed(feed, message)) {
         return HM_BAD_ARGUMENT;
     }
     if (!feed->started) {
@@ -756,7 +756,7 @@ static enum hm_status handle_message(struct hm_feed *feed, hm_ms now, const stru
     case HM_MSG_feed_news:
         hm_feed_note_peer_position(feed, now, from, message->feed_news.cursor);
         if (now + ANNOUNCE_EARLY_MS >= feed->announce_at) {
-            send_news(feed, false);
+            announce_position(feed, false);
         }
         return HM_OK;
     default:

@@ -69,8 +69,8 @@ struct hm_feed {
     uint32_t held_capacity; /* capacity of `held`; grows up to config.ring_events */
     uint32_t early_count;
     bool started;
-    bool gave_up;            /* HM_FEED_BEHIND has been notified */
-    uint32_t rounds_in_vain; /* consecutive rounds of pulls that made no progress */
+    bool gave_up;                     /* HM_FEED_BEHIND has been notified */
+    uint32_t rounds_without_progress; /* consecutive rounds of pulls that made no progress */
     struct hm_random random;
     struct hm_outbox outbox;
     struct hm_arena arena;

@@ -58,13 +58,13 @@ struct hm_peer hm_feed_peer_of(const struct hm_feed *feed, const struct hm_feed_
 void hm_feed_check_links(const struct hm_feed *feed)
 {
     unsigned first = 0;
-    unsigned tellers = 0;
+    unsigned announcer_count = 0;
     HM_EACH(feed->links, feed->count, link) {
         HM_ASSERT(!link->first || link->theirs == HM_FEED_PUSHES);
         first += link->first;
-        tellers += link->theirs == HM_FEED_ANNOUNCES;
+        announcer_count += link->theirs == HM_FEED_ANNOUNCES;
     }
-    HM_ASSERT(first <= 1 && tellers <= 1);
+    HM_ASSERT(first <= 1 && announcer_count <= 1);
     HM_ASSERT(!feed->links[feed->count].first);
 }
 
@@ -110,7 +110,7 @@ static void choose_announcer(struct hm_feed *feed, hm_ms now)
 }
 
 /* Makes this link the eager link. The previous eager link is muted on its next duplicate. */
-static void make_first(struct hm_feed *feed, struct hm_feed_link *link)
+static void make_link_eager(struct hm_feed *feed, struct hm_feed_link *link)
 {
     struct hm_feed_link *before = first_link(feed);
     if (hm_feed_is_unknown_peer(feed, link)) {
@@ -136,7 +136,7 @@ void hm_feed_link_repeated(struct hm_feed *feed, hm_ms now, struct hm_feed_link 
     } else if (first_link(feed)) {
         set_voice(feed, now, link, has_announcer(feed) ? HM_FEED_SILENT : HM_FEED_ANNOUNCES);
     } else {
-        make_first(feed, link);
+        make_link_eager(feed, link);
     }
 }
 
@@ -147,6 +147,6 @@ void hm_feed_link_delivered(struct hm_feed *feed, hm_ms now, struct hm_feed_link
     } else if (link->theirs != HM_FEED_PUSHES && first_link(feed)) {
         hm_feed_link_repeated(feed, now, link); /* the eager link also pushes this event */
     } else {
-        make_first(feed, link);
+        make_link_eager(feed, link);
     }
 }

@@ -28,7 +28,7 @@ struct journal_log *journal_log_of(struct hm_journal *journal, uint32_t log)
     return added;
 }
 
-static void cut_runs(struct journal_log *log, uint64_t first_index)
+static void truncate_runs(struct journal_log *log, uint64_t first_index)
 {
     while (log->run_count && log->runs[log->run_count - 1].first_index >= first_index) {
         log->run_count--;
@@ -39,7 +39,7 @@ static void cut_runs(struct journal_log *log, uint64_t first_index)
 
 void journal_run(struct journal_log *log, uint64_t first_index, uint64_t term)
 {
-    cut_runs(log, first_index);
+    truncate_runs(log, first_index);
     if (log->run_count == 0 || log->runs[log->run_count - 1].term != term) {
         HM_APPEND(log->runs, log->run_count) = (struct journal_run){first_index, term};
     }
@@ -149,7 +149,7 @@ void hm_journal_free(struct hm_journal *journal)
     hm_free(journal->pending);
     hm_free(journal->segments);
     hm_free(journal->logs);
-    hm_free(journal->upkeep_ops);
+    hm_free(journal->maintenance_ops);
     HM_FREE_ALL(journal->sides, journal->side_count, side, hm_buf_fini(&side->content));
     hm_buf_fini(&journal->record);
     hm_buf_fini(&journal->snapshot);
@@ -166,7 +166,7 @@ static void pad_record(struct hm_buf *buf, size_t size)
     memset(hm_buf_extend(buf, missing), 0, missing);
 }
 
-static void poke_u32(struct hm_buf *buf, size_t offset, uint32_t value)
+static void overwrite_u32(struct hm_buf *buf, size_t offset, uint32_t value)
 {
     for (size_t i = 0; i < 4; i++) {
         buf->data[offset + i] = (uint8_t)(value >> (8 * i));
@@ -183,9 +183,9 @@ static void encode_snapshot_file(const struct hm_journal *journal, struct hm_byt
     hm_buf_append(out, journal->config.owner.bytes, sizeof journal->config.owner.bytes);
     pad_record(out, JOURNAL_HEADER_BYTES);
     hm_buf_append(out, message.data, message.size);
-    poke_u32(out, JOURNAL_LENGTH_AT, (uint32_t)message.size);
-    poke_u32(out, JOURNAL_LENGTH_AT + 4, (uint32_t)((uint64_t)message.size >> 32));
-    poke_u32(out, 0, hm_crc32c(0, (struct hm_bytes){out->data + 4, out->size - 4}));
+    overwrite_u32(out, JOURNAL_LENGTH_AT, (uint32_t)message.size);
+    overwrite_u32(out, JOURNAL_LENGTH_AT + 4, (uint32_t)((uint64_t)message.size >> 32));
+    overwrite_u32(out, 0, hm_crc32c(0, (struct hm_bytes){out->data + 4, out->size - 4}));
 }
 
 static void encode_mark(struct hm_buf *out, uint32_t log, uint64_t last_index, uint64_t last_term)
@@ -219,9 +219,10 @@ struct journal_pending *journal_queue_mark(struct hm_journal *journal, uint32_t 
 }
 
 /* Drops a log's queued background snapshots, except a snapshot that is being written. */
-static void drop_sides(struct hm_journal *journal, uint32_t log)
+static void drop_background_snapshots(struct hm_journal *journal, uint32_t log)
 {
-    for (size_t i = journal->side_count; i > (journal->upkeep == JOURNAL_SNAPSHOT ? 1 : 0); i--) {
+    for (size_t i = journal->side_count; i > (journal->maintenance == JOURNAL_SNAPSHOT ? 1 : 0);
+         i--) {
         if (journal->sides[i - 1].log == log) {
             hm_buf_fini(&journal->sides[i - 1].content);
             HM_REMOVE(journal->sides, journal->side_count, i - 1, 1);
@@ -233,7 +234,7 @@ static void add_side(struct hm_journal *journal, const struct hm_message *persis
                      struct hm_bytes encoded)
 {
     const struct hm_log_snapshot *snapshot = &persist->log_snapshot;
-    drop_sides(journal, snapshot->log);
+    drop_background_snapshots(journal, snapshot->log);
     struct journal_side *side = &HM_APPEND(journal->sides, journal->side_count);
     *side = (struct journal_side){
         .log = snapshot->log, .last_index = snapshot->last_index, .last_term = snapshot->last_term};
@@ -245,7 +246,7 @@ static void write_snapshot(struct hm_journal *journal, const struct hm_message *
                            struct hm_bytes encoded, bool keeps)
 {
     const struct hm_log_snapshot *snapshot = &persist->log_snapshot;
-    drop_sides(journal, snapshot->log);
+    drop_background_snapshots(journal, snapshot->log);
     struct journal_pending *mark = journal_queue_mark(journal, snapshot->log, snapshot->last_index,
                                                       snapshot->last_term, !keeps);
     encode_snapshot_file(journal, encoded, &mark->snapshot);
@@ -257,7 +258,7 @@ static void write_append(struct hm_journal *journal, const struct hm_message *pe
     const struct hm_log_append *append = &persist->log_append;
     struct journal_log *log = journal_log_of(journal, append->log);
     HM_ASSERT(append->first_index > 0);
-    cut_runs(log, append->first_index);
+    truncate_runs(log, append->first_index);
     for (uint32_t i = 0; i < append->entries_count; i++) {
         journal_run(log, append->first_index + i, append->entries[i].term);
     }
@@ -278,7 +279,7 @@ static void write_hard_state(struct hm_journal *journal, const struct hm_message
 static void write_forget(struct hm_journal *journal, const struct hm_message *persist)
 {
     uint32_t log = persist->log_forget.log;
-    drop_sides(journal, log);
+    drop_background_snapshots(journal, log);
     hm_message_encode(&queue_message(journal, log, HM_MSG_log_forget)->message, persist);
 }
 
@@ -351,7 +352,8 @@ void hm_journal_write_encoded(struct hm_journal *journal, struct hm_bytes persis
 
 /* ---- batches ---- */
 
-static struct hm_disk_op op_on(enum hm_disk_op_kind kind, uint64_t segment, uint64_t bytes)
+static struct hm_disk_op make_segment_op(enum hm_disk_op_kind kind, uint64_t segment,
+                                         uint64_t bytes)
 {
     struct hm_disk_op op = {.kind = kind, .size = bytes};
     journal_segment_name(op.file, segment);
@@ -363,7 +365,7 @@ static struct hm_disk_op *add_op(struct hm_journal *journal, enum hm_disk_op_kin
 {
     HM_ASSERT(journal->op_count < JOURNAL_OPS_MAX);
     struct hm_disk_op *op = &journal->ops[journal->op_count++];
-    *op = op_on(kind, segment, 0);
+    *op = make_segment_op(kind, segment, 0);
     return op;
 }
 
@@ -465,10 +467,10 @@ static bool needs_segment(struct hm_journal *journal)
 }
 
 /* Returns true if the next batch needs a file that the background batch is using. */
-static bool waits_for_upkeep(struct hm_journal *journal)
+static bool waits_for_maintenance(struct hm_journal *journal)
 {
     const struct journal_pending *first = &journal->pending[0];
-    switch (journal->upkeep) {
+    switch (journal->maintenance) {
     case JOURNAL_ALLOCATE:
     case JOURNAL_REUSE:
         return needs_segment(journal);
@@ -519,7 +521,7 @@ static void mark_end(struct hm_journal *journal, const struct journal_segment *s
     }
 }
 
-static void form_record(struct hm_journal *journal)
+static void prepare_record(struct hm_journal *journal)
 {
     HM_LOCAL(hm_buf, repeated);
     size_t first = journal->pending[0].message.size;
@@ -540,11 +542,11 @@ static void form_record(struct hm_journal *journal)
     size_t body = record->size - at - JOURNAL_RECORD_BYTES;
     HM_ASSERT(body <= RECORD_BODY_MAX);
     pad_record(record, at + JOURNAL_RECORD_BYTES + JOURNAL_ALIGN((uint64_t)body));
-    poke_u32(record, at + 4, (uint32_t)body);
-    poke_u32(record, at + 8, (uint32_t)journal->sequence);
-    poke_u32(record, at + 12, (uint32_t)(journal->sequence++ >> 32));
+    overwrite_u32(record, at + 4, (uint32_t)body);
+    overwrite_u32(record, at + 8, (uint32_t)journal->sequence);
+    overwrite_u32(record, at + 12, (uint32_t)(journal->sequence++ >> 32));
     struct hm_bytes behind_crc = {record->data + at + 4, record->size - at - 4};
-    poke_u32(record, at, journal_record_crc(segment->salt, segment->number, behind_crc));
+    overwrite_u32(record, at, journal_record_crc(segment->salt, segment->number, behind_crc));
     size_t size = record->size;
     if (segment->salt & JOURNAL_REUSED) {
         mark_end(journal, segment);
@@ -574,43 +576,44 @@ static bool wants_spare(struct hm_journal *journal)
     return journal->offset > segment->bytes / 4 * quarters;
 }
 
-static struct hm_disk_op *room_for_upkeep(struct hm_journal *journal, size_t count)
+static struct hm_disk_op *room_for_maintenance(struct hm_journal *journal, size_t count)
 {
-    journal->upkeep_ops = hm_resize(journal->upkeep_ops, count, sizeof *journal->upkeep_ops);
-    journal->upkeep_count = count;
-    return journal->upkeep_ops;
+    journal->maintenance_ops =
+        hm_resize(journal->maintenance_ops, count, sizeof *journal->maintenance_ops);
+    journal->maintenance_count = count;
+    return journal->maintenance_ops;
 }
 
-static void form_removal(struct hm_journal *journal, size_t count)
+static void prepare_segment_removal(struct hm_journal *journal, size_t count)
 {
-    struct hm_disk_op *ops = room_for_upkeep(journal, count);
+    struct hm_disk_op *ops = room_for_maintenance(journal, count);
     for (size_t i = 0; i < count; i++) {
-        ops[i] = op_on(HM_DISK_REMOVE, journal->segments[i].number, 0);
+        ops[i] = make_segment_op(HM_DISK_REMOVE, journal->segments[i].number, 0);
     }
 }
 
-static void form_spare(struct hm_journal *journal)
+static void prepare_spare_segment(struct hm_journal *journal)
 {
-    struct hm_disk_op *ops = room_for_upkeep(journal, 2);
+    struct hm_disk_op *ops = room_for_maintenance(journal, 2);
     uint64_t number = last_segment(journal)->number + 1;
     journal->spare_bytes = journal->config.segment_bytes;
     /* Remove any leftover file first, as roll_segment does. */
-    ops[0] = op_on(HM_DISK_REMOVE, number, 0);
-    ops[1] = op_on(HM_DISK_ALLOCATE, number, journal->spare_bytes);
+    ops[0] = make_segment_op(HM_DISK_REMOVE, number, 0);
+    ops[1] = make_segment_op(HM_DISK_ALLOCATE, number, journal->spare_bytes);
 }
 
-static void form_reuse(struct hm_journal *journal)
+static void prepare_segment_reuse(struct hm_journal *journal)
 {
-    struct hm_disk_op *op = room_for_upkeep(journal, 1);
-    *op = op_on(HM_DISK_RENAME, journal->segments[0].number, 0);
+    struct hm_disk_op *op = room_for_maintenance(journal, 1);
+    *op = make_segment_op(HM_DISK_RENAME, journal->segments[0].number, 0);
     journal->spare_bytes = journal->segments[0].bytes;
     journal_segment_name(op->to, last_segment(journal)->number + 1);
 }
 
-static void form_snapshot(struct hm_journal *journal)
+static void prepare_snapshot_write(struct hm_journal *journal)
 {
     const struct journal_side *side = &journal->sides[0];
-    struct hm_disk_op *op = room_for_upkeep(journal, 1);
+    struct hm_disk_op *op = room_for_maintenance(journal, 1);
     *op = (struct hm_disk_op){.kind = HM_DISK_REPLACE, .bytes = hm_buf_view(&side->content)};
     journal_snapshot_name(op->file, side->log);
 }
@@ -618,7 +621,7 @@ static void form_snapshot(struct hm_journal *journal)
 /* Chooses the next maintenance task. Only durable records determine which segments are needed. A
  * record in flight may be the first of its segment; if it is lost, the earlier segments are
  * still needed and no later segment may exist. Reserve segments can be removed at any time. */
-static bool form_upkeep(struct hm_journal *journal)
+static bool plan_maintenance(struct hm_journal *journal)
 {
     bool settled = journal->flight == JOURNAL_IDLE;
     if (settled) {
@@ -626,30 +629,30 @@ static bool form_upkeep(struct hm_journal *journal)
     }
     size_t surplus = journal_count_surplus(journal);
     if (settled && journal_can_reuse(journal)) {
-        form_reuse(journal);
-        journal->upkeep = JOURNAL_REUSE;
+        prepare_segment_reuse(journal);
+        journal->maintenance = JOURNAL_REUSE;
     } else if (surplus) {
-        form_removal(journal, surplus);
-        journal->upkeep = JOURNAL_REMOVE;
+        prepare_segment_removal(journal, surplus);
+        journal->maintenance = JOURNAL_REMOVE;
     } else if (settled && wants_spare(journal)) {
-        form_spare(journal);
-        journal->upkeep = JOURNAL_ALLOCATE;
+        prepare_spare_segment(journal);
+        journal->maintenance = JOURNAL_ALLOCATE;
     } else if (journal->side_count) {
-        form_snapshot(journal);
-        journal->upkeep = JOURNAL_SNAPSHOT;
+        prepare_snapshot_write(journal);
+        journal->maintenance = JOURNAL_SNAPSHOT;
     }
-    return journal->upkeep != JOURNAL_NOTHING;
+    return journal->maintenance != JOURNAL_NOTHING;
 }
 
 /* Returns true if a newer snapshot of the same log is queued. */
-static bool is_overtaken(const struct hm_journal *journal)
+static bool is_snapshot_superseded(const struct hm_journal *journal)
 {
     return HM_FIND(journal->sides + 1, journal->side_count - 1, side,
                    side->log == journal->sides[0].log) != NULL;
 }
 
 /* Returns true if a queued message replaces or removes the snapshot of this log. */
-static bool is_void(const struct hm_journal *journal, uint32_t log)
+static bool is_snapshot_obsolete(const struct hm_journal *journal, uint32_t log)
 {
     return HM_FIND(journal->pending, journal->pending_count, pending,
                    pending->log == log && starts_batch(pending)) != NULL;
@@ -658,8 +661,8 @@ static bool is_void(const struct hm_journal *journal, uint32_t log)
 static void snapshot_done(struct hm_journal *journal, enum hm_status status)
 {
     struct journal_side side = journal->sides[0];
-    bool is_useless = is_void(journal, side.log);
-    if (status != HM_OK && !is_useless && !is_overtaken(journal)) {
+    bool is_useless = is_snapshot_obsolete(journal, side.log);
+    if (status != HM_OK && !is_useless && !is_snapshot_superseded(journal)) {
         return;
     }
     HM_REMOVE(journal->sides, journal->side_count, 0, 1);
@@ -673,11 +676,11 @@ static void snapshot_done(struct hm_journal *journal, enum hm_status status)
 }
 
 /* Returns whether something failed that has to be tried again. */
-static bool upkeep_done(struct hm_journal *journal, enum hm_status status)
+static bool maintenance_done(struct hm_journal *journal, enum hm_status status)
 {
-    enum journal_upkeep upkeep = journal->upkeep;
-    journal->upkeep = JOURNAL_NOTHING;
-    switch (upkeep) {
+    enum journal_maintenance maintenance = journal->maintenance;
+    journal->maintenance = JOURNAL_NOTHING;
+    switch (maintenance) {
     case JOURNAL_ALLOCATE:
         journal->spare = status == HM_OK;
         journal->spare_refused = status != HM_OK;
@@ -693,7 +696,7 @@ static bool upkeep_done(struct hm_journal *journal, enum hm_status status)
         return false;
     case JOURNAL_REMOVE:
         if (status == HM_OK) {
-            journal_drop_segments(journal, journal->upkeep_count);
+            journal_drop_segments(journal, journal->maintenance_count);
             journal->spare_refused = false; /* disk space was freed */
         }
         journal->no_reserve = status != HM_OK; /* the removal may be partial */
@@ -705,23 +708,24 @@ static bool upkeep_done(struct hm_journal *journal, enum hm_status status)
     case JOURNAL_NOTHING:
         break;
     }
-    HM_ASSERT(upkeep != JOURNAL_NOTHING);
+    HM_ASSERT(maintenance != JOURNAL_NOTHING);
     return false;
 }
 
 bool hm_journal_side_output(struct hm_journal *journal, struct hm_journal_batch *out)
 {
-    if (!journal->config.sides || journal->upkeep != JOURNAL_NOTHING || !form_upkeep(journal)) {
+    if (!journal->config.sides || journal->maintenance != JOURNAL_NOTHING ||
+        !plan_maintenance(journal)) {
         return false;
     }
-    *out = (struct hm_journal_batch){journal->upkeep_ops, journal->upkeep_count};
+    *out = (struct hm_journal_batch){journal->maintenance_ops, journal->maintenance_count};
     return true;
 }
 
 bool hm_journal_side_done(struct hm_journal *journal, enum hm_status status)
 {
-    HM_ASSERT(journal->config.sides && journal->upkeep != JOURNAL_NOTHING);
-    bool failed = upkeep_done(journal, status);
+    HM_ASSERT(journal->config.sides && journal->maintenance != JOURNAL_NOTHING);
+    bool failed = maintenance_done(journal, status);
     journal_check(journal);
     return failed;
 }
@@ -729,18 +733,19 @@ bool hm_journal_side_done(struct hm_journal *journal, enum hm_status status)
 /* ---- scheduling ---- */
 
 /* Without config.sides, maintenance batches alternate with record batches. */
-static bool upkeep_is_out(const struct hm_journal *journal)
+static bool is_maintenance_in_flight(const struct hm_journal *journal)
 {
-    return !journal->config.sides && journal->upkeep != JOURNAL_NOTHING;
+    return !journal->config.sides && journal->maintenance != JOURNAL_NOTHING;
 }
 
-static bool form_batch(struct hm_journal *journal)
+static bool prepare_batch(struct hm_journal *journal)
 {
-    if (!journal->config.sides && form_upkeep(journal)) {
+    if (!journal->config.sides && plan_maintenance(journal)) {
         return true;
     }
-    if (journal->flight == JOURNAL_IDLE && journal->pending_count && !waits_for_upkeep(journal)) {
-        form_record(journal);
+    if (journal->flight == JOURNAL_IDLE && journal->pending_count &&
+        !waits_for_maintenance(journal)) {
+        prepare_record(journal);
         journal->flight = JOURNAL_RECORDS;
     }
     return journal->flight == JOURNAL_RECORDS;
@@ -748,13 +753,13 @@ static bool form_batch(struct hm_journal *journal)
 
 bool hm_journal_output(struct hm_journal *journal, struct hm_journal_batch *out)
 {
-    if (journal->out || journal->failed || !form_batch(journal)) {
+    if (journal->out || journal->failed || !prepare_batch(journal)) {
         return false;
     }
-    HM_ASSERT(journal->flight == JOURNAL_RECORDS || upkeep_is_out(journal));
+    HM_ASSERT(journal->flight == JOURNAL_RECORDS || is_maintenance_in_flight(journal));
     journal->out = true;
-    *out = upkeep_is_out(journal)
-               ? (struct hm_journal_batch){journal->upkeep_ops, journal->upkeep_count}
+    *out = is_maintenance_in_flight(journal)
+               ? (struct hm_journal_batch){journal->maintenance_ops, journal->maintenance_count}
                : (struct hm_journal_batch){journal->ops, journal->op_count};
     return true;
 }
@@ -781,8 +786,8 @@ uint64_t hm_journal_done(struct hm_journal *journal, enum hm_status status)
 {
     HM_ASSERT(journal->out);
     journal->out = false;
-    if (upkeep_is_out(journal)) {
-        bool failed = upkeep_done(journal, status);
+    if (is_maintenance_in_flight(journal)) {
+        bool failed = maintenance_done(journal, status);
         /* If a record failed before, hm_journal_retry has to write it. */
         journal->failed = failed || journal->flight == JOURNAL_RECORDS;
     } else if (status != HM_OK) {

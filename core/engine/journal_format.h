@@ -87,7 +87,7 @@ enum journal_flight {
     JOURNAL_RECORDS, /* a record is being written, or writing it has failed */
 };
 
-enum journal_upkeep {
+enum journal_maintenance {
     JOURNAL_NOTHING,
     JOURNAL_ALLOCATE, /* the next segment is being preallocated */
     JOURNAL_REUSE,    /* the oldest reserve segment is being recycled */
@@ -131,10 +131,10 @@ struct hm_journal {
     struct journal_side *sides; /* at most one per log, plus sides[0] while it is being written */
     size_t side_count;
 
-    enum journal_upkeep upkeep; /* purpose of the background batch */
-    struct hm_disk_op *upkeep_ops;
+    enum journal_maintenance maintenance; /* purpose of the background batch */
+    struct hm_disk_op *maintenance_ops;
     /* Number of operations in that batch; for JOURNAL_REMOVE, also the number of segments. */
-    size_t upkeep_count;
+    size_t maintenance_count;
 
     struct hm_arena arena;
     struct hm_disk_op ops[JOURNAL_OPS_MAX];

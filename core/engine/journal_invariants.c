@@ -28,11 +28,11 @@ static void check_numbers(const struct hm_journal *journal)
     }
 }
 
-static void check_upkeep(const struct hm_journal *journal)
+static void check_maintenance(const struct hm_journal *journal)
 {
-    bool makes = journal->upkeep == JOURNAL_ALLOCATE || journal->upkeep == JOURNAL_REUSE;
+    bool makes = journal->maintenance == JOURNAL_ALLOCATE || journal->maintenance == JOURNAL_REUSE;
     HM_ASSERT(!makes || !journal->spare); /* one spare segment at a time */
-    HM_ASSERT(journal->upkeep != JOURNAL_SNAPSHOT || journal->side_count > 0);
+    HM_ASSERT(journal->maintenance != JOURNAL_SNAPSHOT || journal->side_count > 0);
     HM_ASSERT(journal->config.sides || journal->side_count == 0);
     HM_ASSERT(journal->reserve <= HM_JOURNAL_RESERVE_MAX);
 }
@@ -47,7 +47,7 @@ void journal_check(const struct hm_journal *journal)
 {
     check_segments(journal);
     check_numbers(journal);
-    check_upkeep(journal);
+    check_maintenance(journal);
     for (size_t i = 0; i < hm_check_count(journal->log_count); i++) {
         check_log(&journal->logs[hm_check_at(journal->log_count, journal->number, i)]);
     }

@@ -16,7 +16,7 @@
 #define RETRY_MS       1000u
 #define ANSWER_MS      1000u  /* how long an expired lease waits for the log's answer */
 #define BRAKE_MS       30000u /* additional wait after a mass expiry */
-/* Minimum inactivity before a keepalive overrides an adopted lease; see is_outweighed. */
+/* Minimum inactivity before a keepalive overrides an adopted lease; see is_overridden. */
 #define HEARSAY_MS         600000u
 #define LAPSED_MIN         3u
 #define LAPSED_TOGETHER_MS 10000u
@@ -389,8 +389,8 @@ static bool handle_keepalive(struct hm_lite_leases *leases, hm_ms now,
     bool moved = !hm_addr_same_ip(&lite.addr, &lease->lite.addr) ||
                  !hm_name_equal(&lite.name, &lease->lite.name) ||
                  lite.lease_ms != lease->lite.lease_ms;
-    bool news = hm_version_is_newer(&alive->version, &lease->version);
-    if (news || alive->call > lease->call) {
+    bool is_new = hm_version_is_newer(&alive->version, &lease->version);
+    if (is_new || alive->call > lease->call) {
         lease->expires_at = now + alive->lease_ms;
     }
     if (now >= entry->round_until) {
@@ -402,15 +402,15 @@ static bool handle_keepalive(struct hm_lite_leases *leases, hm_ms now,
     lease->withdrawn = false;
     lease->push_at = HM_NEVER;
     set_due(leases, lease->expires_at);
-    if (news) {
+    if (is_new) {
         hm_bytes_free(lease->config);
         lease->config = hm_bytes_copy(config);
         lease->version = alive->version;
     }
-    if (news || moved || entry->braked) {
+    if (is_new || moved || entry->braked) {
         submit_at(leases, lease, now);
     }
-    return news;
+    return is_new;
 }
 
 static void refuse_second(struct hm_lite_leases *leases, const struct hm_peer *second,
@@ -546,7 +546,7 @@ static enum hm_status check_signature(struct hm_lite_leases *leases, hm_ms now,
 /* The address and duration of an adopted lease come from another lease holder. A signed keepalive
  * overrides them once the old address has been inactive for the keepalive's lease duration and
  * at least HEARSAY_MS. The wait guards against a clone whose original has a longer interval. */
-static bool is_outweighed(const struct hm_lite_leases_entry *entry, hm_ms now,
+static bool is_overridden(const struct hm_lite_leases_entry *entry, hm_ms now,
                           const struct hm_keepalive *alive)
 {
     const struct hm_lease *lease = entry->lease;
@@ -571,7 +571,7 @@ enum hm_status hm_lite_leases_input(struct hm_lite_leases *leases, hm_ms now,
      * address. Other senders must wait for the lease to end, because any host can learn the id. */
     struct hm_addr at = address_of(leases, entry);
     bool is_elsewhere = !hm_addr_is_none(&at) && !hm_addr_same_ip(&at, &from->addr) &&
-                        !is_outweighed(entry, now, alive);
+                        !is_overridden(entry, now, alive);
     bool has_moved = is_elsewhere && has_challenge(leases, &from->id, &at, alive);
     char reason[128];
     if (problem) {
@@ -629,9 +629,9 @@ void hm_lite_leases_recorded(struct hm_lite_leases *leases, hm_ms now, const str
     if (lease && lease->is_unverified && !lease->call && !hm_version_is_end(&lease->version)) {
         free_lease(leases, entry); /* adopt it again from the verified record */
     } else if (lease && hm_id_equal(&lite->lease_holder, &leases->self)) {
-        bool news = hm_version_is_newer(version, &lease->committed);
+        bool is_new = hm_version_is_newer(version, &lease->committed);
         lease->committed = hm_version_newer(&lease->committed, version);
-        if (news && !hm_version_is_end(&lease->version)) {
+        if (is_new && !hm_version_is_end(&lease->version)) {
             notify_lease(leases, entry, HM_OK, (struct hm_bytes){0});
         }
     } else if (lease && !lease->submitted && lease->submit_at == HM_NEVER) {
@@ -681,8 +681,8 @@ void hm_lite_leases_gone(struct hm_lite_leases *leases, hm_ms now, const struct 
 /* Returns true if this node keeps the lease after another node pushed a newer version. If that node
  * is the new lease holder, the log will record it. If it failed before that, no other node would
  * expire the lease. */
-static bool stays_ours(const struct hm_lite_leases *leases,
-                       const struct hm_lite_leases_entry *entry)
+static bool retains_lease(const struct hm_lite_leases *leases,
+                          const struct hm_lite_leases_entry *entry)
 {
     return entry->recorded && !hm_version_is_end(&entry->lease->version) &&
            hm_lite_is_ours(leases, entry);
@@ -700,7 +700,7 @@ void hm_lite_leases_pushed(struct hm_lite_leases *leases, hm_ms now,
         /* The previous lease holder, unaware of this lease, pushed a removal. The client must send
          * a new version. */
         notify_lease(leases, entry, HM_STALE, (struct hm_bytes){0});
-    } else if (!lease->submitted && !stays_ours(leases, entry)) {
+    } else if (!lease->submitted && !retains_lease(leases, entry)) {
         free_lease(leases, entry);
         forget_if_unused(leases, entry);
     }
@@ -773,7 +773,7 @@ void hm_lite_leases_submitted(struct hm_lite_leases *leases, hm_ms now, const st
     case HM_EXISTS:
     case HM_DENIED:
     case HM_BAD_ARGUMENT:
-        if (status != HM_STALE && !lease->call && stays_ours(leases, entry)) {
+        if (status != HM_STALE && !lease->call && retains_lease(leases, entry)) {
             /* Retry, because adopting the lease again would reset its expiry. */
             submit_at(leases, lease, now + RETRY_MS);
         } else {

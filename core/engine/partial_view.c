@@ -104,10 +104,11 @@ static uint64_t ring_distance(const struct hm_partial_view *slice, uint32_t side
 static bool is_nearer(const struct hm_partial_view *slice, uint32_t side, const struct hm_id *id,
                       uint64_t hash, const struct hm_peer *other)
 {
-    uint64_t here = ring_distance(slice, side, hash);
+    uint64_t candidate_distance = ring_distance(slice, side, hash);
     uint64_t other_distance = ring_distance(slice, side, hm_ring_hash(&other->id));
-    return here != other_distance ? here < other_distance
-                                  : (hm_id_compare(id, &other->id) < 0) == (side % 2 == 0);
+    return candidate_distance != other_distance
+               ? candidate_distance < other_distance
+               : (hm_id_compare(id, &other->id) < 0) == (side % 2 == 0);
 }
 
 static uint64_t wanted_count(const struct hm_partial_view *slice)
@@ -190,8 +191,8 @@ static void check_side(const struct hm_partial_view *slice, uint32_t number)
 /* Asserted after every event and message. */
 static void check_slice(const struct hm_partial_view *slice)
 {
-    uint32_t stands = (uint32_t)HM_SUM(slice->sides, side_count(slice), one, one->known);
-    HM_ASSERT(slice->count <= stands); /* each peer is on at least one side */
+    uint32_t known_count = (uint32_t)HM_SUM(slice->sides, side_count(slice), one, one->known);
+    HM_ASSERT(slice->count <= known_count); /* each peer is on at least one side */
     HM_ASSERT(slice->reported_count <= REPLIES_MAX);
     HM_ASSERT(hm_partial_view_is_complete(slice) == (slice->request_at == HM_NEVER));
     for (size_t i = 0; i < hm_check_count(side_count(slice)); i++) {

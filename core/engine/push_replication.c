@@ -27,7 +27,8 @@ void hm_push_fini(struct hm_pusher *push)
     *push = (struct hm_pusher){0};
 }
 
-static bool has_it(const struct hm_pusher *push, const struct hm_push_target *target)
+static bool has_acked_current_version(const struct hm_pusher *push,
+                                      const struct hm_push_target *target)
 {
     return !hm_version_is_newer(&push->version, &target->acked);
 }
@@ -52,7 +53,7 @@ static void send_to(struct hm_pusher *push, const struct hm_peer *peer)
 /* Pushes to a selected consumer if a push is due. */
 static void try_target(struct hm_pusher *push, hm_ms now, struct hm_push_target *target)
 {
-    if (has_it(push, target)) {
+    if (has_acked_current_version(push, target)) {
         target->retry_at = HM_NEVER;
     } else if (now >= target->retry_at) {
         hm_ms wait = RETRY_MS << hm_min(target->tries, 5);
@@ -68,7 +69,8 @@ static void try_target(struct hm_pusher *push, hm_ms now, struct hm_push_target 
  * unresponsive. */
 static bool counts_toward_fanout(const struct hm_pusher *push, const struct hm_push_target *target)
 {
-    return !is_self(target) && (has_it(push, target) || target->tries <= TRIES_TO_WIDEN);
+    return !is_self(target) &&
+           (has_acked_current_version(push, target) || target->tries <= TRIES_TO_WIDEN);
 }
 
 /* Selects more consumers of a role (a single bit) until config.fanout of them are responsive.

@@ -39,7 +39,7 @@ struct hm_raft_config {
     uint64_t queue_bytes_max;   /* [16 MiB] total size of proposed, uncommitted entries */
     uint32_t trailing_entries;  /* [2048] applied entries kept in memory for followers that lag */
     /* [0] Limit on committed entries accepted into memory while the disk has failed. Must be 0
-     * if hm_raft_hand_on is used, because the state could be ahead of the writes. */
+     * if hm_raft_export_log is used, because the state could be ahead of the writes. */
     uint32_t unwritten_bytes_max;
     /* Makes elections after a restart tolerate several rolled-back disks (see raft_vote.c). */
     bool tolerates_disk_rollback;
@@ -97,8 +97,8 @@ HM_MUST_USE enum hm_status hm_raft_restore(struct hm_raft *raft, const struct hm
  * it after the hard state, followed by the entries after that snapshot. Each message is valid
  * during its call. */
 typedef void hm_raft_export(void *context, const struct hm_message *message);
-void hm_raft_hand_on(const struct hm_raft *raft, uint64_t index, hm_raft_export *take,
-                     void *context);
+void hm_raft_export_log(const struct hm_raft *raft, uint64_t index, hm_raft_export *take,
+                        void *context);
 
 /* Returns true if the log can be bootstrapped: the log is empty, and this node has made no
  * promise to other nodes in this generation (see hm_raft_recover). */

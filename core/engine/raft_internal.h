@@ -303,7 +303,7 @@ void raft_snapshot_drop(struct raft_snapshot *snapshot);
 /* Frees the bytes of the engine's own snapshot if nothing needs them. */
 void raft_snapshot_forget(struct hm_raft *raft);
 /* Queues an effect whose message is the engine's own snapshot. */
-void raft_snapshot_lend(struct hm_raft *raft, const struct hm_effect *effect);
+void raft_snapshot_emit_borrowed(struct hm_raft *raft, const struct hm_effect *effect);
 /* Releases the lent snapshot once all effects have been executed. */
 void raft_snapshot_unpin(struct hm_raft *raft);
 /* Returns true if a snapshot is available for this peer. Otherwise requests one from the caller. */

@@ -41,6 +41,6 @@ uint64_t hm_raft_time(struct hm_raft *raft, hm_ms now)
     raft->now = hm_max(now, raft->now);
     uint64_t median = majority_time(raft);
     uint64_t own = raft_clock_read(raft, &raft->clock);
-    uint64_t apart = own > median ? own - median : median - own;
-    return median != 0 && own != 0 && apart <= CLOCK_TRUST_MS ? own : median;
+    uint64_t clock_skew = own > median ? own - median : median - own;
+    return median != 0 && own != 0 && clock_skew <= CLOCK_TRUST_MS ? own : median;
 }

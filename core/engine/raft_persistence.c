@@ -16,7 +16,7 @@ static void persist_message(struct hm_raft *raft, const struct hm_message *messa
     if (message) {
         hm_outbox_push(&raft->outbox, &effect, message);
     } else {
-        raft_snapshot_lend(raft, &effect);
+        raft_snapshot_emit_borrowed(raft, &effect);
     }
     struct raft_write *added = &HM_APPEND(raft->writes, raft->writes_count);
     *added = *write;
@@ -228,8 +228,8 @@ static enum hm_status restore_snapshot(struct hm_raft *raft, const struct hm_log
     raft->snapshot = raft_snapshot_make(message);
     raft_log_begin(raft, message);
     raft->commit = raft->applied = message->last_index;
-    raft_snapshot_lend(raft,
-                       &(struct hm_effect){.kind = HM_EFFECT_APPLY, .number = message->last_index});
+    raft_snapshot_emit_borrowed(
+        raft, &(struct hm_effect){.kind = HM_EFFECT_APPLY, .number = message->last_index});
     return HM_OK;
 }
 
@@ -265,8 +265,8 @@ enum hm_status hm_raft_restore(struct hm_raft *raft, const struct hm_message *me
 
 /* ---- export to another engine ---- */
 
-static void hand_on_snapshot(const struct raft_snapshot *snapshot, hm_raft_export *take,
-                             void *context)
+static void export_snapshot(const struct raft_snapshot *snapshot, hm_raft_export *take,
+                            void *context)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
@@ -276,8 +276,8 @@ static void hand_on_snapshot(const struct raft_snapshot *snapshot, hm_raft_expor
     take(context, &message);
 }
 
-void hm_raft_hand_on(const struct hm_raft *raft, uint64_t index, hm_raft_export *take,
-                     void *context)
+void hm_raft_export_log(const struct hm_raft *raft, uint64_t index, hm_raft_export *take,
+                        void *context)
 {
     uint64_t last = raft_log_last(&raft->log);
     struct hm_message hard =
@@ -285,7 +285,7 @@ void hm_raft_hand_on(const struct hm_raft *raft, uint64_t index, hm_raft_export 
                .term = raft->term, .vote = raft->vote, .commit = raft->commit_saved);
     take(context, &hard);
     if (raft->installing) {
-        hand_on_snapshot(raft->snapshot, take, context);
+        export_snapshot(raft->snapshot, take, context);
         index = raft->snapshot->last_index;
     }
     last = last < raft->unsaved ? last : raft->unsaved - 1;

@@ -307,7 +307,7 @@ void raft_answer_durable(struct hm_raft *raft)
     }
 }
 
-static bool is_sound(struct hm_raft *raft, const struct hm_append *append)
+static bool is_valid_append(struct hm_raft *raft, const struct hm_append *append)
 {
     uint64_t term = append->prev_term;
     if (append->term == 0 || append->commit > RAFT_NUMBER_MAX ||
@@ -403,7 +403,7 @@ static enum hm_status append_entries(struct hm_raft *raft, const struct hm_appen
 enum hm_status raft_on_append(struct hm_raft *raft, const struct hm_peer *from,
                               const struct hm_append *append)
 {
-    if (!is_sound(raft, append)) {
+    if (!is_valid_append(raft, append)) {
         return HM_BAD_BYTES;
     }
     if (append->term < raft->term) {
@@ -462,7 +462,7 @@ void raft_on_append_without_disk(struct hm_raft *raft, const struct hm_peer *fro
                                  const struct hm_append *append)
 {
     if (raft->unwritten_bytes >= raft->config.unwritten_bytes_max || raft->installing ||
-        raft->voters_count == 0 || append->term < raft->term || !is_sound(raft, append)) {
+        raft->voters_count == 0 || append->term < raft->term || !is_valid_append(raft, append)) {
         return;
     }
     raft_step_down(raft, append->term);

@@ -58,20 +58,20 @@ void raft_snapshot_forget(struct hm_raft *raft)
     }
 }
 
-void raft_snapshot_lend(struct hm_raft *raft, const struct hm_effect *effect)
+void raft_snapshot_emit_borrowed(struct hm_raft *raft, const struct hm_effect *effect)
 {
-    struct hm_effect lending = *effect;
-    lending.message = raft->snapshot->blob;
+    struct hm_effect borrowed_effect = *effect;
+    borrowed_effect.message = raft->snapshot->blob;
     if (raft->pinned_snapshot && raft->pinned_snapshot != raft->snapshot) {
         /* Only one snapshot can be referenced without copying, so copy the second. */
-        hm_outbox_push(&raft->outbox, &lending, NULL);
+        hm_outbox_push(&raft->outbox, &borrowed_effect, NULL);
         return;
     }
     if (!raft->pinned_snapshot) {
         raft->pinned_snapshot = raft->snapshot;
         raft->pinned_snapshot->refs++;
     }
-    hm_outbox_lend(&raft->outbox, &lending);
+    hm_outbox_push_borrowed(&raft->outbox, &borrowed_effect);
 }
 
 void raft_snapshot_unpin(struct hm_raft *raft)
@@ -124,7 +124,7 @@ enum hm_status hm_raft_may_snapshot(const struct hm_raft *raft, uint64_t index)
 /* ---- eviction from memory ---- */
 
 /* Returns the lowest match index among the responsive followers. */
-static uint64_t least_match(const struct hm_raft *raft)
+static uint64_t min_match_index(const struct hm_raft *raft)
 {
     uint64_t least = raft->applied;
     for (size_t i = 0; raft->role == HM_RAFT_LEADER && i < raft->peers_count; i++) {
@@ -144,7 +144,7 @@ uint64_t hm_raft_unneeded(const struct hm_raft *raft, uint64_t index)
     if (raft->failed || raft->installing) {
         return raft->log.base_index;
     }
-    uint64_t least = least_match(raft);
+    uint64_t least = min_match_index(raft);
     uint32_t trailing = raft->config.trailing_entries;
     trailing = trailing ? trailing : TRAILING_ENTRIES;
     uint64_t base = raft->applied;
@@ -363,7 +363,7 @@ static void reply_to_chunk(struct hm_raft *raft, uint64_t index, uint64_t offset
     hm_outbox_send(&raft->outbox, &raft->leader, &message);
 }
 
-static bool is_sound(const struct hm_snapshot_chunk *chunk)
+static bool is_valid_chunk(const struct hm_snapshot_chunk *chunk)
 {
     bool has_valid_index = chunk->last_index > 0 && chunk->last_index <= RAFT_NUMBER_MAX;
     bool has_valid_term = chunk->last_term > 0 && chunk->last_term <= chunk->term;
@@ -413,7 +413,8 @@ void raft_snapshot_installed(struct hm_raft *raft)
     }
     raft->installing = false;
     raft->applied = raft->snapshot->last_index;
-    raft_snapshot_lend(raft, &(struct hm_effect){.kind = HM_EFFECT_APPLY, .number = raft->applied});
+    raft_snapshot_emit_borrowed(
+        raft, &(struct hm_effect){.kind = HM_EFFECT_APPLY, .number = raft->applied});
     raft_voters_applied(raft, raft->applied);
     reply_to_chunk(raft, raft->applied, raft->snapshot->blob.size);
     raft_snapshot_forget(raft);
@@ -437,7 +438,7 @@ static void handle_chunk(struct hm_raft *raft, const struct hm_snapshot_chunk *c
 enum hm_status raft_on_snapshot_chunk(struct hm_raft *raft, const struct hm_peer *from,
                                       const struct hm_snapshot_chunk *chunk)
 {
-    if (!is_sound(chunk)) {
+    if (!is_valid_chunk(chunk)) {
         return HM_BAD_BYTES;
     }
     if (chunk->term < raft->term) {

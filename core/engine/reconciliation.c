@@ -22,7 +22,7 @@
 void hm_reconcile_init(struct hm_reconcile *reconcile, const struct hm_reconcile_hosts *hosts,
                        uint64_t seed)
 {
-    *reconcile = (struct hm_reconcile){.hosts = *hosts, .soon_at = HM_NEVER};
+    *reconcile = (struct hm_reconcile){.hosts = *hosts, .extra_summary_at = HM_NEVER};
     hm_random_init(&reconcile->random, seed);
 }
 
@@ -65,8 +65,8 @@ static enum hm_status apply_config(struct hm_reconcile *reconcile, hm_ms now,
                                    const struct hm_host_state *state)
 {
     enum hm_status status = reconcile->hosts.deliver(reconcile->hosts.context, state);
-    if (status == HM_OK && reconcile->soon_at == HM_NEVER) {
-        reconcile->soon_at = now + SOON_MS;
+    if (status == HM_OK && reconcile->extra_summary_at == HM_NEVER) {
+        reconcile->extra_summary_at = now + SOON_MS;
     }
     return status;
 }
@@ -391,8 +391,8 @@ static void expire_held(struct hm_reconcile *reconcile, hm_ms now)
 
 void hm_reconcile_tick(struct hm_reconcile *reconcile, hm_ms now)
 {
-    if (now >= reconcile->soon_at) {
-        reconcile->soon_at = HM_NEVER;
+    if (now >= reconcile->extra_summary_at) {
+        reconcile->extra_summary_at = HM_NEVER;
         summarize_to_next(reconcile);
     }
     if (now >= reconcile->round_at) {
@@ -407,5 +407,5 @@ hm_ms hm_reconcile_deadline(const struct hm_reconcile *reconcile)
 {
     hm_ms deadline =
         reconcile->peer_count || reconcile->held_count ? reconcile->round_at : HM_NEVER;
-    return hm_min(reconcile->soon_at, deadline);
+    return hm_min(reconcile->extra_summary_at, deadline);
 }

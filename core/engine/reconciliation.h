@@ -50,9 +50,9 @@ struct hm_reconcile {
     size_t held_bytes;
     struct hm_peer *peers; /* in random order */
     size_t peer_count;
-    size_t turn;    /* index in `peers` of the next summary's recipient */
-    hm_ms round_at; /* when the next summary is sent */
-    hm_ms soon_at;  /* extra summary after a change, or HM_NEVER */
+    size_t turn;            /* index in `peers` of the next summary's recipient */
+    hm_ms round_at;         /* when the next summary is sent */
+    hm_ms extra_summary_at; /* extra summary after a change, or HM_NEVER */
 };
 
 /* `hosts` is copied. */

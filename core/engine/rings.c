@@ -10,7 +10,7 @@
 #define BLOCK_MAX 256u /* maximum number of members in a block */
 
 /* The position of a member in the blocks of a ring, or its insertion point. */
-struct spot {
+struct ring_position {
     size_t block;
     size_t at;
 };
@@ -67,21 +67,22 @@ static bool is_before(const struct hm_rings *rings, uint32_t ring, uint32_t memb
 }
 
 /* Finds the first member that is not before the key, or the end of the ring. */
-static struct spot find_spot(const struct hm_rings *rings, uint32_t number, const struct key *key)
+static struct ring_position find_ring_position(const struct hm_rings *rings, uint32_t number,
+                                               const struct key *key)
 {
     const struct hm_rings_ring *ring = &rings->rings[number];
     const struct hm_rings_block *blocks = ring->blocks;
     /* The first block whose last member is not before the key. */
-    struct spot spot = {
+    struct ring_position ring_position = {
         .block =
             HM_SEARCH(ring->count, at,
                       is_before(rings, number, blocks[at].members[blocks[at].count - 1], key))};
-    if (spot.block < ring->count) {
-        const struct hm_rings_block *block = &blocks[spot.block];
-        spot.at =
+    if (ring_position.block < ring->count) {
+        const struct hm_rings_block *block = &blocks[ring_position.block];
+        ring_position.at =
             HM_SEARCH(block->count - 1, at, is_before(rings, number, block->members[at], key));
     }
-    return spot;
+    return ring_position;
 }
 
 static struct hm_rings_block *insert_block(struct hm_rings_ring *ring, size_t at)
@@ -119,27 +120,30 @@ static void add_to_ring(struct hm_rings *rings, uint32_t number, uint32_t member
 {
     struct hm_rings_ring *ring = &rings->rings[number];
     struct key key = key_of(number, rings->config.id_of(rings->config.context, member));
-    struct spot spot = find_spot(rings, number, &key);
+    struct ring_position ring_position = find_ring_position(rings, number, &key);
     if (ring->count == 0) {
         insert_block(ring, 0);
-    } else if (spot.block == ring->count) {
-        spot = (struct spot){ring->count - 1, ring->blocks[ring->count - 1].count};
+    } else if (ring_position.block == ring->count) {
+        ring_position =
+            (struct ring_position){ring->count - 1, ring->blocks[ring->count - 1].count};
     }
-    if (ring->blocks[spot.block].count == BLOCK_MAX) {
-        split_block(ring, spot.block);
-        uint32_t half = ring->blocks[spot.block].count;
-        if (spot.at > half) {
-            spot = (struct spot){spot.block + 1, spot.at - half};
+    if (ring->blocks[ring_position.block].count == BLOCK_MAX) {
+        split_block(ring, ring_position.block);
+        uint32_t half = ring->blocks[ring_position.block].count;
+        if (ring_position.at > half) {
+            ring_position =
+                (struct ring_position){ring_position.block + 1, ring_position.at - half};
         }
     }
-    struct hm_rings_block *block = &ring->blocks[spot.block];
-    HM_ASSERT(block->count < BLOCK_MAX && spot.at <= block->count);
-    HM_ASSERT(spot.at == 0 || is_before(rings, number, block->members[spot.at - 1], &key));
-    size_t behind = block->count - spot.at;
+    struct hm_rings_block *block = &ring->blocks[ring_position.block];
+    HM_ASSERT(block->count < BLOCK_MAX && ring_position.at <= block->count);
+    HM_ASSERT(ring_position.at == 0 ||
+              is_before(rings, number, block->members[ring_position.at - 1], &key));
+    size_t behind = block->count - ring_position.at;
     resize_block(block, block->count + 1);
-    memmove(block->members + spot.at + 1, block->members + spot.at,
+    memmove(block->members + ring_position.at + 1, block->members + ring_position.at,
             behind * sizeof *block->members);
-    block->members[spot.at] = member;
+    block->members[ring_position.at] = member;
 }
 
 void hm_rings_add(struct hm_rings *rings, uint32_t member)
@@ -154,17 +158,18 @@ static void remove_from_rings(struct hm_rings *rings, uint32_t number, uint32_t 
 {
     struct hm_rings_ring *ring = &rings->rings[number];
     struct key key = key_of(number, rings->config.id_of(rings->config.context, member));
-    struct spot spot = find_spot(rings, number, &key);
-    HM_ASSERT(spot.block < ring->count && ring->blocks[spot.block].members[spot.at] == member);
-    struct hm_rings_block *block = &ring->blocks[spot.block];
-    memmove(block->members + spot.at, block->members + spot.at + 1,
-            (block->count - spot.at - 1) * sizeof *block->members);
+    struct ring_position ring_position = find_ring_position(rings, number, &key);
+    HM_ASSERT(ring_position.block < ring->count &&
+              ring->blocks[ring_position.block].members[ring_position.at] == member);
+    struct hm_rings_block *block = &ring->blocks[ring_position.block];
+    memmove(block->members + ring_position.at, block->members + ring_position.at + 1,
+            (block->count - ring_position.at - 1) * sizeof *block->members);
     if (block->count > 1) {
         resize_block(block, block->count - 1);
         return;
     }
     hm_free(block->members);
-    HM_REMOVE(ring->blocks, ring->count, spot.block, 1);
+    HM_REMOVE(ring->blocks, ring->count, ring_position.block, 1);
 }
 
 void hm_rings_remove(struct hm_rings *rings, uint32_t member)
@@ -177,26 +182,26 @@ void hm_rings_remove(struct hm_rings *rings, uint32_t member)
 
 /* ---- traversal ---- */
 
-/* Returns the member at `spot` and advances, wrapping around at the end. */
-static uint32_t step_on(const struct hm_rings_ring *ring, struct spot *spot)
+/* Returns the member at `ring_position` and advances, wrapping around at the end. */
+static uint32_t step_forward(const struct hm_rings_ring *ring, struct ring_position *ring_position)
 {
-    if (spot->block >= ring->count) {
-        *spot = (struct spot){0, 0};
+    if (ring_position->block >= ring->count) {
+        *ring_position = (struct ring_position){0, 0};
     }
-    uint32_t member = ring->blocks[spot->block].members[spot->at];
-    if (++spot->at == ring->blocks[spot->block].count) {
-        *spot = (struct spot){spot->block + 1, 0};
+    uint32_t member = ring->blocks[ring_position->block].members[ring_position->at];
+    if (++ring_position->at == ring->blocks[ring_position->block].count) {
+        *ring_position = (struct ring_position){ring_position->block + 1, 0};
     }
     return member;
 }
 
-static uint32_t step_back(const struct hm_rings_ring *ring, struct spot *spot)
+static uint32_t step_back(const struct hm_rings_ring *ring, struct ring_position *ring_position)
 {
-    if (spot->at == 0) {
-        spot->block = (spot->block ? spot->block : ring->count) - 1;
-        spot->at = ring->blocks[spot->block].count;
+    if (ring_position->at == 0) {
+        ring_position->block = (ring_position->block ? ring_position->block : ring->count) - 1;
+        ring_position->at = ring->blocks[ring_position->block].count;
     }
-    return ring->blocks[spot->block].members[--spot->at];
+    return ring->blocks[ring_position->block].members[--ring_position->at];
 }
 
 size_t hm_rings_neighbors(const struct hm_rings *rings, uint32_t number, const struct hm_id *id,
@@ -204,10 +209,11 @@ size_t hm_rings_neighbors(const struct hm_rings *rings, uint32_t number, const s
 {
     const struct hm_rings_ring *ring = &rings->rings[number];
     struct key key = key_of(number, id);
-    struct spot spot = find_spot(rings, number, &key);
+    struct ring_position ring_position = find_ring_position(rings, number, &key);
     size_t count = 0;
     for (size_t steps = 0; steps < rings->count && count < capacity; steps++) {
-        uint32_t member = forward ? step_on(ring, &spot) : step_back(ring, &spot);
+        uint32_t member =
+            forward ? step_forward(ring, &ring_position) : step_back(ring, &ring_position);
         if (!hm_id_equal(rings->config.id_of(rings->config.context, member), id)) {
             out[count++] = member;
         } else if (steps > 0) {
@@ -236,9 +242,9 @@ size_t hm_rings_observers(const struct hm_rings *rings, const struct hm_id *id,
     size_t count = 0;
     for (uint32_t number = 0; number < rings->config.rings; number++) {
         struct key key = key_of(number, id);
-        struct spot spot = find_spot(rings, number, &key);
+        struct ring_position ring_position = find_ring_position(rings, number, &key);
         for (size_t steps = 0; steps < rings->count; steps++) {
-            uint32_t member = step_back(&rings->rings[number], &spot);
+            uint32_t member = step_back(&rings->rings[number], &ring_position);
             const struct hm_id *other = rings->config.id_of(rings->config.context, member);
             if (hm_id_equal(other, id)) {
                 break; /* the whole ring was seen */

@@ -5,7 +5,7 @@
 #include "core/engine/swim_internal.h"
 
 #define INDIRECT_EACH 4u   /* concurrent indirect probes per requester */
-#define TIMEOUT_MS    150u /* timeout of each probe phase, in addition to line_ms() */
+#define TIMEOUT_MS    150u /* timeout of each probe phase, in addition to latency_allowance_ms() */
 #define LINE_MAX_MS   1000u
 #define NONCE_TIME    0xfffull
 /* Number of helpers for indirect probes after a failed direct probe. */
@@ -85,7 +85,8 @@ static void note_answer_time(struct hm_swim_member *member, hm_ms took)
 }
 
 /* Returns the extra probe timeout for a distant member: enough time to retry one lost ping. */
-static uint32_t line_ms(const struct hm_swim *swim, const struct hm_swim_member *member)
+static uint32_t latency_allowance_ms(const struct hm_swim *swim,
+                                     const struct hm_swim_member *member)
 {
     hm_ms twice = 2 * answer_time(swim, member);
     return (uint32_t)hm_min(twice, LINE_MAX_MS);
@@ -119,16 +120,16 @@ static void report_gone(struct hm_swim *swim, struct hm_swim_member *member)
 /* Schedules the next probe within one interval after a failed probe. */
 static void probe_sooner(hm_ms now, struct hm_swim_member *member)
 {
-    hm_ms soon = now + HM_SWIM_INTERVAL_MS;
+    hm_ms due_at = now + HM_SWIM_INTERVAL_MS;
     /* For a temporary member, `regular_at` is the expiry. */
-    bool later = member->regular_at > soon && !member->temporary;
-    member->regular_at = later ? soon : member->regular_at;
+    bool later = member->regular_at > due_at && !member->temporary;
+    member->regular_at = later ? due_at : member->regular_at;
 }
 
 static void suspect_member(struct hm_swim *swim, hm_ms now, struct hm_swim_member *member)
 {
     member->state = HM_SWIM_STATE_SUSPECT;
-    member->since = now + line_ms(swim, member); /* allow time for a refutation */
+    member->since = now + latency_allowance_ms(swim, member); /* allow time for a refutation */
     member->urgent_at = now + TIMEOUT_MS;
     probe_sooner(now, member);
     hm_swim_send_suspect(swim, &member->peer, member); /* only the member can refute */
@@ -257,7 +258,7 @@ static uint32_t direct_probe_timeout_ms(const struct hm_swim *swim,
     if (fresh && !member->requested && times < NEW_MEMBER_TIMEOUT_FACTOR) {
         times = NEW_MEMBER_TIMEOUT_FACTOR;
     }
-    return TIMEOUT_MS * times + line_ms(swim, member);
+    return TIMEOUT_MS * times + latency_allowance_ms(swim, member);
 }
 
 static void begin_probe(struct hm_swim *swim, hm_ms now, struct hm_swim_member *member,
@@ -498,7 +499,7 @@ static void tick_indirect_probes(struct hm_swim *swim, hm_ms now)
 
 /* Returns the delay in ms until the sender's next probe of this node: one interval after the
  * last scheduled observer. A retransmitted ping gets the same time. */
-static hm_ms give_turn(struct hm_swim *swim, hm_ms now, uint32_t nonce)
+static hm_ms assign_probe_delay(struct hm_swim *swim, hm_ms now, uint32_t nonce)
 {
     if (swim->turn_at > now + REQUESTED_DELAY_MAX / 2 * HM_SWIM_INTERVAL_MS) {
         swim->turn_at = now; /* a burst of pings pushed the schedule too far out */
@@ -533,7 +534,8 @@ static enum hm_status handle_ping(struct hm_swim *swim, hm_ms now, const struct 
     }
     note_queued_pings(swim, now, ping->nonce);
     hm_swim_send_ack(swim, now, from, ping,
-                     ping->wants & HM_SWIM_WANTS_TURN ? give_turn(swim, now, ping->nonce) : 0);
+                     ping->wants & HM_SWIM_WANTS_TURN ? assign_probe_delay(swim, now, ping->nonce)
+                                                      : 0);
     return HM_OK;
 }
 
@@ -817,13 +819,14 @@ void hm_swim_inquire(struct hm_swim *swim, hm_ms now, const struct hm_suspect *s
     member->requested = true;
     if (member->state == HM_SWIM_STATE_ALIVE && member->urgent_at > now) {
         member->urgent_at = now;
-        member->probe.active &= member->probe.timeout_ms < 2 * TIMEOUT_MS + line_ms(swim, member);
+        member->probe.active &=
+            member->probe.timeout_ms < 2 * TIMEOUT_MS + latency_allowance_ms(swim, member);
     }
     hm_swim_plan(swim);
     hm_swim_check(swim, now);
 }
 
-void hm_swim_attend(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer)
+void hm_swim_monitor_temporarily(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer)
 {
     struct hm_swim_member *member = hm_swim_find(swim, &peer->id);
     if (!member) {

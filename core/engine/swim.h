@@ -162,7 +162,7 @@ void hm_swim_inquire(struct hm_swim *swim, hm_ms now, const struct hm_suspect *s
 /* Probes a node that this node depends on, and monitors it for HM_SWIM_TEMPORARY_MS, or for its
  * grace period if it is stopping. A subject is probed immediately only if it has never
  * responded. */
-void hm_swim_attend(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer);
+void hm_swim_monitor_temporarily(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer);
 
 /* Presumes that a member reported as gone is stopping, with a grace period of `grace_s`, because
  * this node may have started after the announcement. Applies once, and only to a member that has
@@ -185,7 +185,7 @@ enum hm_swim_state hm_swim_state(const struct hm_swim *swim, const struct hm_id 
 void hm_swim_forget(struct hm_swim *swim, hm_ms now, const struct hm_id *id);
 /* Writes up to `capacity` ids of monitored nodes that are suspect, stopping or gone. Returns the
  * count. */
-size_t hm_swim_unwell(const struct hm_swim *swim, struct hm_id *out, size_t capacity);
+size_t hm_swim_list_unhealthy(const struct hm_swim *swim, struct hm_id *out, size_t capacity);
 /* Returns the highest known incarnation of this node or a monitored node, or 0 for other nodes. */
 uint64_t hm_swim_incarnation(const struct hm_swim *swim, const struct hm_id *id);
 /* Returns the address at which a node is probed, or NULL if the node is not monitored. */

@@ -13,7 +13,7 @@ struct hm_swim_member *hm_swim_find(const struct hm_swim *swim, const struct hm_
 }
 
 /* A new subject is probed within one interval, and its ack schedules the next probe. */
-static hm_ms first_turn(struct hm_swim *swim, hm_ms now)
+static hm_ms first_probe_time(struct hm_swim *swim, hm_ms now)
 {
     return now + 1 + hm_random_below(&swim->random, HM_SWIM_INTERVAL_MS);
 }
@@ -24,7 +24,7 @@ static struct hm_swim_member new_member(struct hm_swim *swim, hm_ms now, const s
                                    .state = HM_SWIM_STATE_ALIVE,
                                    .urgent_at = HM_NEVER,
                                    .since = now,
-                                   .regular_at = first_turn(swim, now)};
+                                   .regular_at = first_probe_time(swim, now)};
 }
 
 static size_t subject_count(const struct hm_swim *swim)
@@ -92,7 +92,7 @@ void hm_swim_watch(struct hm_swim *swim, hm_ms now, const struct hm_peer *subjec
         members[retained_count] = keeps_state ? *old : new_member(swim, now, &subjects[i]);
         members[retained_count].inherited = old && !old->temporary ? old->inherited : lost;
         if (members[retained_count].temporary) { /* schedule its first regular probe */
-            members[retained_count].regular_at = first_turn(swim, now);
+            members[retained_count].regular_at = first_probe_time(swim, now);
             members[retained_count].since = members[retained_count].state == HM_SWIM_STATE_ALIVE
                                                 ? now
                                                 : members[retained_count].since;
@@ -191,7 +191,7 @@ enum hm_swim_state hm_swim_state(const struct hm_swim *swim, const struct hm_id 
     return member->lossy ? HM_SWIM_STATE_GONE : (enum hm_swim_state)member->state;
 }
 
-size_t hm_swim_unwell(const struct hm_swim *swim, struct hm_id *out, size_t capacity)
+size_t hm_swim_list_unhealthy(const struct hm_swim *swim, struct hm_id *out, size_t capacity)
 {
     size_t count = 0;
     for (size_t i = 0; i < swim->count && count < capacity; i++) {

@@ -68,7 +68,7 @@ log_line(struct hm_address_monitor *monitor, enum hm_log_level level, const char
 /* ---- the machine's network state ---- */
 
 /* Returns true if the cluster has other members, which an address change would affect. */
-static bool has_company(const struct hm_address_monitor *monitor)
+static bool has_other_members(const struct hm_address_monitor *monitor)
 {
     const struct hm_node *node = hm_address_monitor_node(monitor);
     return node && monitor->ready && hm_node_view(node)->total > 1;
@@ -80,7 +80,7 @@ struct knowledge {
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
 };
 
-static void gather_interfaces(const struct hm_address_monitor *monitor, bool here,
+static void gather_interfaces(const struct hm_address_monitor *monitor, bool is_assigned,
                               struct knowledge *out)
 {
     const struct hm_address_monitor_config *config = &monitor->config;
@@ -95,12 +95,12 @@ static void gather_interfaces(const struct hm_address_monitor *monitor, bool her
         .last = !monitor->daemon                               ? monitor->last
                 : monitor->own.kind <= HM_ADDRESS_SOURCE_SPARE ? (struct hm_addr){0}
                                                                : monitor->own.addr,
-        .free = monitor->daemon && here && !has_company(monitor),
+        .free = monitor->daemon && is_assigned && !has_other_members(monitor),
         .links = out->links,
     };
     if (!hm_addr_is_none(&details->advertise)) {
         /* With passed sockets the address may belong to a gateway that forwards to them. */
-        details->advertise_here = adopts || hm_route_is_own(&details->advertise);
+        details->is_advertised_assigned = adopts || hm_route_is_own(&details->advertise);
         return;
     }
     details->peer_count = hm_join_routes_list(monitor->routes, out->peers);
@@ -111,7 +111,7 @@ static void gather_interfaces(const struct hm_address_monitor *monitor, bool her
             details->last = (struct hm_addr){0};
         }
     }
-    details->last_here = !hm_addr_is_none(&details->last) && hm_route_is_own(&details->last);
+    details->is_last_assigned = !hm_addr_is_none(&details->last) && hm_route_is_own(&details->last);
     (void)hm_route_default_source(4, &details->route4);
     (void)hm_route_default_source(6, &details->route6);
 }
@@ -262,10 +262,11 @@ static void wait_for_address(struct hm_address_monitor *monitor,
 static void schedule_check(struct hm_address_monitor *monitor)
 {
     bool found = monitor->own.kind != HM_ADDRESS_SOURCE_CONFIGURED;
-    bool seldom = !monitor->watch || (found && monitor->own.kind <= HM_ADDRESS_SOURCE_OTHER);
+    bool uses_long_interval =
+        !monitor->watch || (found && monitor->own.kind <= HM_ADDRESS_SOURCE_OTHER);
     hm_timer_set(monitor->check_timer, *monitor->why              ? POLL_INTERVAL_MS
                                        : found && !monitor->ready ? JOINING_MS
-                                       : seldom                   ? SELDOM_MS
+                                       : uses_long_interval       ? SELDOM_MS
                                                                   : HM_NEVER);
 }
 
@@ -291,14 +292,14 @@ static enum hm_status choose_first_address(struct hm_address_monitor *monitor, s
     return HM_OK;
 }
 
-static void report_lost(struct hm_address_monitor *monitor, bool here)
+static void report_lost(struct hm_address_monitor *monitor, bool is_assigned)
 {
     const char *text = HM_IP_TEXT(&monitor->own.addr);
-    if (here && monitor->lost_at) {
+    if (is_assigned && monitor->lost_at) {
         monitor->lost_at = 0;
         log_line(monitor, HM_LOG_INFO, "msg=\"address restored\" addr=%s", text);
         set_why(monitor, "");
-    } else if (!here && !monitor->lost_at) {
+    } else if (!is_assigned && !monitor->lost_at) {
         monitor->lost_at = uv_now(monitor->loop);
         log_line(monitor, HM_LOG_WARN,
                  "msg=\"address lost\" addr=%s next=\"waiting for an address\"", text);
@@ -308,22 +309,24 @@ static void report_lost(struct hm_address_monitor *monitor, bool here)
 static void check_for_better_address(struct hm_address_monitor *monitor)
 {
     struct knowledge known;
-    bool here = (monitor->adopted.udp > 0 && monitor->own.kind == HM_ADDRESS_SOURCE_CONFIGURED) ||
-                hm_route_is_own(&monitor->own.addr);
-    report_lost(monitor, here);
-    if (here && has_company(monitor) && monitor->own.kind > HM_ADDRESS_SOURCE_SPARE) {
+    bool is_assigned =
+        (monitor->adopted.udp > 0 && monitor->own.kind == HM_ADDRESS_SOURCE_CONFIGURED) ||
+        hm_route_is_own(&monitor->own.addr);
+    report_lost(monitor, is_assigned);
+    if (is_assigned && has_other_members(monitor) && monitor->own.kind > HM_ADDRESS_SOURCE_SPARE) {
         return; /* the node keeps its address in any case, and listing the interfaces is slow */
     }
-    gather_interfaces(monitor, here, &known);
+    gather_interfaces(monitor, is_assigned, &known);
     struct hm_selected_address best = hm_address_selection_choose(&known.details);
     if (hm_addr_same_ip(&best.addr, &monitor->own.addr) && best.kind > monitor->own.kind) {
         monitor->own.kind = best.kind;
     }
-    if (!here) {
+    if (!is_assigned) {
         wait_for_address(monitor, &known.details);
     }
-    bool soon = !here && uv_now(monitor->loop) - monitor->lost_at < LOST_MS;
-    if (!soon && hm_address_selection_moves(&monitor->own, here, has_company(monitor), &best)) {
+    bool is_recently_lost = !is_assigned && uv_now(monitor->loop) - monitor->lost_at < LOST_MS;
+    if (!is_recently_lost &&
+        hm_address_selection_moves(&monitor->own, is_assigned, has_other_members(monitor), &best)) {
         log_line(monitor, HM_LOG_WARN,
                  "msg=\"address changed\" before=%s now=%s next=\"restarting\"",
                  HM_IP_TEXT(&monitor->own.addr), HM_IP_TEXT(&best.addr));
@@ -333,8 +336,8 @@ static void check_for_better_address(struct hm_address_monitor *monitor)
     }
 }
 
-static void end_with(struct hm_address_monitor *monitor, enum hm_status status,
-                     struct hm_buf *error)
+static void stop_with_error(struct hm_address_monitor *monitor, enum hm_status status,
+                            struct hm_buf *error)
 {
     hm_put_u8(error, 0);
     monitor->stopping = true;
@@ -357,7 +360,7 @@ static void on_check_timer(void *user)
         status = choose_first_address(monitor, &error);
     }
     if (status != HM_OK) {
-        end_with(monitor, status, &error);
+        stop_with_error(monitor, status, &error);
     } else if (!monitor->moving) {
         hm_ms now = uv_now(monitor->loop);
         if (monitor->routes && (!monitor->ready || *monitor->why) &&

@@ -77,7 +77,7 @@ static void offer_routes(const struct hm_address_inputs *details, struct hm_sele
 
 static void offer_last(const struct hm_address_inputs *details, struct hm_selected_address *best)
 {
-    if (details->last_here) {
+    if (details->is_last_assigned) {
         consider_address(details, best, HM_ADDRESS_SOURCE_LAST, &details->last);
         return;
     }
@@ -114,7 +114,7 @@ struct hm_selected_address hm_address_selection_choose(const struct hm_address_i
 {
     struct hm_selected_address best = {0};
     if (!hm_addr_is_none(&details->advertise)) {
-        if (details->advertise_here) {
+        if (details->is_advertised_assigned) {
             best = (struct hm_selected_address){HM_ADDRESS_SOURCE_CONFIGURED, details->advertise};
             best.addr.port = 0;
         }
@@ -133,13 +133,14 @@ struct hm_selected_address hm_address_selection_choose(const struct hm_address_i
     return best;
 }
 
-bool hm_address_selection_moves(const struct hm_selected_address *now, bool here, bool company,
-                                const struct hm_selected_address *best)
+bool hm_address_selection_moves(const struct hm_selected_address *now, bool is_assigned,
+                                bool has_peers, const struct hm_selected_address *best)
 {
     if (best->kind == HM_ADDRESS_SOURCE_NONE || hm_addr_same_ip(&now->addr, &best->addr)) {
         return false;
     }
-    return !here || (best->kind > now->kind && (!company || now->kind <= HM_ADDRESS_SOURCE_SPARE));
+    return !is_assigned ||
+           (best->kind > now->kind && (!has_peers || now->kind <= HM_ADDRESS_SOURCE_SPARE));
 }
 
 void hm_address_selection_explain(const struct hm_address_inputs *details, struct hm_buf *out)

@@ -31,17 +31,17 @@ struct hm_join_route {
 };
 
 struct hm_address_inputs {
-    struct hm_addr advertise; /* zero: select the address automatically */
-    bool advertise_here;      /* the machine has this address */
-    uint8_t family;           /* address family of the node's sockets, 4 or 6; 0: any */
-    bool joins;               /* `join` is not empty */
-    bool on_loopback;         /* all addresses in `join` are loopback: a single-machine cluster */
+    struct hm_addr advertise;    /* zero: select the address automatically */
+    bool is_advertised_assigned; /* the machine has this address */
+    uint8_t family;              /* address family of the node's sockets, 4 or 6; 0: any */
+    bool joins;                  /* `join` is not empty */
+    bool on_loopback; /* all addresses in `join` are loopback: a single-machine cluster */
     const struct hm_join_route *peers;
     size_t peer_count;
     struct hm_addr route4; /* source address of the default route; none: there is no such route */
     struct hm_addr route6;
     struct hm_addr last; /* address of the last run; none or loopback: there was none */
-    bool last_here;
+    bool is_last_assigned;
     bool free; /* there is no other member, so the node may switch from IPv6 to IPv4 */
     const struct hm_link_addr *links;
     size_t link_count;
@@ -56,11 +56,11 @@ struct hm_selected_address {
 struct hm_selected_address hm_address_selection_choose(const struct hm_address_inputs *details);
 
 /* Returns true if a node at `now` must restart at `best`, because the machine has lost the
- * current address (`here` is false) or `best` has a better kind. If the cluster has other
- * members (`company`), the node keeps a working address unless its kind is HM_ADDRESS_SOURCE_SPARE
- * or lower. */
-bool hm_address_selection_moves(const struct hm_selected_address *now, bool here, bool company,
-                                const struct hm_selected_address *best);
+ * current address (`is_assigned` is false) or `best` has a better kind. If the cluster has other
+ * members (`has_peers`), the node keeps a working address unless its kind is
+ * HM_ADDRESS_SOURCE_SPARE or lower. */
+bool hm_address_selection_moves(const struct hm_selected_address *now, bool is_assigned,
+                                bool has_peers, const struct hm_selected_address *best);
 
 /* Appends a message that explains what a node without an address is waiting for, and what to do. */
 void hm_address_selection_explain(const struct hm_address_inputs *details, struct hm_buf *out);

@@ -20,7 +20,7 @@ enum hm_status hm_control_connect(const char *path, struct hm_control_client *ou
                                   struct hm_buf *error)
 {
     struct sockaddr_un name = {.sun_family = AF_UNIX};
-    const struct timeval patience = {.tv_sec = SEND_TIMEOUT_S};
+    const struct timeval timeout = {.tv_sec = SEND_TIMEOUT_S};
     if (strlen(path) >= sizeof name.sun_path) {
         hm_buf_printf(error,
                       "cannot connect to a node at %s: the socket path is longer than %zu bytes",
@@ -30,7 +30,7 @@ enum hm_status hm_control_connect(const char *path, struct hm_control_client *ou
     memcpy(name.sun_path, path, strlen(path));
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     /* The timeout also covers connect(), which blocks while the backlog is full. */
-    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
+    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
     if (fd < 0 || connect(fd, (struct sockaddr *)&name, sizeof name) != 0) {
         int why = errno;
         hm_close(fd);

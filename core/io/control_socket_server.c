@@ -27,10 +27,10 @@ struct connection {
     struct hm_watch *watch;
     struct hm_buf in;
     struct hm_buf out;
-    size_t out_at; /* offset of the first output byte not yet written */
-    bool dirty;    /* has output for the next flush */
-    bool waits;    /* the socket's buffer is full */
-    bool doomed;   /* the socket is shut down; the loop closes it on end of file */
+    size_t out_at;     /* offset of the first output byte not yet written */
+    bool dirty;        /* has output for the next flush */
+    bool waits;        /* the socket's buffer is full */
+    bool is_shut_down; /* the socket is shut down; the loop closes it on end of file */
 };
 
 struct hm_control_server {
@@ -77,7 +77,7 @@ static void drop_connection(struct connection *connection)
 /* Shuts a connection down without a callback. The loop then sees its end, and calls `closed`. */
 static void shut_down(struct connection *connection)
 {
-    connection->doomed = true;
+    connection->is_shut_down = true;
     hm_buf_fini(&connection->out);
     connection->out_at = 0;
     shutdown(connection->fd, SHUT_RDWR);
@@ -131,7 +131,7 @@ void hm_control_flush(struct hm_control_server *control)
         if (connection->dirty) {
             connection->dirty = false;
             control->dirty--;
-            if (!connection->waits && !connection->doomed) {
+            if (!connection->waits && !connection->is_shut_down) {
                 write_out(connection);
             }
         }
@@ -145,7 +145,7 @@ static bool deliver_messages(struct connection *connection)
     struct hm_control_server *control = connection->control;
     struct hm_reader in = hm_reader_of(hm_buf_view(&connection->in));
     size_t done = 0;
-    while (hm_reader_left(&in) >= sizeof(uint32_t) && !connection->doomed) {
+    while (hm_reader_left(&in) >= sizeof(uint32_t) && !connection->is_shut_down) {
         uint32_t size = hm_get_u32(&in);
         if (size == 0 || size > HM_CONTROL_REQUEST_BYTES_MAX) {
             if (control->events.malformed) {
@@ -171,7 +171,7 @@ static void on_ready(void *user, int events)
 {
     struct connection *connection = user;
     struct hm_control_server *control = connection->control;
-    if ((events & HM_WATCH_WRITE) && !connection->doomed) {
+    if ((events & HM_WATCH_WRITE) && !connection->is_shut_down) {
         write_out(connection);
     }
     if (!(events & HM_WATCH_READ)) {
@@ -183,7 +183,7 @@ static void on_ready(void *user, int events)
     int why = errno;
     connection->in.size = before + (got > 0 ? (size_t)got : 0);
     bool alive = got > 0 || (got < 0 && (why == EAGAIN || why == EINTR));
-    if (got > 0 && !connection->doomed) {
+    if (got > 0 && !connection->is_shut_down) {
         alive = deliver_messages(connection) && !is_too_much(control, connection->in.size);
     }
     if (!alive) {
@@ -235,7 +235,7 @@ void hm_control_reply(struct hm_control_server *control, uint64_t number, struct
 {
     uint32_t index = find_connection(control, number);
     struct connection *connection = index == HM_INDEX_END ? NULL : control->connections[index];
-    if (connection == NULL || connection->doomed) {
+    if (connection == NULL || connection->is_shut_down) {
         return;
     }
     size_t waiting = connection->out.size - connection->out_at + message.size;

@@ -277,11 +277,11 @@ static void on_received(void *context, const struct hm_addr *from, bool stream, 
     daemon->fed = true;
 }
 
-static enum hm_status judge_receiver(void *context, const struct hm_id *id,
-                                     const struct hm_id *key_id, struct hm_bytes payload)
+static enum hm_status authorize_receiver(void *context, const struct hm_id *id,
+                                         const struct hm_id *key_id, struct hm_bytes payload)
 {
     const struct hm_daemon *daemon = context;
-    return hm_node_judge_receiver(daemon->node, id, key_id, payload);
+    return hm_node_authorize_receiver(daemon->node, id, key_id, payload);
 }
 
 static bool knows_sender(void *context, const struct hm_id *id, const struct hm_id *key_id)
@@ -591,15 +591,24 @@ static void name_counters(struct hm_daemon *daemon, const struct hm_node_config 
     const struct hm_transport_counters *net = hm_transport_counters(daemon->transport);
     const struct hm_disk_times *disk = &daemon->disk_times;
     const struct hm_node_counter counters[COUNTERS_OWN] = {
-        {HM_NODE_SYNC_P50, &disk->p50_us},        {HM_NODE_SYNC_P99, &disk->p99_us},
-        {"net.frames_in", &net->frames_in},       {"net.frames_out", &net->frames_out},
-        {"net.bytes_in", &net->bytes_in},         {"net.bytes_out", &net->bytes_out},
-        {"net.unsealed", &net->unsealed},         {"net.unknown", &net->unknown},
-        {"net.replayed", &net->replayed},         {"net.astray", &net->astray},
-        {"net.malformed", &net->malformed},       {"net.turned_away", &net->turned_away},
-        {"net.unfounded", &net->unfounded},       {"socket.malformed", &daemon->malformed_commands},
-        {HM_NODE_MEMORY, &daemon->memory_bytes},  {HM_NODE_RESERVE_USED, &disk->reserve_used},
-        {HM_NODE_BUSY, &daemon->longest_busy_us}, {"net.forged", &net->forged}};
+        {HM_NODE_SYNC_P50, &disk->p50_us},
+        {HM_NODE_SYNC_P99, &disk->p99_us},
+        {"net.frames_in", &net->frames_in},
+        {"net.frames_out", &net->frames_out},
+        {"net.bytes_in", &net->bytes_in},
+        {"net.bytes_out", &net->bytes_out},
+        {"net.unsealed", &net->unsealed},
+        {"net.unknown", &net->unknown},
+        {"net.replayed", &net->replayed},
+        {"net.astray", &net->misdirected},
+        {"net.malformed", &net->malformed},
+        {"net.turned_away", &net->turned_away},
+        {"net.unfounded", &net->unmatched_icmp_errors},
+        {"socket.malformed", &daemon->malformed_commands},
+        {HM_NODE_MEMORY, &daemon->memory_bytes},
+        {HM_NODE_RESERVE_USED, &disk->reserve_used},
+        {HM_NODE_BUSY, &daemon->longest_busy_us},
+        {"net.forged", &net->forged}};
     HM_ASSERT(config->counter_count <= COUNTERS_MAX - COUNTERS_OWN);
     memcpy(daemon->counters, counters, sizeof counters);
     for (size_t i = 0; i < config->counter_count; i++) {
@@ -675,7 +684,7 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
                                                on_cluster_request,
                                                on_cluster_answered,
                                                on_stream_moves,
-                                               judge_receiver,
+                                               authorize_receiver,
                                                knows_sender,
                                                is_impostor};
     *daemon = (struct hm_daemon){

@@ -56,7 +56,7 @@ static enum hm_status answer_hello(struct hm_transport *transport, const struct 
     enum hm_status status =
         hm_peer_seal_answer(&transport->peers, transport->cluster, question, &transport->frames);
     if (status == HM_OK) {
-        transport->counters.astray++;
+        transport->counters.misdirected++;
         hm_datagrams_queue(transport, from);
     }
     return status;

@@ -116,7 +116,7 @@ static void close_file(struct hm_disk *disk)
     }
 }
 
-static void close_if(struct hm_disk *disk, const char *name)
+static void close_file_if_open(struct hm_disk *disk, const char *name)
 {
     if (strcmp(disk->open.name, name) == 0) {
         close_file(disk);
@@ -224,7 +224,7 @@ static enum hm_status replace_file(struct hm_disk *disk, const struct hm_disk_op
 {
     char temporary[PATH_BYTES];
     snprintf(temporary, sizeof temporary, "%s" HM_DISK_SPARE_SUFFIX, op->file);
-    close_if(disk, op->file);
+    close_file_if_open(disk, op->file);
     int fd = open_temporary(disk, temporary);
     if (fd < 0) {
         return record_failure();
@@ -251,8 +251,8 @@ static enum hm_status replace_file(struct hm_disk *disk, const struct hm_disk_op
 
 static enum hm_status rename_file(struct hm_disk *disk, const struct hm_disk_op *op)
 {
-    close_if(disk, op->file);
-    close_if(disk, op->to);
+    close_file_if_open(disk, op->file);
+    close_file_if_open(disk, op->to);
     if (renameat(disk->directory, op->file, disk->directory, op->to) != 0 ||
         fsync(disk->directory) != 0) {
         return record_failure();
@@ -288,7 +288,7 @@ static enum hm_status do_op(struct hm_disk *disk, const struct hm_disk_op *op, u
     case HM_DISK_RENAME:
         return rename_file(disk, op);
     case HM_DISK_REMOVE:
-        close_if(disk, op->file);
+        close_file_if_open(disk, op->file);
         if (unlinkat(disk->directory, op->file, 0) != 0) {
             return errno == ENOENT ? HM_OK : record_failure();
         }
@@ -299,7 +299,7 @@ static enum hm_status do_op(struct hm_disk *disk, const struct hm_disk_op *op, u
 }
 
 /* Creates or refills the reserve file, if it takes no more than a quarter of the free space. */
-static void keep_reserve(struct hm_disk *disk)
+static void refill_reserve_file(struct hm_disk *disk)
 {
     struct statvfs about;
     if (uv_hrtime() < disk->reserve_at) {
@@ -332,7 +332,7 @@ static uint64_t find_reserve_used(const struct hm_disk *disk)
 
 /* Shrinks the reserve file by the space that the operation may need. Returns false, and keeps
  * the rest for smaller operations, if the reserve is too small. */
-static bool give_reserve(struct hm_disk *disk, const struct hm_disk_op *op)
+static bool shrink_reserve_file(struct hm_disk *disk, const struct hm_disk_op *op)
 {
     struct stat about;
     off_t needed = (off_t)(op->size + op->bytes.size + ZERO_BYTES);
@@ -354,7 +354,7 @@ static void do_batch(struct hm_disk *disk, struct batch *batch)
             batch->status = do_op(disk, &batch->ops[i], &batch->sync_ns);
             /* Never retry a failed sync: the kernel has dropped the dirty pages, and the next
              * sync would succeed without them. */
-        } while (batch->status == HM_NO_SPACE && give_reserve(disk, &batch->ops[i]) &&
+        } while (batch->status == HM_NO_SPACE && shrink_reserve_file(disk, &batch->ops[i]) &&
                  batch->ops[i].kind != HM_DISK_SYNC);
     }
     if (batch->status != HM_OK) {
@@ -400,7 +400,7 @@ static void *run_thread(void *argument)
             do_batch(disk, batch);
         }
         if (batch == NULL || (batch->status == HM_OK && batch->sync_ns)) { /* a log write */
-            keep_reserve(disk);
+            refill_reserve_file(disk);
             used = find_reserve_used(disk);
         }
         uv_mutex_lock(&disk->mutex);

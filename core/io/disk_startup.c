@@ -285,7 +285,7 @@ static bool read_file(int at, const char *name, uint8_t *into, size_t size)
 /* ---- files that are read on demand ---- */
 
 struct source {
-    struct hm_disk_source face;
+    struct hm_disk_source interface;
     int directory;
     char path[]; /* path of the directory, for error messages */
 };
@@ -306,7 +306,7 @@ static struct source *open_source(int directory, const char *path)
 {
     size_t size = strlen(path) + 1;
     struct source *source = hm_alloc(1, sizeof *source + size);
-    source->face = (struct hm_disk_source){source, read_source};
+    source->interface = (struct hm_disk_source){source, read_source};
     /* -1 on failure: reading fails then. */
     source->directory = fcntl(directory, F_DUPFD_CLOEXEC, 0);
     memcpy(source->path, path, size);
@@ -317,7 +317,7 @@ struct hm_disk_source *hm_disk_source_new(const char *directory)
 {
     HM_AUTO_CLOSE int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     struct source *source = open_source(fd, directory);
-    return &source->face;
+    return &source->interface;
 }
 
 static void close_source(struct source *source)
@@ -356,7 +356,7 @@ static enum hm_status load_file(DIR *listing, const char *directory, size_t size
     file->content.size = size;
     if (strncmp(file->name, "journal-", 8) == 0) {
         *source = *source ? *source : open_source(dirfd(listing), directory);
-        file->source = &(*source)->face;
+        file->source = &(*source)->interface;
         return HM_OK;
     }
     uint8_t *into = hm_resize(NULL, size, 1);

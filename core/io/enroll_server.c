@@ -20,28 +20,28 @@
 #define OTHERS_AT_ONCE  20u
 #define TRIES           4
 
-static struct hm_enroll_seat *find_seat(struct hm_enrollment *enrollment,
-                                        const struct hm_enroll_request *request)
+static struct hm_enroll_slot *find_enroll_slot(struct hm_enrollment *enrollment,
+                                               const struct hm_enroll_request *request)
 {
-    return HM_FIND(enrollment->seats, enrollment->count, seat,
-                   memcmp(&seat->question, request, sizeof *request) == 0);
+    return HM_FIND(enrollment->enroll_slots, enrollment->count, slot,
+                   memcmp(&slot->question, request, sizeof *request) == 0);
 }
 
 /* Returns a free entry, or reuses the oldest answered or expired entry. Returns NULL if all
  * requests are still in progress. */
-static struct hm_enroll_seat *allocate_entry(struct hm_enrollment *enrollment, hm_ms now)
+static struct hm_enroll_slot *allocate_entry(struct hm_enrollment *enrollment, hm_ms now)
 {
-    struct hm_enroll_seat *oldest = NULL;
-    if (enrollment->seats == NULL) {
-        enrollment->seats = hm_alloc(SEATS_MAX, sizeof *enrollment->seats);
+    struct hm_enroll_slot *oldest = NULL;
+    if (enrollment->enroll_slots == NULL) {
+        enrollment->enroll_slots = hm_alloc(SEATS_MAX, sizeof *enrollment->enroll_slots);
     }
     if (enrollment->count < SEATS_MAX) {
-        return &enrollment->seats[enrollment->count++];
+        return &enrollment->enroll_slots[enrollment->count++];
     }
-    HM_EACH(enrollment->seats, enrollment->count, seat) {
-        bool over = seat->answer.size > 0 || now >= seat->requested_at + RETENTION_MS;
-        if (over && (!oldest || seat->requested_at < oldest->requested_at)) {
-            oldest = seat;
+    HM_EACH(enrollment->enroll_slots, enrollment->count, slot) {
+        bool over = slot->answer.size > 0 || now >= slot->requested_at + RETENTION_MS;
+        if (over && (!oldest || slot->requested_at < oldest->requested_at)) {
+            oldest = slot;
         }
     }
     if (oldest) {
@@ -83,21 +83,21 @@ static bool may_check(struct hm_transport *transport, const struct hm_message *r
     return consume_credit(&enrollment->others[source], now, OTHERS_A_SECOND, OTHERS_AT_ONCE);
 }
 
-static void send_answer(struct hm_transport *transport, const struct hm_enroll_seat *seat)
+static void send_answer(struct hm_transport *transport, const struct hm_enroll_slot *slot)
 {
     struct sockaddr_storage to;
-    socklen_t size = hm_socket_address(&seat->from, transport->family, &to);
+    socklen_t size = hm_socket_address(&slot->from, transport->family, &to);
     ssize_t sent = -1;
     for (int tries = 0; size > 0 && sent < 0 && tries < TRIES; tries++) {
         /* A failure may be a pending ICMP error of an earlier datagram: try again. */
-        sent = sendto(transport->sockets.udp, seat->answer.data, seat->answer.size, MSG_DONTWAIT,
+        sent = sendto(transport->sockets.udp, slot->answer.data, slot->answer.size, MSG_DONTWAIT,
                       (struct sockaddr *)&to, size);
     }
     if (sent < 0) {
         transport->counters.dropped++;
     } else {
         transport->counters.frames_out++;
-        transport->counters.bytes_out += seat->answer.size;
+        transport->counters.bytes_out += slot->answer.size;
     }
 }
 
@@ -124,11 +124,11 @@ static void handle_request(struct hm_transport *transport, const struct hm_addr 
         transport->counters.malformed += status != HM_UNSEALED;
         return;
     }
-    struct hm_enroll_seat *seat = find_seat(enrollment, &query);
-    if (seat) {
-        seat->from = *from;
-        if (seat->answer.size > 0) {
-            send_answer(transport, seat);
+    struct hm_enroll_slot *slot = find_enroll_slot(enrollment, &query);
+    if (slot) {
+        slot->from = *from;
+        if (slot->answer.size > 0) {
+            send_answer(transport, slot);
         }
         return;
     }
@@ -138,13 +138,13 @@ static void handle_request(struct hm_transport *transport, const struct hm_addr 
         transport->counters.dropped++;
     } else if (!is_signed(frame, &request)) {
         transport->counters.unsealed++;
-    } else if ((seat = allocate_entry(enrollment, now)) != NULL) {
-        *seat = (struct hm_enroll_seat){.number = ++enrollment->last_number,
+    } else if ((slot = allocate_entry(enrollment, now)) != NULL) {
+        *slot = (struct hm_enroll_slot){.number = ++enrollment->last_number,
                                         .question = query,
                                         .from = *from,
                                         .requested_at = now};
         transport->counters.frames_in++;
-        transport->events.enroll(transport->events.context, seat->number, &token_request);
+        transport->events.enroll(transport->events.context, slot->number, &token_request);
     }
 }
 
@@ -166,14 +166,14 @@ void hm_transport_enrolled(struct hm_transport *transport, uint64_t number, bool
 {
     struct hm_enrollment *enrollment = &transport->enrollment;
     uint8_t secret[HM_ENROLL_SECRET_BYTES];
-    HM_EACH(enrollment->seats, enrollment->count, seat) {
-        if (seat->number != number || seat->answer.size > 0 || message.size > HM_ENROLL_REPLY_MAX) {
+    HM_EACH(enrollment->enroll_slots, enrollment->count, slot) {
+        if (slot->number != number || slot->answer.size > 0 || message.size > HM_ENROLL_REPLY_MAX) {
             continue;
         }
         randombytes_buf(secret, sizeof secret);
-        if (hm_enroll_reply(&transport->key, with_key, &seat->question, secret, message,
-                            &seat->answer) == HM_OK) {
-            send_answer(transport, seat);
+        if (hm_enroll_reply(&transport->key, with_key, &slot->question, secret, message,
+                            &slot->answer) == HM_OK) {
+            send_answer(transport, slot);
         }
         hm_wipe(secret, sizeof secret);
     }
@@ -181,5 +181,5 @@ void hm_transport_enrolled(struct hm_transport *transport, uint64_t number, bool
 
 void hm_enrollment_fini(struct hm_enrollment *enrollment)
 {
-    HM_FREE_ALL(enrollment->seats, enrollment->count, seat, hm_buf_fini(&seat->answer));
+    HM_FREE_ALL(enrollment->enroll_slots, enrollment->count, slot, hm_buf_fini(&slot->answer));
 }

@@ -111,7 +111,7 @@ static bool is_virtual(int fd, const char *interface)
 }
 
 /* Returns true if the interface is a physical device, or a bridge, bond or VLAN on top of one. */
-static bool has_card(const char *interface)
+static bool has_physical_device(const char *interface)
 {
     char pattern[96];
     glob_t found;
@@ -148,7 +148,7 @@ static bool read_interface(int fd, unsigned index, struct hm_link_addr *out)
     *out = (struct hm_link_addr){
         .tunnel = request.ifr_flags & IFF_POINTOPOINT,
         .spare = !(request.ifr_flags & IFF_RUNNING) || is_virtual(fd, request.ifr_name),
-        .inner = !has_card(request.ifr_name),
+        .inner = !has_physical_device(request.ifr_name),
         .is_bridge = is_bridge(request.ifr_name),
     };
     memcpy(out->interface, request.ifr_name, sizeof out->interface);

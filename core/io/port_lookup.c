@@ -242,7 +242,7 @@ static struct dirent *read_entry(DIR *directory, uint64_t cpu_limit_us)
     return directory && has_time ? readdir(directory) : NULL;
 }
 
-static bool has_open(const char *pid, const char *wanted, uint64_t cpu_limit_us)
+static bool process_has_open_file(const char *pid, const char *wanted, uint64_t cpu_limit_us)
 {
     char path[64];
     bool found = false;
@@ -267,7 +267,7 @@ static int find_process(uint64_t inode, uint64_t cpu_limit_us)
     struct dirent *entry;
     while (found <= 1 && (entry = read_entry(processes, cpu_limit_us)) != NULL) {
         if (entry->d_name[0] >= '1' && entry->d_name[0] <= '9' &&
-            has_open(entry->d_name, wanted, cpu_limit_us)) {
+            process_has_open_file(entry->d_name, wanted, cpu_limit_us)) {
             found = atoi(entry->d_name);
         }
     }

@@ -42,8 +42,8 @@ void hm_port_unreachable_note_sent(struct hm_transport *transport, const struct 
         (struct hm_sent_frame){print_of(to, frame), hm_transport_now(transport)};
 }
 
-static bool was_sent_lately(const struct hm_transport *transport, const struct hm_addr *to,
-                            struct hm_bytes quoted)
+static bool was_sent_recently(const struct hm_transport *transport, const struct hm_addr *to,
+                              struct hm_bytes quoted)
 {
     uint64_t print = print_of(to, quoted);
     hm_ms now = hm_transport_now(transport);
@@ -118,8 +118,8 @@ static void connect_check(struct hm_refusal_check *check)
 void hm_port_unreachable_handle_icmp(struct hm_transport *transport, const struct hm_addr *about,
                                      struct hm_bytes quoted)
 {
-    if (!was_sent_lately(transport, about, quoted)) {
-        transport->counters.unfounded++;
+    if (!was_sent_recently(transport, about, quoted)) {
+        transport->counters.unmatched_icmp_errors++;
         return;
     }
     for (size_t i = 0; i < transport->check_count; i++) {

@@ -29,8 +29,8 @@ struct hm_resolver {
     struct hm_addr addrs[HM_RESOLVER_ADDRS_MAX];
     uint8_t entries[HM_RESOLVER_ADDRS_MAX]; /* for each address, the index of its name */
     size_t addr_count;
-    size_t found;          /* number of names that have an address */
-    struct hm_timer *soon; /* calls back from the loop when no lookup is necessary */
+    size_t found;                       /* number of names that have an address */
+    struct hm_timer *deferred_callback; /* calls back from the loop when no lookup is necessary */
     struct hm_addr self;
     struct hm_resolver_events events;
 };
@@ -47,12 +47,12 @@ static void record_addresses(struct hm_resolver *resolver, const struct lookup *
 
 static void free_now(struct hm_resolver *resolver)
 {
-    hm_timer_close(resolver->soon);
+    hm_timer_close(resolver->deferred_callback);
     hm_free(resolver->lookups);
     hm_free(resolver);
 }
 
-static void end_one(struct hm_resolver *resolver)
+static void finish_lookup(struct hm_resolver *resolver)
 {
     if (--resolver->pending > 0) {
         return;
@@ -89,12 +89,12 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
         resolver->events.failed(resolver->events.context, lookup->host,
                                 uv_strerror(status ? status : UV_EAI_NODATA));
     }
-    end_one(resolver);
+    finish_lookup(resolver);
 }
 
-static void on_soon(void *resolver)
+static void on_deferred_callback(void *resolver)
 {
-    end_one(resolver);
+    finish_lookup(resolver);
 }
 
 /* Parses "HOST" or "HOST:PORT". A name that is too long stays empty, and does not resolve. */
@@ -123,7 +123,7 @@ struct hm_resolver *hm_resolver_new(uv_loop_t *loop, const char *const *names, s
     resolver->lookups = hm_alloc(count, sizeof *resolver->lookups);
     resolver->self = *self;
     resolver->events = *events;
-    resolver->soon = hm_timer_open(loop, on_soon, resolver);
+    resolver->deferred_callback = hm_timer_open(loop, on_deferred_callback, resolver);
     for (size_t i = 0; i < count; i++) {
         resolver->lookups[i].resolver = resolver;
         split_host_port(names[i], port_default, &resolver->lookups[i]);
@@ -141,7 +141,7 @@ void hm_resolver_start(struct hm_resolver *resolver)
     }
     resolver->addr_count = resolver->found = 0;
     resolver->pending = 1; /* counts the timer, so that `done` is never called synchronously */
-    hm_timer_set(resolver->soon, 0);
+    hm_timer_set(resolver->deferred_callback, 0);
     HM_EACH(resolver->lookups, resolver->count, lookup) {
         if (lookup->literal.family != 0) {
             const struct hm_addr *self = &resolver->self;

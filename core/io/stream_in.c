@@ -168,12 +168,12 @@ static void make_room(struct hm_transport *transport, const struct hm_in_link *n
         }
     }
     bool is_full = transport->in_count - transport->unproved > transport->limits.accepted_max;
-    struct hm_in_link *goes = federated > HM_CLUSTER_STREAMS_MAX ? idlest_federated
-                              : is_full                          ? idlest
-                                                                 : NULL;
-    if (goes) {
+    struct hm_in_link *victim = federated > HM_CLUSTER_STREAMS_MAX ? idlest_federated
+                                : is_full                          ? idlest
+                                                                   : NULL;
+    if (victim) {
         transport->counters.turned_away++;
-        close_link(goes);
+        close_link(victim);
     }
 }
 
@@ -254,7 +254,7 @@ static bool handle_frame(struct hm_in_link *link, struct hm_bytes frame)
     } else if (transport->own && hm_id_is_none(&link->peer_key)) {
         /* Anyone with the cluster key can open an unsigned stream. `hivemind doctor` does, to test
          * packet sizes, so the stream stays open. */
-        transport->counters.astray++;
+        transport->counters.misdirected++;
     } else {
         transport->signer = link->peer_key;
         transport->events.received(transport->events.context, &link->from, true, cluster,
@@ -353,16 +353,17 @@ static void read_in_turn(struct hm_in_link *link, bool *gone)
 {
     struct hm_in_turn *turn = &link->transport->turn;
     uint16_t *took_us = time_of_sender(link);
-    bool goes_on = *took_us < TURN_US || link->number == turn->favoured;
-    if (!goes_on && (!turn->waiting || link->used < turn->waiting_since)) {
+    bool has_budget = *took_us < TURN_US || link->number == turn->priority_link;
+    if (!has_budget && (!turn->waiting || link->used < turn->waiting_since)) {
         turn->waiting = link->number;
         turn->waiting_since = link->used;
     }
-    for (size_t max_bytes = FIRST_BYTES; goes_on; max_bytes = hm_min(2 * max_bytes, READ_BYTES)) {
+    for (size_t max_bytes = FIRST_BYTES; has_budget;
+         max_bytes = hm_min(2 * max_bytes, READ_BYTES)) {
         uint64_t began_ns = uv_hrtime();
-        goes_on = read_once(link, max_bytes, gone);
+        has_budget = read_once(link, max_bytes, gone);
         *took_us = (uint16_t)hm_min(*took_us + (uv_hrtime() - began_ns) / 1000, TURN_US);
-        goes_on &= *took_us < TURN_US;
+        has_budget &= *took_us < TURN_US;
     }
     link->put_off_in = *took_us < TURN_US ? 0 : turn->number;
 }
@@ -395,8 +396,9 @@ static void on_readable(void *user, int)
  * do not evict each other. */
 static struct hm_in_link *first_to_go(struct hm_in_link *a, struct hm_in_link *b)
 {
-    bool b_goes = !a || b->stage < a->stage || (b->stage == a->stage && b->began < a->began);
-    return b_goes ? b : a;
+    bool should_evict_b =
+        !a || b->stage < a->stage || (b->stage == a->stage && b->began < a->began);
+    return should_evict_b ? b : a;
 }
 
 /* Closes an unauthenticated link if there are too many from this host or in total. Rejecting the
@@ -418,12 +420,12 @@ static void limit_unauthenticated_links(struct hm_transport *transport, const st
             host_count++;
         }
     }
-    struct hm_in_link *goes = host_count >= limits->unproved_per_host_max   ? of_host
-                              : transport->unproved >= limits->unproved_max ? of_all
-                                                                            : NULL;
-    if (goes) {
+    struct hm_in_link *victim = host_count >= limits->unproved_per_host_max   ? of_host
+                                : transport->unproved >= limits->unproved_max ? of_all
+                                                                              : NULL;
+    if (victim) {
         transport->counters.turned_away++;
-        close_link(goes);
+        close_link(victim);
     }
 }
 

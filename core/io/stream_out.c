@@ -182,13 +182,13 @@ static struct hm_bytes peek_payload(const struct hm_out_link *link, struct hm_by
 }
 
 /* `queued` begins with the cluster ID. */
-static enum hm_status judge_receiver(const struct hm_out_link *link, struct hm_bytes queued)
+static enum hm_status authorize_receiver(const struct hm_out_link *link, struct hm_bytes queued)
 {
     struct hm_bytes payload = {queued.data + HM_STREAM_CLUSTER_BYTES,
                                queued.size - HM_STREAM_CLUSTER_BYTES};
     const struct hm_transport_events *events = &link->transport->events;
-    return events->judge_receiver
-               ? events->judge_receiver(events->context, &link->peer, &link->key, payload)
+    return events->authorize_receiver
+               ? events->authorize_receiver(events->context, &link->peer, &link->key, payload)
                : HM_OK;
 }
 
@@ -216,9 +216,9 @@ static void seal_ahead(struct hm_out_link *link)
         }
         link->queue_at += sizeof(uint32_t) + receiver.size + payload.size;
         /* Members and keys may have changed since the greeting. */
-        enum hm_status verdict = is_lost ? HM_DENIED : judge_receiver(link, payload);
+        enum hm_status verdict = is_lost ? HM_DENIED : authorize_receiver(link, payload);
         if (verdict != HM_OK) {
-            link->transport->counters.astray += verdict == HM_DENIED;
+            link->transport->counters.misdirected += verdict == HM_DENIED;
             link->transport->counters.forged += verdict == HM_UNSEALED;
             continue;
         }
@@ -325,8 +325,8 @@ static bool seal_proof(struct hm_out_link *link, bool is_signed)
         transport->signatures += 2;
     }
     struct hm_bytes receiver;
-    ok = ok &&
-         (!has_queued(link) || judge_receiver(link, peek_payload(link, &receiver)) != HM_UNSEALED);
+    ok = ok && (!has_queued(link) ||
+                authorize_receiver(link, peek_payload(link, &receiver)) != HM_UNSEALED);
     if (ok) {
         hm_stream_seal(is_signed ? &first : &link->seal, hm_buf_view(&proof), &link->wire);
     }
@@ -584,9 +584,9 @@ static void end_backoff(struct hm_out_link *link)
     if (link->stage != OUT_CLOSED && is_stalled(link)) {
         reconnect_link(link);
     } else if (link->stage == OUT_CLOSED && link->backoff) {
-        hm_ms soon = link->began + link->transport->limits.backoff_min_ms;
-        link->retry_at = hm_min(link->retry_at, soon);
-        link->hold_at = hm_min(link->hold_at, soon);
+        hm_ms due_at = link->began + link->transport->limits.backoff_min_ms;
+        link->retry_at = hm_min(link->retry_at, due_at);
+        link->hold_at = hm_min(link->hold_at, due_at);
         link->backoff = 0;
         link->transport->timing_changed = true;
     }

@@ -102,7 +102,7 @@ static void on_prepare(uv_prepare_t *prepare)
     transport->signatures = 0;
     transport->peers.known_agreements = transport->peers.unknown_agreements = 0;
     transport->turn =
-        (struct hm_in_turn){transport->turn.number + 1, .favoured = transport->turn.waiting};
+        (struct hm_in_turn){transport->turn.number + 1, .priority_link = transport->turn.waiting};
     detect_snapshot_restore(transport);
     hm_transport_flush(transport);
 }

@@ -56,8 +56,8 @@ struct hm_transport_events {
      * Called when the payload is sealed. A rejected payload is dropped: HM_DENIED counts it as
      * astray; HM_UNSEALED counts it as forged, and closes the stream if it is the first payload.
      * If NULL, all payloads are allowed. */
-    enum hm_status (*judge_receiver)(void *context, const struct hm_id *id,
-                                     const struct hm_id *key_id, struct hm_bytes payload);
+    enum hm_status (*authorize_receiver)(void *context, const struct hm_id *id,
+                                         const struct hm_id *key_id, struct hm_bytes payload);
     /* Returns true if the node with this ID and key is known. All streams of unknown nodes share
      * the time budget of one key, and their datagram sessions have a separate table. If NULL,
      * all nodes are known. */
@@ -101,12 +101,14 @@ struct hm_transport_counters {
     uint64_t unsealed; /* frames and streams that could not be decrypted */
     uint64_t unknown;  /* brief datagrams that matched no session */
     uint64_t replayed; /* datagrams that were seen before */
-    uint64_t astray; /* hellos, and payloads dropped for a wrong or unauthorized peer or process */
-    uint64_t malformed;   /* invalid frames, and streams that violated the protocol */
-    uint64_t forged;      /* streams and datagrams that failed node authentication */
-    uint64_t refused;     /* addresses that refused a datagram and a connection */
-    uint64_t unfounded;   /* ICMP refusals that quote no datagram of ours: forged, or too late */
-    uint64_t dropped;     /* datagrams that the system refused to send */
+    uint64_t
+        misdirected; /* hellos, and payloads dropped for a wrong or unauthorized peer or process */
+    uint64_t malformed;             /* invalid frames, and streams that violated the protocol */
+    uint64_t forged;                /* streams and datagrams that failed node authentication */
+    uint64_t refused;               /* addresses that refused a datagram and a connection */
+    uint64_t unmatched_icmp_errors; /* ICMP refusals that quote no datagram of ours: forged, or too
+                                       late */
+    uint64_t dropped;               /* datagrams that the system refused to send */
     uint64_t turned_away; /* evicted streams, and datagrams over the key agreement budget */
 };
 

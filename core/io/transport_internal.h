@@ -41,7 +41,7 @@ struct hm_sent_frame {
 };
 
 /* A pending or cached enrollment request. */
-struct hm_enroll_seat {
+struct hm_enroll_slot {
     uint64_t number;
     struct hm_enroll_request question;
     struct hm_addr from;
@@ -59,7 +59,7 @@ struct hm_enroll_credits {
 
 struct hm_enrollment {
     uint8_t key_hash[HM_TOKEN_HASH_BYTES];
-    struct hm_enroll_seat *seats; /* NULL until the first request */
+    struct hm_enroll_slot *enroll_slots; /* NULL until the first request */
     size_t count;
     uint64_t last_number;
     struct hm_enroll_credits expected;
@@ -75,7 +75,8 @@ struct hm_in_turn {
     /* Time used by each sender, indexed by the sender's hash; a collision lasts for one
      * iteration only. */
     uint16_t took_us[64];
-    uint64_t favoured; /* number of the link that is read regardless of its time budget; 0: none */
+    uint64_t
+        priority_link; /* number of the link that is read regardless of its time budget; 0: none */
     uint64_t waiting;  /* the deferred link that has waited longest; it is favoured next */
     hm_ms waiting_since;
 };

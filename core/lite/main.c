@@ -101,9 +101,9 @@ static bool load_key(const struct lite_options *options, struct hm_node_key *key
 /* Sends a keepalive. */
 static void send_payload(struct lite *lite, hm_ms now)
 {
-    bool goes_on = hm_addr_equal(&lite->socket.peer, &lite->lease.current) &&
-                   !lite_socket_has_moved(&lite->socket);
-    bool connected = goes_on || lite_socket_connect(&lite->socket, &lite->lease.current);
+    bool should_continue = hm_addr_equal(&lite->socket.peer, &lite->lease.current) &&
+                           !lite_socket_has_moved(&lite->socket);
+    bool connected = should_continue || lite_socket_connect(&lite->socket, &lite->lease.current);
 
     hm_buf_clear(&lite->frame);
     hm_seal_shared(&lite->sealer, 0, hm_buf_view(&lite->payload), &lite->frame);

@@ -88,7 +88,7 @@ void hm_calls_try_sooner(struct hm_calls *calls, struct hm_call *call, hm_ms at)
     }
 }
 
-bool hm_call_is_untaken(enum hm_status status)
+bool hm_call_was_not_accepted(enum hm_status status)
 {
     return status == HM_NOT_LEADER || status == HM_NO_QUORUM || status == HM_BUSY;
 }

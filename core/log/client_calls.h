@@ -9,7 +9,7 @@
  * 1. The owner calls hm_calls_add, fills in the call, and schedules it with hm_calls_try_at.
  * 2. hm_calls_output returns each call that is due. If the deadline has passed, the owner ends
  *    the call. Otherwise it sends the request and schedules a retry with hm_calls_try_at.
- * 3. When a response arrives, the owner retries soon if hm_call_is_untaken returns true.
+ * 3. When a response arrives, the owner retries soon if hm_call_was_not_accepted returns true.
  * 4. Otherwise, the owner ends the call with hm_calls_remove or hm_calls_take. */
 #pragma once
 
@@ -68,7 +68,7 @@ void hm_calls_try_at(struct hm_calls *calls, struct hm_call *call, hm_ms at);
 void hm_calls_try_sooner(struct hm_calls *calls, struct hm_call *call, hm_ms at);
 /* Returns true if the status means that the request was not accepted, so that it can be retried
  * on another node or later. */
-bool hm_call_is_untaken(enum hm_status status);
+bool hm_call_was_not_accepted(enum hm_status status);
 
 /* Returns the next call that is due for an attempt or has reached its deadline. Each call is
  * returned once per round, in id order, and NULL ends the round. Calls may be added and removed

@@ -16,7 +16,7 @@ struct hm_idle_log {
 };
 
 void hm_idle_fini(const struct hm_idle_log *idle);
-/* Adds the next message from hm_journal_recover or hm_raft_hand_on. If `with_snapshot`, also
+/* Adds the next message from hm_journal_recover or hm_raft_export_log. If `with_snapshot`, also
  * retains the content of a snapshot, so that the log can be reopened. */
 void hm_idle_add_message(struct hm_idle_log *idle, const struct hm_message *message,
                          bool with_snapshot);

@@ -235,7 +235,7 @@ bool hm_logs_is_idle(const struct hm_logs *logs, uint32_t log)
 }
 
 /* Adds a message to an idle log, from journal recovery or from a Raft engine that is closing. */
-static void keep_idle(void *context, const struct hm_message *message)
+static void append_to_idle_log(void *context, const struct hm_message *message)
 {
     struct hm_logs *logs = context;
     struct hm_idle_log *idle = find_idle(logs, log_of(message));
@@ -247,7 +247,7 @@ static void keep_idle(void *context, const struct hm_message *message)
 }
 
 /* Frees the snapshots of idle logs that can be read from the disk again. */
-static void let_snapshots_go(struct hm_logs *logs)
+static void free_idle_snapshots(struct hm_logs *logs)
 {
     for (size_t i = 0; i < logs->idle_count && logs->config.source; i++) {
         struct hm_idle_log *idle = &logs->idle[i];
@@ -259,10 +259,11 @@ static void let_snapshots_go(struct hm_logs *logs)
     }
 }
 
-static enum hm_status recall_snapshot(const struct hm_logs *logs, struct hm_idle_log *idle)
+static enum hm_status load_snapshot(const struct hm_logs *logs, struct hm_idle_log *idle)
 {
-    bool here = idle->snapshot.size || idle->snapshot_index == 0;
-    return here ? HM_OK : hm_journal_read_snapshot(logs->config.source, idle->id, &idle->snapshot);
+    bool is_in_memory = idle->snapshot.size || idle->snapshot_index == 0;
+    return is_in_memory ? HM_OK
+                        : hm_journal_read_snapshot(logs->config.source, idle->id, &idle->snapshot);
 }
 
 static void restore_message(void *context, const struct hm_message *message)
@@ -275,7 +276,7 @@ static void restore_message(void *context, const struct hm_message *message)
         participant = hm_logs_open(recovery->logs, recovery->now, &config);
     }
     if (!participant) {
-        keep_idle(recovery->logs, message);
+        append_to_idle_log(recovery->logs, message);
     }
     if (participant && hm_raft_restore(hm_participant_raft(participant), message) != HM_OK) {
         recovery->damaged = true;
@@ -297,7 +298,7 @@ enum hm_status hm_logs_recover(struct hm_logs *logs, hm_ms now, const struct hm_
         status = HM_DAMAGED;
         hm_buf_printf(error, "the journal and its snapshots are inconsistent");
     }
-    let_snapshots_go(logs);
+    free_idle_snapshots(logs);
     return status;
 }
 
@@ -415,7 +416,7 @@ static void keep_snapshot(struct hm_logs *logs, struct hm_bytes encoded, uint64_
     if (logs->journal && message.log_snapshot.last_index > stored_index) {
         hm_journal_write(logs->journal, &message, ++logs->number);
     }
-    keep_idle(logs, &message);
+    append_to_idle_log(logs, &message);
 }
 
 enum hm_status hm_logs_close(struct hm_logs *logs, hm_ms now, uint32_t log)
@@ -435,10 +436,10 @@ enum hm_status hm_logs_close(struct hm_logs *logs, hm_ms now, uint32_t log)
     }
     if (hm_raft_term(raft) || hm_raft_last_index(raft)) {
         const struct hm_idle_log *idle = find_idle(logs, log);
-        hm_raft_hand_on(raft, idle ? idle->snapshot_index : 0, keep_idle, logs);
+        hm_raft_export_log(raft, idle ? idle->snapshot_index : 0, append_to_idle_log, logs);
     }
     end_participant(logs, log);
-    let_snapshots_go(logs);
+    free_idle_snapshots(logs);
     return HM_OK;
 }
 
@@ -449,7 +450,7 @@ enum hm_status hm_logs_resume(struct hm_logs *logs, hm_ms now,
     if (!idle) {
         return HM_NOT_FOUND;
     }
-    enum hm_status status = recall_snapshot(logs, idle);
+    enum hm_status status = load_snapshot(logs, idle);
     if (status != HM_OK) {
         return status;
     }
@@ -522,7 +523,7 @@ static uint64_t journal_size_limit(const struct hm_logs *logs)
 
 /* If the journal is too large, releases its oldest segment. A rarely written log can pin that
  * segment, and with it all later segments. */
-static void let_go(struct hm_logs *logs)
+static void release_oldest_segment(struct hm_logs *logs)
 {
     uint32_t log;
     if (hm_journal_bytes(logs->journal) <= journal_size_limit(logs) ||
@@ -532,7 +533,7 @@ static void let_go(struct hm_logs *logs)
     struct hm_participant *participant = hm_logs_find(logs, log);
     const struct hm_idle_log *idle = participant ? NULL : find_idle(logs, log);
     if (participant) {
-        hm_participant_let_go(participant);
+        hm_participant_compact_in_background(participant);
     }
     if (idle) {
         hm_idle_move(idle, logs->journal);
@@ -542,8 +543,8 @@ static void let_go(struct hm_logs *logs)
 void hm_logs_disk_done(struct hm_logs *logs, hm_ms now, enum hm_status status)
 {
     report_durable(logs, now, hm_journal_done(logs->journal, status));
-    let_go(logs);
-    let_snapshots_go(logs);
+    release_oldest_segment(logs);
+    free_idle_snapshots(logs);
     bool failed = hm_journal_failed(logs->journal);
     for (size_t i = 0; i < logs->count && failed != logs->failed; i++) {
         struct hm_raft *raft = hm_participant_raft(logs->items[i].participant);
@@ -565,7 +566,7 @@ bool hm_logs_side_output(struct hm_logs *logs, struct hm_journal_batch *out)
 bool hm_logs_side_done(struct hm_logs *logs, enum hm_status status)
 {
     bool failed = hm_journal_side_done(logs->journal, status);
-    let_go(logs);
+    release_oldest_segment(logs);
     return failed;
 }
 

@@ -69,8 +69,8 @@ struct hm_participant {
     uint64_t work;           /* replay cost since compaction: sessions moved, entries searched */
     enum purpose purpose;    /* purpose of the snapshot in progress, or FOR_NOTHING */
     struct writing writing;
-    hm_ms write_at;       /* when to write the next piece */
-    struct light *lights; /* oldest first */
+    hm_ms write_at;                /* when to write the next piece */
+    struct light *light_snapshots; /* oldest first */
     size_t light_count;
 
     struct pending *pending; /* pending requests by ascending index, starting at pending_first */
@@ -106,12 +106,12 @@ struct hm_participant *hm_participant_new(const struct hm_participant_config *co
     return participant;
 }
 
-static void drop_lights(struct hm_participant *participant, size_t count)
+static void drop_light_snapshots(struct hm_participant *participant, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        hm_buf_fini(&participant->lights[i].snapshot);
+        hm_buf_fini(&participant->light_snapshots[i].snapshot);
     }
-    HM_REMOVE(participant->lights, participant->light_count, 0, count);
+    HM_REMOVE(participant->light_snapshots, participant->light_count, 0, count);
 }
 
 static void writing_fini(struct writing *writing)
@@ -129,9 +129,9 @@ void hm_participant_free(struct hm_participant *participant)
     hm_raft_free(participant->raft);
     hm_replica_fini(&participant->replica);
     hm_index_fini(&participant->by_seq);
-    drop_lights(participant, participant->light_count);
+    drop_light_snapshots(participant, participant->light_count);
     writing_fini(&participant->writing);
-    hm_free(participant->lights);
+    hm_free(participant->light_snapshots);
     hm_arena_fini(&participant->arena);
     hm_free(participant->pending);
     hm_free(participant->answers);
@@ -351,7 +351,7 @@ static enum hm_status compact_log(struct hm_participant *participant, struct wri
     if (status == HM_OK) {
         participant->snapshot_bytes = size;
         participant->work = 0;
-        drop_lights(participant, participant->light_count);
+        drop_light_snapshots(participant, participant->light_count);
     }
     return status;
 }
@@ -393,29 +393,29 @@ enum hm_status hm_participant_snapshot(struct hm_participant *participant, struc
 }
 
 /* Compacts the Raft log with the newest light snapshot that precedes all retained entries. */
-static void use_lights(struct hm_participant *participant)
+static void compact_with_light_snapshot(struct hm_participant *participant)
 {
     uint64_t oldest = hm_replica_oldest(&participant->replica);
     size_t usable_count = participant->light_count;
-    while (usable_count > 0 && participant->lights[usable_count - 1].index >= oldest) {
+    while (usable_count > 0 && participant->light_snapshots[usable_count - 1].index >= oldest) {
         usable_count--;
     }
     if (usable_count == 0) {
         return;
     }
-    enum hm_status status =
-        hm_raft_compact(participant->raft, &participant->lights[usable_count - 1].snapshot);
+    enum hm_status status = hm_raft_compact(
+        participant->raft, &participant->light_snapshots[usable_count - 1].snapshot);
     /* If the Raft log is not durable that far yet, keep the snapshot for the next attempt. */
-    drop_lights(participant,
-                status == HM_NOT_READY || status == HM_IO ? usable_count - 1 : usable_count);
+    drop_light_snapshots(participant, status == HM_NOT_READY || status == HM_IO ? usable_count - 1
+                                                                                : usable_count);
 }
 
 static void add_light(struct hm_participant *participant, struct writing *writing)
 {
     size_t count = participant->light_count;
-    HM_ASSERT(count == 0 || participant->lights[count - 1].index <= writing->index);
+    HM_ASSERT(count == 0 || participant->light_snapshots[count - 1].index <= writing->index);
     participant->snapshot_bytes = writing->state.size;
-    HM_APPEND(participant->lights, participant->light_count) =
+    HM_APPEND(participant->light_snapshots, participant->light_count) =
         (struct light){writing->index, writing->state};
     writing->state = (struct hm_buf){0};
 }
@@ -432,7 +432,7 @@ static void end_writing(struct hm_participant *participant)
     enum hm_status status = complete_snapshot(writing);
     if (status == HM_OK && participant->purpose == TO_SHORTEN) {
         add_light(participant, writing);
-        use_lights(participant);
+        compact_with_light_snapshot(participant);
     } else if (status == HM_OK && participant->purpose == TO_COMPACT) {
         status = compact_log(participant, writing);
     } else if (status == HM_OK) {
@@ -471,7 +471,7 @@ void hm_participant_shorten(struct hm_participant *participant)
     begin_writing(participant, TO_SHORTEN);
 }
 
-void hm_participant_let_go(struct hm_participant *participant)
+void hm_participant_compact_in_background(struct hm_participant *participant)
 {
     if (participant->purpose == FOR_NOTHING &&
         hm_raft_may_compact(participant->raft, participant->applied) == HM_OK) {
@@ -490,7 +490,7 @@ void hm_participant_tick(struct hm_participant *participant, hm_ms now)
     }
     hm_raft_tick(participant->raft, now);
     if (participant->work > WORK_MAX) {
-        hm_participant_let_go(participant);
+        hm_participant_compact_in_background(participant);
     }
     if (participant->purpose == FOR_NOTHING || now < participant->write_at) {
         return;
@@ -580,7 +580,7 @@ static bool apply_entry(struct hm_participant *participant, const struct hm_effe
     } else if (status == HM_OK && entry.kind == HM_MSG_log_snapshot) {
         status = hm_replica_install(&participant->replica, entry.log_snapshot.state);
         give_up_writing(participant);
-        drop_lights(participant, participant->light_count);
+        drop_light_snapshots(participant, participant->light_count);
         out->kind = HM_LOG_INSTALLED;
     }
     if (status != HM_OK) {

@@ -104,7 +104,7 @@ HM_MUST_USE enum hm_status hm_participant_recover(struct hm_participant *partici
 HM_MUST_USE enum hm_status hm_participant_compact(struct hm_participant *participant);
 
 /* Like hm_participant_compact, but reports no status and may take several ticks. */
-void hm_participant_let_go(struct hm_participant *participant);
+void hm_participant_compact_in_background(struct hm_participant *participant);
 
 /* Replaces `out` with an encoded log_snapshot of the current state, including the retained
  * entries. Errors: HM_BAD_ARGUMENT (nothing applied yet), HM_STALE (the leader's snapshot is

@@ -20,7 +20,7 @@ struct names_block {
 struct names_past {
     struct names_block **blocks;
     size_t blocks_count;
-    size_t visited; /* number of blocks that names_map_recall has visited */
+    size_t visited; /* number of blocks that names_map_visit_frozen has visited */
     void **removed;
     size_t removed_count;
 };
@@ -217,8 +217,9 @@ void names_map_keep(struct names_map *map)
     map->past->blocks_count = map->blocks_count;
 }
 
-bool names_map_recall(struct names_map *map,
-                      bool (*visit)(void *context, const struct names_entry *entry), void *context)
+bool names_map_visit_frozen(struct names_map *map,
+                            bool (*visit)(void *context, const struct names_entry *entry),
+                            void *context)
 {
     struct names_past *past = map->past;
     if (past->visited == past->blocks_count) {

@@ -51,13 +51,14 @@ bool names_map_erase(struct names_map *map, struct hm_bytes name);
  * false. The map must not change during the walk. */
 void names_map_walk(const struct names_map *map, struct hm_bytes from,
                     bool (*visit)(void *context, const struct names_entry *entry), void *context);
-/* Freezes a copy-on-write view of the map for names_map_recall. Only one view can exist at a
+/* Freezes a copy-on-write view of the map for names_map_visit_frozen. Only one view can exist at a
  * time (asserted). */
 void names_map_keep(struct names_map *map);
 /* Calls `visit`, which must return true, for the next block of names in the frozen view, in
  * order. Returns false if there are no more names. */
-bool names_map_recall(struct names_map *map,
-                      bool (*visit)(void *context, const struct names_entry *entry), void *context);
+bool names_map_visit_frozen(struct names_map *map,
+                            bool (*visit)(void *context, const struct names_entry *entry),
+                            void *context);
 /* Releases the frozen view, if any. */
 void names_map_forget(struct names_map *map);
 /* Frees all entries and leaves a valid empty map. */

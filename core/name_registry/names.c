@@ -315,7 +315,7 @@ static bool snapshot_more(void *context, struct hm_buf *out)
     size_t enough = out->size + PIECE_BYTES;
     names->writing->out = out;
     while (out->size < enough) {
-        if (!names_map_recall(&names->map, put_entry, names->writing)) {
+        if (!names_map_visit_frozen(&names->map, put_entry, names->writing)) {
             end_writing(names);
             return false;
         }

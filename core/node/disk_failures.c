@@ -8,7 +8,7 @@
 
 #define RETRY_MS 1000u
 
-static void pump_side(struct hm_node *node)
+static void start_background_batch(struct hm_node *node)
 {
     struct hm_disk_queue *disk = node->disk_queue;
     struct hm_journal_batch batch;
@@ -41,7 +41,7 @@ static void pump_disk(struct hm_node *node)
     struct hm_disk_queue *disk = node->disk_queue;
     struct hm_journal_batch batch;
     bool file_waits = disk->count && node->now < disk->retry_at && disk->retry_at != HM_NEVER;
-    pump_side(node);
+    start_background_batch(node);
     if (disk->busy) {
         return;
     }
@@ -134,7 +134,7 @@ static void note_failure(struct hm_node *node, enum hm_status status)
     }
 }
 
-static void side_done(struct hm_node *node, enum hm_status status)
+static void on_background_batch_done(struct hm_node *node, enum hm_status status)
 {
     bool failed_before = node->disk_queue->side_failed;
     node->disk_queue->side = 0;
@@ -152,7 +152,7 @@ void hm_data_on_disk_done(struct hm_node *node, uint64_t number, enum hm_status 
 {
     struct hm_disk_queue *disk = node->disk_queue;
     if (disk->side && number == disk->side) {
-        side_done(node, status);
+        on_background_batch_done(node, status);
         note_failure(node, status);
         return;
     }

@@ -249,37 +249,38 @@ static const struct row *find_row(enum hm_message_kind kind)
 
 /* Returns the destination for a request that no local role handles: a node with the required
  * role, or the node that a role request specifies. */
-static struct hm_whom whom_of(const struct hm_message *message)
+static struct hm_recipient recipient_of(const struct hm_message *message)
 {
     struct hm_role_call role_call;
     const char *role = find_row(message->kind)->role;
     if (!hm_role_request_unwrap(message, &role_call)) {
-        return (struct hm_whom){.role = hm_name_of(role ? role : "")};
+        return (struct hm_recipient){.role = hm_name_of(role ? role : "")};
     }
 
-    return (struct hm_whom){
+    return (struct hm_recipient){
         .role = role_call.role, .node = role_call.node, .wait_ms = role_call.timeout_ms};
 }
 
-static bool is_known(const struct hm_node *node, const struct hm_whom *whom)
+static bool is_known(const struct hm_node *node, const struct hm_recipient *recipient)
 {
     const struct hm_members *members = &node->view->members;
-    return hm_id_is_none(&whom->node) ? hm_members_count_role(members, whom->role.text) > 0
-                                      : hm_members_find(members, &whom->node) != NULL;
+    return hm_id_is_none(&recipient->node)
+               ? hm_members_count_role(members, recipient->role.text) > 0
+               : hm_members_find(members, &recipient->node) != NULL;
 }
 
 /* Returns true if forwarding is pointless because this node is the destination. In that case the
  * role's module has no handler for requests. */
-static bool ends_here(const struct hm_node *node, const struct hm_request *request,
-                      const struct hm_whom *whom)
+static bool is_local_destination(const struct hm_node *node, const struct hm_request *request,
+                                 const struct hm_recipient *recipient)
 {
     struct hm_role_call role_call;
     bool is_ours = hm_id_is_none(&request->from) || hm_id_equal(&request->from, &node->id);
     return hm_role_request_unwrap(request->message, &role_call) &&
-           hm_role_messages_has_role(node, &whom->role) &&
-           (hm_id_equal(&whom->node, &node->id) ||
-            (hm_id_is_none(&whom->node) &&
-             (!is_ours || hm_members_count_role(&node->view->members, whom->role.text) <= 1)));
+           hm_role_messages_has_role(node, &recipient->role) &&
+           (hm_id_equal(&recipient->node, &node->id) ||
+            (hm_id_is_none(&recipient->node) &&
+             (!is_ours || hm_members_count_role(&node->view->members, recipient->role.text) <= 1)));
 }
 
 /* Returns the status for an unhandled request. A role request that did not reach its role gets
@@ -294,42 +295,42 @@ static enum hm_status refusal_of(const struct hm_request *request, enum hm_statu
 /* Forwards a request that no local role handles to a node with the role. If no such node is
  * known here, the request goes to a control node, which knows all members. A request is
  * therefore forwarded at most twice. */
-static void pass_on(struct hm_node *node, const struct hm_request *request)
+static void forward_to_role(struct hm_node *node, const struct hm_request *request)
 {
-    struct hm_whom whom = whom_of(request->message);
+    struct hm_recipient recipient = recipient_of(request->message);
     bool knows_all = node->control.raft != NULL;
     bool is_ours = hm_id_is_none(&request->from) || hm_id_equal(&request->from, &node->id);
-    bool travels = whom.role.size &&
-                   hm_policy_of(request->message->kind)->senders & HM_FROM_MEMBERS &&
-                   !hm_id_equal(&whom.node, &node->id);
-    if (ends_here(node, request, &whom)) {
+    bool is_forwarded = recipient.role.size &&
+                        hm_policy_of(request->message->kind)->senders & HM_FROM_MEMBERS &&
+                        !hm_id_equal(&recipient.node, &node->id);
+    if (is_local_destination(node, request, &recipient)) {
         hm_incoming_answer_status(
             node, request->token, HM_NOT_FOUND,
             "role %s on node %s does not accept messages: its module has no .role_request handler",
-            whom.role.text, node->config.name.text);
-    } else if (travels && (knows_all ? is_known(node, &whom) : is_ours)) {
-        whom.is_direct = knows_all;
-        whom.requester = is_ours ? (struct hm_id){{0}} : request->from;
-        hm_outgoing_forward_to_whom(node, request->token, &whom, request->message);
-    } else if (travels && knows_all && !hm_id_is_none(&whom.node)) {
+            recipient.role.text, node->config.name.text);
+    } else if (is_forwarded && (knows_all ? is_known(node, &recipient) : is_ours)) {
+        recipient.is_direct = knows_all;
+        recipient.requester = is_ours ? (struct hm_id){{0}} : request->from;
+        hm_outgoing_forward_to_recipient(node, request->token, &recipient, request->message);
+    } else if (is_forwarded && knows_all && !hm_id_is_none(&recipient.node)) {
         hm_incoming_answer_status(node, request->token, refusal_of(request, HM_NOT_FOUND),
                                   "the target node of the request for role %s is not a member",
-                                  whom.role.text);
-    } else if (travels && knows_all) {
+                                  recipient.role.text);
+    } else if (is_forwarded && knows_all) {
         /* Not HM_NOT_FOUND: the requested object may exist, but no node can answer. */
         hm_incoming_answer_status(
             node, request->token, HM_UNREACHABLE,
-            hm_text_is(hm_name_bytes(&whom.role), HM_NGINX_ROLE)
+            hm_text_is(hm_name_bytes(&recipient.role), HM_NGINX_ROLE)
                 ? "no member has the %s role, which this command requires: install %s and "
                   "libnginx-mod-http-hivemind, then run `sudo hivemind init`"
                 : "no member has the %s role, which this command requires: add the role to a "
                   "machine with `sudo hivemind role add %s`",
-            whom.role.text, whom.role.text);
+            recipient.role.text, recipient.role.text);
     } else {
         hm_incoming_answer_status(
             node, request->token, refusal_of(request, HM_NOT_FOUND),
             "node %s has no role that handles this command: run it on a node with the %s role",
-            node->config.name.text, whom.role.size ? whom.role.text : "host");
+            node->config.name.text, recipient.role.size ? recipient.role.text : "host");
     }
 }
 
@@ -390,7 +391,7 @@ static void handle_request(struct hm_node *node, const struct hm_request *reques
         status = hm_modules_offer_request(node, request);
     }
     if (status == HM_NOT_FOUND) {
-        pass_on(node, request);
+        forward_to_role(node, request);
     } else if (status != HM_OK && request->message->kind == HM_MSG_join) {
         hm_join_reply_send(node, &request->message->join, status,
                            "a middleware on the contacted node rejects joins: check `middlewares` "

@@ -57,21 +57,21 @@ static void record_changed(struct hm_node *node, const struct hm_change *change)
     }
 }
 
-static void member_came(struct hm_node *node, const struct hm_member *member, bool joined)
+static void on_member_updated(struct hm_node *node, const struct hm_member *member, bool joined)
 {
     hm_stale_data_directory_note_start(node, &member->id, member->boot);
-    hm_membership_on_came(node, member, joined);
+    hm_membership_on_member_updated(node, member, joined);
     hm_member_removal_forget_member(node, &member->id);
     hm_named_logs_forget_left(node, &member->id);
     hm_feature_level_expect(node);
     refresh_host(node, &member->id);
 }
 
-static void member_went(struct hm_node *node, const struct hm_member *member,
-                        enum hm_message_kind kind)
+static void on_member_removed(struct hm_node *node, const struct hm_member *member,
+                              enum hm_message_kind kind)
 {
     const struct hm_id *id = &member->id;
-    hm_membership_on_went(node, id, &member->name, kind);
+    hm_membership_on_member_removed(node, id, &member->name, kind);
     hm_member_removal_forget_member(node, id);
     if (kind == HM_MSG_member_left) {
         hm_named_logs_note_left(node, id);
@@ -102,10 +102,10 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
     }
     switch (body.kind) {
     case HM_MSG_member_joined:
-        member_came(node, &body.member_joined.member, true);
+        on_member_updated(node, &body.member_joined.member, true);
         break;
     case HM_MSG_member_changed:
-        member_came(node, &body.member_changed.member, false);
+        on_member_updated(node, &body.member_changed.member, false);
         break;
     case HM_MSG_member_started:
         hm_stale_data_directory_note_start(node, &body.member_started.id, body.member_started.boot);
@@ -113,7 +113,7 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
     case HM_MSG_member_left:
     case HM_MSG_member_failed:
     case HM_MSG_member_stopped:
-        member_went(node, hm_event_member(&body), body.kind);
+        on_member_removed(node, hm_event_member(&body), body.kind);
         break;
     case HM_MSG_host_changed:
         refresh_host(node, &body.host_changed.state.host);
@@ -159,13 +159,13 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
     if (body.kind == HM_MSG_member_changed || body.kind == HM_MSG_epoch_raised) {
         hm_trust_mark_outdated(node);
     }
-    bool news = hm_user_events_is_news(node, event);
+    bool is_new = hm_user_events_should_deliver(node, event);
     /* Events that are only in feed `state` arrive once. They are always new, except while a
      * control node replays its log. */
-    if (news || (event->members_position == 0 && (!node->is_control || node->caught_up))) {
+    if (is_new || (event->members_position == 0 && (!node->is_control || node->caught_up))) {
         hm_metrics_count_event(node, body.kind);
     }
-    if (news) {
+    if (is_new) {
         hm_message_make_plain(&body, &arena); /* roles pass the text to scripts */
         hm_modules_run_event(node, event, &body);
     }
@@ -178,7 +178,7 @@ void hm_event_dispatch_on_replaced(struct hm_node *node)
 {
     hm_trust_mark_outdated(node);
     hm_known_members_reload(node);
-    hm_named_logs_recall_leaves(node);
+    hm_named_logs_find_departed_voters(node);
     hm_lite_hosts_reload(node);
     hm_initial_sync_reload_catalog(node);
 }

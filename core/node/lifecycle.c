@@ -166,7 +166,7 @@ static void end_identifying(struct hm_node *node)
 /* Returns true if a stopping node should abandon its unwritten files. It does so after the disk
  * has failed for 3 s, because a full disk may stay full for a long time. The node waits for a
  * disk that is merely slow. */
-static bool gives_up_files(struct hm_node *node)
+static bool should_abandon_files(struct hm_node *node)
 {
     if (node->disk_failure == HM_OK || node->now < node->stop_at + WRITE_MS) {
         return false;
@@ -183,7 +183,7 @@ static bool gives_up_files(struct hm_node *node)
  * requirement is that the next start gets a different boot number. This holds when the clock has
  * passed the current boot number, or when the node has no stored identity and so would get a new
  * id. */
-static bool goes_on_unkept(const struct hm_node *node)
+static bool may_start_without_persisting(const struct hm_node *node)
 {
     uint64_t wall_s = (node->now + node->wall_offset) / 1000;
     bool is_unique = node->boot_before == 0 || (node->config.boot_least && wall_s > node->boot);
@@ -192,12 +192,12 @@ static bool goes_on_unkept(const struct hm_node *node)
 
 /* Returns true if the files that this phase waits for are durable, or if the node may continue
  * without them. */
-static bool may_go_on(struct hm_node *node)
+static bool may_continue(struct hm_node *node)
 {
     if (hm_data_files_are_durable(node)) {
         return true;
     }
-    if (!goes_on_unkept(node)) {
+    if (!may_start_without_persisting(node)) {
         return false;
     }
     if (!node->boot_is_durable) {
@@ -211,17 +211,18 @@ static bool may_go_on(struct hm_node *node)
 static void step_phase(struct hm_node *node)
 {
     bool waits = node->phase == HM_PHASE_IDENTIFYING || node->phase == HM_PHASE_ADOPTING;
-    bool goes_on = waits && may_go_on(node);
-    node->boot_is_durable = node->boot_is_durable || goes_on || hm_data_files_are_durable(node);
-    if (node->phase == HM_PHASE_IDENTIFYING && goes_on) {
+    bool should_continue = waits && may_continue(node);
+    node->boot_is_durable =
+        node->boot_is_durable || should_continue || hm_data_files_are_durable(node);
+    if (node->phase == HM_PHASE_IDENTIFYING && should_continue) {
         end_identifying(node);
-    } else if (node->phase == HM_PHASE_ADOPTING && goes_on) {
+    } else if (node->phase == HM_PHASE_ADOPTING && should_continue) {
         hm_joining_become_member(node);
         hm_local_services_republish(node);
     }
     bool ends = node->phase == HM_PHASE_STOPPING || node->phase == HM_PHASE_LEAVING;
     bool may_stop = ends && node->now >= node->stop_at && !hm_data_copy_is_in_flight(node);
-    if (may_stop && (hm_data_files_are_durable(node) || gives_up_files(node))) {
+    if (may_stop && (hm_data_files_are_durable(node) || should_abandon_files(node))) {
         hm_phase_enter(node, HM_PHASE_STOPPED, "done");
     }
 }

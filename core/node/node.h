@@ -218,10 +218,10 @@ bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const str
  * `id` and has authenticated with `key_id` (none: no key). Call this when the payload is written,
  * not when it is queued. Returns HM_DENIED if the node may not read the payload, or HM_UNSEALED if,
  * in addition, the id belongs to another key. */
-HM_MUST_USE enum hm_status hm_node_judge_receiver(const struct hm_node *node,
-                                                  const struct hm_id *id,
-                                                  const struct hm_id *key_id,
-                                                  struct hm_bytes payload);
+HM_MUST_USE enum hm_status hm_node_authorize_receiver(const struct hm_node *node,
+                                                      const struct hm_id *id,
+                                                      const struct hm_id *key_id,
+                                                      struct hm_bytes payload);
 /* Reports that processing input from `from` took `us` microseconds. When an address has used
  * half of the current second, requests from hosts at that address are dropped for the rest of
  * the second, so that other senders are not starved. */

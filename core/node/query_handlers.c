@@ -93,7 +93,7 @@ static void add_control_fields(struct hm_node *node)
     HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
         char key[HM_NAME_MAX + 16];
         snprintf(key, sizeof key, "failing log %s", (*named)->name.text);
-        const struct hm_raft *log = (*named)->upkeep.raft;
+        const struct hm_raft *log = (*named)->maintenance.raft;
         if (hm_raft_abstains(log) && !hm_raft_has_quorum(log, node->now)) {
             add_field(
                 node, key,
@@ -485,7 +485,7 @@ static const char *who_knows_more(const struct hm_node *node)
 }
 
 /* Lists the services whose last host failed. Returns an empty text if there are none. */
-static struct hm_bytes name_lost(struct listing *listing)
+static struct hm_bytes describe_lost_services(struct listing *listing)
 {
     uint64_t unix_ms = listing->node->now + listing->node->wall_offset;
     const struct hm_name *lost;
@@ -504,14 +504,14 @@ static struct hm_bytes name_lost(struct listing *listing)
  * timeout is short, so that the requester receives the reason if no node responds. */
 static bool is_passed_on(struct hm_node *node, const struct hm_request *request)
 {
-    struct hm_whom whom = {.wait_ms = FORWARD_WAIT_MS};
+    struct hm_recipient recipient = {.wait_ms = FORWARD_WAIT_MS};
     bool knows = node->catalog && !is_fetching(node);
     const char *role = knows ? who_knows_more(node) : NULL;
     if (role) {
-        whom.role = hm_name_of(role);
+        recipient.role = hm_name_of(role);
     }
     if (!knows || role) {
-        hm_outgoing_forward_to_whom(node, request->token, &whom, request->message);
+        hm_outgoing_forward_to_recipient(node, request->token, &recipient, request->message);
     }
     return !knows || role;
 }
@@ -557,7 +557,7 @@ static void list_services(struct listing *listing, struct hm_instances_reply *ou
         out->status = HM_NOT_FOUND;
         out->reason = why_absent(listing, only);
     } else if (!only->size) {
-        out->reason = name_lost(listing);
+        out->reason = describe_lost_services(listing);
     }
 }
 
@@ -675,7 +675,7 @@ void hm_query_on_events_query(struct hm_node *node, const struct hm_request *req
 /* Rejects the leave and returns true if this node has data that no other machine has. */
 static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
 {
-    const struct hm_name *log = hm_named_logs_only_here(node);
+    const struct hm_name *log = hm_named_logs_find_sole_replica(node);
     const char *role = log ? hm_named_logs_role_of(log) : NULL;
     if (log) {
         const char *name = role ? role : log->text;

@@ -173,17 +173,18 @@ static enum hm_status send_request(struct hm_module_ctx *ctx, const struct hm_ad
     wanted.timeout_ms = hm_min(wait_ms, HM_MODULE_REQUEST_TIMEOUT_MS_MAX);
     wanted.source = (uint8_t)choose_source(ctx, &wanted, cluster);
     struct hm_message message = {.kind = HM_MSG_role_call, .role_call = wanted};
-    struct hm_whom whom = {.role = wanted.role,
-                           .node = wanted.node,
-                           .wait_ms = wanted.timeout_ms,
-                           .cluster = *cluster};
-    if (wanted.role.size == 0 || (hm_id_is_none(&whom.node) && find_module(node, &wanted.role))) {
-        whom.node = node->id;
+    struct hm_recipient recipient = {.role = wanted.role,
+                                     .node = wanted.node,
+                                     .wait_ms = wanted.timeout_ms,
+                                     .cluster = *cluster};
+    if (wanted.role.size == 0 ||
+        (hm_id_is_none(&recipient.node) && find_module(node, &wanted.role))) {
+        recipient.node = node->id;
     }
-    whom.by_control = !node->is_control && wanted.source == HM_SOURCE_PEER;
+    recipient.by_control = !node->is_control && wanted.source == HM_SOURCE_PEER;
     ctx->pending_request_count++;
-    *number = hm_outgoing_query_whom(node, HM_CALL_ROLE, (uint64_t)(ctx - node->modules), &whom,
-                                     &message);
+    *number = hm_outgoing_query_recipient(node, HM_CALL_ROLE, (uint64_t)(ctx - node->modules),
+                                          &recipient, &message);
     return HM_OK;
 }
 
@@ -233,8 +234,9 @@ void hm_role_messages_answered(struct hm_node *node, struct hm_call *call,
     if (message->kind != HM_MSG_answer) {
         return; /* invalid response: the call stays open until its deadline */
     }
-    struct hm_answer answer =
-        hm_call_whom(call)->role.size ? hm_role_answer_bounded(message->answer) : message->answer;
+    struct hm_answer answer = hm_call_recipient(call)->role.size
+                                  ? hm_role_answer_bounded(message->answer)
+                                  : message->answer;
     hm_calls_take(&node->calls, call);
     deliver_reply(node, call->user, call->id,
                   &(struct hm_reply){.status = (enum hm_status)answer.status,
@@ -246,15 +248,16 @@ void hm_role_messages_answered(struct hm_node *node, struct hm_call *call,
 
 void hm_role_messages_expired(struct hm_node *node, const struct hm_call *call)
 {
-    const struct hm_whom *whom = hm_call_whom(call);
+    const struct hm_recipient *recipient = hm_call_recipient(call);
     HM_LOCAL(hm_buf, reason);
     enum hm_status status = HM_TIMEOUT;
     if (call->message.size == 0) {
         status = hm_outgoing_explain_no_destination(node, &reason);
     } else {
-        hm_buf_printf(
-            &reason, "%s %s did not respond within %g s", whom->role.size ? "role" : "node",
-            whom->role.size ? whom->role.text : node->config.name.text, whom->wait_ms / 1e3);
+        hm_buf_printf(&reason, "%s %s did not respond within %g s",
+                      recipient->role.size ? "role" : "node",
+                      recipient->role.size ? recipient->role.text : node->config.name.text,
+                      recipient->wait_ms / 1e3);
     }
     deliver_reply(node, call->user, call->id,
                   &(struct hm_reply){.status = status, .reason = hm_buf_view(&reason)});

@@ -132,7 +132,7 @@ static void withhold_control(struct hm_node *node)
 
 /* Gives the node a new id, so that the votes of the old id are not attributed to it. The node
  * retains its cluster id, so that it never bootstraps a second cluster. */
-static void become_another(struct hm_node *node, const struct hm_id *id)
+static void assign_new_node_id(struct hm_node *node, const struct hm_id *id)
 {
     node->id = *id;
     node->boot_before = 0;
@@ -152,7 +152,7 @@ static enum hm_status load_identity(struct hm_node *node, struct hm_bytes conten
     }
     if (is_valid && hm_addr_is_none(&identity.addr)) {
         /* Only an identity from a restore has no address. */
-        hm_recovery_recall_former(node);
+        hm_recovery_record_restored_identity(node);
     }
     if (!is_valid) {
         hm_buf_printf(error, "the file `identity` in the data directory is corrupt: restore it "
@@ -175,7 +175,7 @@ static enum hm_status load_identity(struct hm_node *node, struct hm_bytes conten
         struct hm_id fresh = generate_id(node);
         hm_io_queue_log(node, HM_LOG_WARN, "node name changed",
                         "former=%s next=\"joining with a new ID\"", identity.name.text);
-        become_another(node, &fresh);
+        assign_new_node_id(node, &fresh);
     }
     return HM_OK;
 }
@@ -205,7 +205,7 @@ static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_d
     } else if (with_log) {
         hm_buf_printf(error, ", and role %s may have its only copy here", (*with_log)->name);
     } else if (is_read && HM_FIND(hm_named_logs_all(node), hm_named_logs_count(node), one,
-                                  is_needed(node, (*one)->upkeep.raft))) {
+                                  is_needed(node, (*one)->maintenance.raft))) {
         hm_buf_append_text(error, ", and a named log has no quorum without this node");
     } else {
         hm_buf_append_text(error,
@@ -241,7 +241,7 @@ static enum hm_status load_files(struct hm_node *node, const struct hm_disk_file
         } else if (strcmp(files[i].name, HM_NODE_REJOIN_FILE) == 0) {
             rejoins = &files[i];
         } else if (strcmp(files[i].name, HM_NODE_FENCED_FILE) == 0) {
-            hm_recovery_recall_fence(node, files[i].content);
+            hm_recovery_load_fence(node, files[i].content);
         } else if (strcmp(files[i].name, HM_NODE_PROMISE_FILE) == 0) {
             promise = &files[i];
         } else if (strcmp(files[i].name, HM_NODE_BOOTSTRAP_FILE) == 0) {
@@ -266,14 +266,14 @@ static enum hm_status load_files(struct hm_node *node, const struct hm_disk_file
         }
         hm_io_queue_log(node, HM_LOG_WARN, "node key missing",
                         "file=" HM_NODE_KEY_FILE " next=\"joining with a new ID\"");
-        become_another(node, &fresh);
+        assign_new_node_id(node, &fresh);
     }
     if (!journal) {
         withhold_control(node);
     }
     if (was_quarantined) {
         if (node->is_control) { /* other nodes still count the votes of the old id */
-            become_another(node, &fresh);
+            assign_new_node_id(node, &fresh);
         }
         return status;
     }
@@ -295,10 +295,10 @@ static enum hm_status load_files(struct hm_node *node, const struct hm_disk_file
         hm_io_queue_log(
             node, HM_LOG_WARN, "journal is missing",
             "reason=\"the journal contained this node's votes\" next=\"joining with a new ID\"");
-        become_another(node, &fresh);
+        assign_new_node_id(node, &fresh);
     }
     if (promise) {
-        hm_cluster_bootstrap_recall_promise(node, promise->content);
+        hm_cluster_bootstrap_load_promise(node, promise->content);
     }
     if (hm_cluster_bootstrap_is_marked(node) && !node->cluster) {
         node->config.bootstrap = true;

@@ -80,7 +80,7 @@ struct hm_node *hm_subsystems_new(void)
 
 static enum hm_subsystem_needs met_needs(const struct hm_node *node)
 {
-    if (!hm_generation_heeds_log(node)) {
+    if (!hm_generation_participates_in_log(node)) {
         return HM_NEEDS_NOTHING;
     }
     return hm_raft_role(node->control.raft) == HM_RAFT_LEADER ? HM_NEEDS_LEAD : HM_NEEDS_LOG;

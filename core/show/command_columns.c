@@ -193,7 +193,7 @@ static json_t *token_id_json(const void *, const void *field)
     return json_sprintf("%08x", *(const uint32_t *)field);
 }
 
-static void put_used(const void *row, struct hm_buf *out)
+static void put_token_use_count(const void *row, struct hm_buf *out)
 {
     const struct hm_token_view *token = row;
     hm_buf_printf(out, "%u", token->used);
@@ -202,7 +202,7 @@ static void put_used(const void *row, struct hm_buf *out)
     }
 }
 
-static void put_until(const void *row, struct hm_buf *out)
+static void put_token_expiry(const void *row, struct hm_buf *out)
 {
     char text[32] = "?";
     time_t seconds = (time_t)(((const struct hm_token_view *)row)->until_ms / 1000);
@@ -229,8 +229,8 @@ static const struct hm_column token_columns[] = {
     {"ID", "id", HM_AT(token_view, token), .value = token_id_json, .value_type = "string"},
     {"STATE", "state", HM_AT(token_view, state)},
     {NULL, "uses", HM_AT(token_view, uses)},
-    {"USED", "used", HM_AT(token_view, used), .cell = put_used},
-    {"UNTIL", "until_ms", HM_AT(token_view, until_ms), .cell = put_until},
+    {"USED", "used", HM_AT(token_view, used), .cell = put_token_use_count},
+    {"UNTIL", "until_ms", HM_AT(token_view, until_ms), .cell = put_token_expiry},
     {"NAME", "name", HM_AT(token_view, name), .none = "any"},
     {NULL, "offline", HM_AT(token_view, offline)},
     {NULL, "ephemeral", HM_AT(token_view, ephemeral)},

@@ -206,12 +206,12 @@ static bool may_replace(const struct admission *admission)
     const struct hm_token_terms *terms = &admission->token.terms;
     const struct hm_authorization *holder = &admission->replaced;
     bool is_by_root = terms->public_key.size == 0;
-    bool gives_control = hm_roles_have(terms->roles, terms->roles_count, "control");
+    bool grants_control = hm_roles_have(terms->roles, terms->roles_count, "control");
     if (is_by_root || terms->name.size || is_expired(holder, admission->time_ms)) {
         return true;
     }
     if (hm_authorization_allows(holder, "control")) {
-        return gives_control;
+        return grants_control;
     }
     return terms->uses == 1 || (holder->ephemeral && holder->token == token_id(admission));
 }

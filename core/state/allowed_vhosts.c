@@ -43,7 +43,7 @@ static bool is_written(const struct hm_allowed *allowed, struct hm_bytes zone)
 
 /* Returns true if the name is reserved: a special name, a wildcard (which would match every name
  * on a secondary server of the zone), or a name under host.ZONE, where the hosts are. */
-static bool means_more(const struct hm_allowed *allowed, struct hm_bytes key)
+static bool is_reserved_name(const struct hm_allowed *allowed, struct hm_bytes key)
 {
     bool more =
         hm_name_is_special(key) || (key.data[0] == '*' && (key.size == 1 || key.data[1] == '.'));
@@ -74,7 +74,7 @@ static bool is_vhost(struct hm_bytes key)
 bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key)
 {
     bool found = allowed->first == allowed->end;
-    if (!is_vhost(key) || (means_more(allowed, key) && !is_named(allowed, key))) {
+    if (!is_vhost(key) || (is_reserved_name(allowed, key) && !is_named(allowed, key))) {
         return false;
     }
     for (size_t i = allowed->first; i < allowed->end && !found; i++) {
@@ -86,7 +86,7 @@ bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key)
 void hm_state_explain_outside(const struct hm_allowed *allowed, struct hm_bytes key, char *reason)
 {
     size_t size = HM_REASON_BYTES;
-    if (!is_vhost(key) || means_more(allowed, key)) {
+    if (!is_vhost(key) || is_reserved_name(allowed, key)) {
         const char *why = is_vhost(key) ? "is a reserved name: to use it as a virtual host, list "
                                           "the exact name in vhosts_allow"
                                         : "is not a valid lowercase domain name";

@@ -85,7 +85,7 @@ static bool same_roles(const struct hm_member *a, const struct hm_member *b)
 /* Handles a known member that joins again after a restart. The member is updated only if its
  * address, name, roles, release or feeds changed. Every start of a control node is recorded, so
  * that a voter can detect that its disk was rolled back and that it has lost its votes. */
-static void decide_return(struct hm_state *state, const struct hm_member *known,
+static void decide_rejoin(struct hm_state *state, const struct hm_member *known,
                           const struct hm_member *requester, struct hm_outcome *out)
 {
     if (requester->boot < known->boot) {
@@ -169,7 +169,7 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
         hm_state_refuse(out, HM_EXISTS, "address %s is in use by member %s",
                         hm_addr_format(&requester->addr, text), neighbour->name.text);
     } else if (hm_members_find(members, &requester->id)) {
-        decide_return(state, hm_members_find(members, &requester->id), requester, out);
+        decide_rejoin(state, hm_members_find(members, &requester->id), requester, out);
     } else {
         struct hm_message joined = HM_MSG(member_joined, .member = *requester);
         hm_state_unbrake(state, requester, out);

@@ -26,7 +26,7 @@ uint32_t hm_state_token_id(struct hm_bytes public_key)
 const char *hm_token_terms_fault(const struct hm_token_terms *terms, bool offline)
 {
     bool is_long_lived = offline || terms->ephemeral;
-    bool gives_control = hm_roles_have(terms->roles, terms->roles_count, "control");
+    bool grants_control = hm_roles_have(terms->roles, terms->roles_count, "control");
     uint64_t lasts_ms = terms->until_ms - terms->issued_ms;
     if (terms->roles_count == 0 || hm_token_roles_bytes(terms) > HM_TOKEN_ROLES_BYTES) {
         return "a token needs roles, whose names have at most 256 bytes in total";
@@ -34,7 +34,7 @@ const char *hm_token_terms_fault(const struct hm_token_terms *terms, bool offlin
     if (terms->name.size && !hm_name_is_label(&terms->name)) {
         return "the name in a token must be a DNS label";
     }
-    if (gives_control && (terms->uses != 1 || terms->ephemeral)) {
+    if (grants_control && (terms->uses != 1 || terms->ephemeral)) {
         return "a token with role control has one use, and cannot be ephemeral";
     }
     if (!is_long_lived && (terms->uses == 0 || terms->uses > HM_STATE_TOKEN_USES_MAX)) {
@@ -188,11 +188,11 @@ static void create_token(struct hm_state *state, const struct hm_request_token *
     token.terms.issued_ms = state->time_ms;
     token.terms.until_ms = state->time_ms + request->lasts_ms;
     if (token.default_roles) {
-        bool gives_control =
+        bool grants_control =
             token.terms.uses == 1 && !token.terms.ephemeral &&
             hm_state_count_controls(state, &token.terms.name, 0) < HM_STATE_CONTROLS_WANTED;
         token.terms.roles = defaults;
-        token.terms.roles_count = HM_COUNT(defaults) - !gives_control;
+        token.terms.roles_count = HM_COUNT(defaults) - !grants_control;
     }
     add_token(state, request->token, &token, out);
 }

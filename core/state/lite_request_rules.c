@@ -143,7 +143,7 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
 }
 
 /* Returns true if the lease holder is still a member and a consumer, and so can hold leases. */
-static bool still_keeps(const struct hm_state *state, const struct hm_id *lease_holder)
+static bool can_hold_leases(const struct hm_state *state, const struct hm_id *lease_holder)
 {
     const struct hm_member *member = hm_members_find(&state->view.members, lease_holder);
     return member && (member->feeds & HM_MEMBER_CONSUMES);
@@ -164,7 +164,7 @@ void hm_decide_lapse(struct hm_state *state, const struct hm_request_lapse *requ
         out->index = 0; /* the host was removed already */
     } else if (!hm_members_find(&state->view.members, &state->origin) ||
                (request->expired && !hm_id_equal(&known.lease_holder, &state->origin) &&
-                still_keeps(state, &known.lease_holder))) {
+                can_hold_leases(state, &known.lease_holder))) {
         hm_state_refuse(out, HM_DENIED, "another member holds the lease of %s", known.name.text);
     } else if (hm_view_host(&state->view, &id, &arena, &committed) &&
                hm_version_is_newer(&committed.version, &request->version)) {

@@ -239,8 +239,8 @@ static void bring_one_back(struct hm_state *state, const struct hm_id *id,
 }
 
 /* Restores the hosts that failed before the brake engaged. */
-static void bring_back(struct hm_state *state, const struct hm_shares *shares, uint64_t until_ms,
-                       struct hm_outcome *out)
+static void restore_failed_hosts(struct hm_state *state, const struct hm_shares *shares,
+                                 uint64_t until_ms, struct hm_outcome *out)
 {
     for (size_t i = state->recent_failures_expired;
          i < state->recent_failures_count && out->events < FAIL_EVENTS_MAX; i++) {
@@ -275,7 +275,7 @@ void hm_decide_fail(struct hm_state *state, const struct hm_request_fail *reques
         remove_one(state, shares, &request->nodes[i].id, how, until_ms, out);
     }
     if (shares) {
-        bring_back(state, shares, until_ms, out);
+        restore_failed_hosts(state, shares, until_ms, out);
     }
 }
 
@@ -305,7 +305,8 @@ bool hm_state_brake_lapse(struct hm_state *state, const struct hm_lite *lite, ui
         if (held) {
             mark_braked(state, &lite->id, &braked, out);
         }
-        bring_back(state, shares, braked.until_ms, out); /* even if this host is not held */
+        restore_failed_hosts(state, shares, braked.until_ms,
+                             out); /* even if this host is not held */
     }
     return held;
 }

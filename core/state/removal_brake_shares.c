@@ -134,8 +134,9 @@ void hm_shares_note(struct hm_state *state, const struct hm_message *body)
     const struct hm_id *gone = body->kind == HM_MSG_host_removed ? &body->host_removed.host
                                : body->kind == HM_MSG_lite_gone  ? &body->lite_gone.id
                                                                  : NULL;
-    bool came = body->kind == HM_MSG_host_changed || body->kind == HM_MSG_lite_kept;
-    if (state->shares && (came || (gone && !has_recently_failed(state, state->shares, gone)))) {
+    bool is_host_update = body->kind == HM_MSG_host_changed || body->kind == HM_MSG_lite_kept;
+    if (state->shares &&
+        (is_host_update || (gone && !has_recently_failed(state, state->shares, gone)))) {
         state->shares->stale = true;
     }
 }

@@ -15,7 +15,7 @@ static void drop_oldest_event(struct hm_state *state)
 }
 
 /* Enlarges the ring of events for a request that emits more than fit. */
-static void hold_more(struct hm_state *state, uint64_t index)
+static void grow_event_ring(struct hm_state *state, uint64_t index)
 {
     struct hm_event *old = state->events;
     size_t old_capacity = state->events_capacity;
@@ -35,7 +35,7 @@ void hm_state_hold(struct hm_state *state, const struct hm_event *event)
         drop_oldest_event(state);
     }
     if (event->index - state->oldest >= state->events_capacity) {
-        hold_more(state, event->index);
+        grow_event_ring(state, event->index);
     }
     struct hm_event *slot = slot_of(state, event->index);
     *slot = *event;

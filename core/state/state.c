@@ -82,7 +82,7 @@ void hm_state_emit(struct hm_state *state, const struct hm_message *body, struct
         .state_position = is_in_state(body->kind) ? view->state_position + 1 : 0,
         .body = hm_buf_view(&bytes),
     };
-    enum hm_status status = hm_view_evolve(&state->view, &event);
+    enum hm_status status = hm_view_apply_event(&state->view, &event);
     HM_ASSERT(status == HM_OK);
     if (hm_view_reports_members(body->kind)) {
         raise_feature(state);

@@ -185,9 +185,10 @@ static bool explain_rejection(const struct hm_state *state, const struct hm_allo
 
 /* Appends the names of the same service's other rejected virtual hosts to the reason for
  * `claims[0]`, as far as they fit. */
-static void name_others(const struct hm_state *state, const struct hm_allowed *allowed,
-                        const struct hm_id *host, const struct sites *sites,
-                        const struct hm_claim *claims, uint32_t count, char *reason)
+static void append_other_rejected_vhosts(const struct hm_state *state,
+                                         const struct hm_allowed *allowed, const struct hm_id *host,
+                                         const struct sites *sites, const struct hm_claim *claims,
+                                         uint32_t count, char *reason)
 {
     char why[HM_REASON_BYTES];
     size_t used = strlen(reason);
@@ -283,7 +284,7 @@ void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
               explain_restricted(state, &sites, &claims[i], reason))) {
             continue;
         }
-        name_others(state, &allowed, host, &sites, claims + i, count - i, reason);
+        append_other_rejected_vhosts(state, &allowed, host, &sites, claims + i, count - i, reason);
         struct hm_claim_refusal refusal = {.service = claims[i].owner};
         list_retained(state, &sites.config, retained_count ? held + count : NULL, retained_count,
                       &refusal, &arena);
@@ -389,7 +390,7 @@ uint32_t hm_state_limit_claims(const struct hm_state *state, const struct hm_cla
 
 /* Returns true if the virtual host is granted to the claim's service, but no host claims it for
  * that service any longer. */
-static bool is_left(const struct hm_state *state, const struct hm_claim *claim)
+static bool is_grant_unclaimed(const struct hm_state *state, const struct hm_claim *claim)
 {
     return is_granted(state, claim) && !hm_claims_held(&state->claims, claim->key, &claim->owner);
 }
@@ -412,8 +413,8 @@ static bool is_same_instance(const struct hm_service *a, const struct hm_service
 
 /* Returns true if the host still has all its earlier instances of the service. In that case the
  * host dropped a virtual host deliberately, and is not restarting an instance. */
-static bool goes_on(const struct hm_host_config *before, const struct hm_host_config *after,
-                    const struct hm_name *service)
+static bool retains_all_instances(const struct hm_host_config *before,
+                                  const struct hm_host_config *after, const struct hm_name *service)
 {
     HM_EACH(before->services, before->services_count, old) {
         if (hm_name_equal(&old->name, service) &&
@@ -430,7 +431,8 @@ static bool goes_on(const struct hm_host_config *before, const struct hm_host_co
 static void reserve_claims(struct hm_state *state, const struct hm_claims_change *change,
                            struct hm_outcome *out)
 {
-    uint32_t going = (uint32_t)HM_SUM(change->old, change->old_count, one, is_left(state, one));
+    uint32_t going =
+        (uint32_t)HM_SUM(change->old, change->old_count, one, is_grant_unclaimed(state, one));
     HM_LOCAL(hm_arena, arena);
     struct hm_host_config before, after;
     bool is_own = going && hm_shares_read_config(change->before, &arena, &before) &&
@@ -443,17 +445,17 @@ static void reserve_claims(struct hm_state *state, const struct hm_claims_change
         const struct hm_name *owner = &change->old[i].owner;
         const struct hm_claim *same =
             HM_FIND(change->old, i, one, hm_name_equal(&one->owner, owner));
-        stays[i] = same ? stays[same - change->old] : goes_on(&before, &after, owner);
+        stays[i] = same ? stays[same - change->old] : retains_all_instances(&before, &after, owner);
     }
     for (uint32_t i = 0; i < change->old_count && going; i++) {
         const struct hm_claim *old = &change->old[i];
-        if (!is_left(state, old)) {
+        if (!is_grant_unclaimed(state, old)) {
             continue;
         }
-        const struct hm_claim *heir = find_claim(change->claims, change->count, old->key);
+        const struct hm_claim *successor = find_claim(change->claims, change->count, old->key);
         struct hm_allowed allowed = hm_state_allowed(&state->view.records);
-        if (heir && hm_state_allows(&allowed, old->key)) {
-            struct hm_bytes owner = hm_name_bytes(&heir->owner);
+        if (successor && hm_state_allows(&allowed, old->key)) {
+            struct hm_bytes owner = hm_name_bytes(&successor->owner);
             hm_state_emit_record(state, HM_SCOPE_VHOSTS, old->key, &owner, out);
         } else if (is_own && stays[i]) {
             hm_state_free_vhost(state, old->key, out);
@@ -488,8 +490,8 @@ static bool is_refused(const struct hm_state *state, const struct hm_allowed *al
 }
 
 /* Returns true if any claim of this service was rejected. */
-static bool is_disappointed(const struct hm_claim *claims, const bool *refused, uint32_t count,
-                            const struct hm_name *owner)
+static bool has_rejected_claim(const struct hm_claim *claims, const bool *refused, uint32_t count,
+                               const struct hm_name *owner)
 {
     return HM_FIND(claims, count, claim,
                    refused[claim - claims] && hm_name_equal(&claim->owner, owner)) != NULL;
@@ -505,7 +507,7 @@ static bool has_several_instances(const struct hm_host_config *config,
 /* Adds retained claims to the host's new claims in the table. A service with a rejected claim
  * keeps its earlier virtual hosts, unless another service on the host takes them over. A service
  * with several instances on the host keeps none, because they could go to the wrong instance. */
-static void keep_granted(struct hm_state *state, const struct hm_claims_change *change)
+static void add_retained_claims(struct hm_state *state, const struct hm_claims_change *change)
 {
     const struct hm_claim *claims = change->claims;
     const struct hm_claim *old = change->old;
@@ -527,7 +529,7 @@ static void keep_granted(struct hm_state *state, const struct hm_claims_change *
     }
     for (uint32_t i = 0; i < change->old_count && total < HM_STATE_CLAIMS_MAX; i++) {
         bool is_retainable = is_granted(state, &old[i]) &&
-                             is_disappointed(claims, refused, count, &old[i].owner) &&
+                             has_rejected_claim(claims, refused, count, &old[i].owner) &&
                              !find_claim(claims, count, old[i].key);
         if (is_retainable && !has_several_instances(&before, &old[i].owner) &&
             !has_several_instances(&after, &old[i].owner)) {
@@ -542,7 +544,7 @@ static void keep_granted(struct hm_state *state, const struct hm_claims_change *
 /* The virtual hosts of a failed host are reserved. When the host returns, this adds to
  * `change->old` the reservations that its services no longer claim, so that they are released
  * instead of staying in DNS and nginx for the rest of the day. */
-static void recall_claims(const struct hm_state *state, struct hm_claims_change *change)
+static void add_reserved_claims(const struct hm_state *state, struct hm_claims_change *change)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_host_config config;
@@ -655,10 +657,10 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
             (struct hm_claim){hm_bytes_copy(one->key), one->owner};
     }
     if (held_count == 0) {
-        recall_claims(state, &change);
+        add_reserved_claims(state, &change);
     }
     hm_claims_set(&state->claims, change.host, change.claims, change.count);
-    keep_granted(state, &change);
+    add_retained_claims(state, &change);
     reserve_claims(state, &change, out);
     struct hm_host_claims own = {*change.host, (struct hm_claim *)change.claims, change.count};
     grant_claims(state, &own, 1, SIZE_MAX, out);

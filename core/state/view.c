@@ -158,8 +158,8 @@ bool hm_view_reports_members(enum hm_message_kind kind)
            kind == HM_MSG_user_event;
 }
 
-static enum hm_status evolve_body(struct hm_view *view, const struct hm_event *event,
-                                  const struct hm_message *body)
+static enum hm_status apply_event_body(struct hm_view *view, const struct hm_event *event,
+                                       const struct hm_message *body)
 {
     switch (body->kind) {
     case HM_MSG_member_joined:
@@ -225,18 +225,18 @@ static enum hm_status evolve_body(struct hm_view *view, const struct hm_event *e
     }
 }
 
-enum hm_status hm_view_evolve(struct hm_view *view, const struct hm_event *event)
+enum hm_status hm_view_apply_event(struct hm_view *view, const struct hm_event *event)
 {
-    bool news = event->members_position > view->members_position ||
-                event->state_position > view->state_position;
-    if (!news) {
+    bool is_new = event->members_position > view->members_position ||
+                  event->state_position > view->state_position;
+    if (!is_new) {
         return HM_OK;
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_message body;
     enum hm_status status = hm_message_decode_first(event->body, &arena, &body);
     if (status == HM_OK) {
-        status = evolve_body(view, event, &body);
+        status = apply_event_body(view, event, &body);
     }
     if (status != HM_OK) {
         return status;

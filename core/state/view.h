@@ -33,7 +33,7 @@ struct hm_view {
 /* Applies one event to the view. An event whose feed positions the view has already reached is
  * ignored. Returns HM_BAD_BYTES, with the view unchanged, if this release cannot decode the
  * event; the node must then stop rather than diverge. */
-HM_MUST_USE enum hm_status hm_view_evolve(struct hm_view *view, const struct hm_event *event);
+HM_MUST_USE enum hm_status hm_view_apply_event(struct hm_view *view, const struct hm_event *event);
 
 /* Decodes a host's committed config into `arena`. Returns false if there is none. */
 bool hm_view_host(const struct hm_view *view, const struct hm_id *host, struct hm_arena *arena,

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *const whats[] = {
+static const char *const kind_names[] = {
     [HM_CHECK_HTTP] = "",         [HM_CHECK_HTTPS] = "https", [HM_CHECK_TCP] = "tcp",
     [HM_CHECK_REPORTED] = "told", [HM_CHECK_NONE] = "none",
 };
@@ -71,10 +71,10 @@ static void write_name_field(const struct hm_check_tag *check, struct hm_buf *ou
 bool hm_check_tag_read(const char *text, struct hm_check_tag *out)
 {
     *out = (struct hm_check_tag){.what = HM_CHECK_HTTP};
-    for (size_t i = HM_CHECK_HTTPS; i < HM_COUNT(whats); i++) {
-        if (strncmp(text, whats[i], strlen(whats[i])) == 0) {
+    for (size_t i = HM_CHECK_HTTPS; i < HM_COUNT(kind_names); i++) {
+        if (strncmp(text, kind_names[i], strlen(kind_names[i])) == 0) {
             out->what = (enum hm_check_what)i;
-            text += strlen(whats[i]);
+            text += strlen(kind_names[i]);
             break;
         }
     }
@@ -103,7 +103,7 @@ bool hm_check_tag_read(const char *text, struct hm_check_tag *out)
 
 void hm_check_tag_write(const struct hm_check_tag *check, struct hm_buf *out)
 {
-    hm_buf_printf(out, HM_CHECK_TAG "%s", whats[check->what]);
+    hm_buf_printf(out, HM_CHECK_TAG "%s", kind_names[check->what]);
     if (check->port) {
         hm_buf_printf(out, ":%u", check->port);
     }

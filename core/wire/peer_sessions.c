@@ -124,7 +124,8 @@ static struct hm_peer_session *detach_session(const struct hm_peer_sessions *ses
     return session;
 }
 
-static uint32_t choose_idler(const struct hm_session_table *table, uint32_t idlest, uint32_t slot)
+static uint32_t choose_less_recently_used(const struct hm_session_table *table, uint32_t idlest,
+                                          uint32_t slot)
 {
     return idlest == HM_INDEX_END || table->items[slot]->last_use < table->items[idlest]->last_use
                ? slot
@@ -144,7 +145,7 @@ static uint32_t find_victim(const struct hm_peer_sessions *sessions,
     size_t count = 0;
     for (uint32_t slot; (slot = hm_index_next(&table->by_key, hash, &cursor)) != HM_INDEX_END;) {
         if (hm_id_fits(&table->items[slot]->peer.id, &key_id)) {
-            idlest = choose_idler(table, idlest, slot);
+            idlest = choose_less_recently_used(table, idlest, slot);
             count++;
         }
     }
@@ -155,7 +156,7 @@ static uint32_t find_victim(const struct hm_peer_sessions *sessions,
         return HM_INDEX_END;
     }
     for (uint32_t slot = 0; slot < table->count; slot++) {
-        idlest = choose_idler(table, idlest, slot);
+        idlest = choose_less_recently_used(table, idlest, slot);
     }
     return idlest;
 }

@@ -8,7 +8,7 @@
 /* ---- cookies ---- */
 
 /* Returns true if `text` consists of letters, digits and the characters in `others`. */
-static bool has_only(struct hm_bytes text, const char *others)
+static bool has_only_allowed_characters(struct hm_bytes text, const char *others)
 {
     return !HM_FIND(text.data, text.size, byte,
                     *byte == 0 || *byte > 0x7e || !(isalnum(*byte) || strchr(others, *byte)));
@@ -46,7 +46,7 @@ static const char *parse_attribute(struct hm_bytes key, struct hm_bytes value,
     }
     if (equals_nocase(key, "path")) {
         out->path = value;
-        return value.size && value.data[0] == '/' && has_only(value, "/-._~%")
+        return value.size && value.data[0] == '/' && has_only_allowed_characters(value, "/-._~%")
                    ? NULL
                    : "path must begin with '/', and may contain letters, digits and /-._~%";
     }
@@ -65,7 +65,7 @@ const char *hm_sticky_cookie_parse(struct hm_bytes tag, struct hm_sticky_cookie 
         struct hm_bytes key = handle_until(&value, '=');
         if (value.data || !is_first) {
             error = parse_attribute(key, value, out);
-        } else if (key.size && key.size <= HM_NAME_MAX && has_only(key, "-_")) {
+        } else if (key.size && key.size <= HM_NAME_MAX && has_only_allowed_characters(key, "-_")) {
             out->name = key;
         } else {
             error = "a cookie name has 1 to 63 letters, digits, hyphens and underscores";

@@ -59,14 +59,14 @@ bool hm_tags_next(const struct hm_label *tags, uint32_t count, uint32_t *at,
                   char out[HM_TAG_BYTES_MAX + 1])
 {
     size_t size = 0;
-    bool goes_on = *at < count;
-    bool found = goes_on;
-    while (goes_on) {
+    bool has_more = *at < count;
+    bool found = has_more;
+    while (has_more) {
         struct hm_bytes part = hm_name_bytes(&tags[(*at)++].name);
         size_t skipped = size ? CUT_BYTES : 0;
-        goes_on = *at < count &&
-                  hm_bytes_has_prefix(hm_name_bytes(&tags[*at].name), hm_bytes_of_text(CUT));
-        part.size -= goes_on && part.size >= skipped + CUT_BYTES ? CUT_BYTES : 0;
+        has_more = *at < count &&
+                   hm_bytes_has_prefix(hm_name_bytes(&tags[*at].name), hm_bytes_of_text(CUT));
+        part.size -= has_more && part.size >= skipped + CUT_BYTES ? CUT_BYTES : 0;
         size_t more = hm_min(part.size - skipped, HM_TAG_BYTES_MAX - size);
         memcpy(out + size, part.data + skipped, more);
         size += more;

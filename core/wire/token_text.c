@@ -48,11 +48,11 @@ static int value_of(uint8_t c)
 
 static enum hm_status explain_character(uint8_t c, size_t at, struct hm_buf *error)
 {
-    const char *meant = c == '0'   ? "the letter O"
-                        : c == '1' ? "the letter I or L"
-                        : c == '8' ? "the letter B"
-                        : c == '9' ? "the letter G"
-                                   : NULL;
+    const char *intended = c == '0'   ? "the letter O"
+                           : c == '1' ? "the letter I or L"
+                           : c == '8' ? "the letter B"
+                           : c == '9' ? "the letter G"
+                                      : NULL;
     hm_buf_printf(error, "invalid join token: character %zu ", PREFIX_CHARS + at + 1);
     if (c > ' ' && c < 0x7f) {
         hm_buf_printf(error, "is '%c'", c);
@@ -60,8 +60,8 @@ static enum hm_status explain_character(uint8_t c, size_t at, struct hm_buf *err
         hm_buf_append_text(error, "is not printable");
     }
     hm_buf_append_text(error, ", and tokens never contain this character");
-    if (meant) {
-        hm_buf_printf(error, "; did you mean %s?", meant);
+    if (intended) {
+        hm_buf_printf(error, "; did you mean %s?", intended);
     }
     return HM_BAD_BYTES;
 }

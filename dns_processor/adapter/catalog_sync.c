@@ -40,7 +40,7 @@ struct hm_dns_catalog_sync {
 /* ---- incremental building ---- */
 
 /* Updates the virtual host index: maps the virtual host to its current service, if any. */
-static void file_vhost(struct hm_dns *dns, struct hm_bytes key)
+static void index_vhost(struct hm_dns *dns, struct hm_bytes key)
 {
     struct hm_name service;
     (void)hm_dns_pairs_take(&dns->vhosts, key, &service);
@@ -97,7 +97,7 @@ static void queue_all_names(struct hm_dns *dns)
     }
     hm_dns_pairs_fini(&dns->vhosts);
     for (struct hm_bytes key; hm_dns_walk_next(&vhosts, &key);) {
-        file_vhost(dns, key);
+        index_vhost(dns, key);
     }
     update_proxies(dns);
     index_all_failover_names(dns);
@@ -114,7 +114,7 @@ static bool activate_if_filled(struct hm_dns *dns);
 
 /* Builds some queued names. Once the queue is empty, sets the zone serials and marks a new map
  * as fully submitted. */
-static void compose_some(struct hm_dns *dns)
+static void build_queued_names(struct hm_dns *dns)
 {
     struct hm_dns_catalog_sync *follow = dns->catalog_sync;
     if (!hm_dns_synthesis_continue(&dns->composer, &follow->slice)) {
@@ -212,7 +212,7 @@ static void rebuild_map(struct hm_dns *dns)
         queue_all_names(dns);
     }
     follow->filling = (struct filling){.map = map, .complete = has_answers(dns)};
-    compose_some(dns);
+    build_queued_names(dns);
 }
 
 void hm_dns_catalog_sync_zones(struct hm_dns *dns, bool from_scratch)
@@ -326,7 +326,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
     } else if (note->kind == HM_CHANGE_RECORD) {
         handle_record_change(dns, &note->scope, note->key);
     } else if (note->kind == HM_CHANGE_VHOST) {
-        file_vhost(dns, note->key);
+        index_vhost(dns, note->key);
     } else if (note->kind == HM_CHANGE_SERVICE) {
         queue_failover_names(dns, &note->name);
     }
@@ -334,7 +334,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
         rebuild_map(dns);
     }
     dns->serial = hm_dns_cluster_serial(ctx);
-    compose_some(dns);
+    build_queued_names(dns);
 }
 
 /* Makes the first map, before the server starts. */
@@ -387,7 +387,7 @@ static hm_ms follow_deadline(const struct hm_dns *dns)
     return composes ? 0 : dns->complete ? HM_NEVER : dns->catalog_sync->complete_at;
 }
 
-static void go_on(struct hm_dns *dns, hm_ms now)
+static void tick_catalog_sync(struct hm_dns *dns, hm_ms now)
 {
     if (!dns->complete && now >= dns->catalog_sync->complete_at) {
         dns->catalog_sync->complete_at = now + COMPLETE_CHECK_MS;
@@ -396,7 +396,7 @@ static void go_on(struct hm_dns *dns, hm_ms now)
             return;
         }
     }
-    compose_some(dns);
+    build_queued_names(dns);
 }
 
 static void report_zone_status(struct hm_module_ctx *ctx, const struct hm_dns_configured_zone *zone)
@@ -472,7 +472,7 @@ const struct hm_dns_subsystem hm_dns_subsystem_catalog_sync = {
     .configured = configure_map,
     .start = start_writer,
     .changed = follow_change,
-    .tick = go_on,
+    .tick = tick_catalog_sync,
     .deadline = follow_deadline,
     .status = report_status_fields,
     .fini = end_map,

@@ -66,7 +66,7 @@ void hm_dns_collect_host(const struct hm_module_host *host, bool is_reached,
         hm_dns_targets_add_address(out, host->addr, false);
     }
     HM_EACH(out->addresses, out->address_count, one) {
-        one->is_members = hm_addr_same_ip(&one->addr, host->addr);
+        one->is_member_address = hm_addr_same_ip(&one->addr, host->addr);
     }
     for (uint32_t i = 0; i < host->tag_count; i++) {
         hm_dns_targets_add_tag(out, hm_name_bytes(&host->tags[i]));
@@ -209,7 +209,8 @@ static void add_site_vips(const struct hm_module_ctx *ctx, const struct hm_dns_v
 /* Returns true if the nginx instance at this address is drained or unhealthy, or, if `suspect`
  * is set, if its host is suspected. Returns false if no host announces that instance. Any host
  * can announce nginx at another host's address, so all announcements must agree. */
-static bool is_out(const struct hm_dns_targets *nginx, const struct hm_addr *addr, bool suspect)
+static bool is_nginx_unavailable(const struct hm_dns_targets *nginx, const struct hm_addr *addr,
+                                 bool suspect)
 {
     bool exists = false;
     bool is_healthy = false;
@@ -277,8 +278,8 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
             const struct hm_addr *answer = is_public ? &proxies->addresses[i].public_addr : addr;
             bool is_needed =
                 !hm_addr_is_none(answer) && (answer->family == 4 ? needs_ipv4 : needs_ipv6);
-            if (is_needed && (all || !is_out(&nginx, addr, false))) {
-                hm_dns_targets_add_address(out, answer, is_out(&nginx, addr, true));
+            if (is_needed && (all || !is_nginx_unavailable(&nginx, addr, false))) {
+                hm_dns_targets_add_address(out, answer, is_nginx_unavailable(&nginx, addr, true));
             }
         }
     }

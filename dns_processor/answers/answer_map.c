@@ -121,7 +121,7 @@ find_unhidden(const struct hm_dns_node *node)
     return find_hiding(node) == node ? node : NULL;
 }
 
-static bool hides_some(const struct hm_dns_zone *zone)
+static bool has_dname_records(const struct hm_dns_zone *zone)
 {
     return __atomic_load_n(&zone->dname_count, __ATOMIC_RELAXED) > 0;
 }
@@ -129,7 +129,7 @@ static bool hides_some(const struct hm_dns_zone *zone)
 const struct hm_dns_node *hm_dns_map_at(const struct hm_dns_map *map, struct hm_bytes name)
 {
     const struct hm_dns_node *node = find_node(map, name);
-    return node && hides_some(node->zone) ? find_unhidden(node) : node;
+    return node && has_dname_records(node->zone) ? find_unhidden(node) : node;
 }
 
 const struct hm_dns_node *hm_dns_map_encloser(const struct hm_dns_map *map,
@@ -142,7 +142,7 @@ const struct hm_dns_node *hm_dns_map_encloser(const struct hm_dns_map *map,
         const struct hm_dns_node *node =
             find_node(map, (struct hm_bytes){query->name.wire + at, query->name.size - at});
         if (node) {
-            return hides_some(node->zone) ? find_hiding(node) : node;
+            return has_dname_records(node->zone) ? find_hiding(node) : node;
         }
     }
     return NULL;

@@ -17,13 +17,13 @@ struct hm_name hm_dns_name_of_address(const struct hm_addr *addr)
 
 /* Returns true if `addr` is the host's cluster member address. Other addresses are unverified,
  * because a host can list any address. */
-static bool is_members(const struct hm_dns_build *build, const struct hm_name *host,
-                       const struct hm_addr *addr)
+static bool is_member_address(const struct hm_dns_build *build, const struct hm_name *host,
+                              const struct hm_addr *addr)
 {
     HM_LOCAL(hm_dns_targets, targets);
     (void)build->view.host(build->view.context, host, &targets);
     return HM_FIND(targets.addresses, targets.address_count, one,
-                   one->is_members && hm_addr_same_ip(&one->addr, addr));
+                   one->is_member_address && hm_addr_same_ip(&one->addr, addr));
 }
 
 struct hm_dns_set hm_dns_ptr_set(struct hm_dns_build *build, const struct hm_dns_forward *forward,
@@ -41,7 +41,7 @@ struct hm_dns_set hm_dns_ptr_set(struct hm_dns_build *build, const struct hm_dns
             hm_dns_shows_host(build, forward, &host) &&
             hm_dns_name_prepend(label, &forward->reserved->hosts, &targets[count]) == HM_OK) {
             struct hm_dns_name found = targets[count];
-            if (is_members(build, &host, addr)) {
+            if (is_member_address(build, &host, addr)) {
                 targets[count] = targets[members];
                 targets[members++] = found;
             }

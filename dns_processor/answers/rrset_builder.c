@@ -225,10 +225,11 @@ static enum hm_dns_holder gather_claimed(struct hm_dns_build *build,
 }
 
 /* Collects the records of a name, except NS, from the first source that has the name: host,
- * glue, service, virtual host. Sets `alarmed` if a service has no healthy instance. */
+ * glue, service, virtual host. Sets `has_no_healthy_instance` if a service has no healthy instance.
+ */
 static enum hm_dns_holder gather_name(struct hm_dns_build *build,
                                       const struct hm_dns_forward *forward,
-                                      const struct hm_dns_name *name, bool *alarmed)
+                                      const struct hm_dns_name *name, bool *has_no_healthy_instance)
 {
     struct hm_dns_targets *targets = &build->targets;
     hm_dns_targets_clear(targets);
@@ -250,7 +251,7 @@ static enum hm_dns_holder gather_name(struct hm_dns_build *build,
     enum hm_dns_holder holder =
         gather_claimed(build, forward, is_label && depth == 1 ? &label : NULL, name);
     if (!hm_dns_targets_select(targets, forward->config.settings.none_healthy_nodata)) {
-        *alarmed = true;
+        *has_no_healthy_instance = true;
     }
     return holder;
 }
@@ -415,19 +416,19 @@ static size_t gather_cut(struct hm_dns_build *build, const struct hm_dns_zone *z
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_static own;
     size_t count = 0;
-    bool by_hand =
+    bool has_static_ns =
         forward->nameserver_count == 0 ||
         (forward->config.copied && collect_parent_records(build, zone, apex, &arena, &own) &&
          hm_dns_static_find(&own, HM_DNS_NS));
     (void)collect_parent_records(build, zone, name, &arena, &own);
     hm_dns_targets_clear(&build->targets);
-    if (!by_hand && gather_glue(build, forward, name)) {
+    if (!has_static_ns && gather_glue(build, forward, name)) {
         count = hm_dns_targets_address_sets(&build->targets, &forward->config.settings,
                                             HM_DNS_HOLDER_NAMESERVER, sets);
     }
     if (is_apex) {
         count += gather_ds(build, zone, &sets[count]);
-        if (!by_hand) {
+        if (!has_static_ns) {
             sets[count++] = ns_set(forward);
         }
     }
@@ -502,11 +503,11 @@ static bool merge_with_static(struct hm_dns_build *build, const struct hm_dns_fo
         count = drop_addresses(sets, count);
     }
     for (size_t i = 0; seen && i < own.count; i++) {
-        bool gives_way = shared && !static_first && is_address(own.sets[i].type);
+        bool is_overridden = shared && !static_first && is_address(own.sets[i].type);
         bool is_ns = own.sets[i].type == HM_DNS_NS;
         bool is_added =
             is_ns && is_apex && !static_first && add_servers(&own.sets[i], forward, sets, count);
-        if ((is_apex || !is_ns) && !gives_way && !is_added) {
+        if ((is_apex || !is_ns) && !is_overridden && !is_added) {
             count = add_static(&own.sets[i], forward->config.max_ttl, static_first, sets, count);
         }
     }
@@ -525,7 +526,7 @@ static bool uses_tcp(const struct hm_dns_instance *instance)
 }
 
 /* Keeps only the instances that use UDP, or those that use TCP. Returns false if none is left. */
-static bool keep_protocol(struct hm_dns_targets *targets, bool is_udp)
+static bool filter_by_protocol(struct hm_dns_targets *targets, bool is_udp)
 {
     HM_FILTER(targets->instances, targets->instance_count, instance,
               is_udp ? has_protocol_tag(instance, HM_UDP_TAG) : uses_tcp(instance));
@@ -552,7 +553,7 @@ static bool gather_reserved_service(struct hm_dns_build *build,
     if (depth > 2 || !hm_name_is_service(&service) || !collect_service(build, forward, &service)) {
         return false;
     }
-    return *srv_alone ? keep_protocol(&build->targets, is_udp)
+    return *srv_alone ? filter_by_protocol(&build->targets, is_udp)
                       : depth == 1 || hm_dns_targets_apply_filter(&build->targets, &tagged);
 }
 
@@ -625,7 +626,7 @@ static bool gather_host_alone(struct hm_dns_build *build, const struct hm_dns_fo
 }
 
 enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct hm_dns_name *name,
-                                       bool *alarmed)
+                                       bool *has_no_healthy_instance)
 {
     struct hm_dns_forward *forward = forward_of(build, name);
     build->service.size = build->tag.size = 0;
@@ -642,7 +643,7 @@ enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct 
     }
     struct hm_dns_set sets[SETS_MAX] = {{0}};
     size_t count = 0;
-    holder = gather_name(build, forward, name, alarmed);
+    holder = gather_name(build, forward, name, has_no_healthy_instance);
     if (holder == HM_DNS_HOLDER_NONE && gather_host_alone(build, forward, name)) {
         holder = HM_DNS_HOLDER_HOST;
     }
@@ -729,10 +730,11 @@ static struct hm_name *labels_of(struct hm_dns_build *build, const struct hm_nam
 
 /* Builds the records of `label`.`base`, if that name is valid, and stores the name in `name`. */
 static void compose_below(struct hm_dns_build *build, struct hm_bytes label,
-                          const struct hm_dns_name *base, struct hm_dns_name *name, bool *alarmed)
+                          const struct hm_dns_name *base, struct hm_dns_name *name,
+                          bool *has_no_healthy_instance)
 {
     if (hm_dns_name_prepend(label, base, name) == HM_OK) {
-        hm_dns_compose_name(build, name, alarmed);
+        hm_dns_compose_name(build, name, has_no_healthy_instance);
     }
 }
 
@@ -740,7 +742,7 @@ static void compose_below(struct hm_dns_build *build, struct hm_bytes label,
  * that the name may have records. */
 static void compose_srv_names(struct hm_dns_build *build, struct hm_bytes srv,
                               const struct hm_dns_name *base, const struct hm_name *labels,
-                              size_t label_count, bool *alarmed)
+                              size_t label_count, bool *has_no_healthy_instance)
 {
     static const char *const protocols[] = {"_tcp", "_udp"};
     const struct hm_name udp = hm_name_of(HM_UDP_TAG);
@@ -748,7 +750,7 @@ static void compose_srv_names(struct hm_dns_build *build, struct hm_bytes srv,
     for (size_t i = 0; i < (has_udp ? 2 : 1); i++) {
         struct hm_dns_name protocol, owner;
         if (hm_dns_name_prepend(hm_bytes_of_text(protocols[i]), base, &protocol) == HM_OK) {
-            compose_below(build, srv, &protocol, &owner, alarmed);
+            compose_below(build, srv, &protocol, &owner, has_no_healthy_instance);
         }
     }
 }
@@ -756,7 +758,7 @@ static void compose_srv_names(struct hm_dns_build *build, struct hm_bytes srv,
 /* Builds the names of a service in all Consul-compatible zones. `srv` is "_NAME". */
 static void compose_consul_services(struct hm_dns_build *build, const struct hm_name *service,
                                     struct hm_bytes srv, const struct hm_name *tags,
-                                    size_t tag_count, bool *alarmed)
+                                    size_t tag_count, bool *has_no_healthy_instance)
 {
     for (size_t i = 0; i < build->cluster_count; i++) {
         const struct hm_dns_forward *forward = build->cluster[i];
@@ -765,12 +767,12 @@ static void compose_consul_services(struct hm_dns_build *build, const struct hm_
             continue;
         }
         compose_srv_names(build, srv, &forward->reserved->consul_services, tags, tag_count,
-                          alarmed);
+                          has_no_healthy_instance);
         name = forward->reserved->consul_services;
         compose_below(build, hm_name_bytes(service), &forward->reserved->consul_services, &name,
-                      alarmed);
+                      has_no_healthy_instance);
         for (size_t t = 0; t < tag_count; t++) {
-            compose_below(build, hm_name_bytes(&tags[t]), &name, &below, alarmed);
+            compose_below(build, hm_name_bytes(&tags[t]), &name, &below, has_no_healthy_instance);
         }
     }
 }
@@ -783,7 +785,7 @@ enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
     if (!hm_name_is_service(name)) {
         return HM_DNS_SERVICE_GONE;
     }
-    bool alarmed = false;
+    bool has_no_healthy_instance = false;
     uint8_t label[HM_NAME_MAX + 1] = {'_'};
     struct hm_bytes srv = {label, 1U + name->size};
     memcpy(label + 1, name->text, name->size);
@@ -793,10 +795,10 @@ enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
     for (size_t i = 0; i < build->cluster_count; i++) {
         const struct hm_dns_forward *forward = build->cluster[i];
         struct hm_dns_name owner;
-        compose_below(build, hm_name_bytes(name), &forward->name, &owner, &alarmed);
-        compose_srv_names(build, srv, &forward->name, labels, count, &alarmed);
+        compose_below(build, hm_name_bytes(name), &forward->name, &owner, &has_no_healthy_instance);
+        compose_srv_names(build, srv, &forward->name, labels, count, &has_no_healthy_instance);
     }
-    compose_consul_services(build, name, srv, labels, count, &alarmed);
+    compose_consul_services(build, name, srv, labels, count, &has_no_healthy_instance);
     for (size_t i = 0; i < count; i++) {
         if (is_of_address(&labels[i])) {
             hm_dns_build_host(build, &labels[i]);
@@ -806,7 +808,7 @@ enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
     if (!exists) {
         return HM_DNS_SERVICE_GONE;
     }
-    return alarmed ? HM_DNS_SERVICE_NONE_HEALTHY : HM_DNS_SERVICE_HEALTHY;
+    return has_no_healthy_instance ? HM_DNS_SERVICE_NONE_HEALTHY : HM_DNS_SERVICE_HEALTHY;
 }
 
 /* Updates a host's addresses in `build->holders`, and rebuilds the PTR records of its old and
@@ -840,17 +842,19 @@ void hm_dns_build_host(struct hm_dns_build *build, const struct hm_name *name)
     if (!hm_name_is_label(name)) {
         return;
     }
-    bool alarmed = false;
+    bool has_no_healthy_instance = false;
     for (size_t i = 0; i < build->cluster_count; i++) {
         const struct hm_dns_forward *forward = build->cluster[i];
         struct hm_dns_name owner;
-        compose_below(build, hm_name_bytes(name), &forward->reserved->hosts, &owner, &alarmed);
+        compose_below(build, hm_name_bytes(name), &forward->reserved->hosts, &owner,
+                      &has_no_healthy_instance);
         if (forward->config.host_names) {
-            compose_below(build, hm_name_bytes(name), &forward->name, &owner, &alarmed);
+            compose_below(build, hm_name_bytes(name), &forward->name, &owner,
+                          &has_no_healthy_instance);
         }
         if (forward->consul) {
             compose_below(build, hm_name_bytes(name), &forward->reserved->consul_nodes, &owner,
-                          &alarmed);
+                          &has_no_healthy_instance);
         }
     }
     if (build->reverse_count > 0) {
@@ -881,9 +885,9 @@ enum hm_dns_holder hm_dns_build_vhost(struct hm_dns_build *build, const char *na
 {
     enum hm_dns_holder holder = HM_DNS_HOLDER_NONE;
     struct hm_dns_name owner;
-    bool alarmed = false;
+    bool has_no_healthy_instance = false;
     if (hm_dns_name_parse(name, &owner) == HM_OK) {
-        holder = hm_dns_compose_name(build, &owner, &alarmed);
+        holder = hm_dns_compose_name(build, &owner, &has_no_healthy_instance);
     }
     return holder;
 }

@@ -83,9 +83,10 @@ struct hm_dns_build {
 };
 
 /* Builds the records of a name and returns their source. Ignores names outside all zones. Sets
- * `alarmed` if the name belongs to a service without a healthy instance; never clears it. */
+ * `has_no_healthy_instance` if the name belongs to a service without a healthy instance; never
+ * clears it. */
 enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct hm_dns_name *name,
-                                       bool *alarmed);
+                                       bool *has_no_healthy_instance);
 
 /* Returns true if the zone publishes the host. */
 static inline bool hm_dns_shows_host(const struct hm_dns_build *build,

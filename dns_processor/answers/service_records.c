@@ -73,8 +73,8 @@ static bool same_host(const struct hm_dns_instance *a, const struct hm_dns_insta
 
 /* Makes the additional records of an instance: the addresses of its host. Each SRV record gets its
  * own copy, because HAProxy uses an additional record for one server only. */
-static void extra_of(const struct hm_dns_targets *targets, size_t first, uint32_t ttl,
-                     struct hm_buf *extra)
+static void build_additional_records(const struct hm_dns_targets *targets, size_t first,
+                                     uint32_t ttl, struct hm_buf *extra)
 {
     const struct hm_dns_instance *instances = targets->instances;
     hm_buf_clear(extra);
@@ -138,7 +138,7 @@ bool hm_dns_targets_srv_set(const struct hm_dns_targets *targets, const struct h
             const struct hm_dns_instance *at = &targets->instances[i];
             bool repeated = i > 0 && same_host(&at[-1], at) && at[-1].addr.port == at->addr.port;
             if (!repeated && at->suspect == (suspect == 1)) {
-                extra_of(targets, i, settings->ttl_host, &extra);
+                build_additional_records(targets, i, settings->ttl_host, &extra);
                 add_srv(targets, i, hosts, for_haproxy, &extra, set);
             }
         }

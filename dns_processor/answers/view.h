@@ -30,7 +30,7 @@ struct hm_dns_instance {
 struct hm_dns_address {
     struct hm_addr addr; /* the port is ignored */
     bool suspect;
-    bool is_members;            /* verified: this is the host's cluster member address */
+    bool is_member_address;     /* verified: this is the host's cluster member address */
     struct hm_addr public_addr; /* of an nginx member; none: the member has no public address */
 };
 

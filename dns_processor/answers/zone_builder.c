@@ -121,14 +121,14 @@ enum hm_status hm_dns_build_nameservers(struct hm_dns_build *build, size_t index
     }
     forward->nameservers = fresh;
     forward->nameserver_count = count;
-    bool alarmed = false;
+    bool has_no_healthy_instance = false;
     /* Glue first, so that no NS record refers to a missing name. */
     for (size_t i = 0; i < count; i++) {
-        hm_dns_compose_name(build, &fresh[i].name, &alarmed);
+        hm_dns_compose_name(build, &fresh[i].name, &has_no_healthy_instance);
     }
-    hm_dns_compose_name(build, &forward->name, &alarmed);
+    hm_dns_compose_name(build, &forward->name, &has_no_healthy_instance);
     for (size_t i = 0; i < old_count; i++) {
-        hm_dns_compose_name(build, &old[i].name, &alarmed);
+        hm_dns_compose_name(build, &old[i].name, &has_no_healthy_instance);
     }
     for (size_t i = 0; i < forward->reverse_count; i++) {
         (void)hm_dns_compose_reverse(build, &build->reverse[forward->reverse_at + i].name);

@@ -20,7 +20,7 @@
 
 /* ---- zones ---- */
 
-static void put_namers(struct hm_cli *cli, const struct hm_dns_list_zone *zone)
+static void print_zone_servers(struct hm_cli *cli, const struct hm_dns_list_zone *zone)
 {
     HM_LOCAL(hm_buf, text);
     for (uint32_t i = 0; i < zone->zone_servers_count; i++) {
@@ -98,7 +98,7 @@ static void table_transfers(struct hm_cli *cli, const json_t *transfers)
 
 /* Returns true if a status entry applies to this zone. An entry about a node, such as a timeout,
  * applies to all zones that the node serves. */
-static bool is_of(const json_t *entry, const struct hm_dns_list_zone *zone)
+static bool applies_to_zone(const json_t *entry, const struct hm_dns_list_zone *zone)
 {
     const char *of = hm_json_text_at(entry, "of");
     const char *node = hm_json_text_at(entry, "node");
@@ -114,7 +114,7 @@ static json_t *transfers_of(const struct hm_dns_list_zone *zone, const json_t *t
     size_t i;
     json_t *entry;
     json_array_foreach(transfers, i, entry) {
-        if (is_of(entry, zone)) {
+        if (applies_to_zone(entry, zone)) {
             json_t *reported = json_copy(entry);
             (void)json_object_del(reported, "of");
             json_array_append_new(all, reported);
@@ -161,7 +161,7 @@ static void put_zone(struct hm_cli *cli, const struct hm_dns_list_zone *zone, js
     hm_cli_cell(cli, "%s", name);
     put_content(cli, content);
     hm_cli_cell(cli, "%llu", (unsigned long long)zone->index);
-    put_namers(cli, zone);
+    print_zone_servers(cli, zone);
     (void)json_object_update(json, content);
     for (uint32_t i = 0; i < zone->zone_servers_count; i++) {
         json_array_append_new(servers,

@@ -5,8 +5,8 @@
 
 /* Returns true if the record is allowed at a delegation: NS and DS at the zone cut, and glue at
  * or below it. */
-static bool stands_at_cut(const struct hm_dns_zone_records *records, const struct hm_dns_name *name,
-                          uint16_t type, bool is_below)
+static bool is_allowed_at_zone_cut(const struct hm_dns_zone_records *records,
+                                   const struct hm_dns_name *name, uint16_t type, bool is_below)
 {
     bool is_address = type == HM_DNS_A || type == HM_DNS_AAAA;
     return (!is_below && (type == HM_DNS_NS || type == HM_DNS_DS)) ||
@@ -31,7 +31,7 @@ bool hm_dns_is_occluded(const struct hm_dns_zone_records *records, const struct 
         if (is_below && hm_dns_static_find(&own, HM_DNS_DNAME)) {
             found = "a DNAME record, which redirects all names below it";
         } else if (hm_dns_static_find(&own, HM_DNS_NS) &&
-                   !stands_at_cut(records, name, type, is_below)) {
+                   !is_allowed_at_zone_cut(records, name, type, is_below)) {
             found = "NS records, which delegate it and all names below it; only glue addresses are "
                     "allowed there";
         }

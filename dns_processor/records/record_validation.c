@@ -169,11 +169,11 @@ static bool is_substitution(struct hm_bytes text)
 
 static bool is_naptr(struct hm_bytes data)
 {
-    bool is_sound = skip_fields(&data, "4") && data.size > 0;
-    for (size_t i = 1; is_sound && i <= data.data[0] && i < data.size; i++) {
-        is_sound = isalnum(data.data[i]); /* flags (RFC 3403, section 4.1) */
+    bool is_valid = skip_fields(&data, "4") && data.size > 0;
+    for (size_t i = 1; is_valid && i <= data.data[0] && i < data.size; i++) {
+        is_valid = isalnum(data.data[i]); /* flags (RFC 3403, section 4.1) */
     }
-    if (!is_sound || !skip_fields(&data, "tt") || data.size == 0) {
+    if (!is_valid || !skip_fields(&data, "tt") || data.size == 0) {
         return false;
     }
     struct hm_bytes regexp = {data.data + 1, data.data[0]};
@@ -185,12 +185,12 @@ static bool is_location(struct hm_bytes data)
 {
     static const uint32_t middle = 0x80000000;
     static const uint32_t degree = 3600000;
-    bool is_sound = data.size == 16 && data.data[0] == 0;
-    for (size_t i = 1; i < 4 && is_sound; i++) {
+    bool is_valid = data.size == 16 && data.data[0] == 0;
+    for (size_t i = 1; i < 4 && is_valid; i++) {
         unsigned digit = data.data[i] >> 4;
-        is_sound = digit <= 9 && (data.data[i] & 15) <= 9 && (digit > 0 || data.data[i] == 0);
+        is_valid = digit <= 9 && (data.data[i] & 15) <= 9 && (digit > 0 || data.data[i] == 0);
     }
-    return is_sound && hm_dns_get32(data.data + 4) - (middle - 90 * degree) <= 180 * degree &&
+    return is_valid && hm_dns_get32(data.data + 4) - (middle - 90 * degree) <= 180 * degree &&
            hm_dns_get32(data.data + 8) - (middle - 180 * degree) <= 360 * degree;
 }
 
@@ -274,11 +274,11 @@ static bool is_hip(struct hm_bytes data)
         return false;
     }
     size_t size = 4U + data.data[0] + hm_dns_get16(data.data + 2);
-    bool is_sound = size <= data.size;
-    for (data = skip_bytes(data, is_sound ? size : 0); is_sound && data.size > 0;) {
-        is_sound = skip_fields(&data, "n");
+    bool is_valid = size <= data.size;
+    for (data = skip_bytes(data, is_valid ? size : 0); is_valid && data.size > 0;) {
+        is_valid = skip_fields(&data, "n");
     }
-    return is_sound;
+    return is_valid;
 }
 
 /* Checks a CSYNC record, whose types are a bitmap (RFC 4034, section 4.1.2). */
@@ -319,11 +319,11 @@ static bool is_apl(struct hm_bytes data)
 static bool is_caa(struct hm_bytes data)
 {
     struct hm_bytes value = data; /* may be empty, which forbids issuance */
-    bool is_sound = skip_fields(&value, "1t") && data.data[1] > 0;
-    for (size_t i = 0; is_sound && i < data.data[1]; i++) {
-        is_sound = isalnum(data.data[2 + i]);
+    bool is_valid = skip_fields(&value, "1t") && data.data[1] > 0;
+    for (size_t i = 0; is_valid && i < data.data[1]; i++) {
+        is_valid = isalnum(data.data[2 + i]);
     }
-    return is_sound;
+    return is_valid;
 }
 
 /* Checks a GPOS record, which has numbers such as "-32.6882". */
@@ -358,20 +358,20 @@ static bool is_wks(struct hm_bytes data)
 /* Checks an ATMA record, which has an ATM address or a telephone number. */
 static bool is_atma(struct hm_bytes data)
 {
-    bool is_sound = is_made_of(data, "1+") && data.data[0] <= 1;
-    for (size_t i = 1; is_sound && i < data.size; i++) {
-        is_sound = data.data[0] == 0 || isdigit(data.data[i]);
+    bool is_valid = is_made_of(data, "1+") && data.data[0] <= 1;
+    for (size_t i = 1; is_valid && i < data.size; i++) {
+        is_valid = data.data[0] == 0 || isdigit(data.data[i]);
     }
-    return is_sound;
+    return is_valid;
 }
 
 static bool is_x25(struct hm_bytes data)
 {
-    bool is_sound = is_made_of(data, "t") && data.data[0] >= 4;
-    for (size_t i = 1; is_sound && i < data.size; i++) {
-        is_sound = isdigit(data.data[i]);
+    bool is_valid = is_made_of(data, "t") && data.data[0] >= 4;
+    for (size_t i = 1; is_valid && i < data.size; i++) {
+        is_valid = isdigit(data.data[i]);
     }
-    return is_sound;
+    return is_valid;
 }
 
 static bool is_isdn(struct hm_bytes data)
@@ -381,11 +381,11 @@ static bool is_isdn(struct hm_bytes data)
 
 static bool is_texts(struct hm_bytes data)
 {
-    bool is_sound = data.size > 0;
-    while (is_sound && data.size > 0) {
-        is_sound = skip_fields(&data, "t");
+    bool is_valid = data.size > 0;
+    while (is_valid && data.size > 0) {
+        is_valid = skip_fields(&data, "t");
     }
-    return is_sound;
+    return is_valid;
 }
 
 /* ---- SVCB and HTTPS (RFC 9460) ---- */
@@ -396,11 +396,11 @@ static bool is_parameter(unsigned key, struct hm_bytes value)
 {
     switch (key) {
     case ALPN: {
-        bool is_sound = value.size > 0;
-        while (is_sound && value.size > 0) {
-            is_sound = value.data[0] > 0 && skip_fields(&value, "t");
+        bool is_valid = value.size > 0;
+        while (is_valid && value.size > 0) {
+            is_valid = value.data[0] > 0 && skip_fields(&value, "t");
         }
-        return is_sound;
+        return is_valid;
     }
     case NO_DEFAULT_ALPN:
         return value.size == 0;

@@ -34,8 +34,8 @@ static bool lacks_dot(const struct hm_dns_name *name, const struct hm_dns_name *
 }
 
 /* Returns true if the record must be skipped because the cluster generates it, and counts it. */
-static bool leave_out(struct hm_dns_content *content, const struct hm_dns_file_record *record,
-                      bool is_apex)
+static bool skip_generated_record(struct hm_dns_content *content,
+                                  const struct hm_dns_file_record *record, bool is_apex)
 {
     if (record->type == HM_DNS_SOA && (is_apex || lacks_dot(&record->name, &content->zone))) {
         content->has_serial = true;
@@ -78,7 +78,7 @@ void hm_dns_content_add_record(void *context, const struct hm_dns_file_record *r
         content->outside++;
         return;
     }
-    if (!content->accepts_all && leave_out(content, record, is_apex)) {
+    if (!content->accepts_all && skip_generated_record(content, record, is_apex)) {
         return;
     }
     if (!hm_dns_static_accepts(record->type) ||

@@ -140,8 +140,8 @@ static inline const struct entry *entry_of(const struct hm_dns_image_node *node)
  * and a multiplication sums the nibbles. */
 static inline unsigned count_bits(unsigned bits)
 {
-    uint64_t apart = bits * UINT64_C(0x200040008001) & UINT64_C(0x1111111111111111);
-    return (unsigned)(apart * UINT64_C(0x1111111111111111) >> 60);
+    uint64_t spread_bits = bits * UINT64_C(0x200040008001) & UINT64_C(0x1111111111111111);
+    return (unsigned)(spread_bits * UINT64_C(0x1111111111111111) >> 60);
 }
 
 /* Returns the child index for a symbol, or the index at which that child would be inserted. */

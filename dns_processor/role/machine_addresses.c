@@ -47,8 +47,8 @@ bool hm_dns_machine_has(const struct hm_addr *addr)
 
 /* Returns true for a bridge to local virtual machines or containers. A bridge that has the
  * node's address is treated as a regular interface. */
-static bool leads_inward(const struct hm_link_list *machine, const struct hm_link_addr *link,
-                         const struct hm_addr *own)
+static bool is_local_guest_bridge(const struct hm_link_list *machine,
+                                  const struct hm_link_addr *link, const struct hm_addr *own)
 {
     return link->is_bridge && !HM_FIND(machine->items, machine->count, one,
                                        strcmp(one->interface, link->interface) == 0 &&
@@ -80,7 +80,7 @@ static void add_machine(struct reached *reached, const struct hm_link_list *mach
         addr.port = at->port;
         if (addr.family == at->family && (wildcard || hm_addr_same_ip(&addr, at)) &&
             !is_on_loopback(&links[i]) && !links[i].passing && !links[i].is_floating &&
-            !leads_inward(machine, &links[i], own)) {
+            !is_local_guest_bridge(machine, &links[i], own)) {
             add_reached(reached, &addr, own);
         }
     }

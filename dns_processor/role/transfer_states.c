@@ -163,15 +163,15 @@ static bool may_have_transferred(const json_t *states, const json_t *entry)
     return false;
 }
 
-void hm_dns_transfer_judge(json_t *states)
+void hm_dns_transfer_find_problems(json_t *states)
 {
     size_t i;
     json_t *entry;
-    size_t judged = 0; /* bounds the quadratic work on entries from peers */
+    size_t examined_count = 0; /* bounds the quadratic work on entries from peers */
     json_array_foreach(states, i, entry) {
         const json_t *changed = json_object_get(entry, "changed_s");
         if (changed && json_integer_value(changed) > TRANSFER_WITHIN_S &&
-            judged++ * json_array_size(states) < COMPARISONS_MAX &&
+            examined_count++ * json_array_size(states) < COMPARISONS_MAX &&
             !may_have_transferred(states, entry)) {
             hm_dns_transfer_log(entry, "problem",
                                 "the secondary was notified of a change but has not transferred "
@@ -187,7 +187,7 @@ void hm_dns_transfer_judge(json_t *states)
 
 static void answer_states(struct hm_dns *dns, uint64_t token, json_t *all)
 {
-    hm_dns_transfer_judge(all);
+    hm_dns_transfer_find_problems(all);
     hm_dns_reply_json(dns, token, all);
 }
 

@@ -11,7 +11,8 @@
  *    problem   the error and its remedy, if any
  *
  * Between nodes, an entry also has `quiet_s` (seconds since the last transfer) and `changed_s`
- * (seconds since the last notified change). hm_dns_transfer_judge evaluates and removes both. */
+ * (seconds since the last notified change). hm_dns_transfer_find_problems evaluates and removes
+ * both. */
 #pragma once
 
 #include "dns_processor/wire/name.h"
@@ -34,7 +35,7 @@ void hm_dns_transfer_time(json_t *entry, const char *key, uint64_t time_ms);
 
 /* Given the entries of all nodes, sets `problem` for each secondary that was notified of a
  * change but has not transferred it. */
-void hm_dns_transfer_judge(json_t *states);
+void hm_dns_transfer_find_problems(json_t *states);
 
 /* Formats a duration in its largest suitable unit: "5 min", "6 d". */
 const char *hm_dns_span(uint64_t seconds, char text[HM_DNS_SPAN_BYTES]);

@@ -153,7 +153,7 @@ static struct hm_dns_server *server_new(const struct hm_dns_server_config *confi
 }
 
 /* Distributes the sockets among the threads, which must not run. */
-static void hand_out_sockets(struct hm_dns_server *server)
+static void distribute_sockets(struct hm_dns_server *server)
 {
     size_t count = server->listener_count;
     server->tcp.fds = hm_resize(server->tcp.fds, count, sizeof(int));
@@ -219,7 +219,7 @@ enum hm_status hm_dns_server_run(struct hm_dns_server *server, struct hm_buf *er
     }
     if (!server->known) {
         end_threads(server);
-        hand_out_sockets(server);
+        distribute_sockets(server);
         server->known = start_threads(server);
     }
     if (!server->known) {

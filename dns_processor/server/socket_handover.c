@@ -66,7 +66,8 @@ bool hm_dns_handover_any(const struct hm_module_io *io)
     return io && io->saved_name && io->saved_name(io->context, 0) != NULL;
 }
 
-static bool is_of(const char *socket_name, const struct hm_addr *addresses, size_t count)
+static bool matches_listen_address(const char *socket_name, const struct hm_addr *addresses,
+                                   size_t count)
 {
     char name[NAME_BYTES];
     size_t i = 0;
@@ -86,7 +87,7 @@ void hm_dns_handover_drop_others(const struct hm_module_io *io, const struct hm_
     for (size_t i = 0;
          io && io->saved_name && (socket_name = io->saved_name(io->context, i)) != NULL;) {
         if (strncmp(socket_name, PREFIX, strlen(PREFIX)) != 0 ||
-            is_of(socket_name, addresses, count)) {
+            matches_listen_address(socket_name, addresses, count)) {
             i++;
         } else {
             io->drop_sockets(io->context, socket_name);

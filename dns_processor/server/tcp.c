@@ -219,12 +219,12 @@ static bool answer_buffered(struct service *service, struct connection *connecti
 
 static bool read_more(struct service *service, struct connection *connection, hm_ms now)
 {
-    ssize_t came = recv(connection->source.fd, connection->in + connection->in_size,
-                        connection->in_capacity - connection->in_size, 0);
-    if (came <= 0) {
-        return came < 0 && (errno == EAGAIN || errno == EINTR);
+    ssize_t received = recv(connection->source.fd, connection->in + connection->in_size,
+                            connection->in_capacity - connection->in_size, 0);
+    if (received <= 0) {
+        return received < 0 && (errno == EAGAIN || errno == EINTR);
     }
-    connection->in_size += (size_t)came;
+    connection->in_size += (size_t)received;
     return answer_buffered(service, connection, now);
 }
 

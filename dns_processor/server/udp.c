@@ -128,19 +128,19 @@ static bool serve_batch(struct hm_dns_udp *udp, struct batch *batch, int fd)
         batch->in[i].msg_hdr.msg_namelen = sizeof batch->from[i];
         batch->in[i].msg_hdr.msg_controllen = HM_DNS_CONTROL_BYTES;
     }
-    int came = recvmmsg(fd, batch->in, BATCH, MSG_DONTWAIT, NULL);
-    if (came <= 0) {
+    int received = recvmmsg(fd, batch->in, BATCH, MSG_DONTWAIT, NULL);
+    if (received <= 0) {
         return false;
     }
     struct hm_bytes queries[BATCH];
-    for (int i = 0; i < came; i++) {
+    for (int i = 0; i < received; i++) {
         queries[i] = (struct hm_bytes){batch->query[i], batch->in[i].msg_len};
     }
-    hm_dns_map_prefetch(hm_dns_map_of(&udp->answerer), queries, (size_t)came);
+    hm_dns_map_prefetch(hm_dns_map_of(&udp->answerer), queries, (size_t)received);
     unsigned ready = 0;
     const struct hm_dns_filters *filters = hm_dns_filters_of(&udp->answerer);
     uint64_t time_ms = filters ? hm_dns_time_ms() : 0;
-    for (int i = 0; i < came; i++) {
+    for (int i = 0; i < received; i++) {
         struct msghdr *header = &batch->in[i].msg_hdr;
         struct hm_dns_answered answered =
             filters ? answer_filtered(udp, filters, batch, i, queries[i], time_ms)

@@ -5,7 +5,7 @@
 
 #include <endian.h>
 
-static uint64_t half_of(const struct hm_addr *addr, size_t at)
+static uint64_t read_address_half(const struct hm_addr *addr, size_t at)
 {
     uint64_t half;
     memcpy(&half, addr->ip + at, sizeof half);
@@ -18,12 +18,12 @@ static int compare_prefixes(const struct hm_addr *a, const struct hm_addr *b)
     uint64_t first = a->family;
     uint64_t second = b->family;
     if (first == second) {
-        first = half_of(a, 0);
-        second = half_of(b, 0);
+        first = read_address_half(a, 0);
+        second = read_address_half(b, 0);
     }
     if (first == second) {
-        first = half_of(a, 8);
-        second = half_of(b, 8);
+        first = read_address_half(a, 8);
+        second = read_address_half(b, 8);
     }
     return (first > second) - (first < second);
 }

@@ -146,8 +146,8 @@ void hm_dns_settings_read(const struct hm_conf_node *section, const struct hm_co
 {
     *out = (struct hm_dns_settings){0};
     if (!section || hm_conf_get(section, "zones")->count == 0) {
-        struct hm_conf_origin nowhere = {0};
-        hm_conf_error(errors, root ? &hm_conf_get(root, "roles")->origin : &nowhere,
+        struct hm_conf_origin no_origin = {0};
+        hm_conf_error(errors, root ? &hm_conf_get(root, "roles")->origin : &no_origin,
                       "the dns role requires a 'dns' section with at least one zone, such as dns: "
                       "{zones: [{name: corp.internal}]}");
         return;

@@ -388,37 +388,38 @@ static bool is_name(struct hm_bytes text)
            hm_dns_name_parse(copied, &name) == HM_OK;
 }
 
-static bool are_sound(const struct hm_zone_settings *settings)
+static bool are_settings_valid(const struct hm_zone_settings *settings)
 {
-    bool sound = settings->ttl_service <= HM_DNS_TTL_MAX && settings->ttl_host <= HM_DNS_TTL_MAX &&
-                 settings->ttl_zone <= HM_DNS_TTL_MAX && settings->ttl_negative <= HM_DNS_TTL_MAX &&
-                 settings->max_answers >= 1 && settings->max_answers <= HM_DNS_ANSWERS_MAX;
-    for (uint32_t i = 0; i < settings->nameservers_count && sound; i++) {
+    bool is_valid = settings->ttl_service <= HM_DNS_TTL_MAX &&
+                    settings->ttl_host <= HM_DNS_TTL_MAX && settings->ttl_zone <= HM_DNS_TTL_MAX &&
+                    settings->ttl_negative <= HM_DNS_TTL_MAX && settings->max_answers >= 1 &&
+                    settings->max_answers <= HM_DNS_ANSWERS_MAX;
+    for (uint32_t i = 0; i < settings->nameservers_count && is_valid; i++) {
         const struct hm_zone_nameserver *server = &settings->nameservers[i];
-        sound = is_name(server->name);
-        for (uint32_t j = 0; j < server->addresses_count && sound; j++) {
-            sound = !hm_addr_is_none(&server->addresses[j]);
+        is_valid = is_name(server->name);
+        for (uint32_t j = 0; j < server->addresses_count && is_valid; j++) {
+            is_valid = !hm_addr_is_none(&server->addresses[j]);
         }
     }
     size_t zones = 0;
-    for (uint32_t i = 0; i < settings->reverse_count && sound; i++) {
+    for (uint32_t i = 0; i < settings->reverse_count && is_valid; i++) {
         const struct hm_zone_prefix *prefix = &settings->reverse[i];
-        sound = !hm_addr_is_none(&prefix->addr) && prefix->bits >= 1 &&
-                prefix->bits <= 8 * hm_addr_ip_bytes(&prefix->addr);
-        zones += sound ? hm_dns_prefix_zones(&prefix->addr, prefix->bits) : 0;
-        sound = sound && zones <= REVERSE_MAX;
+        is_valid = !hm_addr_is_none(&prefix->addr) && prefix->bits >= 1 &&
+                   prefix->bits <= 8 * hm_addr_ip_bytes(&prefix->addr);
+        zones += is_valid ? hm_dns_prefix_zones(&prefix->addr, prefix->bits) : 0;
+        is_valid = is_valid && zones <= REVERSE_MAX;
     }
-    for (uint32_t i = 0; i < settings->vhosts_allow_count && sound; i++) {
-        sound = is_name(settings->vhosts_allow[i]);
+    for (uint32_t i = 0; i < settings->vhosts_allow_count && is_valid; i++) {
+        is_valid = is_name(settings->vhosts_allow[i]);
     }
-    return sound;
+    return is_valid;
 }
 
 enum hm_status hm_dns_zone_settings_decode(const char *name, struct hm_bytes value,
                                            struct hm_arena *arena, struct hm_dns_zone_settings *out)
 {
     struct hm_zone_settings settings;
-    if (!hm_zone_settings_read(value, arena, &settings) || !are_sound(&settings)) {
+    if (!hm_zone_settings_read(value, arena, &settings) || !are_settings_valid(&settings)) {
         return HM_BAD_BYTES;
     }
     *out = (struct hm_dns_zone_settings){.name = name, .settings = settings};

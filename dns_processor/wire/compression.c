@@ -20,7 +20,7 @@ static void note_offset(struct name_offsets *name_offsets, size_t at, size_t siz
 }
 
 /* Returns true if the message has this name, which is in lower case, at offset `at`. */
-static bool is_at(const uint8_t *message, size_t at, const uint8_t *name)
+static bool has_name_at_offset(const uint8_t *message, size_t at, const uint8_t *name)
 {
     for (;;) {
         while (message[at] >= HM_DNS_POINTER >> 8) {
@@ -47,7 +47,7 @@ static bool put_name(struct hm_dns_reply *reply, struct name_offsets *name_offse
     for (size_t at = 0; name->wire[at]; at += 1U + name->wire[at]) {
         for (size_t i = 0; i < name_offsets->count; i++) {
             if (name_offsets->items[i].size == name->size - at &&
-                is_at(reply->data, name_offsets->items[i].at, name->wire + at)) {
+                has_name_at_offset(reply->data, name_offsets->items[i].at, name->wire + at)) {
                 uint8_t pointer[2];
                 hm_dns_put16(pointer, (uint16_t)(HM_DNS_POINTER | name_offsets->items[i].at));
                 return hm_dns_reply_put(reply, pointer, sizeof pointer);

@@ -279,8 +279,8 @@ static enum hm_dns_tsig_result verify_signature(struct hm_dns_tsig *tsig, const 
     memcpy(tsig->mac, mac, size);
     tsig->mac_size = size;
     tsig->peer_time = signature->time;
-    uint64_t apart = now > signature->time ? now - signature->time : signature->time - now;
-    return apart > hm_min(signature->fudge, HM_DNS_TSIG_FUDGE_MAX)
+    uint64_t clock_skew = now > signature->time ? now - signature->time : signature->time - now;
+    return clock_skew > hm_min(signature->fudge, HM_DNS_TSIG_FUDGE_MAX)
                ? set_tsig_error(tsig, HM_DNS_TSIG_BADTIME)
                : HM_DNS_TSIG_VALID;
 }

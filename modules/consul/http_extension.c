@@ -128,12 +128,13 @@ static size_t find_parameter(const char *target)
  * output of commands in `note` and `reason`. */
 static struct hm_http_target_syntax syntax_of(const char *target)
 {
-    static const char *const remarks[] = {"note", "reason", NULL};
+    static const char *const free_text_parameters[] = {"note", "reason", NULL};
     bool has_key = strncmp(target, "/v1/kv/", strlen("/v1/kv/")) == 0;
     bool has_id = strncmp(target, "/v1/agent/", strlen("/v1/agent/")) == 0;
     size_t head = has_key || has_id ? find_parameter(target) : 0;
-    return (struct hm_http_target_syntax){
-        .last = head ? target + head : NULL, .last_may_be_empty = has_key, .remarks = remarks};
+    return (struct hm_http_target_syntax){.last = head ? target + head : NULL,
+                                          .last_may_be_empty = has_key,
+                                          .free_text_parameters = free_text_parameters};
 }
 
 static struct hm_http_watch watch_of(void *state, char *target, bool may_wait)

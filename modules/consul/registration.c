@@ -155,7 +155,7 @@ static bool is_loopback_name(const char *text)
  */
 static bool is_this_machine(struct hm_consul *consul, const char *text)
 {
-    return is_loopback_name(text) || hm_http_is_here(text) ||
+    return is_loopback_name(text) || hm_http_is_local_address(text) ||
            hm_machine_names_contain(&consul->names, text);
 }
 

@@ -18,8 +18,8 @@
 
 struct timer {
     struct hm_id session;
-    hm_ms renewed_at; /* last renewal, or when this leader first saw the session */
-    bool is_over;     /* the session is being ended, and cannot be renewed any more */
+    hm_ms renewed_at;         /* last renewal, or when this leader first saw the session */
+    bool has_session_expired; /* the session is being ended, and cannot be renewed any more */
 };
 
 struct sessions {
@@ -48,7 +48,7 @@ static void on_query(struct hm_module_ctx *ctx, uint64_t term, struct hm_bytes r
     begin_term(sessions, term);
     struct timer *timer = HM_FIND(sessions->timers, sessions->count, known,
                                   hm_id_equal(&known->session, &clock.session));
-    if (timer && !timer->is_over) {
+    if (timer && !timer->has_session_expired) {
         timer->renewed_at = hm_module_now(ctx);
     }
     clock.version = hm_consul_keys_version(hm_module_records(ctx));
@@ -59,11 +59,11 @@ static void on_query(struct hm_module_ctx *ctx, uint64_t term, struct hm_bytes r
 /* Returns true if the session has expired. Even the session of a removed member lasts for its
  * TTL: a partitioned machine is removed long before an application there releases its lock,
  * which it holds until renewals have failed for the TTL. */
-static bool is_over(const struct hm_module_ctx *ctx, const struct hm_record *record,
-                    const struct timer *timer)
+static bool has_session_expired(const struct hm_module_ctx *ctx, const struct hm_record *record,
+                                const struct timer *timer)
 {
     struct hm_consul_session session;
-    if (timer->is_over || !hm_consul_session_decode(record->value, NULL, &session)) {
+    if (timer->has_session_expired || !hm_consul_session_decode(record->value, NULL, &session)) {
         return true;
     }
     bool is_removed = !hm_id_is_none(&session.node) && !hm_module_find_member(ctx, &session.node);
@@ -103,10 +103,10 @@ static void end_sessions(struct hm_module_ctx *ctx, uint64_t time_ms, hm_ms late
             timer = sessions->timers[at];
             timer.renewed_at += late;
         }
-        timer.is_over = is_over(ctx, record, &timer);
-        if (timer.is_over && keys_read >= SCAN_KEYS) {
+        timer.has_session_expired = has_session_expired(ctx, record, &timer);
+        if (timer.has_session_expired && keys_read >= SCAN_KEYS) {
             sessions->scan_at = hm_module_now(ctx) + AGAIN_MS;
-        } else if (timer.is_over) {
+        } else if (timer.has_session_expired) {
             struct hm_request_write write;
             keys_read += keys.end - keys.first + SESSION_KEYS;
             hm_write_begin(&write, &arena);

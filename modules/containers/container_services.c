@@ -40,7 +40,7 @@ bool hm_container_is_labelled(const json_t *labels)
 
 /* Copies the start of an untrusted text, sanitized for display. Semicolons are replaced, because
  * in a problem report a semicolon introduces the suggested fix. */
-static const char *keep_plain(struct hm_arena *arena, const char *text, size_t size)
+static const char *copy_sanitized(struct hm_arena *arena, const char *text, size_t size)
 {
     char *copy = hm_arena_text(arena, text, hm_min(size, WHY_BYTES_MAX));
     hm_utf8_make_plain(copy, strlen(copy));
@@ -111,7 +111,7 @@ static const char *read_label(const char *label, const char *name, const char *t
         return NULL;
     }
     const char *sentence = strstr(hm_buf_text(&result.output), ": "); /* skips the prefix */
-    return sentence ? keep_plain(arena, sentence + 2, strcspn(sentence + 2, "\n"))
+    return sentence ? copy_sanitized(arena, sentence + 2, strcspn(sentence + 2, "\n"))
                     : "cannot parse the label";
 }
 
@@ -403,7 +403,7 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
         } else if (item->why.size == 0) {
             enum hm_health health = find_fault(container, label, port, now, open_ms, &why);
             waits = waits || health == HM_HEALTH_CLOSED;
-            item->why = hm_bytes_of_text(keep_plain(arena, hm_buf_text(&why), why.size));
+            item->why = hm_bytes_of_text(copy_sanitized(arena, hm_buf_text(&why), why.size));
             if (label->address && item->published_count) {
                 char tag[sizeof HM_ADDRESS_TAG + HM_ADDR_TEXT_BYTES] = HM_ADDRESS_TAG;
                 hm_addr_format_ip(&item->published->addr, tag + strlen(tag));

@@ -42,7 +42,7 @@ int hm_backup_reader_load(const char *path, bool keeps, struct hm_backup_check *
                           .error = &error};
     *check = (struct hm_backup_check){0};
     if (input.fd < 0) {
-        hm_complain("%s: cannot read the backup: %s", path, strerror(errno));
+        hm_print_error("%s: cannot read the backup: %s", path, strerror(errno));
         return hm_status_exit_code(errno == ENOENT ? HM_NOT_FOUND : HM_IO);
     }
     hm_buf_printf(&error, "%s: ", standard ? "standard input" : path);
@@ -54,7 +54,7 @@ int hm_backup_reader_load(const char *path, bool keeps, struct hm_backup_check *
         hm_buf_append_text(&error, ". Try an earlier daily backup in the same directory, such as "
                                    "control-1.backup (Monday)");
     }
-    (void)hm_went_well(status, &error);
+    (void)hm_succeeded_or_report(status, &error);
     return hm_status_exit_code(status);
 }
 

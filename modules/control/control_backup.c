@@ -46,9 +46,9 @@ static const char *way_out(int why)
 static int file_failed(struct output *output)
 {
     int why = errno;
-    hm_complain("cannot write %s: %s%s",
-                output->standard ? "standard output" : hm_buf_text(&output->temporary),
-                strerror(why), output->standard ? "" : way_out(why));
+    hm_print_error("cannot write %s: %s%s",
+                   output->standard ? "standard output" : hm_buf_text(&output->temporary),
+                   strerror(why), output->standard ? "" : way_out(why));
     return EXIT_FAILED;
 }
 
@@ -69,9 +69,9 @@ static int open_output(struct output *output)
     }
     if (!is_replaceable(output->file)) {
         output->fd = -1;
-        hm_complain("cannot write the backup: %s exists and is not a regular file. Specify a "
-                    "different FILE, or - for standard output",
-                    output->file);
+        hm_print_error("cannot write the backup: %s exists and is not a regular file. Specify a "
+                       "different FILE, or - for standard output",
+                       output->file);
         return EXIT_FAILED;
     }
     hm_buf_printf(&output->temporary, "%s.tmp", output->file);
@@ -124,8 +124,9 @@ static int copy_piece(struct making *making)
         return code;
     }
     if (hm_backup_write(&making->writer, piece, &making->bytes) != HM_OK) {
-        hm_complain("cannot write the backup: the node sent invalid data. Check that the node runs "
-                    "the same version as this command");
+        hm_print_error(
+            "cannot write the backup: the node sent invalid data. Check that the node runs "
+            "the same version as this command");
         return EXIT_FAILED;
     }
     if (begins) {
@@ -188,7 +189,8 @@ static int run_backup(struct hm_invocation *invocation)
         return check_backup(invocation);
     }
     if (strcmp(file, "-") == 0 && isatty(STDOUT_FILENO)) {
-        hm_complain("cannot write a backup to a terminal. Specify a FILE, or redirect the output");
+        hm_print_error(
+            "cannot write a backup to a terminal. Specify a FILE, or redirect the output");
         return EXIT_USAGE;
     }
     struct making making = {.invocation = invocation, .output = {.file = file, .fd = -1}};

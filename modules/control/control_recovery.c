@@ -69,8 +69,8 @@ static int wait_for_epoch(struct hm_client *client, uint64_t epoch)
         }
         nanosleep(&(struct timespec){.tv_nsec = COMMIT_STEP_MS * 1000000L}, NULL);
     }
-    hm_complain("the new epoch has not been written to disk yet. To check the disk, run:\n"
-                "  hivemind control status");
+    hm_print_error("the new epoch has not been written to disk yet. To check the disk, run:\n"
+                   "  hivemind control status");
     return EXIT_FAILED;
 }
 

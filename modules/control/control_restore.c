@@ -287,8 +287,9 @@ static enum hm_status hand_over(const char *directory, bool made, struct hm_buf 
     HM_LOCAL(hm_buf, owned);
     struct stat about;
     hm_buf_printf(&owned, "%s%s", directory, made ? "/.." : "");
-    bool gives = geteuid() == 0 && stat(hm_buf_text(&owned), &about) == 0;
-    return gives ? hm_disk_change_owner(directory, about.st_uid, about.st_gid, error) : HM_OK;
+    bool should_chown = geteuid() == 0 && stat(hm_buf_text(&owned), &about) == 0;
+    return should_chown ? hm_disk_change_owner(directory, about.st_uid, about.st_gid, error)
+                        : HM_OK;
 }
 
 static enum hm_status write_ops(void *context, const struct hm_disk_op *ops, size_t count)
@@ -436,7 +437,7 @@ int hm_restore_check(const struct hm_restore_target *target, const struct hm_bac
     struct hm_buf error = {0};
     describe_self(&restore, check);
     enum hm_status status = check_backup(&restore, check, &error);
-    return hm_went_well(status, &error) ? EXIT_OK : hm_status_exit_code(status);
+    return hm_succeeded_or_report(status, &error) ? EXIT_OK : hm_status_exit_code(status);
 }
 
 int hm_restore_into(const struct hm_restore_target *target, struct hm_backup_check *check,
@@ -448,7 +449,7 @@ int hm_restore_into(const struct hm_restore_target *target, struct hm_backup_che
     describe_self(&restore, check);
     enum hm_status status = restore_all(&restore, check, invocation, &done, &error);
     int code = hm_status_exit_code(status);
-    if (!hm_went_well(status, &error)) {
+    if (!hm_succeeded_or_report(status, &error)) {
         code = EXIT_FAILED;
     } else if (!done) {
         code = hm_invocation_option(invocation, KEY_CHECK) ? EXIT_OK : EXIT_FAILED;
@@ -514,7 +515,7 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
     if (status == HM_OK) {
         status = read_keys(settings, invocation->words[0], &key, &root, &target, &error);
     }
-    if (hm_went_well(status, &error)) {
+    if (hm_succeeded_or_report(status, &error)) {
         target.directory = (const char *)location.data.data;
         target.name = location.name;
         target.addr = address_of(&location);

@@ -232,8 +232,8 @@ static bool is_loopback_or_link_local(const struct hm_addr *addr)
 }
 
 /* Returns true if the address can refer to another DC. Two DCs may use the same private network. */
-static bool is_elsewhere(const struct hm_module_ctx *ctx, const struct hm_gips *gips,
-                         const struct hm_addr *addr)
+static bool may_belong_to_other_dc(const struct hm_module_ctx *ctx, const struct hm_gips *gips,
+                                   const struct hm_addr *addr)
 {
     size_t index =
         HM_SEARCH(gips->members_count, at, hm_addr_compare_ip(&gips->members[at], addr) < 0);
@@ -379,7 +379,7 @@ void hm_offer_builder_add_zone(struct hm_offer_builder *builder, const struct hm
     HM_EACH(settings.nameservers, settings.nameservers_count, server) {
         offer.nameservers[offer.nameservers_count++] = server->name;
         HM_EACH(server->addresses, server->addresses_count, addr) {
-            has_remote_server |= is_elsewhere(ctx, gips, addr);
+            has_remote_server |= may_belong_to_other_dc(ctx, gips, addr);
         }
     }
     offer.nameservers_count = has_remote_server ? offer.nameservers_count : 0;
@@ -454,7 +454,7 @@ struct hm_gip_addrs hm_gip_offered_addrs(const struct hm_module_ctx *ctx,
         return addrs;
     }
     HM_EACH(gip->addrs, gip->addrs_count, addr) {
-        if (is_elsewhere(ctx, gips, addr)) {
+        if (may_belong_to_other_dc(ctx, gips, addr)) {
             add_addr(&addrs, *addr);
         }
     }
@@ -600,7 +600,7 @@ void hm_gips_status(struct hm_module_ctx *ctx, const struct hm_gips *gips,
         char name[HM_GIP_NAME_MAX + 1];
         (void)hm_text_copy(gip->name, name, sizeof name);
         HM_EACH(gip->addrs, gip->addrs_count, addr) {
-            if (!is_elsewhere(ctx, gips, addr) && reported++ < PROBLEMS_MAX) {
+            if (!may_belong_to_other_dc(ctx, gips, addr) && reported++ < PROBLEMS_MAX) {
                 snprintf(key, sizeof key, "failing gip %s", name);
                 hm_module_status_field(
                     ctx, key,

@@ -67,7 +67,7 @@ static void restore_resolver(const struct hm_setup_plan *plan, const struct hm_r
     }
     hm_setup_revert(file);
     if (plan->systemd) {
-        (void)hm_went_well(restart_resolver(way, &error), &error);
+        (void)hm_succeeded_or_report(restart_resolver(way, &error), &error);
     }
     hm_buf_append_text(why, ". The change was reverted");
 }
@@ -83,14 +83,15 @@ static int configure_port_owner(struct hm_setup_steps *steps, enum hm_resolver_k
     HM_LOCAL(hm_buf, why);
     if (!apply_forwarding(steps, kind, servers, &file, &why)) {
         restore_resolver(plan, way, &file, &why);
-        hm_complain("%s", hm_buf_text(&why));
+        hm_print_error("%s", hm_buf_text(&why));
         return EXIT_FAILED;
     }
     if (plan->systemd && !hm_setup_await_dns(plan, owner, READY_MS)) {
-        hm_complain("%s does not forward zone %s, although %s configures it. Include that file's "
-                    "directory in the resolver's main configuration, then run:\n"
-                    "  %s",
-                    way->name, plan->zones[0], way->file, plan->request->again);
+        hm_print_error(
+            "%s does not forward zone %s, although %s configures it. Include that file's "
+            "directory in the resolver's main configuration, then run:\n"
+            "  %s",
+            way->name, plan->zones[0], way->file, plan->request->again);
         return EXIT_FAILED;
     }
     return EXIT_OK;
@@ -151,8 +152,9 @@ static void configure_resolver(struct hm_setup_steps *steps, const struct hm_dns
         return;
     }
     restore_resolver(plan, hm_resolver_way(plan->resolver.kind), &file, &why);
-    hm_complain("warning: %s. To configure the resolver manually, see `hivemind help forwarding`",
-                hm_buf_text(&why));
+    hm_print_error(
+        "warning: %s. To configure the resolver manually, see `hivemind help forwarding`",
+        hm_buf_text(&why));
 }
 
 /* ---- servers that the user must configure ---- */
@@ -323,9 +325,10 @@ int hm_setup_step_resolver(struct hm_setup_steps *steps)
     if (!is_server) {
         enum hm_status status = hm_dns_select_servers(&forwarded, &servers);
         if (status == HM_UNREACHABLE) {
-            hm_complain("warning: no DNS server of the cluster answers this machine, so the "
-                        "resolver was not configured. Open UDP and TCP port 53 on the nodes with "
-                        "role dns, then run this command again");
+            hm_print_error(
+                "warning: no DNS server of the cluster answers this machine, so the "
+                "resolver was not configured. Open UDP and TCP port 53 on the nodes with "
+                "role dns, then run this command again");
         }
         if (status != HM_OK) {
             return EXIT_OK;

@@ -140,10 +140,10 @@ static void report_no_address(struct hm_doctor *doctor)
  * found. */
 static void report_unhealthy(struct hm_doctor *doctor)
 {
-    bool is_well =
+    bool is_healthy =
         doctor->status.status == HM_OK && strncmp(doctor->verdict, "healthy, but", 12) != 0;
-    struct hm_bytes reported = is_well ? doctor->control.verdict : doctor->status.verdict;
-    if (!is_well || doctor->control.status == HM_NO_QUORUM) {
+    struct hm_bytes reported = is_healthy ? doctor->control.verdict : doctor->status.verdict;
+    if (!is_healthy || doctor->control.status == HM_NO_QUORUM) {
         hm_doctor_problem(doctor, "%.*s", HM_TEXT(reported));
         hm_doctor_fix(doctor,
                       hm_doctor_number(doctor, "removal_brake.hosts")

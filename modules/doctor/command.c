@@ -278,9 +278,9 @@ static int run_doctor(struct hm_invocation *invocation)
         return hm_topic_print(hm_topic_find("doctor-checks"));
     }
     if (resolver && !hm_addr_parse(resolver, HM_DNS_PORT, &doctor.resolver)) {
-        hm_complain("invalid --resolver '%s': expected the address of a DNS server, such as "
-                    "9.9.9.9 or [2620:fe::fe]:53",
-                    resolver);
+        hm_print_error("invalid --resolver '%s': expected the address of a DNS server, such as "
+                       "9.9.9.9 or [2620:fe::fe]:53",
+                       resolver);
         return code;
     }
     if (hm_doctor_inspect(&doctor, hm_invocation_option(invocation, 'c'))) {
@@ -299,7 +299,7 @@ static const struct hm_command command = {
         "command changes nothing. The exit code is 0 if no problems are found, and 1 otherwise. "
         "Run it as root; for other users, it skips some checks and lists them. See `hivemind help "
         "doctor-checks` for all checks, and `hivemind help troubleshooting` for common symptoms.",
-    .alone_wordless = true,
+    .is_local_without_arguments = true,
     .options = options,
     .run = run_doctor,
 };

@@ -37,12 +37,12 @@ static void report_config_error(struct hm_doctor *doctor, const char *line)
     char old[128];
     char new[128];
     struct hm_conf_origin at = {.file = file};
-    const char *meant = strstr(line, MEANT);
+    const char *intended = strstr(line, MEANT);
     const char *chmod_advice = strstr(line, RUN_CHMOD);
     bool has_position = sscanf(line, "%4095[^:]:%u:%u:", file, &at.line, &at.column) == 3;
     hm_doctor_problem(doctor, "%s", line);
-    if (has_position && meant && copy_quoted(strchr(line, '\''), old, sizeof old) &&
-        copy_quoted(meant + strlen(MEANT) - 1, new, sizeof new)) {
+    if (has_position && intended && copy_quoted(strchr(line, '\''), old, sizeof old) &&
+        copy_quoted(intended + strlen(MEANT) - 1, new, sizeof new)) {
         hm_doctor_fix_line(doctor, &at, old, new);
     } else if (chmod_advice) {
         hm_doctor_fix(doctor, "chmod 0600 %s", chmod_advice + strlen(RUN_CHMOD));

@@ -50,8 +50,8 @@ struct hm_name hm_neighbour_name(const struct hm_neighbour *neighbour)
 /* Proposes to open the port in this machine's firewall. If no blocking rule is visible here,
  * `hivemind doctor` must run on the other machine. `other` NULL: packets of all machines are lost,
  * so the cause is here or close to here. */
-static void fix_way(struct hm_doctor *doctor, const char *protocol, uint16_t port, bool out,
-                    const struct hm_neighbour *other)
+static void suggest_firewall_fix(struct hm_doctor *doctor, const char *protocol, uint16_t port,
+                                 bool out, const struct hm_neighbour *other)
 {
     if (hm_doctor_fix_firewall(doctor, protocol, port, out)) {
         return;
@@ -88,12 +88,12 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, co
     if (from) {
         hm_doctor_problem(doctor, "incoming %s to port %u of this machine do not arrive from %s",
                           what, port, (char *)back.data);
-        fix_way(doctor, protocol, port, false, all ? NULL : from);
+        suggest_firewall_fix(doctor, protocol, port, false, all ? NULL : from);
     }
     if (to) {
         hm_doctor_problem(doctor, "outgoing %s from this machine do not arrive at %s", what,
                           (char *)outbound.data);
-        fix_way(doctor, protocol, to->addr.port, true, to);
+        suggest_firewall_fix(doctor, protocol, to->addr.port, true, to);
     }
     if (obstacle && strstr(obstacle, protocol)) {
         hm_doctor_problem(
@@ -101,7 +101,7 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, co
             what, port, doctor->verdict);
         if (doctor->neighbour_count && !hm_doctor_fix_firewall(doctor, protocol, port, false)) {
             to = &doctor->neighbours[0];
-            fix_way(doctor, protocol, to->addr.port, true, to);
+            suggest_firewall_fix(doctor, protocol, to->addr.port, true, to);
         }
     }
 }
@@ -118,7 +118,7 @@ void hm_check_tcp(struct hm_doctor *doctor)
 
 /* ---- full-size packets ---- */
 
-static bool full_lost(const struct hm_neighbour *neighbour)
+static bool loses_full_size_packets(const struct hm_neighbour *neighbour)
 {
     return neighbour->outbound[HM_PACKETS_FULL] == HM_WAY_CLOSED ||
            neighbour->inbound[HM_PACKETS_FULL] == HM_WAY_CLOSED;
@@ -128,7 +128,7 @@ static bool full_lost(const struct hm_neighbour *neighbour)
 static uint32_t find_mtu(const struct hm_doctor *doctor, const struct hm_neighbour *to)
 {
     static const uint32_t usual[] = {1492, 1450, 1420, 1400, 1280, 1000};
-    size_t i = full_lost(to) ? 5 : 0; /* even a datagram of 1,200 bytes was lost */
+    size_t i = loses_full_size_packets(to) ? 5 : 0; /* even a datagram of 1,200 bytes was lost */
     while (i < 5 && !hm_connection_probe_packet_size(&to->addr, &doctor->key, usual[i])) {
         i++;
     }
@@ -142,7 +142,8 @@ static bool is_lost_here(const struct hm_doctor *doctor, const struct hm_neighbo
             !hm_connection_probe_packet_size(&to->addr, &doctor->key, 0));
 }
 
-static void report_mtu(struct hm_doctor *doctor, const struct hm_neighbour *neighbour, bool here)
+static void report_mtu(struct hm_doctor *doctor, const struct hm_neighbour *neighbour,
+                       bool is_local)
 {
     struct hm_addr own = hm_doctor_address(doctor);
     HM_LOCAL(hm_buf, who);
@@ -151,9 +152,9 @@ static void report_mtu(struct hm_doctor *doctor, const struct hm_neighbour *neig
         doctor,
         "full-size packets %s %s are lost, but small packets arrive: a link on the path "
         "has a lower MTU, and path MTU discovery is not working",
-        here ? "from this machine to" : "to this machine from", hm_buf_text(&who));
+        is_local ? "from this machine to" : "to this machine from", hm_buf_text(&who));
     uint32_t mtu = find_mtu(doctor, neighbour);
-    if (here) {
+    if (is_local) {
         hm_doctor_fix(
             doctor,
             "ip link set mtu %u dev $(ip -o route get %s | sed 's/.* dev \\([^ ]*\\).*/\\1/')", mtu,

@@ -157,7 +157,7 @@ static bool choose_node(struct hm_doctor *doctor, const char *file)
         if (connect_at(doctor, socket)) {
             (void)hm_machine_daemon_find_file(doctor->pid, doctor->file);
         } else {
-            hm_complain(
+            hm_print_error(
                 "cannot connect to a node at %s. Specify the node's configuration file with -c",
                 socket);
             return false;
@@ -167,8 +167,8 @@ static bool choose_node(struct hm_doctor *doctor, const char *file)
     } else if (connect_only(doctor, &several)) {
         (void)hm_machine_daemon_find_file(doctor->pid, doctor->file);
     } else if (several.size) {
-        hm_complain("several nodes are running on this machine. Choose one:%s",
-                    hm_buf_text(&several));
+        hm_print_error("several nodes are running on this machine. Choose one:%s",
+                       hm_buf_text(&several));
     } else if (!find_only_file(doctor->file)) {
         struct hm_unit unit; /* if the unit is enabled, its configuration file was lost */
         hm_unit_query("hivemind.service", &unit);

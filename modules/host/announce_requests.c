@@ -353,13 +353,14 @@ static enum hm_status handle_check_update(struct hm_host *host,
 
 static enum hm_status reply_with_checks(struct hm_host *host, const struct hm_host_request *request)
 {
-    const struct hm_change_instance meant = {.service = request->message->checks_query.service};
+    const struct hm_change_instance intended = {.service = request->message->checks_query.service};
     struct hm_check_state states[STATES_MAX];
     struct hm_message reply = HM_MSG(checks_reply, .checks = states);
     uint32_t *count = &reply.checks_reply.checks_count;
     for (size_t i = 0; i < host->settings.services.count && *count < STATES_MAX; i++) {
         const struct hm_host_service *own = host->settings.services.items[i];
-        const struct hm_check *check = hm_host_is_selected(host, own, &meant) ? own->check : NULL;
+        const struct hm_check *check =
+            hm_host_is_selected(host, own, &intended) ? own->check : NULL;
         for (; check && *count < STATES_MAX; check = hm_check_next(check)) {
             if (*hm_check_why(check)) {
                 states[(*count)++] = (struct hm_check_state){own->service.name, own->service.port,

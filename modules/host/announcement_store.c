@@ -55,7 +55,7 @@ bool hm_host_continue(struct hm_host *host, struct hm_host_service *own)
     return same;
 }
 
-enum hm_status hm_host_recall_announcements(struct hm_host *host, struct hm_buf *error)
+enum hm_status hm_host_load_announcements(struct hm_host *host, struct hm_buf *error)
 {
     struct hm_bytes bytes = hm_module_load_file(host->ctx, ANNOUNCEMENTS_FILE);
     HM_LOCAL(hm_arena, arena);
@@ -126,7 +126,7 @@ void hm_host_keep_temporary(struct hm_host *host)
     hm_free(saved->services);
 }
 
-void hm_host_recall_temporary(struct hm_host *host)
+void hm_host_load_temporary(struct hm_host *host)
 {
     struct hm_bytes bytes = hm_module_load_file(host->ctx, SAVED_TEMPORARY);
     HM_LOCAL(hm_arena, arena);

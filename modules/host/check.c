@@ -42,7 +42,7 @@ struct hm_check {
     bool listening;          /* result of the last port scan, for a plan with `listens` */
     bool waits;              /* hm_check_wait was called, and the check has not passed since */
     char why[320];           /* id and reason of the last failure; empty: none */
-    hm_ms well_at;           /* time of the last pass, or of creation */
+    hm_ms last_pass_at;      /* time of the last pass, or of creation */
     uint32_t passes;         /* number of consecutive passes */
     uint32_t fails;          /* number of consecutive failures */
     struct hm_probe *probe;  /* the running probe; NULL: none */
@@ -281,7 +281,7 @@ struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_pl
                                .number = checks->made++,
                                .killed = -1,
                                .health = health,
-                               .well_at = hm_module_now(checks->ctx),
+                               .last_pass_at = hm_module_now(checks->ctx),
                                .next_at = hm_module_now(checks->ctx)};
     check->next_at = plan->reported ? ttl_expiry(check) : check->next_at;
     checks->first = check;
@@ -377,7 +377,7 @@ void hm_check_inherit(struct hm_check *check, const struct hm_check *before)
             if (matches_plan(check, &old->plan, &old->addr)) {
                 check->health = old->health;
                 check->reported = old->reported;
-                check->well_at = old->well_at;
+                check->last_pass_at = old->last_pass_at;
                 memcpy(check->why, old->why, sizeof check->why);
             }
         }
@@ -410,7 +410,7 @@ static enum hm_health reported_health(const struct hm_check *check)
     return check->plan.every_ms == HM_CHECK_REPORTED_ONCE ? check->reported : HM_HEALTH_UNKNOWN;
 }
 
-void hm_check_presume(struct hm_check *check, enum hm_health health)
+void hm_check_assume_health(struct hm_check *check, enum hm_health health)
 {
     for (; check; check = check->further) {
         if (check->health == HM_HEALTH_UNKNOWN) {
@@ -469,7 +469,7 @@ bool hm_check_is_result_pending(const struct hm_check *check)
     return check && (check->is_result_pending || hm_check_is_result_pending(check->further));
 }
 
-const struct hm_check *hm_check_find_unpassed(const struct hm_check *check)
+const struct hm_check *hm_check_find_not_passing(const struct hm_check *check)
 {
     while (check && has_passed(check)) {
         check = check->further;
@@ -489,7 +489,7 @@ const struct hm_check *hm_check_next(const struct hm_check *check)
 
 bool hm_check_is_gone(const struct hm_check *check, hm_ms now)
 {
-    return check && ((check->plan.gone_ms && now >= check->well_at + check->plan.gone_ms) ||
+    return check && ((check->plan.gone_ms && now >= check->last_pass_at + check->plan.gone_ms) ||
                      hm_check_is_gone(check->further, now));
 }
 
@@ -512,15 +512,15 @@ static void handle_result(struct hm_check *check, bool passed, const char *why)
 {
     const char *id = check->plan.id && !passed ? check->plan.id : "";
     snprintf(check->why, sizeof check->why, "%.200s%s%s", id, *id ? ": " : "", passed ? "" : why);
-    check->well_at = passed ? hm_module_now(check->checks->ctx) : check->well_at;
+    check->last_pass_at = passed ? hm_module_now(check->checks->ctx) : check->last_pass_at;
     check->is_result_pending = false;
     check->passes = passed ? check->passes + 1 : 0;
     check->fails = passed ? 0 : check->fails + 1;
     if (passed && (check->health == HM_HEALTH_UNKNOWN ||
                    (check->health >= HM_HEALTH_FAILING && check->passes >= check->plan.rise))) {
-        bool is_news = !check->plan.listens || check->health == HM_HEALTH_FAILING;
+        bool has_changed = !check->plan.listens || check->health == HM_HEALTH_FAILING;
         set_health(check, HM_HEALTH_PASSING);
-        if (is_news) {
+        if (has_changed) {
             log_check(check, HM_LOG_INFO, "check passed", "");
         }
     } else if (!passed && check->health == HM_HEALTH_PASSING && check->fails >= check->plan.fall) {

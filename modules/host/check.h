@@ -46,7 +46,7 @@ struct hm_checks {
     hm_ms scan_started_at;           /* start of the running port scan; HM_NEVER: none */
     hm_ms scan_poll_at;              /* when to check whether the running scan has finished */
     hm_ms rescan_at;  /* earliest time to scan again for ports that are already closed */
-    bool awaits_scan; /* hm_check_presume was called, so the next tick waits for its scan */
+    bool awaits_scan; /* hm_check_assume_health was called, so the next tick waits for its scan */
 };
 
 /* The setting `check` of a service. */
@@ -81,7 +81,7 @@ enum hm_health hm_check_health(const struct hm_check *check);
 bool hm_check_is_closed(const struct hm_check *check);
 /* Initializes checks that have no result with the service's previous health. A port that was
  * open is treated as closed until the next tick checks it. */
-void hm_check_presume(struct hm_check *check, enum hm_health health);
+void hm_check_assume_health(struct hm_check *check, enum hm_health health);
 
 /* If `waits` is true, holds the service until a new check passes, regardless of earlier results.
  * Otherwise releases the hold. */
@@ -94,7 +94,7 @@ void hm_check_request_result(struct hm_check *check, uint32_t timeout_ms);
 bool hm_check_is_result_pending(const struct hm_check *check);
 /* Returns the first check of a service that is not passing, or whose latest run has not confirmed
  * that state. Returns NULL if there is none. A port that was never open is ignored. */
-const struct hm_check *hm_check_find_unpassed(const struct hm_check *check);
+const struct hm_check *hm_check_find_not_passing(const struct hm_check *check);
 /* Returns the check's id and the reason for its last failure, or "" if it has not failed. */
 const char *hm_check_why(const struct hm_check *check);
 /* Returns the next check of the same service, or NULL. Each check has a separate failure reason. */

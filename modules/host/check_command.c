@@ -79,7 +79,7 @@ bool hm_command_has_ended(int cancelled, int wait_ms)
 
 /* Keeps the first line of the output, without control characters, which would reach logs and
  * terminals. */
-static void keep_line(struct hm_command_run *run, const char *bytes, size_t size)
+static void save_first_output_line(struct hm_command_run *run, const char *bytes, size_t size)
 {
     for (size_t i = 0; i < size && !run->line_ended; i++) {
         unsigned char byte = (unsigned char)bytes[i];
@@ -98,7 +98,7 @@ static bool read_output(struct hm_command_run *run)
     char piece[PIECE_BYTES];
     ssize_t size = read(run->output, piece, sizeof piece);
     if (size > 0) {
-        keep_line(run, piece, (size_t)size);
+        save_first_output_line(run, piece, (size_t)size);
     } else if (size == 0) {
         stop_reading(run);
     }
@@ -115,7 +115,7 @@ static int receive_end(struct hm_command_run *run)
 {
     struct hm_check_end end = {.status = -1, .output_text = "hivemind-checks.service has stopped"};
     (void)recv(run->process, &end, sizeof end, MSG_DONTWAIT);
-    keep_line(run, end.output_text, strnlen(end.output_text, sizeof end.output_text));
+    save_first_output_line(run, end.output_text, strnlen(end.output_text, sizeof end.output_text));
     return end.status;
 }
 
@@ -167,8 +167,8 @@ static int send_to_unit(const char *command, const struct hm_addr *addr,
 }
 
 /* Starts the command as a child process and fills in `run`. Returns 0 or an errno value. */
-static int start_here(struct hm_command_run *run, const char *command, const struct hm_addr *addr,
-                      const struct hm_name *service)
+static int start_child_process(struct hm_command_run *run, const char *command,
+                               const struct hm_addr *addr, const struct hm_name *service)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) {
@@ -205,7 +205,7 @@ struct hm_command_run *hm_command_start(const struct hm_module_io *io, const str
                                    .output = -1,
                                    .done = done,
                                    .user = user};
-    int error = run->process >= 0 ? 0 : start_here(run, command, addr, service);
+    int error = run->process >= 0 ? 0 : start_child_process(run, command, addr, service);
     if (error != 0) {
         *why = strerror(error);
         hm_free(run);

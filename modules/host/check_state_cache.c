@@ -65,7 +65,7 @@ void hm_host_keep_passed(struct hm_host *host)
 
 /* Restores the health from before the restart. Services with an explicit check are restored only
  * if `joined` matches the stored join index; 0 means that it is not known yet. */
-static void presume_passed(struct hm_host *host, uint64_t joined)
+static void restore_previous_health(struct hm_host *host, uint64_t joined)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
@@ -85,12 +85,12 @@ static void presume_passed(struct hm_host *host, uint64_t joined)
         if (before && own->service.checked && joined == 0) {
             host->undecided = true;
         } else if (before && (!own->service.checked || passed->joined == joined)) {
-            hm_check_presume(own->check, before);
+            hm_check_assume_health(own->check, before);
         }
     }
 }
 
-void hm_host_recall_passed(struct hm_host *host)
+void hm_host_load_passed(struct hm_host *host)
 {
     struct hm_bytes bytes = hm_module_load_file(host->ctx, PASSED_CHECKS_FILE);
     FILE *start = fopen("/proc/sys/kernel/random/boot_id", "re");
@@ -99,7 +99,7 @@ void hm_host_recall_passed(struct hm_host *host)
         fclose(start);
     }
     hm_buf_append(&host->passed, bytes.data, bytes.size);
-    presume_passed(host, 0);
+    restore_previous_health(host, 0);
 }
 
 bool hm_host_decide_passed(struct hm_host *host)
@@ -110,7 +110,7 @@ bool hm_host_decide_passed(struct hm_host *host)
     }
     host->undecided = false;
     hm_host_restore_temporary(host, joined);
-    presume_passed(host, joined);
+    restore_previous_health(host, joined);
     /* Start the checks of the restored temporary services. */
     hm_checks_tick(&host->checks, hm_module_now(host->ctx));
     return true;

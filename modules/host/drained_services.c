@@ -23,7 +23,7 @@ bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service
 
 /* Returns true if the machine is shutting down. The systemd unit creates this marker, which does
  * not survive a reboot, and then drains the host before its services stop. */
-static bool machine_ends(void)
+static bool is_machine_shutting_down(void)
 {
     const char *directory = getenv("RUNTIME_DIRECTORY");
     char path[200];
@@ -32,9 +32,9 @@ static bool machine_ends(void)
 }
 
 /* Persists the drain state, except during a shutdown: that drain must end with the reboot. */
-static void keep_drains(struct hm_host *host)
+static void persist_drains(struct hm_host *host)
 {
-    if (machine_ends()) {
+    if (is_machine_shutting_down()) {
         return;
     }
     struct hm_message message =
@@ -50,7 +50,7 @@ void hm_host_drain_all(struct hm_host *host, bool draining, bool keeps)
     host->drain_all = draining;
     host->exceptions_count = 0;
     if (keeps) {
-        keep_drains(host);
+        persist_drains(host);
     }
 }
 
@@ -70,7 +70,7 @@ void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own
         HM_APPEND(host->exceptions, host->exceptions_count) =
             (struct hm_drained_service){hm_host_service_key(own, 0), own->service.port};
     }
-    keep_drains(host);
+    persist_drains(host);
 }
 
 void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *name)
@@ -81,12 +81,12 @@ void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *na
         if (hm_name_equal_nocase(name, &host->exceptions[i].name) &&
             !hm_host_services_find(services, &like)) {
             HM_REMOVE(host->exceptions, host->exceptions_count, i, 1);
-            keep_drains(host);
+            persist_drains(host);
         }
     }
 }
 
-void hm_host_recall_drains(struct hm_host *host)
+void hm_host_load_drains(struct hm_host *host)
 {
     struct hm_bytes bytes = hm_module_load_file(host->ctx, DRAINED_FILE);
     HM_LOCAL(hm_arena, arena);

@@ -64,7 +64,7 @@ void hm_host_wake(struct hm_host *host);
 void hm_host_keep(struct hm_host *host);
 /* Restores the services that were announced before the restart. A service that is in the
  * configuration now is dropped: from now on the configuration alone decides. */
-enum hm_status hm_host_recall_announcements(struct hm_host *host, struct hm_buf *error);
+enum hm_status hm_host_load_announcements(struct hm_host *host, struct hm_buf *error);
 /* Restores an announcement after a reload or restart, and takes ownership of `own`. Drops it if
  * the list is full, or if the configuration now defines the service; returns true in the latter
  * case. */
@@ -76,17 +76,17 @@ void hm_host_store(struct hm_host *host, const char *file, const struct hm_messa
                    struct hm_buf *stored);
 /* Stores which services pass, if that has changed. */
 void hm_host_keep_passed(struct hm_host *host);
-/* Restore the health from before a restart. hm_host_recall_passed loads it at startup. Call
+/* Restore the health from before a restart. hm_host_load_passed loads it at startup. Call
  * hm_host_decide_passed until it returns true: it is then known whether the node is still the
  * same member, and if so, the services are marked as passing. */
-void hm_host_recall_passed(struct hm_host *host);
+void hm_host_load_passed(struct hm_host *host);
 bool hm_host_decide_passed(struct hm_host *host);
 /* The equivalents for announcements with a TTL, which hm_host_decide_passed restores. */
 void hm_host_keep_temporary(struct hm_host *host);
-void hm_host_recall_temporary(struct hm_host *host);
+void hm_host_load_temporary(struct hm_host *host);
 void hm_host_restore_temporary(struct hm_host *host, uint64_t joined);
 /* Loads the persisted drain state, which can include services that are not announced yet. */
-void hm_host_recall_drains(struct hm_host *host);
+void hm_host_load_drains(struct hm_host *host);
 /* Clears the drain state of ports that the service no longer uses. A container engine may later
  * assign such a port to a container that was never drained. */
 void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *name);

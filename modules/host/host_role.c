@@ -144,20 +144,20 @@ static void warn_of_addresses(const struct hm_host *host)
 static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error)
 {
     struct hm_host *host = hm_module_state(ctx);
-    enum hm_status status = hm_host_recall_announcements(host, error);
+    enum hm_status status = hm_host_load_announcements(host, error);
     if (status != HM_OK) {
         return status;
     }
     hm_host_extension_start(host);
-    hm_host_recall_drains(host);
+    hm_host_load_drains(host);
     for (size_t i = 0; i < host->settings.services.count; i++) {
         struct hm_host_service *own = host->settings.services.items[i];
         own->service.draining = hm_host_is_drained(host, own);
         start_check(host, own, HM_HEALTH_UNKNOWN);
     }
     warn_of_addresses(host);
-    hm_host_recall_passed(host);
-    hm_host_recall_temporary(host);
+    hm_host_load_passed(host);
+    hm_host_load_temporary(host);
     hm_checks_tick(&host->checks, hm_module_now(ctx));
     if (hm_host_decide_passed(host)) {
         hm_host_publish(host);

@@ -119,9 +119,9 @@ static int run_checks(struct hm_invocation *invocation)
     sigset_t reload;
     hm_loader_add_defaults(&loader);
     if (!getenv("LISTEN_FDS") || !hm_loader_load(&loader, "host", &error)) {
-        hm_complain("this command must be started by systemd, through the socket of the unit "
-                    "hivemind-checks%s%s",
-                    error.size ? "; " : "", hm_buf_text(&error));
+        hm_print_error("this command must be started by systemd, through the socket of the unit "
+                       "hivemind-checks%s%s",
+                       error.size ? "; " : "", hm_buf_text(&error));
         return EXIT_FAILED;
     }
     signal(SIGCHLD, SIG_IGN); /* children are reaped automatically */

@@ -25,7 +25,7 @@ struct hm_http_api {
     struct hm_control_sides control_sides;     /* describe the records in events */
     pthread_mutex_t lock;
     struct hm_http_permissions
-        *rights; /* under the lock; NULL: no tokens, and everybody may read */
+        *permissions; /* under the lock; NULL: no tokens, and everybody may read */
     struct hm_http_feed feed;
     struct hm_http_shared shared[2];           /* HTTP thread only; [1] is for HM_HTTP_MEDIA_TYPE */
     const struct hm_http_extension *extension; /* NULL: not installed */
@@ -36,8 +36,8 @@ struct hm_http_api {
 /* Leaves `routes`, `node` and `post` for the caller to set. */
 void hm_http_api_init(struct hm_http_api *api);
 void hm_http_api_fini(struct hm_http_api *api);
-/* Replaces the tokens, and takes ownership of `rights`. */
-void hm_http_api_use_rights(struct hm_http_api *api, struct hm_http_permissions *rights);
+/* Replaces the tokens, and takes ownership of `permissions`. */
+void hm_http_api_set_permissions(struct hm_http_api *api, struct hm_http_permissions *permissions);
 /* The functions of struct hm_http_service; `context` is the api. */
 void hm_http_api_check_head(void *context, struct hm_http_request *request);
 void hm_http_api_serve(void *context, struct hm_http_request *request);

@@ -70,18 +70,20 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
     *grant = (struct hm_http_grant){HM_HTTP_PUBLIC, ""};
     *by_cookie = false;
     HM_SCOPED_LOCK(&api->lock);
-    if (!api->rights) {
+    if (!api->permissions) {
         grant->right = HM_HTTP_READ;
     } else if (credential && strncasecmp(credential, "Bearer ", scheme) == 0) {
-        (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(credential + scheme), grant);
+        (void)hm_http_permissions_find(api->permissions, hm_bytes_of_text(credential + scheme),
+                                       grant);
     } else if (other && *other) {
-        (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(other), grant);
+        (void)hm_http_permissions_find(api->permissions, hm_bytes_of_text(other), grant);
     } else if (request->token && *request->token) {
-        (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(request->token), grant);
+        (void)hm_http_permissions_find(api->permissions, hm_bytes_of_text(request->token), grant);
     } else if ((credential = hm_http_cookie(request, COOKIE))) {
-        *by_cookie = hm_http_permissions_find(api->rights, hm_bytes_of_text(credential), grant);
+        *by_cookie =
+            hm_http_permissions_find(api->permissions, hm_bytes_of_text(credential), grant);
     } else if (!anonymous_refusal(request) &&
-               hm_http_permissions_find(api->rights, HM_HTTP_NO_TOKEN, grant) &&
+               hm_http_permissions_find(api->permissions, HM_HTTP_NO_TOKEN, grant) &&
                !hm_route_is_own(&client)) {
         *grant =
             (struct hm_http_grant){HM_HTTP_PUBLIC, ""}; /* the request is from another machine */
@@ -100,7 +102,7 @@ static bool is_same_origin(const struct hm_http_request *request)
 static bool has_tokens(struct hm_http_api *api)
 {
     HM_SCOPED_LOCK(&api->lock);
-    return api->rights != NULL;
+    return api->permissions != NULL;
 }
 
 const char *hm_http_find_untrusted(struct hm_http_api *api, const struct hm_http_request *request)
@@ -152,7 +154,7 @@ bool hm_http_covers(struct hm_http_call *call, const char *subject)
 
 /* Does not test with bind(): with ip_nonlocal_bind, which is common on load balancers, any
  * address can be bound. */
-bool hm_http_is_here(const char *text)
+bool hm_http_is_local_address(const char *text)
 {
     struct hm_addr addr;
     if (!hm_addr_parse(text, 0, &addr)) {
@@ -177,7 +179,7 @@ static const char *find_foreign_tag(const struct hm_http_call *call,
     char tag[HM_TAG_BYTES_MAX + 1];
     struct hm_check_tag check;
     struct hm_addr own = hm_tags_address(announce->tags, announce->tags_count);
-    bool is_here = hm_addr_is_none(&own) || hm_http_is_here(HM_IP_TEXT(&own));
+    bool is_here = hm_addr_is_none(&own) || hm_http_is_local_address(HM_IP_TEXT(&own));
     const char *why = is_here ? NULL : "the service address must be an address of this machine";
     for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag) && !why;) {
         if (strncmp(tag, HM_HTTP_ID_TAG, id) == 0) {

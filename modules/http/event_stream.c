@@ -244,7 +244,7 @@ static bool includes_event(const struct hm_http_event_stream *stream,
 /* Returns true if the client's last event is part of the current history. It may come from a
  * node that is ahead of this one, so it is treated as foreign only if still unknown at the next
  * heartbeat. */
-static bool goes_on(struct hm_http_event_stream *stream)
+static bool can_resume(struct hm_http_event_stream *stream)
 {
     const struct hm_http_feed *feed = stream->feed;
     bool knows_last = stream->seen && stream->next > feed->oldest && stream->next <= feed->next;
@@ -328,7 +328,7 @@ static ssize_t fill_stream(struct hm_http_request *request, char *out, size_t ca
     }
     if (size == 0 && feed->caught_up) {
         stream->next = stream->next ? stream->next : feed->oldest;
-        if (goes_on(stream)) {
+        if (can_resume(stream)) {
             size = write_events(stream, out, capacity);
         } else if (stream->offset || feed->topic.stream) {
             return -1; /* the event that was partly sent is no longer kept; or rows were missed */

@@ -324,7 +324,7 @@ static enum hm_status start_server(struct hm_module_ctx *ctx, struct hm_buf *err
     }
     http->port_is_taken = false;
     hm_module_log(ctx, HM_LOG_INFO, "http listening", "addr=%s tokens=%s",
-                  HM_ADDR_TEXT(&http->listens), http->api.rights ? "yes" : "no");
+                  HM_ADDR_TEXT(&http->listens), http->api.permissions ? "yes" : "no");
     return HM_OK;
 }
 
@@ -414,8 +414,8 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
         return HM_BAD_CONFIG;
     }
     find_routes(ctx);
-    hm_http_api_use_rights(&http->api, http->settings.rights);
-    http->settings.rights = NULL;
+    hm_http_api_set_permissions(&http->api, http->settings.permissions);
+    http->settings.permissions = NULL;
 
     if (http->is_extension_enabled) {
         http->api.extension_state = http->api.extension->start(ctx);
@@ -443,13 +443,13 @@ static void on_reload(struct hm_module_ctx *ctx, const struct hm_conf_node *sect
     struct hm_http_settings settings = {0};
     HM_LOCAL(hm_buf, error);
     enum hm_status status = hm_http_settings_read(&settings, section, &error);
-    if (status == HM_OK && !settings.rights && !hm_addr_is_loopback(&http->listens)) {
+    if (status == HM_OK && !settings.permissions && !hm_addr_is_loopback(&http->listens)) {
         /* The new file must also have another `listen`, which needs a restart. Until then other
          * machines can connect, so the tokens stay. */
         hm_module_log(ctx, HM_LOG_WARN, "tokens kept until restart",
                       "reason=\"this node still listens on a non-loopback address\"");
     } else if (status == HM_OK) {
-        hm_http_api_use_rights(&http->api, settings.rights);
+        hm_http_api_set_permissions(&http->api, settings.permissions);
         hm_http_feed_notify(&http->api.feed, HM_HTTP_FEED_CLOSED);
     } else { /* the file was valid when it was checked a moment ago: the old tokens stay */
         hm_module_log(ctx, HM_LOG_ERROR, "cannot reload tokens", "reason=\"%.*s\"", HM_TEXT(error));
@@ -482,7 +482,7 @@ static void on_fini(struct hm_module_ctx *ctx)
     }
     hm_http_api_fini(&http->api);
     hm_http_role_routes_free(http->api.routes);
-    hm_http_permissions_free(http->settings.rights);
+    hm_http_permissions_free(http->settings.permissions);
     hm_free(http->requested);
     hm_free(http->waiting);
 }

@@ -65,7 +65,7 @@ static bool read_right(struct hm_bytes word, enum hm_http_permission *out, struc
     return false;
 }
 
-static bool read_line(struct hm_http_permissions *rights, unsigned line, struct hm_bytes rest,
+static bool read_line(struct hm_http_permissions *permissions, unsigned line, struct hm_bytes rest,
                       struct hm_buf *error)
 {
     struct hm_bytes token = hm_text_word(&rest);
@@ -97,49 +97,49 @@ static bool read_line(struct hm_http_permissions *rights, unsigned line, struct 
                       HM_HTTP_SCOPE_BYTES_MAX);
         return false;
     }
-    if (hm_http_permissions_find(rights, token, &before)) {
+    if (hm_http_permissions_find(permissions, token, &before)) {
         hm_buf_printf(error,
                       "duplicate token, already on line %u; use a separate token for each "
                       "permission or scope",
                       before.line);
         return false;
     }
-    if (rights->count == HM_HTTP_TOKENS_MAX) {
+    if (permissions->count == HM_HTTP_TOKENS_MAX) {
         hm_buf_printf(error, "the file exceeds the limit of %u tokens", HM_HTTP_TOKENS_MAX);
         return false;
     }
-    crypto_generichash(new.hash, sizeof new.hash, token.data, token.size, rights->key,
-                       sizeof rights->key);
-    HM_APPEND(rights->tokens, rights->count) = new;
+    crypto_generichash(new.hash, sizeof new.hash, token.data, token.size, permissions->key,
+                       sizeof permissions->key);
+    HM_APPEND(permissions->tokens, permissions->count) = new;
     return true;
 }
 
 struct hm_http_permissions *hm_http_permissions_read(struct hm_bytes text, struct hm_buf *error)
 {
-    struct hm_http_permissions *rights = hm_alloc(1, sizeof *rights);
+    struct hm_http_permissions *permissions = hm_alloc(1, sizeof *permissions);
     struct hm_bytes line;
-    randombytes_buf(rights->key, sizeof rights->key);
+    randombytes_buf(permissions->key, sizeof permissions->key);
     for (unsigned number = 1; hm_text_line(&text, &line); number++) {
         HM_LOCAL(hm_buf, why);
-        if (!read_line(rights, number, line, &why)) {
+        if (!read_line(permissions, number, line, &why)) {
             hm_buf_printf(error, "line %u: %.*s", number, HM_TEXT(why));
-            hm_http_permissions_free(rights);
+            hm_http_permissions_free(permissions);
             return NULL;
         }
     }
-    if (rights->count == 0) {
+    if (permissions->count == 0) {
         hm_buf_append_text(
             error, "the file contains no token (a running node keeps its previous tokens); add a "
                    "line `TOKEN admin`, and generate TOKEN with `openssl rand -hex 32`");
-        hm_http_permissions_free(rights);
+        hm_http_permissions_free(permissions);
         return NULL;
     }
-    return rights;
+    return permissions;
 }
 
 struct hm_http_permissions *hm_http_permissions_load(const char *path, struct hm_buf *error)
 {
-    struct hm_http_permissions *rights = NULL;
+    struct hm_http_permissions *permissions = NULL;
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, why);
     struct stat what;
@@ -160,34 +160,35 @@ struct hm_http_permissions *hm_http_permissions_load(const char *path, struct hm
     } else if (text.size > FILE_BYTES_MAX) {
         hm_buf_append_text(&why, "the file is larger than 4 MiB");
     } else {
-        rights = hm_http_permissions_read(hm_buf_view(&text), &why);
+        permissions = hm_http_permissions_read(hm_buf_view(&text), &why);
     }
     hm_wipe(text.data, text.size);
-    if (!rights) {
+    if (!permissions) {
         hm_buf_printf(error, "%s: %.*s", path, HM_TEXT(why));
     }
-    return rights;
+    return permissions;
 }
 
-void hm_http_permissions_free(struct hm_http_permissions *rights)
+void hm_http_permissions_free(struct hm_http_permissions *permissions)
 {
-    if (rights) {
-        hm_free(rights->tokens);
-        hm_free(rights);
+    if (permissions) {
+        hm_free(permissions->tokens);
+        hm_free(permissions);
     }
 }
 
 /* ---- lookup ---- */
 
-bool hm_http_permissions_find(const struct hm_http_permissions *rights, struct hm_bytes token,
+bool hm_http_permissions_find(const struct hm_http_permissions *permissions, struct hm_bytes token,
                               struct hm_http_grant *out)
 {
     uint8_t hash[crypto_generichash_BYTES];
     bool found = false;
-    crypto_generichash(hash, sizeof hash, token.data, token.size, rights->key, sizeof rights->key);
-    for (size_t i = 0; i < rights->count; i++) {
-        if (sodium_memcmp(hash, rights->tokens[i].hash, sizeof hash) == 0) {
-            *out = rights->tokens[i].grant;
+    crypto_generichash(hash, sizeof hash, token.data, token.size, permissions->key,
+                       sizeof permissions->key);
+    for (size_t i = 0; i < permissions->count; i++) {
+        if (sodium_memcmp(hash, permissions->tokens[i].hash, sizeof hash) == 0) {
+            *out = permissions->tokens[i].grant;
             found = true;
         }
     }

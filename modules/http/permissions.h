@@ -30,10 +30,10 @@ struct hm_http_permissions *hm_http_permissions_read(struct hm_bytes text, struc
 /* Reads the tokens from a file, which only one user may be able to read and write. */
 struct hm_http_permissions *hm_http_permissions_load(const char *path, struct hm_buf *error);
 /* Accepts NULL. */
-void hm_http_permissions_free(struct hm_http_permissions *rights);
+void hm_http_permissions_free(struct hm_http_permissions *permissions);
 
 /* Looks up a token in constant time. Returns false if the token is unknown. */
-bool hm_http_permissions_find(const struct hm_http_permissions *rights, struct hm_bytes token,
+bool hm_http_permissions_find(const struct hm_http_permissions *permissions, struct hm_bytes token,
                               struct hm_http_grant *out);
 /* Returns true if the token's scope includes this service or name. Pass NULL for a change that
  * affects several. */

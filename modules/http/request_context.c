@@ -585,7 +585,7 @@ static bool may_still_read(struct hm_http_call *call)
 
 /* Calls the handler with the node's answer: a message, or a status and perhaps the data of a
  * role. */
-static void go_on(struct hm_http_call *call)
+static void resume_handler(struct hm_http_call *call)
 {
     struct hm_message reply;
     struct hm_http_api *api = call->api;
@@ -631,7 +631,7 @@ void hm_http_api_serve(void *context, struct hm_http_request *request)
         }
         hm_http_shared_drop(answer);
     } else {
-        go_on(call);
+        resume_handler(call);
     }
     if (request->replied && request->user) {
         shrink_call(request->user); /* a client may take long to read the answer */
@@ -686,11 +686,11 @@ void hm_http_api_init(struct hm_http_api *api)
     hm_http_feed_init(&api->feed, api, &hm_http_event_source);
 }
 
-void hm_http_api_use_rights(struct hm_http_api *api, struct hm_http_permissions *rights)
+void hm_http_api_set_permissions(struct hm_http_api *api, struct hm_http_permissions *permissions)
 {
     pthread_mutex_lock(&api->lock);
-    struct hm_http_permissions *before = api->rights;
-    api->rights = rights;
+    struct hm_http_permissions *before = api->permissions;
+    api->permissions = permissions;
     pthread_mutex_unlock(&api->lock);
     hm_http_permissions_free(before);
 }
@@ -701,7 +701,7 @@ void hm_http_api_fini(struct hm_http_api *api)
     for (size_t i = 0; i < 2; i++) {
         hm_http_shared_fini(&api->shared[i]);
     }
-    hm_http_permissions_free(api->rights);
+    hm_http_permissions_free(api->permissions);
     if (api->page) {
         hm_http_release(api->page);
     }

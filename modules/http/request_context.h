@@ -177,7 +177,7 @@ bool hm_http_covers(struct hm_http_call *call, const char *subject);
  * rejecting the request. */
 bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce *announce);
 /* Returns true if `text` is an address or the name of this machine. */
-bool hm_http_is_here(const char *text);
+bool hm_http_is_local_address(const char *text);
 /* Authenticates the client and stores its permissions in `grant`. If tokens are configured, a
  * client without a token has no permissions. */
 void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,

@@ -50,7 +50,7 @@ static bool is_listed(const char *const *names, const char *name)
     return names && *names;
 }
 
-static bool read_argument(const char *text, size_t size, const char *const *remarks,
+static bool read_argument(const char *text, size_t size, const char *const *free_text_parameters,
                           struct hm_arena *arena, struct hm_http_target *out, struct hm_buf *why)
 {
     const char *equals = memchr(text, '=', size);
@@ -61,7 +61,8 @@ static bool read_argument(const char *text, size_t size, const char *const *rema
     }
     struct hm_http_argument *argument = &out->arguments[out->argument_count++];
     argument->name = percent_decode(text, name_size, QUERY, arena, why);
-    enum part part = argument->name && is_listed(remarks, argument->name) ? REMARK : QUERY;
+    enum part part =
+        argument->name && is_listed(free_text_parameters, argument->name) ? REMARK : QUERY;
     argument->value = !argument->name ? NULL
                       : equals ? percent_decode(equals + 1, size - name_size - 1, part, arena, why)
                                : "";
@@ -100,7 +101,7 @@ bool hm_http_target_read(const char *target, const struct hm_http_target_syntax 
     }
     while (*at && *at != '#') {
         size_t size = strcspn(at, "&#");
-        if (size && !read_argument(at, size, syntax->remarks, arena, out, why)) {
+        if (size && !read_argument(at, size, syntax->free_text_parameters, arena, out, why)) {
             return false;
         }
         at += size + (at[size] == '&');

@@ -29,7 +29,7 @@ struct hm_http_target_syntax {
     bool last_may_be_empty;
     /* The NULL-terminated names of parameters that are free text, in which invalid bytes become
      * question marks; or NULL. */
-    const char *const *remarks;
+    const char *const *free_text_parameters;
 };
 
 /* Parses a request target into strings in `arena`. `syntax` may be NULL. Returns false, with a

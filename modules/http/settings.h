@@ -7,7 +7,7 @@
 
 struct hm_http_settings {
     struct hm_addr listen;
-    struct hm_http_permissions *rights; /* owned; NULL: no file with tokens is configured */
+    struct hm_http_permissions *permissions; /* owned; NULL: no file with tokens is configured */
 };
 
 extern const struct hm_conf_schema hm_http_schema;

@@ -34,9 +34,9 @@ static bool decode_holder(struct hm_client *client, const struct hm_answer *answ
 
 /* ---- register, release, check ---- */
 
-static void complain_unregistered(const struct hm_invocation *invocation)
+static void report_unregistered(const struct hm_invocation *invocation)
 {
-    hm_complain("not found: the name '%s' is not registered", invocation->words[0]);
+    hm_print_error("not found: the name '%s' is not registered", invocation->words[0]);
 }
 
 /* Prints the result of a register or release. With --format json it goes to stdout even if it is an
@@ -54,11 +54,11 @@ static int print_result(const struct hm_invocation *invocation, const struct hm_
                                 hm_status_name((enum hm_status)answer->status), "owner", has,
                                 "index", (json_int_t)answer->index));
     } else if (holder) {
-        hm_complain("'%s' belongs to '%.*s'", name, HM_TEXT(holder->owner));
+        hm_print_error("'%s' belongs to '%.*s'", name, HM_TEXT(holder->owner));
     } else if (answer->status == HM_NOT_FOUND) {
-        complain_unregistered(invocation);
+        report_unregistered(invocation);
     } else if (answer->status != HM_OK) {
-        return hm_complain_status(answer->status, answer->reason);
+        return hm_print_status_error(answer->status, answer->reason);
     } else {
         printf("'%s' %s '%.*s'\n", name, done, HM_TEXT(owner));
     }
@@ -105,7 +105,7 @@ static int print_unregistered(const struct hm_invocation *invocation)
     if (invocation->options.json) {
         hm_json_print(json_pack("{s:o*, s:n}", "name", json_string(invocation->words[0]), "owner"));
     } else {
-        complain_unregistered(invocation);
+        report_unregistered(invocation);
     }
     return hm_status_exit_code(HM_NOT_FOUND);
 }
@@ -123,7 +123,7 @@ static int run_check(struct hm_invocation *invocation)
     }
     if (reply.answer.status != HM_OK ||
         !decode_holder(&invocation->client, &reply.answer, &holder)) {
-        return hm_complain_status(reply.answer.status, reply.answer.reason);
+        return hm_print_status_error(reply.answer.status, reply.answer.reason);
     }
     if (invocation->options.json) {
         hm_json_print(hm_columns_json(hm_names_item_columns, &holder.names_holder.item));
@@ -161,7 +161,7 @@ static int request_page(struct hm_invocation *invocation, const struct hm_buf *a
     if (code == EXIT_OK && (reply.answer.status != HM_OK ||
                             hm_message_decode_only(reply.answer.data, HM_MSG_names_page,
                                                    &invocation->client.arena, page) != HM_OK)) {
-        code = hm_complain_status(reply.answer.status, reply.answer.reason);
+        code = hm_print_status_error(reply.answer.status, reply.answer.reason);
     }
     return code;
 }

@@ -142,8 +142,9 @@ static int run_account(struct hm_cli *cli)
     }
     code = change_sites(cli, HM_NGINX_REQUEST_REMOVE, "", 0);
     if (code != EXIT_OK && text.size) {
-        hm_complain("the old ACME account was deactivated but not replaced. Certificate requests "
-                    "may fail until you repeat this command");
+        hm_print_error(
+            "the old ACME account was deactivated but not replaced. Certificate requests "
+            "may fail until you repeat this command");
     }
     return code;
 }

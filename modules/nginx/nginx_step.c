@@ -41,7 +41,7 @@ static bool accepts_files(const struct hm_setup_plan *plan)
     HM_LOCAL(hm_buf, why);
     bool is_valid = hm_nginx_accepts(&plan->nginx, &why);
     if (!is_valid) {
-        hm_complain(
+        hm_print_error(
             "nginx rejected the generated configuration, so the changes were reverted: %s%s",
             hm_buf_text(&why),
             includes_modules(&plan->nginx)
@@ -103,12 +103,13 @@ static bool is_port_free(const struct hm_setup_plan *plan)
         if (owners[i].tcp && !local && strncmp(owners[i].program, "nginx", 5) != 0) {
             HM_LOCAL(hm_buf, who);
             hm_port_owner_describe(&owners[i], &who);
-            hm_complain("the HTTP port for nginx is in use by %s. Stop that process, or choose "
-                        "another port:\n"
-                        "  %s%s --http-port 8080",
-                        hm_buf_text(&who),
-                        plan->http_port == 80 && has_default_site() ? "rm " DEFAULT_SITE "; " : "",
-                        plan->request->again);
+            hm_print_error("the HTTP port for nginx is in use by %s. Stop that process, or choose "
+                           "another port:\n"
+                           "  %s%s --http-port 8080",
+                           hm_buf_text(&who),
+                           plan->http_port == 80 && has_default_site() ? "rm " DEFAULT_SITE "; "
+                                                                       : "",
+                           plan->request->again);
             return false;
         }
     }
@@ -148,7 +149,7 @@ static int leave_old_cluster(struct hm_setup_steps *steps)
         return EXIT_OK;
     }
     /* Stop nginx first, because it would write the data again. */
-    return hm_went_well(hm_unit_run_verb("stop", NULL, UNIT, &error), &error)
+    return hm_succeeded_or_report(hm_unit_run_verb("stop", NULL, UNIT, &error), &error)
                ? hm_setup_quarantine(HM_SETUP_NGINX_DATA)
                : EXIT_FAILED;
 }
@@ -167,15 +168,15 @@ static void print_failure(const struct hm_buf *error, const struct timespec *sta
     struct hm_bytes why = has_reason ? hm_nginx_find_reason(&result.output) : (struct hm_bytes){0};
     if (has_reason) {
         bool port_80 = memmem(why.data, why.size, ":80 failed", 10) && has_default_site();
-        hm_complain("nginx failed to start: %.*s%s", HM_TEXT(why),
-                    port_80 ? ". The default nginx site listens on port 80; disable it with:\n"
-                              "  rm " DEFAULT_SITE
-                            : "");
+        hm_print_error("nginx failed to start: %.*s%s", HM_TEXT(why),
+                       port_80 ? ". The default nginx site listens on port 80; disable it with:\n"
+                                 "  rm " DEFAULT_SITE
+                               : "");
     } else {
-        hm_complain("%.*s\n"
-                    "For details, run:\n"
-                    "  journalctl -u nginx",
-                    HM_TEXT(*error));
+        hm_print_error("%.*s\n"
+                       "For details, run:\n"
+                       "  journalctl -u nginx",
+                       HM_TEXT(*error));
     }
 }
 
@@ -234,10 +235,10 @@ static bool has_local_address(const struct hm_setup_plan *plan)
     } while (reply.code != ALIVE_CODE && hm_now_ms() < until && poll(NULL, 0, 100) == 0);
     if (reply.code != ALIVE_CODE) {
         hm_addr_format(&own, text);
-        hm_complain("another nginx server block has `listen %s`, so the cluster's virtual hosts "
-                    "are not served at that address. Add `listen %s;` to both server blocks "
-                    "in " HM_SETUP_NGINX_SITES ", and reload nginx",
-                    text, text);
+        hm_print_error("another nginx server block has `listen %s`, so the cluster's virtual hosts "
+                       "are not served at that address. Add `listen %s;` to both server blocks "
+                       "in " HM_SETUP_NGINX_SITES ", and reload nginx",
+                       text, text);
     }
     return reply.code == ALIVE_CODE;
 }
@@ -268,17 +269,17 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
         HM_LOCAL(hm_buf, why);
         enum hm_status status = hm_setup_query_nginx(plan, &why);
         if (status == HM_DENIED) {
-            hm_complain("%s", hm_buf_text(&why));
+            hm_print_error("%s", hm_buf_text(&why));
         } else if (status == HM_NAME_TAKEN || status == HM_NOT_FOUND) {
-            hm_complain("the nginx node cannot join the cluster: %s%s", hm_buf_text(&why),
-                        plan->request->backup && status == HM_NAME_TAKEN
-                            ? ". If that is the nginx node of the lost machine, remove it with "
-                              "`hivemind revoke`"
-                            : "");
+            hm_print_error("the nginx node cannot join the cluster: %s%s", hm_buf_text(&why),
+                           plan->request->backup && status == HM_NAME_TAKEN
+                               ? ". If that is the nginx node of the lost machine, remove it with "
+                                 "`hivemind revoke`"
+                               : "");
         } else {
-            hm_complain("nginx is running, but has not loaded the service catalog after %d s. "
-                        "Check the nginx error log and `hivemind members`",
-                        READY_MS / 1000);
+            hm_print_error("nginx is running, but has not loaded the service catalog after %d s. "
+                           "Check the nginx error log and `hivemind members`",
+                           READY_MS / 1000);
         }
         code = EXIT_FAILED;
     }

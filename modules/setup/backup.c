@@ -8,8 +8,8 @@
 static int run_backup(struct hm_invocation *invocation)
 {
     if (geteuid() != 0) {
-        hm_complain("cannot back up the cluster: only root can write to /var/backups/hivemind. "
-                    "Run:\n  sudo hivemind backup");
+        hm_print_error("cannot back up the cluster: only root can write to /var/backups/hivemind. "
+                       "Run:\n  sudo hivemind backup");
         return EXIT_FAILED;
     }
     return hm_become_script("backup", "now", invocation->words);

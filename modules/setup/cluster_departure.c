@@ -61,7 +61,7 @@ static bool is_no_member(struct hm_client *client, bool is_nginx)
                         hm_text_is(field->value, "stopping")));
 }
 
-static int leave_one(struct hm_client *client, bool is_nginx)
+static int request_node_leave(struct hm_client *client, bool is_nginx)
 {
     struct hm_message reply = {0};
     bool alone;
@@ -78,10 +78,11 @@ static int leave_one(struct hm_client *client, bool is_nginx)
         hm_client_await_end(client);
     } else if (code != EXIT_OK && reply.kind == HM_MSG_answer &&
                (reply.answer.status == HM_NO_QUORUM || reply.answer.status == HM_NOT_READY)) {
-        hm_complain("if the old cluster is permanently lost or its cluster key has changed, stop "
-                    "the node, then run this command again:\n"
-                    "  systemctl stop hivemind%s",
-                    access(HM_SETUP_NGINX_NODE, F_OK) == 0 ? " nginx" : "");
+        hm_print_error(
+            "if the old cluster is permanently lost or its cluster key has changed, stop "
+            "the node, then run this command again:\n"
+            "  systemctl stop hivemind%s",
+            access(HM_SETUP_NGINX_NODE, F_OK) == 0 ? " nginx" : "");
     }
     return code;
 }
@@ -100,9 +101,10 @@ static int check_nginx(void)
         }
     }
     if (runs && access(HM_SETUP_NGINX_NODE, F_OK) != 0) {
-        hm_complain("cannot move this machine: nginx is a cluster member through a manual "
-                    "configuration. Nothing was changed. Remove the `hivemind { }` block and the "
-                    "directives that depend on it, check with `nginx -t`, and reload nginx");
+        hm_print_error(
+            "cannot move this machine: nginx is a cluster member through a manual "
+            "configuration. Nothing was changed. Remove the `hivemind { }` block and the "
+            "directives that depend on it, check with `nginx -t`, and reload nginx");
         return EXIT_FAILED;
     }
     return EXIT_OK;
@@ -123,7 +125,7 @@ static int leave_all(void)
         }
         bool nginx_turn = i < found.gl_pathc;
         if (hm_control_is_of_nginx(&client.control) == nginx_turn) {
-            code = leave_one(&client, nginx_turn);
+            code = request_node_leave(&client, nginx_turn);
             nginx_left |= nginx_turn && code == EXIT_OK;
         }
         hm_client_close(&client);
@@ -131,8 +133,8 @@ static int leave_all(void)
     globfree(&found);
     if (code != EXIT_OK && nginx_left &&
         hm_unit_run_verb("reload", NULL, "nginx.service", &error) != HM_OK) {
-        hm_complain("nginx has left the cluster. To make it rejoin, run:\n"
-                    "  nginx -s reload");
+        hm_print_error("nginx has left the cluster. To make it rejoin, run:\n"
+                       "  nginx -s reload");
     }
     return code;
 }
@@ -147,9 +149,9 @@ static int check_ended(void)
     for (size_t i = 0; i < found.gl_pathc && code == EXIT_OK; i++) {
         struct hm_client client;
         if (open_live(found.gl_pathv[i], &client)) {
-            hm_complain("a node is still running on this machine (socket %s). Stop it, then run "
-                        "this command again",
-                        found.gl_pathv[i]);
+            hm_print_error("a node is still running on this machine (socket %s). Stop it, then run "
+                           "this command again",
+                           found.gl_pathv[i]);
             hm_client_close(&client);
             code = EXIT_FAILED;
         }
@@ -162,7 +164,8 @@ int hm_setup_stop_unit(const char *name)
     struct hm_unit unit;
     struct hm_buf error = {0};
     hm_unit_query(name, &unit);
-    return !unit.known || hm_went_well(hm_unit_run_verb("stop", NULL, name, &error), &error)
+    return !unit.known ||
+                   hm_succeeded_or_report(hm_unit_run_verb("stop", NULL, name, &error), &error)
                ? EXIT_OK
                : EXIT_FAILED;
 }
@@ -175,7 +178,7 @@ static int run_clone_hooks(void)
     for (size_t i = 0; i < modules.count && code == EXIT_OK; i++) {
         const struct hm_admin_module *module = &modules.items[i];
         if (!module->hooks) {
-            hm_complain("skipped a module: %.*s", HM_TEXT(module->error));
+            hm_print_error("skipped a module: %.*s", HM_TEXT(module->error));
         } else if (module->hooks->before_clone) {
             struct hm_admin_call call = {.role = module->name, .name = module->name.text};
             code = hm_admin_call_report(&call, module->hooks->before_clone, stdout);
@@ -203,7 +206,7 @@ int hm_setup_quarantine(const char *directory)
         snprintf(quarantine, sizeof quarantine, "%s.old%u", directory, number);
     }
     if (!hm_program_succeeds(move, MOVE_MS)) {
-        hm_complain(
+        hm_print_error(
             "cannot move the contents of %s to %s. Move them manually, then run this command again",
             directory, quarantine);
         return EXIT_FAILED;
@@ -217,7 +220,8 @@ int hm_setup_quarantine(const char *directory)
 static bool hand_over(const char *name, const char *file, const struct hm_buf *content)
 {
     struct hm_buf error = {0};
-    return hm_went_well(hm_setup_write_data_file(name, file, hm_buf_view(content), &error), &error);
+    return hm_succeeded_or_report(
+        hm_setup_write_data_file(name, file, hm_buf_view(content), &error), &error);
 }
 
 int hm_setup_move_out(enum hm_setup_move move, const char *new_name)

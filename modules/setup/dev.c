@@ -89,9 +89,9 @@ static bool make_directory(struct dev *dev)
             }
         }
     }
-    hm_complain("cannot create a temporary directory in $XDG_RUNTIME_DIR, /dev/shm or /tmp: %s. "
-                "Set $XDG_RUNTIME_DIR to a writable directory",
-                strerror(errno));
+    hm_print_error("cannot create a temporary directory in $XDG_RUNTIME_DIR, /dev/shm or /tmp: %s. "
+                   "Set $XDG_RUNTIME_DIR to a writable directory",
+                   strerror(errno));
     return false;
 }
 
@@ -109,7 +109,7 @@ static bool free_port(uint16_t *out)
     const struct hm_addr any = {.family = 4, .ip = {127, 0, 0, 1}};
     struct hm_sockets sockets;
     struct hm_buf error = {0};
-    bool found = hm_went_well(hm_sockets_open(&any, &sockets, &error), &error);
+    bool found = hm_succeeded_or_report(hm_sockets_open(&any, &sockets, &error), &error);
     if (found) {
         *out = sockets.addr.port;
         hm_sockets_close(&sockets);
@@ -158,7 +158,7 @@ static bool write_file(const char *path, const struct hm_buf *text)
     const struct hm_file_owner owner = {geteuid(), getegid(), 0600};
     struct hm_buf error = {0};
     enum hm_status status = hm_file_write(path, hm_buf_view(text), &owner, false, &error);
-    return hm_went_well(status, &error);
+    return hm_succeeded_or_report(status, &error);
 }
 
 static bool write_config(const struct dev *dev, const char *path)

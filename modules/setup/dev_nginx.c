@@ -80,7 +80,7 @@ pid_t hm_dev_start(char *const arguments[])
         _exit(127);
     }
     if (pid < 0) {
-        hm_complain("cannot start %s: %s", arguments[0], strerror(errno));
+        hm_print_error("cannot start %s: %s", arguments[0], strerror(errno));
     }
     return pid > 0 ? pid : 0;
 }

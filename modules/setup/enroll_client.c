@@ -207,9 +207,9 @@ static void copy_enrollment(const struct hm_enroll_answer *answer, const struct 
 
 /* Evaluates a refusal. NO_ANSWER_YET: keep trying, because the refusal is temporary or the leader
  * has not signed it. Otherwise returns the final answer of the cluster. */
-static enum hm_status judge_answer(struct enrollment *enrollment, struct peer *peer,
-                                   const struct hm_enroll_answer *answer, bool is_authentic,
-                                   struct hm_buf *error)
+static enum hm_status evaluate_refusal(struct enrollment *enrollment, struct peer *peer,
+                                       const struct hm_enroll_answer *answer, bool is_authentic,
+                                       struct hm_buf *error)
 {
     peer->reply_status = (enum hm_status)answer->status;
     /* Anyone who has seen a token can send an unsigned answer, so strip suggested commands from
@@ -276,7 +276,7 @@ static enum hm_status handle_reply(struct enrollment *enrollment, struct peer *p
             peer->challenge = answer->challenges[0];
             renew_request(enrollment, peer, hm_now_ms());
         } else {
-            status = judge_answer(enrollment, peer, answer, is_authentic, error);
+            status = evaluate_refusal(enrollment, peer, answer, is_authentic, error);
         }
     }
     if (has_key) {

@@ -22,9 +22,9 @@
 
 static const struct hm_file_owner root_file = {0, 0, 0644};
 
-static int complain_of(enum hm_status status, struct hm_buf *error)
+static int report_failure(enum hm_status status, struct hm_buf *error)
 {
-    (void)hm_went_well(status, error);
+    (void)hm_succeeded_or_report(status, error);
     return hm_status_exit_code(status);
 }
 
@@ -62,7 +62,7 @@ int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm
     if (status == HM_OK && hm_setup_was_put(out)) {
         hm_setup_print(steps, "%s %s", out->was == HM_MADE_STALE ? "updated" : "wrote", path);
     }
-    return complain_of(status, &error);
+    return report_failure(status, &error);
 }
 
 bool hm_setup_was_put(const struct hm_setup_file *file)
@@ -76,7 +76,7 @@ void hm_setup_revert(const struct hm_setup_file *file)
     if (file->was == HM_MADE_MISSING) {
         unlink(file->path);
     } else if (file->was == HM_MADE_STALE) {
-        (void)hm_went_well(
+        (void)hm_succeeded_or_report(
             hm_file_write(file->path, hm_buf_view(&file->before), &root_file, true, &error),
             &error);
     }
@@ -108,7 +108,7 @@ int hm_setup_step_user(struct hm_setup_steps *steps)
                                    "  useradd --system --user-group --home-dir /var/lib/hivemind "
                                    "--shell /usr/sbin/nologin " HM_SETUP_USER);
     }
-    return complain_of(status, &error);
+    return report_failure(status, &error);
 }
 
 /* ---- cluster key ---- */
@@ -235,10 +235,10 @@ int hm_setup_step_key(struct hm_setup_steps *steps)
     struct hm_buf error = {0};
     bool key_exists = access(HM_SETUP_KEY, F_OK) == 0;
     bool needed = plan->cluster != 0 || plan->settings.join_count > 0;
-    return complain_of(key_exists                      ? check_key(steps, &error)
-                       : needed && !plan->request->key ? refuse_new_key(plan, &error)
-                                                       : write_key(steps, &error),
-                       &error);
+    return report_failure(key_exists                      ? check_key(steps, &error)
+                          : needed && !plan->request->key ? refuse_new_key(plan, &error)
+                                                          : write_key(steps, &error),
+                          &error);
 }
 
 /* ---- configuration ---- */
@@ -250,16 +250,17 @@ static int put_more_roles(struct hm_setup_steps *steps, const struct hm_buf *tex
     const char *const find_other_lines[] = {"grep", "-qsvE", "^(#|roles: \\[)", path, NULL};
     struct hm_buf error = {0};
     if (hm_program_succeeds(find_other_lines, PROGRAM_MS)) {
-        hm_complain("cannot update %s: it contains manual edits. Move them to another file in the "
-                    "same directory",
-                    path);
+        hm_print_error(
+            "cannot update %s: it contains manual edits. Move them to another file in the "
+            "same directory",
+            path);
         return EXIT_FAILED;
     }
     enum hm_status status = hm_file_write(path, hm_buf_view(text), &root_file, true, &error);
     if (status == HM_OK) {
         hm_setup_print(steps, "wrote %s", path);
     }
-    return complain_of(status, &error);
+    return report_failure(status, &error);
 }
 
 int hm_setup_step_configuration(struct hm_setup_steps *steps)
@@ -277,9 +278,9 @@ int hm_setup_step_configuration(struct hm_setup_steps *steps)
     }
     if (hm_setup_bootstraps(steps->plan)) {
         int code =
-            complain_of(hm_setup_write_data_file(steps->plan->name.text, HM_NODE_BOOTSTRAP_FILE,
-                                                 (struct hm_bytes){0}, &error),
-                        &error);
+            report_failure(hm_setup_write_data_file(steps->plan->name.text, HM_NODE_BOOTSTRAP_FILE,
+                                                    (struct hm_bytes){0}, &error),
+                           &error);
         if (code != EXIT_OK) {
             return code;
         }
@@ -302,7 +303,7 @@ int hm_setup_step_service(struct hm_setup_steps *steps)
 
 /* ---- capabilities ---- */
 
-int hm_setup_step_rights(struct hm_setup_steps *steps)
+int hm_setup_step_permissions(struct hm_setup_steps *steps)
 {
     HM_LOCAL(hm_buf, path);
     hm_script_path("role", &path);

@@ -144,17 +144,19 @@ static int read_key(struct init *init, const char *file, const char *backup)
                                 ? prompt_for_key(&init->key, &error)
                                 : hm_key_file_read(file ? file : HM_SETUP_KEY, &init->key, &error);
     if (status == HM_NOT_FOUND && !file) {
-        hm_complain("cannot restore: " HM_SETUP_KEY
-                    " does not exist, and backups do not contain the cluster key. Copy that file "
-                    "from any machine of the cluster and specify it with `--key KEYFILE`. If no "
-                    "copy is left, see `hivemind help restore`");
+        hm_print_error(
+            "cannot restore: " HM_SETUP_KEY
+            " does not exist, and backups do not contain the cluster key. Copy that file "
+            "from any machine of the cluster and specify it with `--key KEYFILE`. If no "
+            "copy is left, see `hivemind help restore`");
     } else if (status != HM_OK && error.size) {
-        hm_complain("%s", hm_buf_text(&error));
+        hm_print_error("%s", hm_buf_text(&error));
     } else if (status == HM_OK && wanted && hm_key_id(&init->key) != wanted) {
-        hm_complain("cannot restore: %s contains cluster key %08x, but the backup %s requires key "
-                    "%08x. Specify the correct key with `--key KEYFILE`. If the keys were rotated "
-                    "after the backup, see `hivemind help restore`",
-                    file ? file : HM_SETUP_KEY, hm_key_id(&init->key), backup, wanted);
+        hm_print_error(
+            "cannot restore: %s contains cluster key %08x, but the backup %s requires key "
+            "%08x. Specify the correct key with `--key KEYFILE`. If the keys were rotated "
+            "after the backup, see `hivemind help restore`",
+            file ? file : HM_SETUP_KEY, hm_key_id(&init->key), backup, wanted);
         status = HM_DENIED;
     }
     return hm_status_exit_code(status);

@@ -156,13 +156,13 @@ static bool read_token(struct join *own, struct hm_token *token, struct hm_bytes
         !hm_prompt_read_secret("join token", own->text, sizeof own->text)) {
         return false;
     }
-    if (!hm_went_well(hm_token_parse(hm_bytes_of_text(own->text), token, addresses, &error),
-                      &error)) {
+    if (!hm_succeeded_or_report(
+            hm_token_parse(hm_bytes_of_text(own->text), token, addresses, &error), &error)) {
         return false;
     }
     if (token->certificate_size) {
-        hm_complain("cannot join: an offline token cannot fetch the cluster key. Use it as "
-                    "`token_file`, or run `hivemind token create` on a control node");
+        hm_print_error("cannot join: an offline token cannot fetch the cluster key. Use it as "
+                       "`token_file`, or run `hivemind token create` on a control node");
         hm_token_wipe(token);
         return false;
     }
@@ -209,7 +209,7 @@ static enum standing inspect_machine(const struct join *own, const struct hm_tok
 }
 
 /* Returns true if the token was created on this machine, and so is meant for another machine. */
-static bool has_made(struct hm_bytes addresses)
+static bool is_locally_created_token(struct hm_bytes addresses)
 {
     char text[HM_ADDR_TEXT_BYTES];
     struct hm_addr addr;
@@ -242,7 +242,7 @@ static bool has_nginx_alone(void)
 
 /* Preserves the machine's name. For an nginx-only machine, which has no hivemind.yaml, also
  * preserves its role and its configured address. */
-static void keep_choices(struct join *own)
+static void preserve_settings(struct join *own)
 {
     struct hm_addr addr;
     HM_LOCAL(hm_buf, error);
@@ -260,33 +260,35 @@ static void keep_choices(struct join *own)
     }
 }
 
-static void complain_of_another(const struct join *own, enum standing standing)
+static void report_other_cluster(const struct join *own, enum standing standing)
 {
     HM_LOCAL(hm_buf, who);
     bool member = hm_setup_is_member(&who);
     if (standing == OTHER_NAME || standing == REVOKED) {
-        hm_complain("cannot join: this machine is already node %s of this cluster. To rename it "
-                    "and keep its services, run:\n"
-                    "  hivemind join --rename %s TOKEN\n"
-                    "If the machine is a clone, run:\n"
-                    "  hivemind join --move --name %s TOKEN",
-                    own->present.name.text, own->name.text, own->name.text);
+        hm_print_error("cannot join: this machine is already node %s of this cluster. To rename it "
+                       "and keep its services, run:\n"
+                       "  hivemind join --rename %s TOKEN\n"
+                       "If the machine is a clone, run:\n"
+                       "  hivemind join --move --name %s TOKEN",
+                       own->present.name.text, own->name.text, own->name.text);
     } else if (member) {
-        hm_complain("cannot join: this machine is node %s of another cluster. If it is the same "
-                    "cluster, and the cluster key was changed while this machine was offline, run "
-                    "`hivemind doctor`. To move the machine to the token's cluster, run:\n"
-                    "  hivemind join --move TOKEN",
-                    hm_buf_text(&who));
+        hm_print_error(
+            "cannot join: this machine is node %s of another cluster. If it is the same "
+            "cluster, and the cluster key was changed while this machine was offline, run "
+            "`hivemind doctor`. To move the machine to the token's cluster, run:\n"
+            "  hivemind join --move TOKEN",
+            hm_buf_text(&who));
     } else {
-        hm_complain(HM_SETUP_KEY " is the key of another cluster, not of the token's cluster. To "
-                                 "replace it and keep a copy, run:\n"
-                                 "  hivemind join --move TOKEN");
+        hm_print_error(HM_SETUP_KEY
+                       " is the key of another cluster, not of the token's cluster. To "
+                       "replace it and keep a copy, run:\n"
+                       "  hivemind join --move TOKEN");
     }
 }
 
 /* ---- the secret of this machine ---- */
 
-static enum hm_status keep_secret(const struct hm_key *secret)
+static enum hm_status save_secret(const struct hm_key *secret)
 {
     const struct hm_file_owner root = {0, 0, 0600};
     struct hm_buf error = {0};
@@ -294,7 +296,7 @@ static enum hm_status keep_secret(const struct hm_key *secret)
     hm_key_format(secret, text);
     enum hm_status status =
         hm_file_write(HM_SETUP_SECRET, hm_bytes_of_text(text), &root, true, &error);
-    (void)hm_went_well(status, &error);
+    (void)hm_succeeded_or_report(status, &error);
     hm_wipe(text, sizeof text);
     return status;
 }
@@ -308,7 +310,7 @@ static enum hm_status find_secret(struct hm_key *secret)
         return HM_OK;
     }
     hm_key_generate_random(secret);
-    return keep_secret(secret);
+    return save_secret(secret);
 }
 
 /* ---- enrollment ---- */
@@ -327,16 +329,17 @@ static void select_token_roles(struct join *own)
     HM_LOCAL(hm_buf, error);
     for (size_t i = 0; i < response->role_count; i++) {
         if (hm_name_is(&response->roles[i], "nginx") && response->role_count > 1 && !has_nginx()) {
-            hm_complain("warning: skipping the token's role nginx. Install nginx and "
-                        "libnginx-mod-http-hivemind, then run:\n"
-                        "  hivemind init --roles nginx");
+            hm_print_error("warning: skipping the token's role nginx. Install nginx and "
+                           "libnginx-mod-http-hivemind, then run:\n"
+                           "  hivemind init --roles nginx");
         } else if (!hm_name_is(&response->roles[i], "state") &&
                    hm_name_is_service(&response->roles[i]) &&
                    !hm_setup_parse_roles(response->roles[i].text, &own->setup.roles, &error)) {
-            hm_complain("warning: skipping the token's role %s because it needs settings. Add them "
-                        "to " HM_SETUP_FILE ", then run:\n"
-                        "  hivemind role add %s",
-                        response->roles[i].text, response->roles[i].text);
+            hm_print_error(
+                "warning: skipping the token's role %s because it needs settings. Add them "
+                "to " HM_SETUP_FILE ", then run:\n"
+                "  hivemind role add %s",
+                response->roles[i].text, response->roles[i].text);
         }
     }
 }
@@ -348,7 +351,7 @@ static enum hm_status adopt_token_roles(struct join *own, struct hm_enroll_build
     struct hm_buf error = {0};
     request.reads_roles = true;
     enum hm_status status = hm_enroll(&request, &own->enrolled, &error);
-    if (hm_went_well(status, &error)) {
+    if (hm_succeeded_or_report(status, &error)) {
         select_token_roles(own);
     }
     return status;
@@ -401,8 +404,8 @@ static enum hm_status enroll_after_predecessor(const struct hm_enroll_build_requ
     hm_ms until = hm_now_ms() + PREDECESSOR_MS;
     enum hm_status status = hm_enroll(request, out, error);
     if (status == HM_EXISTS) {
-        hm_complain("%s. Waiting up to %u s until that member is removed", hm_buf_text(error),
-                    PREDECESSOR_MS / 1000);
+        hm_print_error("%s. Waiting up to %u s until that member is removed", hm_buf_text(error),
+                       PREDECESSOR_MS / 1000);
     }
     while (status == HM_EXISTS && hm_now_ms() < until) {
         sleep(1);
@@ -449,7 +452,7 @@ static enum hm_status enroll_machine(struct hm_invocation *invocation, const str
                  ? HM_NOT_FOUND
                  : hm_setup_find_node_key(&request.name, own->setup.roles, &present, &error);
     /* Enrolling with a new key would revoke the key that cannot be read. */
-    if (status != HM_NOT_FOUND && !hm_went_well(status, &error)) {
+    if (status != HM_NOT_FOUND && !hm_succeeded_or_report(status, &error)) {
         return status;
     }
     request.node_key = status == HM_OK ? &present : NULL;
@@ -466,7 +469,7 @@ static enum hm_status enroll_machine(struct hm_invocation *invocation, const str
         status = enroll_after_predecessor(&request, &own->enrolled, &error);
     }
     hm_key_wipe(&present);
-    if (!hm_went_well(status, &error)) {
+    if (!hm_succeeded_or_report(status, &error)) {
         return status;
     }
     apply_enrollment(own);
@@ -478,14 +481,15 @@ static enum hm_status enroll_machine(struct hm_invocation *invocation, const str
     fprintf(own->setup.dry_run ? stderr : stdout, "  received the cluster key from %s\n",
             HM_ADDR_TEXT(&response->member));
     if (response->notice[0]) {
-        hm_complain("warning: node %s %s", request.name.text, response->notice);
+        hm_print_error("warning: node %s %s", request.name.text, response->notice);
     }
     if (request.may_control && !is_configured && !response->becomes_control &&
         response->control_total < 3 && !response->role_count) {
-        hm_complain("this machine will not become a control node: other machines are about to, or "
-                    "the token "
-                    "lacks role control. If the cluster still needs a control node, run here:\n"
-                    "  hivemind role add control");
+        hm_print_error(
+            "this machine will not become a control node: other machines are about to, or "
+            "the token "
+            "lacks role control. If the cluster still needs a control node, run here:\n"
+            "  hivemind role add control");
     }
     if (own->setup.zone_count == HM_SETUP_ZONES_MAX) {
         hm_setup_report_zones(&own->setup);
@@ -501,8 +505,9 @@ static int check_other_control(const struct hm_enrolled *response)
         HM_FIND(response->controls, response->control_count, addr, !hm_route_is_own(addr))) {
         return EXIT_OK;
     }
-    hm_complain("cannot rename this machine: it is the only control node, so the cluster would be "
-                "lost. Nothing was changed. Add another control node first");
+    hm_print_error(
+        "cannot rename this machine: it is the only control node, so the cluster would be "
+        "lost. Nothing was changed. Add another control node first");
     return EXIT_FAILED;
 }
 
@@ -521,7 +526,7 @@ static int check_roles(const struct hm_setup *setup, bool moves)
               "  rm " HM_SETUP_NGINX_NODE " " HM_SETUP_NGINX_SITES "; systemctl reload nginx";
     }
     if (why) {
-        hm_complain("nothing was changed: %s", why);
+        hm_print_error("nothing was changed: %s", why);
     }
     return why ? EXIT_USAGE : EXIT_OK;
 }
@@ -529,14 +534,14 @@ static int check_roles(const struct hm_setup *setup, bool moves)
 /* ---- the command ---- */
 
 /* Continues without a token, if the cluster key and the configuration exist. */
-static int go_on(void)
+static int resume_without_token(void)
 {
     if (access(HM_SETUP_KEY, F_OK) == 0 && access(HM_SETUP_FILE, F_OK) == 0) {
         return EXIT_OK;
     }
-    hm_complain("a token is required: this machine has not joined a cluster, or only its nginx "
-                "has. Run `hivemind token create` on a control node, then run here:\n"
-                "  hivemind join TOKEN");
+    hm_print_error("a token is required: this machine has not joined a cluster, or only its nginx "
+                   "has. Run `hivemind token create` on a control node, then run here:\n"
+                   "  hivemind join TOKEN");
     return EXIT_USAGE;
 }
 
@@ -551,9 +556,9 @@ static bool may_go_on_unanswered(struct join *own)
     struct hm_setup_present now = hm_setup_inspect_node();
     own->is_unanswered = now.is_inside || (!now.runs && (now.has_trusted || now.has_endorsement));
     if (own->is_unanswered) {
-        hm_complain("continuing without the token, using the files of an earlier run");
+        hm_print_error("continuing without the token, using the files of an earlier run");
     } else if (now.has_trusted && now.roles != HM_SETUP_NGINX) {
-        hm_complain("to resume an interrupted join, run `hivemind join` without a token");
+        hm_print_error("to resume an interrupted join, run `hivemind join` without a token");
     }
     return own->is_unanswered;
 }
@@ -616,11 +621,13 @@ static int use_token(struct hm_invocation *invocation, const struct hm_token *to
     own->present = hm_setup_inspect_node();
     enum standing standing = inspect_machine(own, token, may_move || may_rename);
     if (standing != ANOTHERS && (standing != NEW || is_configured || has_nginx_alone())) {
-        keep_choices(own);
+        preserve_settings(own);
     }
-    if (standing == SAME && own->present.is_inside && is_configured && has_made(addresses)) {
-        hm_complain("cannot join: this token was created on this machine. Run the command on the "
-                    "machine that you want to add");
+    if (standing == SAME && own->present.is_inside && is_configured &&
+        is_locally_created_token(addresses)) {
+        hm_print_error(
+            "cannot join: this token was created on this machine. Run the command on the "
+            "machine that you want to add");
         return EXIT_FAILED;
     }
     if ((standing > SAME && may_move) || (changes_name(own, standing) && may_rename)) {
@@ -630,7 +637,7 @@ static int use_token(struct hm_invocation *invocation, const struct hm_token *to
         return renew_keys(invocation, token, addresses);
     }
     if (standing > SAME) {
-        complain_of_another(own, standing);
+        report_other_cluster(own, standing);
         return EXIT_FAILED;
     }
     if (is_configured && !own->present.name.size) {
@@ -638,21 +645,22 @@ static int use_token(struct hm_invocation *invocation, const struct hm_token *to
     }
     if (may_move && standing == SAME && !own->present.runs && own->present.has_trusted &&
         access(HM_SETUP_SECRET, F_OK) != 0) {
-        hm_complain("cannot use --move: the node is stopped, so it cannot determine whether it was "
-                    "revoked. Nothing was changed. Omit --move, or start the node and wait until "
-                    "`hivemind status` reports the revocation:\n"
-                    "  systemctl start%s%s",
-                    is_configured ? " --no-block hivemind" : "",
-                    own->present.roles & HM_SETUP_NGINX ? " nginx" : "");
+        hm_print_error(
+            "cannot use --move: the node is stopped, so it cannot determine whether it was "
+            "revoked. Nothing was changed. Omit --move, or start the node and wait until "
+            "`hivemind status` reports the revocation:\n"
+            "  systemctl start%s%s",
+            is_configured ? " --no-block hivemind" : "",
+            own->present.roles & HM_SETUP_NGINX ? " nginx" : "");
         return EXIT_FAILED;
     }
     bool stays = standing == SAME && own->present.is_inside && has_files(own);
     /* Anyone who has seen a token can forge a refusal, so a refusal changes nothing locally. */
     enum hm_status status = stays ? HM_OK : enroll_machine(invocation, token, addresses, false);
     if (status == HM_NAME_TAKEN && standing == SAME) {
-        hm_complain("if only this machine's address has changed, start its node, which rejoins "
-                    "automatically. If this machine is a clone of that node, run:\n"
-                    "  hivemind join --move --name NEW TOKEN");
+        hm_print_error("if only this machine's address has changed, start its node, which rejoins "
+                       "automatically. If this machine is a clone of that node, run:\n"
+                       "  hivemind join --move --name NEW TOKEN");
     } else if (status == HM_OK ||
                (standing == SAME && status != HM_IO && may_go_on_unanswered(own))) {
         return is_configured ? EXIT_OK : check_roles(&own->setup, false);
@@ -680,9 +688,10 @@ static int run_join(struct hm_invocation *invocation)
     own->setup.advertise = hm_invocation_option(invocation, KEY_ADDRESS);
     own->setup.dry_run = hm_invocation_option(invocation, KEY_DRY_RUN) != NULL;
     if (geteuid() != 0 && (invocation->words[0] || !own->setup.dry_run)) {
-        hm_complain("cannot join: only root can set up a node. Run this command, which prompts for "
-                    "the token:\n"
-                    "  sudo hivemind join -");
+        hm_print_error(
+            "cannot join: only root can set up a node. Run this command, which prompts for "
+            "the token:\n"
+            "  sudo hivemind join -");
         return EXIT_FAILED;
     }
     int code = EXIT_FAILED;
@@ -690,15 +699,16 @@ static int run_join(struct hm_invocation *invocation)
     struct hm_buf error = {0};
     /* Validate the address now, before --move removes the machine from its cluster. */
     if (own->setup.advertise &&
-        !hm_went_well(hm_setup_parse_address(own->setup.advertise, &addr, &error), &error)) {
+        !hm_succeeded_or_report(hm_setup_parse_address(own->setup.advertise, &addr, &error),
+                                &error)) {
         code = EXIT_USAGE;
     } else if (own->setup.dry_run && (hm_invocation_option(invocation, KEY_MOVE) ||
                                       hm_invocation_option(invocation, KEY_RENAME))) {
-        hm_complain("--dry-run cannot be combined with --move or --rename");
+        hm_print_error("--dry-run cannot be combined with --move or --rename");
         code = EXIT_USAGE;
     } else if (!invocation->words[0]) {
         hm_setup_lock();
-        code = go_on();
+        code = resume_without_token();
     } else if (read_token(own, &token, &addresses)) {
         hm_setup_lock(); /* lock only after the prompt for the token */
         code = use_token(invocation, &token, addresses);
@@ -709,8 +719,9 @@ static int run_join(struct hm_invocation *invocation)
         code = hm_setup_run(&own->setup);
     }
     if (code == EXIT_OK && own->is_unanswered && !hm_setup_inspect_node().is_inside) {
-        hm_complain("cannot join: the node cannot reach a control node, and the token could not be "
-                    "used. See the errors above");
+        hm_print_error(
+            "cannot join: the node cannot reach a control node, and the token could not be "
+            "used. See the errors above");
         code = EXIT_FAILED;
     }
     if (code == EXIT_OK && invocation->words[0] && !own->setup.token && !own->is_unanswered &&

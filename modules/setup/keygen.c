@@ -42,12 +42,13 @@ static bool write_files(const char *directory, const struct secret_file *files, 
     HM_LOCAL(hm_buf, path);
     struct hm_buf error = {0};
     if (mkdir(directory, 0700) != 0 && errno != EEXIST) {
-        hm_complain("cannot create the directory %s: %s", directory, strerror(errno));
+        hm_print_error("cannot create the directory %s: %s", directory, strerror(errno));
         return false;
     }
     for (size_t i = 0; i < count; i++) {
         build_path(directory, files[i].name, &path);
-        if (!hm_went_well(hm_key_file_create(hm_buf_text(&path), files[i].text, &error), &error)) {
+        if (!hm_succeeded_or_report(hm_key_file_create(hm_buf_text(&path), files[i].text, &error),
+                                    &error)) {
             HM_EACH(files, i, written) {
                 unlink(build_path(directory, written->name, &path));
             }
@@ -111,7 +112,7 @@ static bool generate_plain_key(const char *file)
         hm_key_generate_random(&key);
         hm_key_format(&key, text);
         fputs(text, stdout);
-    } else if ((done = hm_went_well(hm_key_file_generate(file, &key, &error), &error))) {
+    } else if ((done = hm_succeeded_or_report(hm_key_file_generate(file, &key, &error), &error))) {
         printf("%s: key %08x\n", file, hm_key_id(&key));
     }
     hm_key_wipe(&key);
@@ -123,7 +124,7 @@ static int run_keygen(struct hm_invocation *invocation)
     const char *directory = hm_invocation_option(invocation, KEY_CLUSTER);
     const char *file = hm_invocation_option(invocation, KEY_OUTPUT);
     if (directory && file) {
-        hm_complain("invalid options: use either --cluster or --output");
+        hm_print_error("invalid options: use either --cluster or --output");
         return EXIT_USAGE;
     }
     bool done = directory ? hm_keygen_write_cluster(directory, true) : generate_plain_key(file);

@@ -57,13 +57,14 @@ static void warn_nginx_member(void)
     HM_LOCAL(hm_buf, why);
     enum hm_status status = hm_setup_query_any_nginx(&why);
     if (status != HM_UNREACHABLE && status != HM_REMOVED && status != HM_DENIED) {
-        hm_complain("warning: nginx on this machine is still a member and still receives client "
-                    "traffic. To remove it, run:\n"
-                    "  %s\n"
-                    "  nginx -s reload",
-                    access(HM_SETUP_NGINX_NODE, F_OK) == 0
-                        ? "rm " HM_SETUP_NGINX_NODE " " HM_SETUP_NGINX_SITES
-                        : "# first remove the `hivemind { }` block from the nginx configuration");
+        hm_print_error(
+            "warning: nginx on this machine is still a member and still receives client "
+            "traffic. To remove it, run:\n"
+            "  %s\n"
+            "  nginx -s reload",
+            access(HM_SETUP_NGINX_NODE, F_OK) == 0
+                ? "rm " HM_SETUP_NGINX_NODE " " HM_SETUP_NGINX_SITES
+                : "# first remove the `hivemind { }` block from the nginx configuration");
     }
 }
 
@@ -99,8 +100,9 @@ static int run_hook(struct hm_client *client, const struct hm_admin_module *modu
         return code;
     }
     if (!module->hooks) {
-        hm_complain("cannot leave, because role %s may have data that only this node stores: %.*s",
-                    module->name.text, HM_TEXT(module->error));
+        hm_print_error(
+            "cannot leave, because role %s may have data that only this node stores: %.*s",
+            module->name.text, HM_TEXT(module->error));
         return EXIT_FAILED;
     }
     struct hm_admin_call call = {.role = module->name,
@@ -146,7 +148,7 @@ static int run_leave(struct hm_invocation *invocation)
         (void)fflush(stdout);
     }
     if (code == EXIT_OK && is_nginx) {
-        hm_complain(
+        hm_print_error(
             "nginx will rejoin at its next reload unless you remove the `hivemind { }` block");
     } else if (code == EXIT_OK) {
         hm_client_await_end(&invocation->client);

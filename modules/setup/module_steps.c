@@ -46,7 +46,7 @@ int hm_setup_step_modules(struct hm_setup_steps *steps)
             continue;
         }
         if (!module->hooks) {
-            hm_complain("%.*s", HM_TEXT(module->error));
+            hm_print_error("%.*s", HM_TEXT(module->error));
             code = EXIT_FAILED;
         } else if (module->hooks->setup_steps) {
             code = run_steps(steps->plan, module);

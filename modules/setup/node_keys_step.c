@@ -182,7 +182,7 @@ int hm_setup_step_node_key(struct hm_setup_steps *steps)
     if (status == HM_OK && request->token) {
         status = write_endorsement(&data, request, NULL, HM_ENDORSEMENT_JOINS, true, &error);
     }
-    return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
+    return hm_succeeded_or_report(status, &error) ? EXIT_OK : EXIT_FAILED;
 }
 
 int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
@@ -216,5 +216,5 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
     } else if (status == HM_OK && request->token) {
         status = write_endorsement(&data, request, NULL, HM_ENDORSEMENT_JOINS, true, &error);
     }
-    return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
+    return hm_succeeded_or_report(status, &error) ? EXIT_OK : EXIT_FAILED;
 }

@@ -22,12 +22,12 @@ static int check_dns_port(const struct hm_setup_plan *plan)
     }
     HM_LOCAL(hm_buf, who);
     hm_port_owner_describe(&plan->busy, &who);
-    hm_complain("the node's DNS port is in use by %s. To move the node to another port and have "
-                "that server forward your zones to it, run:\n"
-                "  mkdir -p " HM_SETUP_DIRECTORY
-                "/conf.d; echo 'dns: {listen: [\"%s:%u\"]}' > %s; %s",
-                hm_buf_text(&who), plan->own.family == 4 ? "0.0.0.0" : "[::]",
-                hm_setup_free_dns_port(), HM_SETUP_DROP_IN("dns-port.yaml"), plan->request->again);
+    hm_print_error(
+        "the node's DNS port is in use by %s. To move the node to another port and have "
+        "that server forward your zones to it, run:\n"
+        "  mkdir -p " HM_SETUP_DIRECTORY "/conf.d; echo 'dns: {listen: [\"%s:%u\"]}' > %s; %s",
+        hm_buf_text(&who), plan->own.family == 4 ? "0.0.0.0" : "[::]", hm_setup_free_dns_port(),
+        HM_SETUP_DROP_IN("dns-port.yaml"), plan->request->again);
     return EXIT_FAILED;
 }
 
@@ -46,10 +46,10 @@ int hm_setup_step_port(struct hm_setup_steps *steps)
             strcmp(owners[i].unit, HM_SETUP_UNIT) != 0) {
             HM_LOCAL(hm_buf, who);
             hm_port_owner_describe(&owners[i], &who);
-            hm_complain("the node's port is in use by %s. If that is a Hivemind node, check it "
-                        "with `hivemind status`. To replace it, stop it first:\n"
-                        "  systemctl disable --now %s",
-                        hm_buf_text(&who), owners[i].unit[0] ? owners[i].unit : "UNIT");
+            hm_print_error("the node's port is in use by %s. If that is a Hivemind node, check it "
+                           "with `hivemind status`. To replace it, stop it first:\n"
+                           "  systemctl disable --now %s",
+                           hm_buf_text(&who), owners[i].unit[0] ? owners[i].unit : "UNIT");
             return EXIT_FAILED;
         }
     }
@@ -77,31 +77,31 @@ static int start_unit(struct hm_setup_steps *steps)
     struct hm_buf error = {0};
     hm_unit_query(HM_SETUP_UNIT, &unit);
     if (!unit.known) {
-        hm_complain("systemd unit " HM_SETUP_UNIT " not found. Install the hivemind package (or "
-                    "run `./build.sh install /usr`), then run:\n"
-                    "  systemctl daemon-reload");
+        hm_print_error("systemd unit " HM_SETUP_UNIT " not found. Install the hivemind package (or "
+                       "run `./build.sh install /usr`), then run:\n"
+                       "  systemctl daemon-reload");
         return EXIT_FAILED;
     }
-    bool stands = strcmp(unit.active, "active") == 0 || strcmp(unit.active, "activating") == 0;
-    bool outdated = stands && is_outdated(steps->plan, unit.pid);
+    bool is_active = strcmp(unit.active, "active") == 0 || strcmp(unit.active, "activating") == 0;
+    bool outdated = is_active && is_outdated(steps->plan, unit.pid);
     enum hm_status status = HM_OK;
     if (!unit.enabled) {
         status = hm_unit_run_verb("enable", NULL, HM_SETUP_UNIT, &error);
     }
-    if (status == HM_OK && (!stands || outdated)) { /* for a restart systemd keeps the sockets */
+    if (status == HM_OK && (!is_active || outdated)) { /* for a restart systemd keeps the sockets */
         status =
             hm_unit_run_verb(outdated ? "restart" : "start", "--no-block", HM_SETUP_UNIT, &error);
     }
     if (status == HM_OK && outdated) { /* the old process must not answer the readiness check */
         hm_setup_await_end(unit.pid);
     }
-    if (!hm_went_well(status, &error)) {
+    if (!hm_succeeded_or_report(status, &error)) {
         return EXIT_FAILED;
     }
     if (outdated) {
         hm_setup_print(steps, "restarted " HM_SETUP_UNIT " to load the changed files");
-    } else if (!stands || !unit.enabled) {
-        hm_setup_print(steps, stands ? "enabled " HM_SETUP_UNIT : "started " HM_SETUP_UNIT);
+    } else if (!is_active || !unit.enabled) {
+        hm_setup_print(steps, is_active ? "enabled " HM_SETUP_UNIT : "started " HM_SETUP_UNIT);
     }
     return EXIT_OK;
 }
@@ -114,7 +114,8 @@ static void start_backups(struct hm_setup_steps *steps)
     struct hm_buf error = {0};
     hm_unit_query(HM_SETUP_TIMER, &unit);
     if (steps->plan->roles & HM_SETUP_CONTROL && strcmp(unit.file, "disabled") == 0 &&
-        hm_went_well(hm_unit_run_verb("enable", "--now", HM_SETUP_TIMER, &error), &error)) {
+        hm_succeeded_or_report(hm_unit_run_verb("enable", "--now", HM_SETUP_TIMER, &error),
+                               &error)) {
         hm_setup_print(steps, "enabled " HM_SETUP_TIMER " for daily backups to " HM_SETUP_BACKUPS);
     }
 }
@@ -125,7 +126,8 @@ void hm_setup_stop_backups(void)
     struct hm_buf error = {0};
     hm_unit_query(HM_SETUP_TIMER, &unit);
     if (unit.enabled) {
-        (void)hm_went_well(hm_unit_run_verb("disable", "--now", HM_SETUP_TIMER, &error), &error);
+        (void)hm_succeeded_or_report(hm_unit_run_verb("disable", "--now", HM_SETUP_TIMER, &error),
+                                     &error);
     }
 }
 
@@ -135,13 +137,13 @@ static int await_node(const struct hm_setup_plan *plan)
     uint32_t timeout_ms = plan->lost ? LOST_MS : READY_MS;
     int code = EXIT_OK;
     if (!hm_setup_await_node(plan, timeout_ms, &why)) {
-        hm_complain("the node is not ready: %s\n"
-                    "To find the cause, run:\n"
-                    "  hivemind doctor",
-                    hm_buf_text(&why));
+        hm_print_error("the node is not ready: %s\n"
+                       "To find the cause, run:\n"
+                       "  hivemind doctor",
+                       hm_buf_text(&why));
         code = EXIT_FAILED;
     } else if (plan->roles & HM_SETUP_DNS && !hm_setup_await_dns(plan, &plan->dns, DNS_MS)) {
-        hm_complain(
+        hm_print_error(
             "the node is running, but its DNS server does not respond at %s. Check the log:\n"
             "  journalctl -u hivemind",
             HM_ADDR_TEXT(&plan->dns));

@@ -74,7 +74,8 @@ int hm_setup_step_restore(struct hm_setup_steps *steps)
         code = restore_backup(steps, directory);
     }
     if (code == EXIT_OK &&
-        !hm_went_well(hm_disk_change_owner(directory, steps->uid, steps->gid, &error), &error)) {
+        !hm_succeeded_or_report(hm_disk_change_owner(directory, steps->uid, steps->gid, &error),
+                                &error)) {
         code = EXIT_FAILED;
     }
     return code;

@@ -24,6 +24,6 @@ int hm_become_script(const char *name, const char *verb, const char *const *word
     memcpy(argv + 2, words, HM_COMMAND_ARGUMENTS_MAX * sizeof *words);
     fflush(stdout);
     execv(hm_buf_text(&path), (char *const *)argv);
-    hm_complain("%s: %s", hm_buf_text(&path), strerror(errno));
+    hm_print_error("%s: %s", hm_buf_text(&path), strerror(errno));
     return EXIT_FAILED;
 }

@@ -186,7 +186,7 @@ static void read_log(struct hm_buf *why)
 }
 
 /* Returns true if the node needs the operator to admit it or to allow a role. */
-static bool needs_person(enum hm_status status, struct hm_buf *verdict)
+static bool needs_operator(enum hm_status status, struct hm_buf *verdict)
 {
     return status == HM_NAME_TAKEN || status == HM_DENIED ||
            (status == HM_NOT_READY && (strstr(hm_buf_text(verdict), "hivemind allow ") ||
@@ -199,10 +199,10 @@ bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, 
     hm_ms end = now + timeout_ms;
     hm_ms joins_until = now + REFUSED_MS;
     enum hm_status status = query_summary(plan, why);
-    while (status != HM_OK && now < (needs_person(status, why) ? joins_until : end)) {
+    while (status != HM_OK && now < (needs_operator(status, why) ? joins_until : end)) {
         pause_step();
         now = hm_now_ms();
-        joins_until = needs_person(status, why) ? joins_until : now + REFUSED_MS;
+        joins_until = needs_operator(status, why) ? joins_until : now + REFUSED_MS;
         status = query_summary(plan, why);
     }
     if (status == HM_UNREACHABLE || why->size == 0) {

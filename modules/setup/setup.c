@@ -171,7 +171,7 @@ static int run_preflight(struct hm_setup_steps *steps)
     HM_EACH(hm_admin_required_modules, HM_COUNT(hm_admin_required_modules), name) {
         HM_LOCAL(hm_buf, error);
         if (!hm_admin_require_extension(steps->modules, *name, &error)) {
-            hm_complain("%s", hm_buf_text(&error));
+            hm_print_error("%s", hm_buf_text(&error));
             return EXIT_FAILED;
         }
     }
@@ -183,7 +183,7 @@ static int run_steps(struct hm_setup_plan *plan)
     static int (*const first[])(struct hm_setup_steps * steps) = {
         hm_setup_step_port,          run_preflight,          hm_setup_step_user,
         hm_setup_step_restore,       hm_setup_step_node_key, hm_setup_step_key,
-        hm_setup_step_configuration, hm_setup_step_service,  hm_setup_step_rights,
+        hm_setup_step_configuration, hm_setup_step_service,  hm_setup_step_permissions,
         hm_setup_step_node,
     };
     HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
@@ -204,9 +204,9 @@ static int run_steps(struct hm_setup_plan *plan)
     if (code == EXIT_OK) {
         hm_setup_print_result(&steps);
     } else {
-        hm_complain("setup did not finish. To resume it, run:\n"
-                    "  %s",
-                    plan->request->again);
+        hm_print_error("setup did not finish. To resume it, run:\n"
+                       "  %s",
+                       plan->request->again);
     }
     hm_buf_fini(&steps.advice);
     return code;
@@ -217,7 +217,7 @@ void hm_setup_lock(void)
     /* Only root can open the file, so no other user can block a setup. */
     int fd = open(LOCK_FILE, O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-        hm_complain(
+        hm_print_error(
             "waiting for another `hivemind init` or `hivemind join` on this machine to finish");
         (void)flock(fd, LOCK_EX);
     }
@@ -230,15 +230,15 @@ int hm_setup_run(const struct hm_setup *setup)
     int code = EXIT_OK;
     HM_ASSERT(!setup->token || setup->key);
     if (!setup->dry_run && geteuid() != 0) {
-        hm_complain("setup requires root (any user can preview the files with --dry-run). Run:\n"
-                    "  sudo %s",
-                    setup->again);
+        hm_print_error("setup requires root (any user can preview the files with --dry-run). Run:\n"
+                       "  sudo %s",
+                       setup->again);
         return EXIT_FAILED;
     }
     enum hm_status status = hm_setup_plan_make(setup, &plan, &error);
     if (status != HM_OK) { /* configuration errors end with a newline */
         error.size -= error.size && error.data[error.size - 1] == '\n';
-        hm_complain("%s", hm_buf_text(&error));
+        hm_print_error("%s", hm_buf_text(&error));
         code = hm_status_exit_code(status);
     } else if (setup->dry_run) {
         fetch_cluster_zones(&plan);

@@ -34,7 +34,7 @@ int hm_setup_step_configuration(struct hm_setup_steps *steps);
 /* Registers nginx as a service of this machine. */
 int hm_setup_step_service(struct hm_setup_steps *steps);
 /* Grants the unit the capabilities that role vip needs. */
-int hm_setup_step_rights(struct hm_setup_steps *steps);
+int hm_setup_step_permissions(struct hm_setup_steps *steps);
 int hm_setup_step_node(struct hm_setup_steps *steps);
 /* Runs the steps that bundled modules have registered for a stage, until one fails. */
 int hm_setup_run_stage(struct hm_setup_steps *steps, enum hm_setup_stage stage);

@@ -42,8 +42,9 @@ void hm_pull_page_fill(struct hm_store_file *file, const struct hm_store_pull *p
         struct hm_store_row row = hm_store_read_row(file, statement, arena);
         uint64_t row_time = (uint64_t)sqlite3_column_int64(statement, 2);
         row.key = hm_arena_copy(arena, hm_store_column(statement, 1));
-        bool goes_on = row_time == pull->next_time && hm_bytes_equal(row.key, pull->next_key);
-        uint32_t first = goes_on ? pull->next_cell : 0;
+        bool is_continuation =
+            row_time == pull->next_time && hm_bytes_equal(row.key, pull->next_key);
+        uint32_t first = is_continuation ? pull->next_cell : 0;
         if (seen == PAGE_ROWS || !add_row(arena, pull, out, &row, &first, &bytes)) {
             out->next_time = row_time;
             out->next_key = row.key;

@@ -25,7 +25,7 @@
 /* ---- timestamps (hybrid logical clock) ---- */
 
 /* Returns a timestamp that is unique across replicas and higher than all timestamps seen so far. */
-static uint64_t give_time(struct hm_store_replica *replica, uint64_t now_ms)
+static uint64_t next_timestamp(struct hm_store_replica *replica, uint64_t now_ms)
 {
     uint64_t count = hm_max((replica->last >> 8) + 1, HM_STORE_TIME(now_ms) >> 8);
     replica->last = count << 8 | replica->number;
@@ -42,7 +42,7 @@ static void observe_time(struct hm_store_replica *replica, const struct hm_store
 
 /* Returns the start time for a TTL (`for_ms`). With a slow local clock, the row would otherwise
  * expire immediately on other replicas. */
-static int64_t common_ms(const struct hm_store_replica *replica, uint64_t now_ms)
+static int64_t ttl_start_ms(const struct hm_store_replica *replica, uint64_t now_ms)
 {
     uint64_t seen_ms = HM_STORE_MS(replica->last);
     return (int64_t)(seen_ms <= now_ms + HM_STORE_AHEAD_MS ? hm_max(now_ms, seen_ms) : now_ms);
@@ -70,7 +70,7 @@ static bool is_ahead(struct hm_store_replica *replica, uint64_t time, uint64_t n
 static void raise_local_version(struct hm_store_replica *replica, uint64_t now_ms)
 {
     if (replica->has.writer) {
-        hm_vector_raise(&replica->has, replica->has.writer, give_time(replica, now_ms), 0);
+        hm_vector_raise(&replica->has, replica->has.writer, next_timestamp(replica, now_ms), 0);
     }
 }
 
@@ -90,7 +90,7 @@ static void open_transaction(struct hm_store_replica *replica)
 static void begin_writer(struct hm_store_replica *replica, uint64_t now_ms)
 {
     open_transaction(replica);
-    give_time(replica, now_ms);
+    next_timestamp(replica, now_ms);
     replica->last += now_ms % 8192 << 8;
     replica->has.writer = replica->last;
     hm_vector_raise(&replica->has, replica->has.writer, replica->has.writer, 0);
@@ -312,7 +312,7 @@ static bool write_row(struct hm_store_replica *replica, uint64_t now_ms,
                       const struct hm_store_change *change, struct hm_store_row *changes)
 {
     uint64_t unused;
-    uint64_t time = give_time(replica, now_ms);
+    uint64_t time = next_timestamp(replica, now_ms);
     uint64_t row_time = time;
     if (change->what == HM_STORE_PATCH || change->what == ROW_HAS_ENDED) {
         HM_LOCAL(hm_arena, arena);
@@ -370,7 +370,7 @@ enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t
         HM_LOCAL(hm_buf, reason);
         status = check_key(change, &reason);
         if (status == HM_OK) {
-            status = hm_row_read_change(change, common_ms(replica, now_ms), &replica->arena,
+            status = hm_row_read_change(change, ttl_start_ms(replica, now_ms), &replica->arena,
                                         &rows[i], &reason);
         }
         if (status == HM_OK && (change->what == HM_STORE_PUT || change->what == HM_STORE_PATCH)) {
@@ -433,7 +433,7 @@ enum hm_status hm_store_replica_prepare_write(struct hm_store_replica *replica, 
     if (order->seen <= plausible) {
         replica->last = hm_max(replica->last, order->seen);
     }
-    uint64_t time = give_time(replica, now_ms);
+    uint64_t time = next_timestamp(replica, now_ms);
     bool can_follow = time > order->after && hm_vector_covers(&replica->has, &order->bases);
     if (!can_follow && !is_synchronized) {
         return HM_CONFLICT;
@@ -636,8 +636,9 @@ void hm_store_replica_build_pull(struct hm_store_replica *replica, uint64_t now_
 }
 
 /* Records a peer's version vector. */
-static struct hm_store_replica_other *note_other(struct hm_store_replica *replica, uint64_t now_ms,
-                                                 const struct hm_store_vector *has)
+static struct hm_store_replica_other *record_peer_vector(struct hm_store_replica *replica,
+                                                         uint64_t now_ms,
+                                                         const struct hm_store_vector *has)
 {
     struct hm_store_replica_other *found =
         HM_FIND(replica->others, replica->other_count, other,
@@ -676,7 +677,7 @@ enum hm_status hm_store_replica_answer(struct hm_store_replica *replica, uint64_
     pulled->has = replica->has;
     hm_store_encode(out, &message);
     if (!pulled->copy) {
-        note_other(replica, now_ms, &pull->has);
+        record_peer_vector(replica, now_ms, &pull->has);
     }
     return HM_OK;
 }
@@ -738,7 +739,7 @@ bool hm_store_replica_apply_pull(struct hm_store_replica *replica, uint64_t list
     if (pulled->next_time) {
         return true;
     }
-    struct hm_store_replica_other *other = note_other(replica, now_ms, &pulled->has);
+    struct hm_store_replica_other *other = record_peer_vector(replica, now_ms, &pulled->has);
     if (!hm_vector_covers(&replica->has, &replica->taken)) {
         open_transaction(replica); /* so that the vector is saved */
     }
@@ -832,7 +833,7 @@ static void delete_ended(struct hm_store_replica *replica, uint64_t now_ms)
 
 /* Returns true if this replica has diverged: two peers have the same changes as this replica,
  * and agree with each other on different rows. */
-static bool is_odd(const struct hm_store_replica *replica)
+static bool has_diverged(const struct hm_store_replica *replica)
 {
     for (size_t i = 0; i < replica->other_count; i++) {
         for (size_t j = 0; j < i; j++) {
@@ -875,7 +876,7 @@ void hm_store_replica_tick(struct hm_store_replica *replica, uint64_t now_ms)
     if (is_first) {
         delete_ended(replica, now_ms);
     }
-    if (is_odd(replica)) {
+    if (has_diverged(replica)) {
         replica->must_copy = true;
         hm_store_replica_unanswered(replica);
         for (size_t i = 0; i < replica->other_count; i++) {

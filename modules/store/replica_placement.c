@@ -308,15 +308,15 @@ static bool locate_node(const struct hm_module_ctx *ctx, const struct hm_name *n
 static double distance_km(const struct hm_module_ctx *ctx, const struct hm_name *node,
                           const struct hm_dataset *dataset)
 {
-    struct hm_location here;
+    struct hm_location local_location;
     struct hm_location other_location;
     double nearest = 1e9;
-    if (!locate_node(ctx, node, &here)) {
+    if (!locate_node(ctx, node, &local_location)) {
         return 0;
     }
     for (uint32_t i = 0; i < dataset->replicas_count; i++) {
         if (locate_node(ctx, &dataset->replicas[i].name, &other_location)) {
-            double distance = hm_location_distance_km(&here, &other_location);
+            double distance = hm_location_distance_km(&local_location, &other_location);
             nearest = distance < nearest ? distance : nearest;
         }
     }
@@ -564,8 +564,8 @@ static void describe_replicas(const struct hm_name *name, const struct hm_datase
 
 /* Finishes a command. After a write conflict, retries on the newer record, but only for a few
  * seconds, because this node may be unable to read that record. */
-static void end_manage(struct hm_module_ctx *ctx, struct hm_store_job *job,
-                       const struct hm_reply *answer)
+static void finish_dataset_command(struct hm_module_ctx *ctx, struct hm_store_job *job,
+                                   const struct hm_reply *answer)
 {
     if (answer->status == HM_CONFLICT && hm_module_now(ctx) < job->until) {
         struct hm_store *store = hm_module_state(ctx);
@@ -615,7 +615,7 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
     uint64_t index = dataset ? dataset->index : 0;
     index = !index && record && requested->what == HM_STORE_DROP ? record->index : index;
     job->call = write_draft(ctx, &requested->dataset, index, &draft);
-    job->answered = end_manage;
+    job->answered = finish_dataset_command;
     job->next = store->called;
     store->called = job;
 }
@@ -653,7 +653,8 @@ void hm_store_manage_again(struct hm_module_ctx *ctx)
 
 /* ---- replacing lost replicas ---- */
 
-bool hm_store_is_only_here(const struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset)
+bool hm_store_is_sole_replica(const struct hm_module_ctx *ctx,
+                              const struct hm_store_dataset *dataset)
 {
     bool only = dataset->files != NULL;
     for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
@@ -727,7 +728,7 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
     uint32_t count = dataset->record.dataset.replicas_count;
     size_t gone = count;
     size_t expired_index = count;
-    size_t stand_in = count;
+    size_t substitute = count;
     uint32_t member_count = 0;
     struct draft draft;
     /* No command deletes a record, so this dataset was created after the backup that was
@@ -759,7 +760,7 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
                             ? i
                             : expired_index;
         bool may_go = dataset->record.dataset.replicas[i].added && has_all_of(dataset, i);
-        stand_in = may_go ? i : stand_in;
+        substitute = may_go ? i : substitute;
     }
     begin_draft(&draft, dataset);
     if (expired_index < count) {
@@ -769,8 +770,9 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
             !add_replica(ctx, &draft, &(struct hm_name){0}, (uint32_t)(now / 1000))) {
             return;
         }
-    } else if (gone == count && member_count > dataset->record.dataset.copies && stand_in < count) {
-        remove_replica(&draft, stand_in);
+    } else if (gone == count && member_count > dataset->record.dataset.copies &&
+               substitute < count) {
+        remove_replica(&draft, substitute);
     } else {
         return;
     }

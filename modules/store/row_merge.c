@@ -24,8 +24,8 @@ static bool is_visible(const struct hm_store_cell *head, const struct hm_store_c
 
 /* Returns true if a cell can be discarded: it belongs to an earlier incarnation of the row, or
  * is a purged tombstone. */
-static bool is_void(const struct hm_store_cell *head, const struct hm_store_cell *cell,
-                    uint64_t forgotten)
+static bool is_discardable(const struct hm_store_cell *head, const struct hm_store_cell *cell,
+                           uint64_t forgotten)
 {
     return cell != head && (cell->row < (head ? head->row : forgotten + 1) ||
                             (cell->value.size == 0 && cell->time <= forgotten));
@@ -49,7 +49,7 @@ bool hm_row_merge(struct hm_store_row *row, const struct hm_store_row *changes, 
         j += order >= 0;
     }
     const struct hm_store_cell *head = head_of(&merged);
-    HM_FILTER(merged.cells, merged.cells_count, cell, !is_void(head, cell, forgotten));
+    HM_FILTER(merged.cells, merged.cells_count, cell, !is_discardable(head, cell, forgotten));
     *row = merged;
     return changed;
 }

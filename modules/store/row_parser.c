@@ -80,8 +80,8 @@ static bool read_plain_row(struct hm_bytes json, struct hm_arena *arena, struct 
     size_t max_fields = hm_min(json.size / 5, HM_ROW_FIELDS_MAX); /* the shortest field is "a":1 */
     out->cells = hm_arena_alloc(arena, max_fields + 1, sizeof *out->cells);
     out->cells_count = 1; /* cell 0 is the head */
-    bool goes_on = consume_mark(&json, '{');
-    while (goes_on) {
+    bool has_more = consume_mark(&json, '{');
+    while (has_more) {
         struct hm_store_cell *cell = &out->cells[out->cells_count];
         if (out->cells_count++ > max_fields || !consume_plain(&json, &cell->name) ||
             cell->name.data[0] != '"' || cell->name.size == 2 ||
@@ -89,7 +89,7 @@ static bool read_plain_row(struct hm_bytes json, struct hm_arena *arena, struct 
             !consume_plain(&json, &cell->value)) {
             return false;
         }
-        goes_on = consume_mark(&json, ',');
+        has_more = consume_mark(&json, ',');
     }
     HM_SORT(out->cells, out->cells_count, order_cells);
     for (uint32_t i = 1; i < out->cells_count; i++) {

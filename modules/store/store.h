@@ -258,7 +258,8 @@ bool hm_store_waits_to_return(struct hm_module_ctx *ctx, const struct hm_store_d
  * change. */
 uint64_t hm_store_delay_ms(const struct hm_store_dataset *dataset);
 /* Returns true if no other reachable node has a fully synchronized replica. */
-bool hm_store_is_only_here(const struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset);
+bool hm_store_is_sole_replica(const struct hm_module_ctx *ctx,
+                              const struct hm_store_dataset *dataset);
 /* Returns "ready", or the reason why the local replica is not ready. */
 const char *hm_store_state(const struct hm_store_dataset *dataset);
 void hm_store_report_status(struct hm_module_ctx *ctx, struct hm_buf *out);

@@ -433,7 +433,7 @@ static void on_status(struct hm_module_ctx *ctx)
             hm_module_status_field(ctx, key, "%s", hm_store_state(dataset));
             report_fault(ctx, dataset);
         }
-        if (hm_store_is_only_here(ctx, dataset)) {
+        if (hm_store_is_sole_replica(ctx, dataset)) {
             const char *name = dataset->name.text;
             hm_module_status_field(
                 ctx, HM_STATUS_FIELD_UNREPLICATED,

@@ -61,7 +61,8 @@ bool hm_vector_is_rolled_back(const struct hm_store_vector *vector, uint64_t wri
  * rolled back to a snapshot. That replica then claims all changes up to `stable` but lacks those
  * of its peers. The exception: if it has seen peers since `other->stable`, then `other` was
  * removed and a restore listed it again. */
-static bool went_on_alone(const struct hm_store_vector *vector, const struct hm_store_vector *other)
+static bool acted_as_sole_replica(const struct hm_store_vector *vector,
+                                  const struct hm_store_vector *other)
 {
     uint8_t own = HM_STORE_NUMBER(vector->writer);
     return HM_STORE_NUMBER(vector->stable) == (own | ALONE_BIT) && other->stable &&
@@ -75,7 +76,7 @@ bool hm_vector_needs_copy(const struct hm_store_vector *vector,
 {
     /* A client's version has no writer, and stores `ended` in `stable`. */
     if (requester->writer &&
-        (went_on_alone(vector, requester) || went_on_alone(requester, vector))) {
+        (acted_as_sole_replica(vector, requester) || acted_as_sole_replica(requester, vector))) {
         return vector->stable < requester->stable;
     }
     if (requester->stable < hm_min(vector->forgotten, vector->ended) ||
@@ -190,7 +191,7 @@ bool hm_vector_trim(struct hm_store_vector *vector, const struct hm_store_vector
     for (uint32_t i = 0; i < vector->writers_count; i++) {
         struct hm_store_known known = vector->writers[i];
         uint64_t present = present_writer(replicas, count, known.writer);
-        /* The only replica keeps the writers of former ones, for went_on_alone. */
+        /* The only replica keeps the writers of former ones, for acted_as_sole_replica. */
         bool has_ended = present ? known.writer < present : count > 1;
         if (has_ended &&
             (known.wrote == 0 || (known.known <= vector->stable &&

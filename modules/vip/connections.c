@@ -49,7 +49,8 @@ static void end_connection(int fd, const struct inet_diag_msg *entry)
 }
 
 /* Reads a socket dump from `fd`, and destroys each socket through `destroy_fd`. */
-static void end_listed(int fd, int destroy_fd, continue_condition *may_continue, void *context)
+static void destroy_listed_sockets(int fd, int destroy_fd, continue_condition *may_continue,
+                                   void *context)
 {
     _Alignas(struct nlmsghdr) uint8_t reply[32768];
     ssize_t received;
@@ -89,7 +90,7 @@ static void end_connections(const struct hm_addr *vip, continue_condition *may_c
     for (int i = 0; i < 2 && fd >= 0 && destroy_fd >= 0; i++) {
         dump_request.sockets.sdiag_family = i ? AF_INET6 : AF_INET;
         if (may_continue(context) && send(fd, &dump_request, sizeof dump_request, 0) > 0) {
-            end_listed(fd, destroy_fd, may_continue, context);
+            destroy_listed_sockets(fd, destroy_fd, may_continue, context);
         }
     }
 }

@@ -62,8 +62,9 @@ static uint64_t write_order(const struct hm_https *https, struct hm_acme_challen
     HM_FORMAT(value, format);
     const struct hm_module_record *record =
         hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(https->order.site));
-    bool is_wished = record && hm_bytes_has_prefix(record->value, hm_bytes_of_text("+"));
-    hm_buf_printf(&marked, "%s%s", https->order.is_renewal || is_wished ? "+" : "", value);
+    bool is_renewal_requested = record && hm_bytes_has_prefix(record->value, hm_bytes_of_text("+"));
+    hm_buf_printf(&marked, "%s%s", https->order.is_renewal || is_renewal_requested ? "+" : "",
+                  value);
     if (challenge) {
         hm_acme_challenges_encode(&(struct hm_acme_challenges){challenge, 1}, &encoded);
     }
@@ -193,7 +194,7 @@ static bool is_wildcard(struct hm_bytes site)
 /* Returns true if the CA for `zone` is responsible for the site. An empty zone matches public
  * names; *.ZONE matches that wildcard and ZONE. Invalid names such as ../../x never match,
  * because uacme uses the name as a directory. */
-static bool is_for(struct hm_bytes zone, struct hm_bytes site)
+static bool is_ca_responsible(struct hm_bytes zone, struct hm_bytes site)
 {
     return hm_name_is_vhost(site) &&
            (is_wildcard(zone) ? hm_bytes_equal(site, is_wildcard(site) ? zone : parent_of(zone))
@@ -289,13 +290,13 @@ void hm_orders_export_account(const struct hm_https *https, struct hm_buf *out)
 }
 
 /* Replies with the sites that would get certificates if a CA were set for this zone. */
-static void foresee_orders(const struct hm_https *https, uint64_t token, struct hm_bytes zone)
+static void preview_orders(const struct hm_https *https, uint64_t token, struct hm_bytes zone)
 {
     HM_LOCAL(hm_buf, names);
     struct hm_bytes site;
     for (size_t cursor = 0;
          names.size < NAMES_BYTES && hm_https_next(https, HM_HTTPS_VHOST, &cursor, &site);) {
-        if (is_for(zone, site) && !(is_wildcard(site) && is_wildcard(zone))) {
+        if (is_ca_responsible(zone, site) && !(is_wildcard(site) && is_wildcard(zone))) {
             hm_buf_printf(&names, "\n  %.*s%s", HM_TEXT(site),
                           is_wildcard(site) && !hm_https_find(https, ON, site)
                               ? ": skipped, because a wildcard certificate requires `--wildcard`"
@@ -359,7 +360,7 @@ void hm_orders_switch(struct hm_https *https, const struct hm_role_request *requ
                         "cluster's DNS servers to serve the zone. Run `hivemind dns zones` to list "
                         "the zones that they serve");
     } else if (request->number == HM_NGINX_REQUEST_SITES) {
-        foresee_orders(https, request->token, zone);
+        preview_orders(https, request->token, zone);
     } else {
         const struct hm_module_record *old = hm_https_find(https, ON, zone);
         bool is_other =

@@ -338,7 +338,8 @@ bool hm_https_has_room(const struct hm_https *https, size_t more)
 
 /* Drops the names that belong to another CA. Otherwise an internal zone's CA could replace the
  * certificates of public sites. */
-static void keep_ordered(const struct hm_https *https, struct hm_certificate_names *names)
+static void drop_names_of_other_cas(const struct hm_https *https,
+                                    struct hm_certificate_names *names)
 {
     struct hm_bytes site = hm_bytes_of_text(https->order.site);
     const struct hm_module_record *authority = hm_orders_authority(https, site);
@@ -400,7 +401,7 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
         hm_https_seal(https, hm_buf_view(&text), &from_scratch);
     }
     if (ordered) {
-        keep_ordered(https, &names);
+        drop_names_of_other_cas(https, &names);
     }
     (void)hm_certificate_details(hm_buf_view(&text), &details);
     size_t more = HM_SUM(names.names, names.count, name,
@@ -535,7 +536,7 @@ void hm_https_on_request(struct hm_https *https, const struct hm_role_request *r
     }
     /* The table has certificates from before the start, but not the account. */
     if ((request->number != HM_NGINX_REQUEST_EXPORT || request->body.size == 0) &&
-        hm_shared_secret_is_sought(&https->secret, https->ctx)) {
+        hm_shared_secret_is_being_fetched(&https->secret, https->ctx)) {
         hm_https_refuse(https, request->token, HM_BUSY, "nginx is still starting: try again");
         return;
     }

@@ -101,8 +101,8 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
     } else if (note->kind == HM_CHANGE_VHOST) {
         /* A new site may need a certificate. The random delay keeps the nginx nodes from all
          * claiming the order together. */
-        hm_ms soon = hm_module_now(ctx) + randombytes_uniform(ORDER_MS);
-        advance_tick(ctx, hm_max(soon, only->last_tick_at + ORDER_MS));
+        hm_ms due_at = hm_module_now(ctx) + randombytes_uniform(ORDER_MS);
+        advance_tick(ctx, hm_max(due_at, only->last_tick_at + ORDER_MS));
     }
 }
 

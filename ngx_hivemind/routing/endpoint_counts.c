@@ -136,8 +136,8 @@ static void add_metrics(struct hm_metrics *metrics, const struct hm_endpoint_cou
 /* Sums an endpoint's counters. Racing workers may have claimed several slots for one endpoint;
  * the sum is reported for the first. Returns false for other slots, and for a slot that is being
  * changed. */
-static bool sum_up(const struct hm_endpoint_counts *counts, size_t at,
-                   struct hm_endpoint_count *sum)
+static bool sum_endpoint_counters(const struct hm_endpoint_counts *counts, size_t at,
+                                  struct hm_endpoint_count *sum)
 {
     uint64_t key = load_number(&counts->slots[at].key);
     *sum = counts->slots[at];
@@ -167,7 +167,7 @@ void hm_endpoint_counts_report(const struct hm_endpoint_counts *counts, struct h
 {
     for (size_t i = 0; i < HM_ENDPOINT_SLOTS; i++) {
         struct hm_endpoint_count sum;
-        if (sum_up(counts, i, &sum)) {
+        if (sum_endpoint_counters(counts, i, &sum)) {
             add_metrics(metrics, &sum, sum.service.text, HM_ADDR_TEXT(&sum.addr));
         }
     }

@@ -68,7 +68,7 @@ static bool is_tried(const struct choice *choice, const struct hm_addr *addr)
 }
 
 /* Returns true if the endpoint is not eligible for this request. */
-static bool is_out(const struct choice *choice, const struct hm_table_endpoint *endpoint)
+static bool is_ineligible(const struct choice *choice, const struct hm_table_endpoint *endpoint)
 {
     return !hm_endpoint_serves(endpoint, choice->site) || is_tried(choice, &endpoint->addr) ||
            is_dead(choice, &endpoint->addr);
@@ -142,7 +142,7 @@ static bool choose_by_draws(struct choice *choice)
             return true;
         }
         if (number == first || !hm_route_endpoint(&choice->service, number, &picked) ||
-            is_out(choice, &picked)) {
+            is_ineligible(choice, &picked)) {
             continue;
         }
         if (first < count) {
@@ -169,7 +169,7 @@ static bool choose_by_score(struct choice *choice, enum hm_table_state state)
         struct hm_score *one = &scores[found];
         uint32_t number = count > HM_SCORES_MAX ? pick_instance(choice, state) : i;
         if (hm_route_endpoint(&choice->service, first + number, &one->endpoint) &&
-            !is_out(choice, &one->endpoint)) {
+            !is_ineligible(choice, &one->endpoint)) {
             one->busy = *busy_at(choice->balance, &one->endpoint.addr);
             found++;
         }
@@ -194,7 +194,7 @@ static bool choose_in_turn(struct choice *choice, enum hm_table_state state)
     for (uint32_t i = 0; i < count && i < SEARCH_STEPS_MAX; i++) {
         struct hm_table_endpoint endpoint;
         if (hm_route_endpoint(&choice->service, first + (start + i) % count, &endpoint) &&
-            !is_out(choice, &endpoint)) {
+            !is_ineligible(choice, &endpoint)) {
             choice->endpoint = endpoint;
             return true;
         }
@@ -208,7 +208,7 @@ static bool choose_last_responder(struct choice *choice)
     const struct hm_addr *addr = &choice->known->answered;
     struct hm_table_endpoint endpoint;
     if (choice->tries->count == 0 || hm_addr_is_none(addr) ||
-        !hm_route_find(&choice->service, addr, &endpoint) || is_out(choice, &endpoint) ||
+        !hm_route_find(&choice->service, addr, &endpoint) || is_ineligible(choice, &endpoint) ||
         endpoint.state != HM_TABLE_PASSING) {
         return false;
     }
@@ -239,7 +239,7 @@ static bool choose_by_cookie(struct choice *choice, uint64_t cookie, bool last_r
             bool is_usable = !endpoint.failing && !endpoint.removed;
             found = (is_usable ||
                      (last_resort && (endpoint.state == HM_TABLE_SUSPECT || endpoint.unseen))) &&
-                    !is_out(choice, &endpoint);
+                    !is_ineligible(choice, &endpoint);
         }
     }
     choice->worst = ALIVE;

@@ -80,7 +80,8 @@ static size_t load_routes(struct hm_bytes bytes, struct hm_writer *writer)
     struct hm_route route;
     struct hm_route_key key;
     while (hm_route_open(&route, (struct hm_bytes){bytes.data + at, bytes.size - at}) &&
-           hm_route_is_sound(&route) && hm_route_key_set(&key, route.kind, hm_route_name(&route))) {
+           hm_route_has_valid_checksum(&route) &&
+           hm_route_key_set(&key, route.kind, hm_route_name(&route))) {
         if (route.gone) {
             hm_writer_remove(writer, &key);
         } else if (hm_writer_put(writer, (struct hm_bytes){route.data, route.size}) != HM_OK) {

@@ -105,52 +105,52 @@ void hm_draft_fini(struct hm_draft *draft)
 }
 
 /* A route that is being written: `start` is its offset in `out`. */
-struct pen {
+struct encoder {
     struct hm_buf *out;
     size_t start;
 };
 
-static uint32_t *words_at(const struct pen *pen, size_t word)
+static uint32_t *words_at(const struct encoder *encoder, size_t word)
 {
-    return (uint32_t *)(void *)(pen->out->data + pen->start) + word;
+    return (uint32_t *)(void *)(encoder->out->data + encoder->start) + word;
 }
 
-static struct pen begin_words(struct hm_buf *out, size_t words)
+static struct encoder begin_words(struct hm_buf *out, size_t words)
 {
-    struct pen pen = {out, out->size};
+    struct encoder encoder = {out, out->size};
     HM_ASSERT(out->size % WORD == 0);
     memset(hm_buf_extend(out, words * WORD), 0, words * WORD);
-    return pen;
+    return encoder;
 }
 
-static uint32_t put_text(const struct pen *pen, const void *text, size_t size)
+static uint32_t put_text(const struct encoder *encoder, const void *text, size_t size)
 {
-    uint32_t offset = (uint32_t)(pen->out->size - pen->start);
-    hm_buf_append(pen->out, text, size);
+    uint32_t offset = (uint32_t)(encoder->out->size - encoder->start);
+    hm_buf_append(encoder->out, text, size);
     return offset;
 }
 
-static void end_words(const struct pen *pen)
+static void end_words(const struct encoder *encoder)
 {
-    while ((pen->out->size - pen->start) % WORD) {
-        hm_put_u8(pen->out, 0);
+    while ((encoder->out->size - encoder->start) % WORD) {
+        hm_put_u8(encoder->out, 0);
     }
-    size_t size = pen->out->size - pen->start;
+    size_t size = encoder->out->size - encoder->start;
     HM_ASSERT(size <= UINT32_MAX);
-    *words_at(pen, ROUTE_SIZE) = (uint32_t)size;
-    *words_at(pen, ROUTE_CHECKSUM) =
-        hm_crc32c(0, (struct hm_bytes){pen->out->data + pen->start + WORD, size - WORD});
+    *words_at(encoder, ROUTE_SIZE) = (uint32_t)size;
+    *words_at(encoder, ROUTE_CHECKSUM) =
+        hm_crc32c(0, (struct hm_bytes){encoder->out->data + encoder->start + WORD, size - WORD});
 }
 
-static void put_endpoint(const struct pen *pen, size_t number,
+static void put_endpoint(const struct encoder *encoder, size_t number,
                          const struct hm_table_endpoint *endpoint, uint32_t before)
 {
     uint32_t sites = (uint32_t)endpoint->sites.size << 1 | endpoint->is_split;
-    uint32_t host = put_text(pen, endpoint->host.text, endpoint->host.size);
-    put_text(pen, &endpoint->location, endpoint->is_located ? sizeof endpoint->location : 0);
-    put_text(pen, &sites, sites ? sizeof sites : 0);
-    put_text(pen, endpoint->sites.data, endpoint->sites.size);
-    uint32_t *words = words_at(pen, ROUTE_WORDS + number * ENDPOINT_WORDS);
+    uint32_t host = put_text(encoder, endpoint->host.text, endpoint->host.size);
+    put_text(encoder, &endpoint->location, endpoint->is_located ? sizeof endpoint->location : 0);
+    put_text(encoder, &sites, sites ? sizeof sites : 0);
+    put_text(encoder, endpoint->sites.data, endpoint->sites.size);
+    uint32_t *words = words_at(encoder, ROUTE_WORDS + number * ENDPOINT_WORDS);
     memcpy(words + ENDPOINT_IP, endpoint->addr.ip, sizeof endpoint->addr.ip);
     words[ENDPOINT_PORT] = endpoint->addr.port | (uint32_t)endpoint->addr.family << 16 |
                            (uint32_t)endpoint->removed << 20 |
@@ -179,11 +179,11 @@ static int compare_endpoints(const void *a, const void *b)
 void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
                           const struct hm_draft *draft)
 {
-    struct pen pen = begin_words(out, ROUTE_WORDS + draft->count * ENDPOINT_WORDS);
-    *words_at(&pen, ROUTE_KIND) = HM_ROUTE_SERVICE | (uint32_t)name->size << 16;
-    put_text(&pen, name->text, name->size);
-    put_text(&pen, draft->rules.data, draft->rules.size);
-    put_text(&pen, "", draft->rules.size ? 1 : 0);
+    struct encoder encoder = begin_words(out, ROUTE_WORDS + draft->count * ENDPOINT_WORDS);
+    *words_at(&encoder, ROUTE_KIND) = HM_ROUTE_SERVICE | (uint32_t)name->size << 16;
+    put_text(&encoder, name->text, name->size);
+    put_text(&encoder, draft->rules.data, draft->rules.size);
+    put_text(&encoder, "", draft->rules.size ? 1 : 0);
     /* The sum of the weights must fit into 32 bits: limit each weight when there are very many
      * endpoints. */
     uint32_t heaviest = draft->count > HM_TABLE_WEIGHT_MAX ? UINT32_MAX / (uint32_t)draft->count
@@ -197,29 +197,29 @@ void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
                             !hm_bytes_equal(one->sites, draft->endpoints->sites));
     for (size_t i = 0; i < draft->count; i++) {
         struct hm_table_endpoint endpoint = *sorted[i];
-        uint32_t *sum = words_at(&pen, ROUTE_WEIGHTS + endpoint.state);
+        uint32_t *sum = words_at(&encoder, ROUTE_WEIGHTS + endpoint.state);
         uint32_t before = *sum;
         endpoint.weight = hm_min(endpoint.weight, heaviest);
         endpoint.is_split = is_split;
         *sum += endpoint.weight;
-        ++*words_at(&pen, ROUTE_COUNTS + endpoint.state);
-        put_endpoint(&pen, i, &endpoint, before);
+        ++*words_at(&encoder, ROUTE_COUNTS + endpoint.state);
+        put_endpoint(&encoder, i, &endpoint, before);
     }
     hm_free((void *)sorted);
-    end_words(&pen);
+    end_words(&encoder);
 }
 
 /* A route without endpoints. */
 static void put_texts(struct hm_buf *out, const struct hm_route_key *key, bool gone,
                       const struct hm_name *service, struct hm_bytes text)
 {
-    struct pen pen = begin_words(out, ROUTE_WORDS);
-    *words_at(&pen, ROUTE_KIND) = (uint32_t)key->kind | (uint32_t)gone << 8 |
-                                  (uint32_t)key->size << 16 | (uint32_t)service->size << 24;
-    put_text(&pen, key->name, key->size);
-    put_text(&pen, service->text, service->size);
-    put_text(&pen, text.data, text.size);
-    end_words(&pen);
+    struct encoder encoder = begin_words(out, ROUTE_WORDS);
+    *words_at(&encoder, ROUTE_KIND) = (uint32_t)key->kind | (uint32_t)gone << 8 |
+                                      (uint32_t)key->size << 16 | (uint32_t)service->size << 24;
+    put_text(&encoder, key->name, key->size);
+    put_text(&encoder, service->text, service->size);
+    put_text(&encoder, text.data, text.size);
+    end_words(&encoder);
 }
 
 void hm_route_put_vhost(struct hm_buf *out, struct hm_bytes name, const struct hm_name *service,
@@ -284,7 +284,7 @@ bool hm_route_open(struct hm_route *route, struct hm_bytes bytes)
     return true;
 }
 
-bool hm_route_is_sound(const struct hm_route *route)
+bool hm_route_has_valid_checksum(const struct hm_route *route)
 {
     return word_at(route->data, ROUTE_CHECKSUM) ==
            hm_crc32c(0, (struct hm_bytes){route->data + WORD, route->size - WORD});

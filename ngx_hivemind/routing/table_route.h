@@ -109,7 +109,7 @@ struct hm_route {
  * one. */
 HM_MUST_USE bool hm_route_open(struct hm_route *route, struct hm_bytes bytes);
 /* True if the checksum is right. */
-bool hm_route_is_sound(const struct hm_route *route);
+bool hm_route_has_valid_checksum(const struct hm_route *route);
 
 struct hm_bytes hm_route_name(const struct hm_route *route);
 /* The service of a virtual host; `since` of a certificate. */

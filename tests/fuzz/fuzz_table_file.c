@@ -79,7 +79,7 @@ static size_t check_routes(const struct hm_table *table, const struct hm_table *
     HM_ASSERT(begun);
     for (; hm_table_next(&reading, &cursor, &route); count++) {
         struct hm_table_endpoint endpoint;
-        HM_ASSERT(hm_route_is_sound(&route) && !route.gone);
+        HM_ASSERT(hm_route_has_valid_checksum(&route) && !route.gone);
         HM_ASSERT(hm_route_key_set(&key, route.kind, hm_route_name(&route)));
         HM_ASSERT(hm_table_find(&other_reading, &key, &same) && same.size == route.size &&
                   memcmp(same.data, route.data, route.size) == 0);

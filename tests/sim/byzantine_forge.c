@@ -443,7 +443,7 @@ static bool can_read(const struct attacker *attacker, const struct cluster_node 
     }
     const struct hm_id *claimed = hm_id_is_none(meant) ? &attacker->machine->id : meant;
     return HM_FIND(attacker->keys, ATTACKER_KEY_COUNT, key,
-                   hm_node_judge_receiver(sender->node, claimed, &key->id, payload) == HM_OK);
+                   hm_node_authorize_receiver(sender->node, claimed, &key->id, payload) == HM_OK);
 }
 
 static void send_response(void *context, uint64_t slot, struct hm_bytes)

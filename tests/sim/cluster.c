@@ -372,7 +372,7 @@ static bool does_open(struct cluster_node *node, size_t from, bool stream, uint6
 }
 
 /* Returns true if this node can decrypt a frame for the ID `meant`: its own ID, or no ID. */
-static bool is_meant(const struct cluster_node *node, struct hm_bytes meant)
+static bool is_intended_log(const struct cluster_node *node, struct hm_bytes meant)
 {
     struct hm_id id;
     memcpy(id.bytes, meant.data, sizeof id.bytes);
@@ -388,7 +388,7 @@ static bool shakes_hands(const struct cluster_node *node, const struct cluster_n
     /* The sender may have a new key by now. */
     *signer = hm_key_id_in((const struct hm_id *)payload.data);
     return !sender->runs ||
-           hm_node_judge_receiver(sender->node, &node->id, &node->key, payload) == HM_OK;
+           hm_node_authorize_receiver(sender->node, &node->id, &node->key, payload) == HM_OK;
 }
 
 /* Delivers a message that was deferred by a pause. `bytes` has the sender, the stream flag and the
@@ -422,7 +422,7 @@ static void receive(struct cluster *cluster, size_t to, size_t from, bool stream
         attacker_intercept(cluster->attacker, &cluster->nodes[from], stream,
                            (const struct hm_id *)meant.data, payload);
     }
-    if (!is_meant(node, meant) || !does_open(node, from, stream, header, starts, brief) ||
+    if (!is_intended_log(node, meant) || !does_open(node, from, stream, header, starts, brief) ||
         (stream && from < cluster->count &&
          !shakes_hands(node, &cluster->nodes[from], payload, &signer))) {
         return;

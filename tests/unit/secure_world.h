@@ -203,7 +203,7 @@ static inline bool gets_unrestricted_data(const struct hm_node *node, const stru
     HM_LOCAL(hm_buf, payload);
     hm_envelope_put(node, true, &payload);
     hm_message_encode(&payload, &HM_MSG(records_page));
-    return hm_node_judge_receiver(node, id, key, hm_buf_view(&payload)) == HM_OK;
+    return hm_node_authorize_receiver(node, id, key, hm_buf_view(&payload)) == HM_OK;
 }
 
 static inline void revoke_node(struct cluster *cluster, size_t number)

@@ -39,8 +39,8 @@ struct hm_catalog {
     struct hm_lost_services lost;
     struct withdrawn *withdrawn; /* ordered by expiry */
     size_t withdrawn_count;
-    hm_ms spared_until; /* end of the last grace period; see hm_catalog_spare() */
-    hm_ms next_expiry;  /* next expiry of a suspicion, grace period or withdrawn virtual host */
+    hm_ms grace_until; /* end of the last grace period; see hm_catalog_start_grace_period() */
+    hm_ms next_expiry; /* next expiry of a suspicion, grace period or withdrawn virtual host */
 };
 
 static void ignore_note(void *, const struct hm_change_note *)
@@ -73,7 +73,8 @@ static struct hm_catalog_side side_of(const struct hm_catalog_entry *entry)
  * the version is equal and the current config is missing or different. Consumers reconcile only
  * by version, so nothing else would replace a forged config that was pushed with the version of
  * a genuine config. */
-static bool is_news(const struct hm_catalog_entry *entry, const struct hm_host_state *state)
+static bool supersedes_config(const struct hm_catalog_entry *entry,
+                              const struct hm_host_state *state)
 {
     HM_LOCAL(hm_buf, present);
     if (!hm_version_is_same(&state->version, &entry->host.version)) {
@@ -95,11 +96,11 @@ static void serve_host(struct hm_catalog *catalog, struct hm_catalog_entry *entr
     if (before.config) {
         before.config = &old.config;
     }
-    hm_host_table_unfile(&catalog->entries, entry);
+    hm_host_table_unindex(&catalog->entries, entry);
     entry->held = held ? *held : (struct hm_held){0};
     catalog->held_bytes += entry->held.bytes - old.bytes;
     entry->host.config = held && !entry->ended ? &entry->held.config : NULL;
-    hm_host_table_file(&catalog->entries, entry);
+    hm_host_table_index(&catalog->entries, entry);
     struct hm_catalog_side after = side_of(entry);
     if (after.config) {
         hm_lost_services_remove(&catalog->lost, after.config);
@@ -163,10 +164,10 @@ static void update_member(struct hm_catalog *catalog, struct hm_catalog_entry *e
     bool moved = !hm_name_equal(&entry->host.name, &member->name) ||
                  !hm_addr_equal(&entry->host.addr, &member->addr);
     if (moved) {
-        hm_host_table_unfile(&catalog->entries, entry);
+        hm_host_table_unindex(&catalog->entries, entry);
         entry->host.name = member->name;
         entry->host.addr = member->addr;
-        hm_host_table_file(&catalog->entries, entry);
+        hm_host_table_index(&catalog->entries, entry);
     }
     entry->role_count = member->roles_count;
     entry->roles = hm_alloc(entry->role_count + 1, sizeof *entry->roles);
@@ -201,13 +202,13 @@ static void apply_committed(struct hm_catalog *catalog, struct hm_catalog_entry 
     bool is_found = hm_view_host(catalog->view, &entry->host.id, &arena, &state);
     entry->host.committed = state.version;
     if (!is_found) {
-        if (entry->host.config && !entry->spared_until &&
+        if (entry->host.config && !entry->grace_until &&
             hm_version_is_newer(&entry->host.version, &entry->pushed)) {
             entry->ended = false;
             hm_host_table_count(&catalog->entries, entry, &entry->host.version, false);
             serve_host(catalog, entry, NULL);
         }
-    } else if (is_news(entry, &state)) {
+    } else if (supersedes_config(entry, &state)) {
         (void)apply_config(catalog, entry, &state, entry->shared);
     }
 }
@@ -409,25 +410,25 @@ void hm_catalog_suspect(struct hm_catalog *catalog, const struct hm_id *host, hm
     }
 }
 
-void hm_catalog_spare(struct hm_catalog *catalog, hm_ms until)
+void hm_catalog_start_grace_period(struct hm_catalog *catalog, hm_ms until)
 {
     const struct hm_name control = hm_name_of("control");
     struct hm_catalog_entry *entry;
     for (size_t cursor = 0; (entry = hm_host_table_next(&catalog->entries, &cursor));) {
         /* Control nodes that the new view does not have were lost. */
-        bool spared = !has_role(entry->roles, entry->role_count, &control);
-        entry->spared_until = spared ? until : 0;
+        bool has_grace_period = !has_role(entry->roles, entry->role_count, &control);
+        entry->grace_until = has_grace_period ? until : 0;
     }
-    catalog->spared_until = until;
+    catalog->grace_until = until;
     catalog->next_expiry = 0; /* the new view may have revoked some hosts */
 }
 
 /* Ends a host's grace period. Live hosts have rejoined by now, so the host is dropped if the
  * view lacks it. */
-static void end_sparing(struct hm_catalog *catalog, struct hm_catalog_entry *entry)
+static void end_grace_period(struct hm_catalog *catalog, struct hm_catalog_entry *entry)
 {
     struct hm_id id = entry->host.id;
-    entry->spared_until = 0;
+    entry->grace_until = 0;
     if (hm_members_find(&catalog->view->members, &id)) {
         hm_catalog_refresh(catalog, &id);
     } else if (!entry->seen && !is_recorded(catalog, &id)) {
@@ -458,9 +459,9 @@ void hm_catalog_tick(struct hm_catalog *catalog, hm_ms now)
     end_withdrawn(catalog, now);
     struct hm_catalog_entry *entry;
     for (size_t cursor = 0; (entry = hm_host_table_next(&catalog->entries, &cursor));) {
-        if (entry->spared_until && (entry->spared_until <= now ||
-                                    hm_authorization_is_revoked(catalog->view, &entry->host.id))) {
-            end_sparing(catalog, entry);
+        if (entry->grace_until && (entry->grace_until <= now ||
+                                   hm_authorization_is_revoked(catalog->view, &entry->host.id))) {
+            end_grace_period(catalog, entry);
             /* The entry may have been freed, so its other timers are checked in the next tick. */
             catalog->next_expiry = now;
             continue;
@@ -468,7 +469,7 @@ void hm_catalog_tick(struct hm_catalog *catalog, hm_ms now)
         if (entry->host.suspect_until <= now) {
             set_suspicion(catalog, entry, entry->host.braked, 0);
         }
-        expire_at(catalog, entry->spared_until);
+        expire_at(catalog, entry->grace_until);
         expire_at(catalog, entry->host.suspect_until);
     }
 }
@@ -488,7 +489,7 @@ void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, 
             (struct withdrawn){hm_bytes_copy(key), now + WITHDRAWN_MS};
         expire_at(catalog, now + WITHDRAWN_MS);
     }
-    if (now < catalog->spared_until && hm_name_is(scope, HM_SCOPE_PERMITS)) {
+    if (now < catalog->grace_until && hm_name_is(scope, HM_SCOPE_PERMITS)) {
         expire_at(catalog, now);
     }
     notify_change(catalog,
@@ -516,7 +517,7 @@ static void load_view(struct hm_catalog *catalog)
         hm_catalog_refresh_lite(catalog, &name);
     }
     for (size_t cursor = 0; (entry = hm_host_table_next(&catalog->entries, &cursor));) {
-        if (!entry->seen && !entry->spared_until && !is_recorded(catalog, &entry->host.id)) {
+        if (!entry->seen && !entry->grace_until && !is_recorded(catalog, &entry->host.id)) {
             drop_host(catalog, entry);
         }
     }

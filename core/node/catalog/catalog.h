@@ -93,7 +93,7 @@ void hm_catalog_drop(struct hm_catalog *catalog, bool may_be_forged);
 /* Starts a grace period for the current hosts, before the view is replaced by a possibly older
  * view from a backup. Hosts that the new view lacks are served until `until`, so that they have
  * time to rejoin, unless an event removes them or their key is revoked. */
-void hm_catalog_spare(struct hm_catalog *catalog, hm_ms until);
+void hm_catalog_start_grace_period(struct hm_catalog *catalog, hm_ms until);
 
 /* Return the served host with this id or this name, or NULL. */
 const struct hm_catalog_host *hm_catalog_host(const struct hm_catalog *catalog,

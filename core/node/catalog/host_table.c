@@ -89,7 +89,7 @@ void hm_host_table_remove(struct hm_catalog_entries *entries, struct hm_catalog_
     free_entry(entry);
 }
 
-void hm_host_table_file(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry)
+void hm_host_table_index(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry)
 {
     const struct hm_host_config *config = entry->host.config;
     if (!config) {
@@ -101,7 +101,7 @@ void hm_host_table_file(struct hm_catalog_entries *entries, struct hm_catalog_en
     }
 }
 
-void hm_host_table_unfile(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry)
+void hm_host_table_unindex(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry)
 {
     const struct hm_host_config *config = entry->host.config;
     if (!config) {

@@ -22,7 +22,7 @@ struct hm_catalog_entry {
     bool ended;         /* a lite client that has ended; its services are not served */
     bool shared;        /* the host has pushed since it joined, and is included in reconciliation */
     bool seen;          /* during a reload: the host is in the new view */
-    hm_ms spared_until; /* served until then even if the view lacks it; 0: no grace period */
+    hm_ms grace_until;  /* served until then even if the view lacks it; 0: no grace period */
     uint64_t failed_at; /* Unix time in ms of the removal as failed; 0: not failed */
 };
 
@@ -32,8 +32,8 @@ struct hm_catalog_entries {
     size_t count;
     size_t free;             /* no slot below this index is free */
     struct hm_index by_id;   /* index of all hosts by id */
-    struct hm_index by_name; /* hosts by name; see hm_host_table_file() */
-    struct hm_offers offers; /* hosts by service; see hm_host_table_file() */
+    struct hm_index by_name; /* hosts by name; see hm_host_table_index() */
+    struct hm_offers offers; /* hosts by service; see hm_host_table_index() */
     struct hm_reconcile_bucket parts[HM_RECONCILE_BUCKETS]; /* sums over shared entries */
 };
 
@@ -56,13 +56,13 @@ struct hm_catalog_entry *hm_host_table_add(struct hm_catalog_entries *entries,
  * sums in `parts`. */
 void hm_host_table_count(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry,
                          const struct hm_version *version, bool shared);
-/* Removes and frees an entry, which must not be indexed (see hm_host_table_unfile). */
+/* Removes and frees an entry, which must not be indexed (see hm_host_table_unindex). */
 void hm_host_table_remove(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry);
 /* Add an entry to the indexes of host names and services, or remove it from them. An entry must
  * not be indexed while its name or config changes. Both functions ignore an entry without a
  * config. */
-void hm_host_table_file(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry);
-void hm_host_table_unfile(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry);
+void hm_host_table_index(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry);
+void hm_host_table_unindex(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry);
 /* Calls `each` for every instance of a service that announces the virtual host `site`; an empty
  * `site` matches all instances. See hm_catalog_instances_of(). */
 void hm_host_table_instances(const struct hm_catalog_entries *entries,

@@ -200,12 +200,12 @@ void hm_committed_hosts_read(struct hm_committed_hosts *hosts, const struct hm_r
     struct hm_catalog_side before = {entry->host.name, entry->host.addr,
                                      entry->host.config ? &old.config : NULL};
     bool all = entry->host.braked != host.braked;
-    hm_host_table_unfile(&hosts->entries, entry);
+    hm_host_table_unindex(&hosts->entries, entry);
     entry->held = held;
     entry->host = host;
     entry->host.id = id;
     entry->host.config = is_found ? &entry->held.config : NULL;
-    hm_host_table_file(&hosts->entries, entry);
+    hm_host_table_index(&hosts->entries, entry);
     if (changed) {
         struct hm_catalog_side after = {host.name, host.addr, entry->host.config};
         hm_config_changes_report(&before, &after, all, changed, context);

@@ -257,7 +257,7 @@ static bool follows_quorum(const struct hm_node *node)
 
 void hm_initial_sync_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call)
 {
-    if (follows_quorum(node) && !hm_permissions_has_rights(node, &from->id)) {
+    if (follows_quorum(node) && !hm_permissions_replicates_records(node, &from->id)) {
         struct hm_feed_position cursor =
             hm_feed_position_at(&node->feeds[HM_FEED_STATE], node->view->state_position);
         hm_io_queue_send(node, from,
@@ -317,13 +317,13 @@ static void swap_records(struct hm_node *node)
 
 /* During an initial sync, the feed continues from the position of the first page, so its events
  * are applied to the records that are being loaded. */
-enum hm_status hm_initial_sync_evolve(struct hm_node *node, const struct hm_event *event)
+enum hm_status hm_initial_sync_apply_event(struct hm_node *node, const struct hm_event *event)
 {
     bool loads = node->initial_sync->loads;
     if (loads) {
         swap_records(node);
     }
-    enum hm_status status = hm_view_evolve(&node->own_view, event);
+    enum hm_status status = hm_view_apply_event(&node->own_view, event);
     if (loads) {
         swap_records(node);
     }
@@ -492,7 +492,7 @@ void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sende
     }
     /* After a restore, hosts that are not in the backup need time to rejoin. */
     if (node->stale && node->catalog) {
-        hm_catalog_spare(node->catalog, node->now + SPARED_MS);
+        hm_catalog_start_grace_period(node->catalog, node->now + SPARED_MS);
         bootstrap->keeps_until = node->now + DROP_RECOVERED_MS;
     }
     handle_last_page(node);

@@ -21,9 +21,9 @@ bool hm_initial_sync_is_proved(const struct hm_node *node);
 /* Starts an initial sync. `behind` means that this node lags too far to follow the feed from its
  * position. */
 void hm_initial_sync_start(struct hm_node *node, bool behind);
-/* Applies an event to this node's view, like hm_view_evolve(). */
-HM_MUST_USE enum hm_status hm_initial_sync_evolve(struct hm_node *node,
-                                                  const struct hm_event *event);
+/* Applies an event to this node's view, like hm_view_apply_event(). */
+HM_MUST_USE enum hm_status hm_initial_sync_apply_event(struct hm_node *node,
+                                                       const struct hm_event *event);
 /* Reloads the catalog after all members or records were replaced. Pushed configs are retained. */
 void hm_initial_sync_reload_catalog(struct hm_node *node);
 /* Postpones the retry of a page request, because part of the page may have arrived from this

@@ -31,9 +31,9 @@ void hm_lite_hosts_refresh_candidates(struct hm_node *node)
  * recovers that this node no longer monitors. */
 static void refresh_suspects(struct hm_node *node)
 {
-    struct hm_id unwell[4 * HM_RINGS_MAX];
-    size_t count = hm_swim_unwell(&node->swim, unwell, HM_COUNT(unwell));
-    hm_lite_leases_set_suspects(&node->lite_leases, unwell, count);
+    struct hm_id unhealthy[4 * HM_RINGS_MAX];
+    size_t count = hm_swim_list_unhealthy(&node->swim, unhealthy, HM_COUNT(unhealthy));
+    hm_lite_leases_set_suspects(&node->lite_leases, unhealthy, count);
 }
 
 void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *request)
@@ -157,7 +157,7 @@ static void log_expired(struct hm_node *node, const struct hm_id *id)
                     host ? host->name.text : "?", HM_ID_TEXT(id));
 }
 
-static void carry_out(struct hm_node *node, struct hm_bytes bytes)
+static void dispatch_encoded_message(struct hm_node *node, struct hm_bytes bytes)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
@@ -179,7 +179,7 @@ static void pump_leases(struct hm_node *node)
     while (hm_io_queue_send_effects(node, &node->lite_leases.outbox, &effect)) {
         struct hm_id id = effect.peer.id;
         if (effect.kind == HM_EFFECT_APPLY) {
-            carry_out(node, effect.message);
+            dispatch_encoded_message(node, effect.message);
         } else if (effect.notice == HM_LITE_LEASES_ADOPT) {
             adopt_lease(node, &id);
         } else {
@@ -192,12 +192,12 @@ void hm_lite_hosts_submitted(struct hm_node *node, const struct hm_call *call,
                              const struct hm_submitted *answer)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_message carrier;
+    struct hm_message wrapper;
     struct hm_message request;
     struct hm_reader in = {0};
-    if (hm_message_decode_only(hm_buf_view(&call->message), HM_MSG_submit, &arena, &carrier) ==
+    if (hm_message_decode_only(hm_buf_view(&call->message), HM_MSG_submit, &arena, &wrapper) ==
         HM_OK) {
-        in = hm_reader_of(carrier.submit.request);
+        in = hm_reader_of(wrapper.submit.request);
     }
     if (hm_message_decode(&in, &arena, &request) == HM_OK) {
         bool keep = request.kind == HM_MSG_request_keep;

@@ -41,7 +41,7 @@ bool hm_cluster_bootstrap_is_own_addr(const struct hm_node *node, const struct h
            (hm_addr_is_loopback(addr) && !hm_addr_is_loopback(own) && addr->port == own->port);
 }
 
-static bool is_in_sight(const struct hm_node *node, const struct hm_applicant *applicant)
+static bool is_applicant_reachable(const struct hm_node *node, const struct hm_applicant *applicant)
 {
     return node->now < applicant->last_seen_at + SIGHT_MS;
 }
@@ -53,7 +53,7 @@ const struct hm_applicant *hm_cluster_bootstrap_applicant(const struct hm_node *
     const struct hm_applicant *applicant =
         HM_FIND(cluster_bootstrap->applicants, cluster_bootstrap->applicant_count, one,
                 hm_id_equal(&one->peer.id, id));
-    return applicant && is_in_sight(node, applicant) ? applicant : NULL;
+    return applicant && is_applicant_reachable(node, applicant) ? applicant : NULL;
 }
 
 static bool has_promised(const struct hm_node *node, const struct hm_applicant *applicant)
@@ -64,22 +64,22 @@ static bool has_promised(const struct hm_node *node, const struct hm_applicant *
 
 /* Updates the seats when the addresses under `join` change, because the names are resolved
  * repeatedly. Retains the state of each address that is still listed. */
-static void renew_seats(struct hm_node *node)
+static void update_join_slots(struct hm_node *node)
 {
     struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
-    struct hm_seat old[HM_NODE_JOIN_MAX];
-    memcpy(old, cluster_bootstrap->seats, sizeof old);
+    struct hm_join_slot old[HM_NODE_JOIN_MAX];
+    memcpy(old, cluster_bootstrap->join_slots, sizeof old);
     for (size_t i = 0; i < HM_NODE_JOIN_MAX; i++) {
-        struct hm_seat *seat = &cluster_bootstrap->seats[i];
+        struct hm_join_slot *join_slot = &cluster_bootstrap->join_slots[i];
         struct hm_addr addr =
             i < node->config.join_count ? node->config.join[i] : (struct hm_addr){0};
-        if (hm_addr_equal(&seat->addr, &addr)) {
+        if (hm_addr_equal(&join_slot->addr, &addr)) {
             continue;
         }
-        *seat = (struct hm_seat){.addr = addr, .call = ++cluster_bootstrap->last_call};
+        *join_slot = (struct hm_join_slot){.addr = addr, .call = ++cluster_bootstrap->last_call};
         for (size_t j = 0; j < HM_NODE_JOIN_MAX && !hm_addr_is_none(&addr); j++) {
             if (hm_addr_equal(&old[j].addr, &addr)) {
-                *seat = old[j];
+                *join_slot = old[j];
             }
         }
     }
@@ -92,12 +92,12 @@ static size_t count_silent(const struct hm_node *node, size_t first)
     size_t all[2] = {0, 0};
     size_t silent[2] = {0, 0};
     for (size_t i = first; i < node->config.join_count; i++) {
-        const struct hm_seat *seat = &node->cluster_bootstrap->seats[i];
+        const struct hm_join_slot *join_slot = &node->cluster_bootstrap->join_slots[i];
         if (node->config.join_entry[i] == node->config.join_entry[first]) {
-            size_t family = seat->addr.family == 6;
+            size_t family = join_slot->addr.family == 6;
             all[family]++;
-            silent[family] +=
-                hm_id_is_none(&seat->id) && !hm_cluster_bootstrap_is_own_addr(node, &seat->addr);
+            silent[family] += hm_id_is_none(&join_slot->id) &&
+                              !hm_cluster_bootstrap_is_own_addr(node, &join_slot->addr);
         }
     }
     if (all[0] && all[1]) {
@@ -106,23 +106,23 @@ static size_t count_silent(const struct hm_node *node, size_t first)
     return silent[0] + silent[1];
 }
 
-static bool is_first_of_entry(const struct hm_node *node, size_t seat)
+static bool is_first_of_entry(const struct hm_node *node, size_t join_slot)
 {
     size_t i = 0;
-    while (node->config.join_entry[i] != node->config.join_entry[seat]) {
+    while (node->config.join_entry[i] != node->config.join_entry[join_slot]) {
         i++;
     }
-    return i == seat;
+    return i == join_slot;
 }
 
-static bool is_first_of_node(const struct hm_node *node, size_t seat)
+static bool is_first_of_node(const struct hm_node *node, size_t join_slot)
 {
-    const struct hm_seat *seats = node->cluster_bootstrap->seats;
+    const struct hm_join_slot *join_slots = node->cluster_bootstrap->join_slots;
     size_t i = 0;
-    while (!hm_id_equal(&seats[i].id, &seats[seat].id)) {
+    while (!hm_id_equal(&join_slots[i].id, &join_slots[join_slot].id)) {
         i++;
     }
-    return i == seat;
+    return i == join_slot;
 }
 
 struct hm_electorate hm_cluster_bootstrap_electorate(const struct hm_node *node)
@@ -134,10 +134,11 @@ struct hm_electorate hm_cluster_bootstrap_electorate(const struct hm_node *node)
         .promised = hm_id_equal(&cluster_bootstrap->promise.node, &node->id),
     };
     for (size_t i = 0; i < node->config.join_count; i++) {
-        const struct hm_seat *seat = &cluster_bootstrap->seats[i];
+        const struct hm_join_slot *join_slot = &cluster_bootstrap->join_slots[i];
         all.total += is_first_of_entry(node, i) ? count_silent(node, i) : 0;
-        if (!hm_id_is_none(&seat->id) && seat->control && is_first_of_node(node, i)) {
-            const struct hm_applicant *applicant = hm_cluster_bootstrap_applicant(node, &seat->id);
+        if (!hm_id_is_none(&join_slot->id) && join_slot->control && is_first_of_node(node, i)) {
+            const struct hm_applicant *applicant =
+                hm_cluster_bootstrap_applicant(node, &join_slot->id);
             all.total++;
             all.reachable += applicant != NULL;
             all.promised += applicant && has_promised(node, applicant);
@@ -153,7 +154,7 @@ static bool is_majority(size_t count, const struct hm_electorate *all)
 
 /* ---- the promise ---- */
 
-static void keep_promise(struct hm_node *node)
+static void persist_promise(struct hm_node *node)
 {
     const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     HM_LOCAL(hm_buf, bytes);
@@ -165,7 +166,7 @@ static void keep_promise(struct hm_node *node)
 
 /* A corrupt file is treated as a promise to an unknown node, because it may have contained a
  * promise. `hivemind control bootstrap` overrides that promise. */
-void hm_cluster_bootstrap_recall_promise(struct hm_node *node, struct hm_bytes content)
+void hm_cluster_bootstrap_load_promise(struct hm_node *node, struct hm_bytes content)
 {
     struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     HM_LOCAL(hm_arena, arena);
@@ -193,7 +194,7 @@ static void end_promise(struct hm_node *node)
 /* Returns true if this node is a candidate. Its configuration must allow bootstrapping, and a
  * majority must be reachable, so that few promises are wasted. The node first waits for a while,
  * in case a cluster already exists. */
-static bool does_stand(const struct hm_node *node, const struct hm_electorate *all)
+static bool is_bootstrap_candidate(const struct hm_node *node, const struct hm_electorate *all)
 {
     const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     const struct hm_id *promised = &cluster_bootstrap->promise.node;
@@ -228,7 +229,7 @@ static void make_promise(struct hm_node *node, bool stands)
                                    node->config.addr};
     }
     HM_EACH(cluster_bootstrap->applicants, cluster_bootstrap->applicant_count, one) {
-        if (one->stands && is_in_sight(node, one) &&
+        if (one->stands && is_applicant_reachable(node, one) &&
             (hm_id_is_none(&best.node) || hm_id_compare(&one->peer.id, &best.node) < 0)) {
             best = (struct hm_promise){one->peer.id, one->round, one->name, one->peer.addr};
         }
@@ -237,7 +238,7 @@ static void make_promise(struct hm_node *node, bool stands)
         cluster_bootstrap->round += own;
         cluster_bootstrap->promise = best;
         cluster_bootstrap->announce_at = node->now;
-        keep_promise(node);
+        persist_promise(node);
     }
 }
 
@@ -253,7 +254,7 @@ static void send_candidacy(struct hm_node *node, const struct hm_peer *to, uint6
     if (node->is_control) {
         message.candidacy.control = true;
         message.candidacy.bootstrap = node->config.bootstrap;
-        message.candidacy.stands = cluster_bootstrap->stood;
+        message.candidacy.stands = cluster_bootstrap->has_announced_candidacy;
         message.candidacy.round = cluster_bootstrap->round;
         message.candidacy.promise = cluster_bootstrap->promise;
         message.candidacy.certificate = hm_trust_certify(node, 0, certificate);
@@ -265,9 +266,11 @@ static void broadcast_candidacy(struct hm_node *node)
 {
     struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     cluster_bootstrap->announce_at = node->now + ANNOUNCE_INTERVAL_MS;
-    HM_EACH(cluster_bootstrap->seats, node->config.join_count, seat) {
-        if (!hm_addr_is_none(&seat->addr) && !hm_cluster_bootstrap_is_own_addr(node, &seat->addr)) {
-            send_candidacy(node, &(struct hm_peer){.addr = seat->addr}, seat->call, false);
+    HM_EACH(cluster_bootstrap->join_slots, node->config.join_count, join_slot) {
+        if (!hm_addr_is_none(&join_slot->addr) &&
+            !hm_cluster_bootstrap_is_own_addr(node, &join_slot->addr)) {
+            send_candidacy(node, &(struct hm_peer){.addr = join_slot->addr}, join_slot->call,
+                           false);
         }
     }
 }
@@ -291,16 +294,17 @@ static struct hm_applicant *slot_for(struct hm_cluster_bootstrap *cluster_bootst
 
 /* A node proves its address by echoing the call id, which was sent only to that address. A node
  * with a control certificate needs no such proof. */
-static void bind_seat(struct hm_node *node, const struct hm_peer *who, uint64_t call, bool control,
-                      bool is_certified)
+static void bind_join_slot(struct hm_node *node, const struct hm_peer *who, uint64_t call,
+                           bool control, bool is_certified)
 {
     struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
-    HM_EACH(cluster_bootstrap->seats, node->config.join_count, seat) {
-        bool echoes_call = call && seat->call == call;
-        bool has_address = !hm_addr_is_none(&who->addr) && hm_addr_equal(&seat->addr, &who->addr);
+    HM_EACH(cluster_bootstrap->join_slots, node->config.join_count, join_slot) {
+        bool echoes_call = call && join_slot->call == call;
+        bool has_address =
+            !hm_addr_is_none(&who->addr) && hm_addr_equal(&join_slot->addr, &who->addr);
         if (echoes_call || (is_certified && has_address)) {
-            seat->id = who->id;
-            seat->control = control;
+            join_slot->id = who->id;
+            join_slot->control = control;
         }
     }
 }
@@ -317,9 +321,9 @@ void hm_cluster_bootstrap_on_message(struct hm_node *node, const struct hm_sende
     bool is_certified =
         node->is_control && hm_trust_is_certified(node, sender, 0, reported->certificate);
     if (node->is_control) {
-        renew_seats(node);
-        bind_seat(node, &sender->peer, reported->answer ? reported->call : 0, reported->control,
-                  is_certified);
+        update_join_slots(node);
+        bind_join_slot(node, &sender->peer, reported->answer ? reported->call : 0,
+                       reported->control, is_certified);
     }
     if (node->is_control && reported->control) {
         *slot_for(cluster_bootstrap, &sender->peer.id) =
@@ -378,17 +382,17 @@ void hm_cluster_bootstrap_tick(struct hm_node *node)
     if (!hm_cluster_bootstrap_is_undone(node) || !hm_data_files_are_durable(node)) {
         return;
     }
-    renew_seats(node);
+    update_join_slots(node);
     end_promise(node);
     struct hm_electorate all = hm_cluster_bootstrap_electorate(node);
-    bool stands = does_stand(node, &all);
+    bool stands = is_bootstrap_candidate(node, &all);
     if (stands && (all.total == 1 || is_majority(all.promised, &all))) {
         hm_cluster_bootstrap_create(node);
         return;
     }
     make_promise(node, stands);
-    if (stands != cluster_bootstrap->stood) {
-        cluster_bootstrap->stood = stands;
+    if (stands != cluster_bootstrap->has_announced_candidacy) {
+        cluster_bootstrap->has_announced_candidacy = stands;
         cluster_bootstrap->announce_at = node->now;
     }
     if (node->now >= cluster_bootstrap->announce_at && hm_data_files_are_durable(node)) {

@@ -19,7 +19,7 @@ struct hm_electorate {
 };
 
 /* Loads the file `promise` at startup. */
-void hm_cluster_bootstrap_recall_promise(struct hm_node *node, struct hm_bytes content);
+void hm_cluster_bootstrap_load_promise(struct hm_node *node, struct hm_bytes content);
 /* Starts looking for other control nodes. Called when the started node begins to join. */
 void hm_cluster_bootstrap_begin(struct hm_node *node);
 /* Advances the protocol: requests promises, makes a promise, or bootstraps the cluster. Does

@@ -6,7 +6,7 @@
 #define HM_NODE_APPLICANTS_MAX 64u
 
 /* An address under `join`, and the node that responds there. */
-struct hm_seat {
+struct hm_join_slot {
     struct hm_addr addr;
     uint64_t call;   /* call id of the messages to this address, and of their responses */
     struct hm_id id; /* id of the node at this address; zero: no response yet */
@@ -31,13 +31,13 @@ struct hm_cluster_bootstrap {
     hm_ms began_at;   /* when this node started looking for other nodes */
     /* When this node next sends its candidacy and its promise to the other nodes. */
     hm_ms announce_at;
-    bool stood;              /* this node has announced that it is a candidate */
-    size_t logged_reachable; /* number of reachable control nodes in the last logged status */
+    bool has_announced_candidacy; /* this node has announced that it is a candidate */
+    size_t logged_reachable;      /* number of reachable control nodes in the last logged status */
     /* Address of a member of an existing cluster; none: no cluster was detected. */
     struct hm_addr existing_member;
     uint64_t round; /* this node's bootstrap round; stored with `promise` in the file `promise` */
     struct hm_promise promise;
-    struct hm_seat seats[HM_NODE_JOIN_MAX];
+    struct hm_join_slot join_slots[HM_NODE_JOIN_MAX];
     uint64_t last_call;
     uint32_t feature; /* feature level of a joining node with an older release; 0: none */
     hm_ms feature_at; /* when to submit this node's supported level; 0: not pending */

@@ -9,18 +9,18 @@
 #include <stdio.h>
 
 /* Returns true if the machine at this `join` address has responded, or is this node itself. */
-static bool is_answered(const struct hm_node *node, size_t seat)
+static bool is_answered(const struct hm_node *node, size_t join_slot)
 {
     const struct hm_node_config *config = &node->config;
     for (size_t i = 0; i < config->join_count; i++) {
-        const struct hm_seat *one = &node->cluster_bootstrap->seats[i];
-        if (config->join_entry[i] == config->join_entry[seat] && one->addr.family != 0 &&
-            one->addr.family != node->cluster_bootstrap->seats[seat].addr.family &&
+        const struct hm_join_slot *one = &node->cluster_bootstrap->join_slots[i];
+        if (config->join_entry[i] == config->join_entry[join_slot] && one->addr.family != 0 &&
+            one->addr.family != node->cluster_bootstrap->join_slots[join_slot].addr.family &&
             hm_cluster_bootstrap_applicant(node, &one->id)) {
             return true; /* the machine responded at its address of the other IP family */
         }
     }
-    const struct hm_seat *own = &node->cluster_bootstrap->seats[seat];
+    const struct hm_join_slot *own = &node->cluster_bootstrap->join_slots[join_slot];
     return hm_cluster_bootstrap_is_own_addr(node, &own->addr) ||
            hm_cluster_bootstrap_applicant(node, &own->id) ||
            (!hm_id_is_none(&own->id) && !own->control);
@@ -31,7 +31,7 @@ static void add_missing(struct hm_buf *line, const struct hm_node *node)
     const char *between = "; missing: ";
     size_t nameless = node->config.join_missing;
     for (size_t i = 0; i < node->config.join_count; i++) {
-        const struct hm_addr *addr = &node->cluster_bootstrap->seats[i].addr;
+        const struct hm_addr *addr = &node->cluster_bootstrap->join_slots[i].addr;
         if (hm_addr_is_none(addr)) {
             nameless++;
         } else if (!is_answered(node, i)) {

@@ -61,9 +61,9 @@ enum hm_status hm_event_log_open(struct hm_node *node, const struct hm_disk_file
     }
     control->raft = hm_participant_raft(control->log);
     *hm_named_logs_event_log(node) =
-        (struct hm_named){.name = hm_name_of(HM_EVENT_LOG),
-                          .participant = control->log,
-                          .upkeep = {.raft = control->raft, .log = HM_EVENT_LOG}};
+        (struct hm_named_log){.name = hm_name_of(HM_EVENT_LOG),
+                              .participant = control->log,
+                              .maintenance = {.raft = control->raft, .log = HM_EVENT_LOG}};
     hm_named_logs_adopt(node);
     return status;
 }
@@ -257,7 +257,7 @@ static void on_named_effect(struct hm_node *node, const struct hm_log_effect *ef
     if (effect->kind == HM_LOG_NOTICE && effect->notice == HM_RAFT_FORGOTTEN) {
         hm_stale_data_directory_note_rollback(node, "reported by the leader of a named log");
     }
-    const struct hm_named *named =
+    const struct hm_named_log *named =
         effect->kind == HM_LOG_NOTICE ? hm_named_logs_at(node, effect->log) : NULL;
     if (named && effect->notice == HM_RAFT_CONTRADICTED &&
         hm_peers_is_control(node, &effect->peer.id)) {
@@ -296,7 +296,7 @@ static void pump_logs(struct hm_node *node)
 {
     struct hm_log_effect effect;
     hm_recovery_report_generation(node);
-    while (hm_generation_heeds_log(node) &&
+    while (hm_generation_participates_in_log(node) &&
            hm_logs_output(node->control.logs, node->now, &effect)) {
         if (effect.kind == HM_LOG_ANSWER && hm_backup_index_answered(node, &effect)) {
             continue;
@@ -312,7 +312,7 @@ static void pump_logs(struct hm_node *node)
             const struct hm_member *member =
                 effect.log != 0 ? hm_members_find(&node->view->members, &effect.peer.id) : NULL;
             effect.peer.addr = member ? member->addr : effect.peer.addr;
-            struct hm_peer to = hm_moved_voters_whereabouts(node, &effect.peer);
+            struct hm_peer to = hm_moved_voters_locate(node, &effect.peer);
             hm_io_queue_send_bytes(node, &to, effect.message);
             break;
         }
@@ -348,7 +348,7 @@ static void pump_logs(struct hm_node *node)
  * node. An empty log would otherwise adopt the first generation that contacts it. Messages of
  * the event log itself do reach a node that has a log, because recovery.c must decide which
  * generation prevails. */
-static bool is_of_strange_generation(const struct hm_node *node, const struct hm_message *message)
+static bool is_from_other_generation(const struct hm_node *node, const struct hm_message *message)
 {
     uint64_t theirs = hm_raft_generation_of(message);
     /* All Raft messages begin with the log number. */
@@ -382,7 +382,7 @@ static bool is_from_participant(struct hm_node *node, const struct hm_peer *from
  * Never for the message `forgotten`, which affects all logs of this node. */
 static bool accepts_from_voters(const struct hm_node *node, const struct hm_message *message)
 {
-    const struct hm_named *named = hm_named_logs_at(node, message->append.log);
+    const struct hm_named_log *named = hm_named_logs_at(node, message->append.log);
     return !named || (message->kind != HM_MSG_forgotten && !hm_named_logs_is_excluded(node, named));
 }
 
@@ -402,8 +402,8 @@ bool hm_event_log_accepts_sender(struct hm_node *node, const struct hm_id *id,
 static bool check_sender(struct hm_node *node, const struct hm_sender *sender,
                          const struct hm_message *message)
 {
-    return !hm_recovery_meets_other_leader(node, sender, message) &&
-           !is_of_strange_generation(node, message) &&
+    return !hm_recovery_detects_other_leader(node, sender, message) &&
+           !is_from_other_generation(node, message) &&
            is_from_participant(node, &sender->peer, message);
 }
 
@@ -472,7 +472,7 @@ static void notice_removal(struct hm_node *node)
 
 /* Stops the node and returns true if the cluster's feature level is higher than this release
  * supports. The node would otherwise apply entries differently from the other nodes. */
-static bool is_outgrown(struct hm_node *node)
+static bool stop_if_level_unsupported(struct hm_node *node)
 {
     uint32_t level = hm_state_feature(node->control.state);
     if (level <= node->config.feature) {
@@ -493,12 +493,12 @@ static bool is_outgrown(struct hm_node *node)
 /* Writes the commit indexes to disk, at most once per second. A control node that restarts
  * without a quorum can then serve the committed state, and does not let a rolled-back leader
  * overwrite it. */
-static void keep_commit(struct hm_node *node)
+static void persist_commit_indexes(struct hm_node *node)
 {
     struct hm_event_log *event_log = node->event_log;
     uint64_t commit = hm_raft_commit(node->control.raft) +
                       HM_SUM(hm_named_logs_all(node), hm_named_logs_count(node), named,
-                             hm_raft_commit((*named)->upkeep.raft));
+                             hm_raft_commit((*named)->maintenance.raft));
     if (event_log->commit_at == 0 && commit != event_log->commit) {
         event_log->commit_at = node->now + COMMIT_SAVE_MS;
     } else if (event_log->commit_at != 0 && node->now >= event_log->commit_at) {
@@ -512,17 +512,18 @@ static void tick_control(struct hm_node *node)
 {
     const struct hm_control *control = &node->control;
     hm_moved_voters_forget(node);
-    if (control->raft && !is_outgrown(node) && hm_generation_heeds_log(node)) {
+    if (control->raft && !stop_if_level_unsupported(node) &&
+        hm_generation_participates_in_log(node)) {
         hm_named_logs_defer(node);
         hm_logs_tick(control->logs, node->now);
-        keep_commit(node);
+        persist_commit_indexes(node);
         notice_removal(node);
     }
 }
 
 static hm_ms control_deadline(const struct hm_node *node)
 {
-    if (!hm_generation_heeds_log(node)) {
+    if (!hm_generation_participates_in_log(node)) {
         return HM_NEVER;
     }
     hm_ms silent_at = node->phase == HM_PHASE_MEMBER ? node->event_log->silent_at : HM_NEVER;

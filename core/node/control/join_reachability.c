@@ -12,7 +12,7 @@
 #define HALF_MS    1000u /* timeout for UDP after TCP has worked */
 #define WITNESS_MS 2000u /* timeout for the observers' probes of the joiner */
 
-static bool is_well(void *context, const struct hm_id *id)
+static bool is_healthy(void *context, const struct hm_id *id)
 {
     const struct hm_node *node = context;
     return hm_swim_state(&node->swim, id) <= HM_SWIM_STATE_ALIVE;
@@ -26,7 +26,7 @@ static void request_witness_probes(struct hm_node *node, const struct hm_peer *j
     uint32_t numbers[HM_RINGS_MAX];
     const struct hm_members *members = &node->view->members;
     size_t count =
-        hm_rings_observers(&members->rings, &joiner->id, is_well, node, numbers, HM_RINGS_MAX);
+        hm_rings_observers(&members->rings, &joiner->id, is_healthy, node, numbers, HM_RINGS_MAX);
     reach->witnesses = reach->reached_by = 0;
     for (size_t i = 0; i < count; i++) {
         const struct hm_member *member = hm_members_at(members, numbers[i]);

@@ -7,7 +7,7 @@
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
 
-static bool is_in(const struct hm_joined *digest, const struct hm_id *id)
+static bool is_in_digest(const struct hm_joined *digest, const struct hm_id *id)
 {
     return HM_FIND(digest->members, digest->members_count, member, hm_id_equal(&member->id, id)) !=
            NULL;
@@ -46,7 +46,7 @@ static void fill_digest(const struct hm_node *node, const struct hm_join *join,
     }
     for (size_t i = 0; i < count; i++) {
         const struct hm_member *member = hm_members_at(members, numbers[i]);
-        if (!is_in(digest, &member->id)) {
+        if (!is_in_digest(digest, &member->id)) {
             digest->members[digest->members_count++] = *member;
         }
     }
@@ -55,7 +55,7 @@ static void fill_digest(const struct hm_node *node, const struct hm_join *join,
         struct hm_members_walk walk = {0};
         const struct hm_member *member;
         while ((member = hm_members_next(members, join->wanted[i].name.text, &walk))) {
-            if (!has_one_of(member, join->wanted, i) && !is_in(&slice, &member->id)) {
+            if (!has_one_of(member, join->wanted, i) && !is_in_digest(&slice, &member->id)) {
                 digest->members[digest->members_count++] = *member;
             }
         }

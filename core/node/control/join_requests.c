@@ -47,7 +47,7 @@ struct hm_join_requests {
     size_t count;
     uint64_t batch; /* number of the last batch */
     hm_ms flush_at; /* when to propose the next batch; HM_NEVER: no join is waiting */
-    struct hm_join_batch crowd;
+    struct hm_join_batch join_batch;
     hm_ms reach_at;           /* when to retry the joiners that were not reached yet */
     struct hm_peer requester; /* the leader that last asked this node to probe a joiner */
     /* This node's old address, while this node is the only voter and checks whether it is a
@@ -87,7 +87,7 @@ static void send_on(struct hm_node *node, const struct hm_peer *to, const struct
 
 /* Forwards a join to a control node, for at most three hops. The leader responds directly to the
  * joiner. */
-static void pass_on(struct hm_node *node, const struct hm_join *join)
+static void forward_to_control_node(struct hm_node *node, const struct hm_join *join)
 {
     struct hm_peer control;
     if (join->hops >= HOPS_MAX || is_without_leader(node) ||
@@ -103,7 +103,7 @@ static void pass_on(struct hm_node *node, const struct hm_join *join)
                     "cannot reach a control node, which is required to admit nodes: start a "
                     "control node, or, if all are lost, see `hivemind help recovery`");
     }
-    control = hm_moved_voters_whereabouts(node, &control);
+    control = hm_moved_voters_locate(node, &control);
     send_on(node, &control, join);
 }
 
@@ -162,7 +162,7 @@ static void plan_flush(struct hm_node *node)
 {
     struct hm_join_requests *joins = node->join_requests;
     if (joins->flush_at == HM_NEVER) {
-        joins->flush_at = node->now + hm_join_batch_wait(&joins->crowd, node->now);
+        joins->flush_at = node->now + hm_join_batch_wait(&joins->join_batch, node->now);
     }
 }
 
@@ -364,8 +364,8 @@ static void note_refused(struct hm_node *node, const struct hm_addr *addr, const
 
 /* ---- proposing joins ---- */
 
-static void let_wait(struct hm_node *node, const struct hm_sender *sender,
-                     const struct hm_join *join)
+static void defer_join(struct hm_node *node, const struct hm_sender *sender,
+                       const struct hm_join *join)
 {
     struct hm_join_requests *joins = node->join_requests;
     struct hm_waiting_join *waiting =
@@ -460,7 +460,7 @@ static bool propose_batch(struct hm_node *node)
     }
     HM_LOCAL(hm_buf, body);
     struct hm_pending pending = {.call = batch, .is_join = true};
-    hm_join_batch_add(&joins->crowd, node->now, list->joiners_count);
+    hm_join_batch_add(&joins->join_batch, node->now, list->joiners_count);
     hm_message_encode(&body, &request);
     if (list->joiners_count == 0 ||
         hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending) != HM_OK) {
@@ -617,8 +617,9 @@ static void request_direct_join(struct hm_node *node, const struct hm_join *join
 /* On the leader, authorizes a join by the joiner's key. The join must come directly from the
  * joiner. `is_answered` means that the joiner is already a member with its allowed roles, and is
  * waiting for more roles. */
-static void judge_key(struct hm_node *node, const struct hm_sender *sender,
-                      const struct hm_id *from, const struct hm_join *join, bool is_answered)
+static void authorize_join_by_key(struct hm_node *node, const struct hm_sender *sender,
+                                  const struct hm_id *from, const struct hm_join *join,
+                                  bool is_answered)
 {
     HM_LOCAL(hm_buf, why);
     enum hm_status status;
@@ -633,7 +634,7 @@ static void judge_key(struct hm_node *node, const struct hm_sender *sender,
         }
         hm_join_reply_send(node, join, status, hm_buf_text(&why));
     } else if (!is_answered) {
-        let_wait(node, sender, join);
+        defer_join(node, sender, join);
     }
 }
 
@@ -655,9 +656,9 @@ static void answer_unchanged(struct hm_node *node, const struct hm_sender *sende
         hm_join_reply_send(node, join, HM_OK, "");
     }
     if (waits && hm_node_is_leader(node)) {
-        judge_key(node, sender, from, join, true);
+        authorize_join_by_key(node, sender, from, join, true);
     } else if (node->is_control ? waits && !is_without_leader(node) : !join->hops) {
-        pass_on(node, join);
+        forward_to_control_node(node, join);
     }
 }
 
@@ -717,15 +718,15 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
             answer_unchanged(node, request->sender, &request->from, &unchanged);
         }
     } else if (!hm_node_is_leader(node)) {
-        pass_on(node, join);
+        forward_to_control_node(node, join);
     } else if (hm_split_brain_yields(node)) {
         refuse_join(node, join, HM_NOT_READY, "is merging into another cluster with the same key");
     } else {
-        judge_key(node, request->sender, &request->from, join, false);
+        authorize_join_by_key(node, request->sender, &request->from, join, false);
     }
 }
 
-static void init_joins(struct hm_node *node)
+static void init_join_requests(struct hm_node *node)
 {
     node->join_requests->flush_at = HM_NEVER;
     node->join_requests->reach_at = HM_NEVER;
@@ -745,7 +746,7 @@ struct hm_former_address *hm_join_requests_former_address(struct hm_node *node)
 const struct hm_subsystem hm_subsystem_join_requests = {
     .refused = note_refused,
     .size = sizeof(struct hm_join_requests),
-    .init = init_joins,
+    .init = init_join_requests,
     .needs = HM_NEEDS_LEAD,
     .tick = tick_joins,
     .deadline = joins_deadline,

@@ -120,9 +120,9 @@ void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *r
                                   "permission denied: run the command as root or as the user of "
                                   "the daemon");
     } else if (!hm_node_is_leader(node) && is_local && hm_peers_find_leader(node, &leader)) {
-        hm_outgoing_forward_to_whom(node, request->token,
-                                    &(struct hm_whom){.wait_ms = command->timeout_ms + FORWARD_MS},
-                                    request->message);
+        hm_outgoing_forward_to_recipient(
+            node, request->token,
+            &(struct hm_recipient){.wait_ms = command->timeout_ms + FORWARD_MS}, request->message);
     } else if (node->phase == HM_PHASE_LEAVING) {
         hm_incoming_answer_status(node, request->token, HM_BUSY, "the leader is leaving");
     } else if (!hm_node_is_leader(node) || !may_decide(node)) {

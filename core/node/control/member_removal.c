@@ -164,7 +164,7 @@ static bool is_of_former_start(struct hm_node *node, const struct hm_peer *from,
  * recovery, or whose new address is not committed yet. Such members get a grace period. */
 static bool is_of_laggard(const struct hm_node *node, const struct hm_report *report)
 {
-    return report->gone && (hm_liveness_sweep_spares(node, &report->target) ||
+    return report->gone && (hm_liveness_sweep_is_in_grace_period(node, &report->target) ||
                             hm_moved_voters_is_moving(node, &report->target));
 }
 

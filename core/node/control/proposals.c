@@ -132,7 +132,7 @@ void hm_proposals_answer(struct hm_node *node, const struct hm_pending *pending,
 
 /* Forwards a request to the leader. Returns false if no leader is known, or if the hop limit is
  * reached. */
-static bool pass_on(struct hm_node *node, const struct hm_message *submit)
+static bool forward_to_leader(struct hm_node *node, const struct hm_message *submit)
 {
     struct hm_peer to;
     struct hm_message onward = *submit;
@@ -423,7 +423,7 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
         /* HM_FULL here means a full proposal queue, which is temporary. */
         status = status == HM_FULL ? HM_BUSY : status;
     }
-    if (status == HM_OK || (status == HM_NOT_LEADER && pass_on(node, request->message))) {
+    if (status == HM_OK || (status == HM_NOT_LEADER && forward_to_leader(node, request->message))) {
         return;
     }
     /* Any sender can specify another node's session and call id, and that node would trust the

@@ -62,7 +62,7 @@ bool hm_recovery_has_log(const struct hm_node *node)
 
 /* ---- fencing ---- */
 
-static void keep_fence(struct hm_node *node, uint64_t generation)
+static void persist_fence(struct hm_node *node, uint64_t generation)
 {
     HM_LOCAL(hm_buf, bytes);
     node->generation_seen = generation;
@@ -71,7 +71,7 @@ static void keep_fence(struct hm_node *node, uint64_t generation)
 }
 
 /* A corrupt file also fences the node, because the node was fenced or was about to be fenced. */
-void hm_recovery_recall_fence(struct hm_node *node, struct hm_bytes content)
+void hm_recovery_load_fence(struct hm_node *node, struct hm_bytes content)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
@@ -84,7 +84,7 @@ static void fence_node(struct hm_node *node, uint64_t generation)
     if (node->phase == HM_PHASE_FENCED) {
         return;
     }
-    keep_fence(node, generation);
+    persist_fence(node, generation);
     hm_io_queue_log(node, HM_LOG_ERROR, "fenced", "epoch=%llu met_epoch=%llu reason=\"%s\"",
                     (unsigned long long)node->view->epoch, (unsigned long long)epoch_of(generation),
                     hm_generation_fence_text());
@@ -136,8 +136,10 @@ static void note_claim(struct hm_node *node, const struct hm_sender *sender, uin
     struct hm_generation_claim claim = {.generation = generation,
                                         .by = sender->peer.addr,
                                         .until = node->now + for_ms,
-                                        .first_hand = hm_recovery_may_claim(node, sender)};
-    if (hm_recovery_claim(node) && recovery->claim.first_hand && !claim.first_hand) {
+                                        .is_from_control_node =
+                                            hm_recovery_may_claim(node, sender)};
+    if (hm_recovery_claim(node) && recovery->claim.is_from_control_node &&
+        !claim.is_from_control_node) {
         return; /* an unverified claim does not replace the claim of a trusted control node */
     }
     if (node->now >= recovery->claim_log_at) {
@@ -188,8 +190,8 @@ bool hm_recovery_stray_text(const struct hm_node *node, char *text, size_t size)
     return true;
 }
 
-bool hm_recovery_meets_other_leader(struct hm_node *node, const struct hm_sender *sender,
-                                    const struct hm_message *message)
+bool hm_recovery_detects_other_leader(struct hm_node *node, const struct hm_sender *sender,
+                                      const struct hm_message *message)
 {
     struct hm_raft *raft = node->control.raft;
     /* The current leader may be removing itself from the voters. */
@@ -218,7 +220,7 @@ void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader
         node->recovery->claim = (struct hm_generation_claim){.generation = node->generation,
                                                              .by = leader->addr,
                                                              .until = node->now + LEADER_MS,
-                                                             .first_hand = true,
+                                                             .is_from_control_node = true,
                                                              .log = *log};
     }
 }
@@ -273,7 +275,7 @@ static void notify_generation(struct hm_node *node)
     }
 }
 
-void hm_recovery_recall_former(struct hm_node *node)
+void hm_recovery_record_restored_identity(struct hm_node *node)
 {
     memcpy(node->recovery->former, node->known, sizeof node->known);
     node->recovery->former_count = node->known_count;
@@ -318,7 +320,7 @@ static enum hm_status begin_generation(struct hm_node *node, uint64_t epoch)
     enum hm_status status =
         hm_participant_recover(node->control.log, node->now, generation, &submission);
     for (size_t i = 0; status == HM_OK && i < hm_named_logs_count(node); i++) {
-        struct hm_named *named = hm_named_logs_all(node)[i];
+        struct hm_named_log *named = hm_named_logs_all(node)[i];
         enum hm_status one = hm_named_logs_recover(node, named, generation);
         if (one != HM_OK) {
             hm_io_queue_log(node, HM_LOG_ERROR, "log not recovered", "log=%s reason=\"%s\"",
@@ -327,7 +329,7 @@ static enum hm_status begin_generation(struct hm_node *node, uint64_t epoch)
     }
     if (status == HM_OK) {
         if (node->generation_seen) {
-            keep_fence(node, 0);
+            persist_fence(node, 0);
         }
         /* A node that was fenced, or was joining, becomes a member. */
         if (node->phase != HM_PHASE_MEMBER) {
@@ -487,7 +489,7 @@ void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *reques
         return;
     }
     if (!request->message->rejoin.now && claim->log.size) {
-        const struct hm_name *only = hm_named_logs_only_here(node);
+        const struct hm_name *only = hm_named_logs_find_sole_replica(node);
         hm_incoming_answer_status(
             node, request->token, HM_OK,
             "Node %s will move its control data to a quarantine directory and adopt the history of "

@@ -9,9 +9,9 @@
 struct hm_generation_claim {
     uint64_t generation; /* the claimed generation */
     struct hm_addr by;
-    hm_ms until;        /* when the claim expires; 0: there is no claim */
-    bool first_hand;    /* the claim comes from a trusted control node */
-    struct hm_name log; /* the log whose entries diverge; empty: not about divergence */
+    hm_ms until;               /* when the claim expires; 0: there is no claim */
+    bool is_from_control_node; /* the claim comes from a trusted control node */
+    struct hm_name log;        /* the log whose entries diverge; empty: not about divergence */
 };
 
 /* Returns true if this node has a non-empty event log. Only such a node can be fenced by a
@@ -21,8 +21,8 @@ bool hm_recovery_has_log(const struct hm_node *node);
  * another leader. This node's disk was then rolled back to a time before the other voters
  * joined. The message must not reach the log, which has diverged. It is recorded as a claim,
  * because this node may not know the sender. */
-bool hm_recovery_meets_other_leader(struct hm_node *node, const struct hm_sender *sender,
-                                    const struct hm_message *message);
+bool hm_recovery_detects_other_leader(struct hm_node *node, const struct hm_sender *sender,
+                                      const struct hm_message *message);
 /* Handles a node of this cluster that is in another generation. A control node without a quorum
  * was excluded from the recovery, and is fenced. A control node with a quorum keeps running, and
  * reports the claim in its status. */
@@ -43,10 +43,10 @@ void hm_recovery_note_stray(struct hm_node *node, const struct hm_peer *from, ui
  * node would reconnect that member. Returns false if there is no such member. */
 bool hm_recovery_stray_text(const struct hm_node *node, char *text, size_t size);
 /* Loads the file `fenced` at startup. */
-void hm_recovery_recall_fence(struct hm_node *node, struct hm_bytes content);
+void hm_recovery_load_fence(struct hm_node *node, struct hm_bytes content);
 /* Records that a restore wrote the identity. The addresses in the identity are then notified of
  * the new generation. */
-void hm_recovery_recall_former(struct hm_node *node);
+void hm_recovery_record_restored_identity(struct hm_node *node);
 /* Handles `hivemind control recover`. Unless the request has `now` set, only describes the
  * effect. */
 void hm_recovery_on_recover(struct hm_node *node, const struct hm_request *request);

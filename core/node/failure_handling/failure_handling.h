@@ -108,8 +108,7 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_sender *sender,
 void hm_moved_voters_forget(struct hm_node *node);
 /* Returns the control node with its recorded new address, if `control` still has the address
  * that the node has left. Otherwise returns `control` unchanged. */
-struct hm_peer hm_moved_voters_whereabouts(const struct hm_node *node,
-                                           const struct hm_peer *control);
+struct hm_peer hm_moved_voters_locate(const struct hm_node *node, const struct hm_peer *control);
 /* Returns true if this control node has recently reported an address that is not committed yet.
  * The node is then unreachable at its old address, which is not a failure. */
 bool hm_moved_voters_is_moving(const struct hm_node *node, const struct hm_id *id);
@@ -158,4 +157,4 @@ void hm_liveness_sweep_answered(struct hm_node *node, const struct hm_id *id);
 void hm_liveness_sweep_is_alive(struct hm_node *node, const struct hm_id *id);
 /* Returns true if failure reports about the member must be ignored for now, because the member
  * may be alive in the old generation. */
-bool hm_liveness_sweep_spares(const struct hm_node *node, const struct hm_id *id);
+bool hm_liveness_sweep_is_in_grace_period(const struct hm_node *node, const struct hm_id *id);

@@ -14,8 +14,8 @@
 
 struct hm_roll_entry {
     struct hm_id id;
-    hm_ms spared_until; /* failure reports are ignored until then */
-    bool follows;       /* the member has responded in this generation, or was removed */
+    hm_ms grace_until; /* failure reports are ignored until then */
+    bool follows;      /* the member has responded in this generation, or was removed */
 };
 
 /* A zeroed struct means that no sweep is in progress. */
@@ -32,18 +32,18 @@ struct hm_liveness_sweep {
 
 static struct hm_roll_entry *find_entry(const struct hm_node *node, const struct hm_id *id)
 {
-    const struct hm_liveness_sweep *roll = node->liveness_sweep;
-    uint32_t at = HM_INDEX_FIND(&roll->by_id, hm_hash_id(0, id), slot,
-                                hm_id_equal(&roll->entries[slot].id, id));
-    return at == HM_INDEX_END ? NULL : &roll->entries[at];
+    const struct hm_liveness_sweep *sweep = node->liveness_sweep;
+    uint32_t at = HM_INDEX_FIND(&sweep->by_id, hm_hash_id(0, id), slot,
+                                hm_id_equal(&sweep->entries[slot].id, id));
+    return at == HM_INDEX_END ? NULL : &sweep->entries[at];
 }
 
-static void end_roll(struct hm_node *node)
+static void end_sweep(struct hm_node *node)
 {
-    struct hm_liveness_sweep *roll = node->liveness_sweep;
-    hm_free(roll->entries);
-    hm_index_fini(&roll->by_id);
-    *roll = (struct hm_liveness_sweep){.term = roll->term};
+    struct hm_liveness_sweep *sweep = node->liveness_sweep;
+    hm_free(sweep->entries);
+    hm_index_fini(&sweep->by_id);
+    *sweep = (struct hm_liveness_sweep){.term = sweep->term};
 }
 
 static void remove_entry(struct hm_node *node, struct hm_roll_entry *entry)
@@ -51,31 +51,31 @@ static void remove_entry(struct hm_node *node, struct hm_roll_entry *entry)
     node->liveness_sweep->missing -= !entry->follows;
     entry->follows = true;
     if (node->liveness_sweep->missing == 0) {
-        end_roll(node);
+        end_sweep(node);
     }
 }
 
-static void begin_roll(struct hm_node *node)
+static void begin_sweep(struct hm_node *node)
 {
-    struct hm_liveness_sweep *roll = node->liveness_sweep;
+    struct hm_liveness_sweep *sweep = node->liveness_sweep;
     const struct hm_members *members = &node->view->members;
     /* Only the survivor of the recovery grants a grace period. A later leader repeats the sweep
      * for members that have not followed, but accepts failure reports about them. */
-    hm_ms spared_until = hm_peers_is_only_voter(node) ? node->now + SPARED_MS : 0;
-    end_roll(node);
-    roll->term = hm_raft_term(node->control.raft);
-    roll->entries = hm_alloc(members->count, sizeof *roll->entries);
+    hm_ms grace_until = hm_peers_is_only_voter(node) ? node->now + SPARED_MS : 0;
+    end_sweep(node);
+    sweep->term = hm_raft_term(node->control.raft);
+    sweep->entries = hm_alloc(members->count, sizeof *sweep->entries);
     for (size_t i = 0; i < members->count; i++) {
         const struct hm_id *id = &members->items[i]->id;
         if (!hm_id_equal(id, &node->id)) {
-            hm_index_add(&roll->by_id, hm_hash_id(0, id), (uint32_t)roll->count);
-            roll->entries[roll->count++] =
-                (struct hm_roll_entry){.id = *id, .spared_until = spared_until};
+            hm_index_add(&sweep->by_id, hm_hash_id(0, id), (uint32_t)sweep->count);
+            sweep->entries[sweep->count++] =
+                (struct hm_roll_entry){.id = *id, .grace_until = grace_until};
         }
     }
-    roll->missing = roll->count;
-    if (roll->missing == 0) {
-        end_roll(node);
+    sweep->missing = sweep->count;
+    if (sweep->missing == 0) {
+        end_sweep(node);
     }
 }
 
@@ -93,41 +93,41 @@ static void call_member(struct hm_node *node, struct hm_roll_entry *entry)
 }
 
 /* Pings the members in steps, to avoid thousands of simultaneous responses. */
-static void go_on(struct hm_node *node)
+static void ping_next_members(struct hm_node *node)
 {
-    struct hm_liveness_sweep *roll = node->liveness_sweep;
+    struct hm_liveness_sweep *sweep = node->liveness_sweep;
     unsigned requested = 0;
-    roll->next_at = node->now + STEP_MS;
-    while (roll->missing && roll->next < roll->count && requested < STEP_PINGS_MAX) {
-        struct hm_roll_entry *entry = &roll->entries[roll->next++];
+    sweep->next_at = node->now + STEP_MS;
+    while (sweep->missing && sweep->next < sweep->count && requested < STEP_PINGS_MAX) {
+        struct hm_roll_entry *entry = &sweep->entries[sweep->next++];
         if (!entry->follows) {
             call_member(node, entry);
             requested++;
         }
     }
-    if (roll->missing && roll->next == roll->count) {
-        unsigned apart = roll->round < 4 ? 1u << roll->round : ROUND_BACKOFF_MAX;
-        roll->next = 0;
-        roll->round++;
-        roll->next_at = node->now + (hm_ms)apart * ROUND_MS;
+    if (sweep->missing && sweep->next == sweep->count) {
+        unsigned backoff_factor = sweep->round < 4 ? 1u << sweep->round : ROUND_BACKOFF_MAX;
+        sweep->next = 0;
+        sweep->round++;
+        sweep->next_at = node->now + (hm_ms)backoff_factor * ROUND_MS;
     }
 }
 
 static void tick_roll(struct hm_node *node)
 {
-    const struct hm_liveness_sweep *roll = node->liveness_sweep;
+    const struct hm_liveness_sweep *sweep = node->liveness_sweep;
     /* The new generation is durable, and its first entry is applied. */
     bool settled = node->generation && node->generation_durable == node->generation &&
                    node->view->epoch >= node->generation >> 32;
-    if (settled && roll->term != hm_raft_term(node->control.raft)) {
-        begin_roll(node);
+    if (settled && sweep->term != hm_raft_term(node->control.raft)) {
+        begin_sweep(node);
     }
-    if (roll->missing && node->now >= roll->next_at) {
-        go_on(node);
+    if (sweep->missing && node->now >= sweep->next_at) {
+        ping_next_members(node);
     }
 }
 
-static hm_ms roll_deadline(const struct hm_node *node)
+static hm_ms sweep_deadline(const struct hm_node *node)
 {
     return node->liveness_sweep->missing ? node->liveness_sweep->next_at : HM_NEVER;
 }
@@ -143,33 +143,33 @@ void hm_liveness_sweep_answered(struct hm_node *node, const struct hm_id *id)
 void hm_liveness_sweep_is_alive(struct hm_node *node, const struct hm_id *id)
 {
     struct hm_roll_entry *entry = find_entry(node, id);
-    if (entry && entry->spared_until < node->now + SIGN_MS) {
-        entry->spared_until = node->now + SIGN_MS;
+    if (entry && entry->grace_until < node->now + SIGN_MS) {
+        entry->grace_until = node->now + SIGN_MS;
     }
 }
 
 /* A refused connection shows that the machine is running but the process is not. Failure reports
  * about the member are accepted immediately. */
-static void end_sparing(struct hm_node *node, const struct hm_addr *,
-                        const struct hm_member *member)
+static void end_grace_period(struct hm_node *node, const struct hm_addr *,
+                             const struct hm_member *member)
 {
     struct hm_roll_entry *entry = member ? find_entry(node, &member->id) : NULL;
     if (entry) {
-        entry->spared_until = 0;
+        entry->grace_until = 0;
     }
 }
 
-bool hm_liveness_sweep_spares(const struct hm_node *node, const struct hm_id *id)
+bool hm_liveness_sweep_is_in_grace_period(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_roll_entry *entry = find_entry(node, id);
-    return entry && !entry->follows && node->now < entry->spared_until;
+    return entry && !entry->follows && node->now < entry->grace_until;
 }
 
 const struct hm_subsystem hm_subsystem_liveness_sweep = {
-    .refused = end_sparing,
+    .refused = end_grace_period,
     .size = sizeof(struct hm_liveness_sweep),
     .needs = HM_NEEDS_LEAD,
     .tick = tick_roll,
-    .deadline = roll_deadline,
-    .fini = end_roll,
+    .deadline = sweep_deadline,
+    .fini = end_sweep,
 };

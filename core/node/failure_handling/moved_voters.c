@@ -69,24 +69,24 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_sender *sender,
     if (slot == HM_RAFT_VOTERS_MAX) {
         return;
     }
-    bool is_news = slot == all->count || !hm_addr_equal(&all->items[slot].to, &requester->addr);
+    bool has_changed = slot == all->count || !hm_addr_equal(&all->items[slot].to, &requester->addr);
     if (!itself) {
         /* Members forward any join, even a forged join. This query makes the voter send a join
          * directly. */
-        if (is_news) {
+        if (has_changed) {
             hm_io_queue_send(node, &(struct hm_peer){requester->id, requester->addr},
                              &HM_MSG(moved_query, .call = join->call));
         }
         return;
     }
-    if (is_news) {
+    if (has_changed) {
         all->items[slot] =
             (struct moved_voter){.id = requester->id, .from = *committed, .to = requester->addr};
     }
     all->items[slot].at = node->now;
     all->count += slot == all->count;
     forward_join(node, join);
-    if (is_news) {
+    if (has_changed) {
         node->upward->schedule_join(
             node, &requester->addr); /* the voter must learn this node's address too */
     }
@@ -106,8 +106,7 @@ void hm_moved_voters_forget(struct hm_node *node)
     }
 }
 
-struct hm_peer hm_moved_voters_whereabouts(const struct hm_node *node,
-                                           const struct hm_peer *control)
+struct hm_peer hm_moved_voters_locate(const struct hm_node *node, const struct hm_peer *control)
 {
     const struct hm_moved_voters *all = node->moved_voters;
     const struct moved_voter *moved =

@@ -158,7 +158,8 @@ void hm_split_brain_on_conflict(struct hm_node *node, const struct hm_sender *se
 /* ---- yielding ---- */
 
 /* Stops this node, which then restarts with an empty log and joins the cluster at `addr`. */
-static void leave_for(struct hm_node *node, const struct hm_name *name, const struct hm_addr *addr)
+static void leave_for_other_cluster(struct hm_node *node, const struct hm_name *name,
+                                    const struct hm_addr *addr)
 {
     HM_LOCAL(hm_buf, bytes);
     struct hm_address known = {*addr};
@@ -188,7 +189,7 @@ void hm_split_brain_on_yield(struct hm_node *node, const struct hm_sender *sende
     bool is_other_cluster = reported->cluster != node->cluster && !hm_addr_is_none(&reported->addr);
     if (may_yield && is_other_cluster && hm_peers_find_leader(node, &leader) &&
         hm_id_equal(&leader.id, &sender->peer.id)) {
-        leave_for(node, &reported->name, &reported->addr);
+        leave_for_other_cluster(node, &reported->name, &reported->addr);
     }
 }
 
@@ -209,10 +210,10 @@ static void end_cluster(struct hm_node *node)
                                      .addr = conflicting_cluster.addr));
         }
     }
-    leave_for(node, &conflicting_cluster.name, &conflicting_cluster.addr);
+    leave_for_other_cluster(node, &conflicting_cluster.name, &conflicting_cluster.addr);
 }
 
-static void tick_rivals(struct hm_node *node)
+static void tick_split_brain(struct hm_node *node)
 {
     struct hm_split_brain *conflicts = node->split_brain;
     const struct hm_raft *raft = node->control.raft;
@@ -225,8 +226,8 @@ static void tick_rivals(struct hm_node *node)
     }
     if (!leads) {
         if (hm_split_brain_yields(node) && is_alone(node) && knows_its_log(node)) {
-            leave_for(node, &conflicts->conflicting_cluster.name,
-                      &conflicts->conflicting_cluster.addr);
+            leave_for_other_cluster(node, &conflicts->conflicting_cluster.name,
+                                    &conflicts->conflicting_cluster.addr);
         }
         return;
     }
@@ -271,5 +272,5 @@ bool hm_split_brain_text(const struct hm_node *node, char *text, size_t size)
 const struct hm_subsystem hm_subsystem_split_brain = {
     .size = sizeof(struct hm_split_brain),
     .needs = HM_NEEDS_LOG,
-    .tick = tick_rivals,
+    .tick = tick_split_brain,
 };

@@ -42,14 +42,15 @@ void hm_stale_data_directory_note_rollback(struct hm_node *node, const char *sig
     }
 }
 
-static bool waits_alone(const struct hm_named *named)
+static bool waits_alone(const struct hm_named_log *named)
 {
-    return hm_raft_is_sole_voter(named->upkeep.raft) && hm_raft_abstains(named->upkeep.raft);
+    return hm_raft_is_sole_voter(named->maintenance.raft) &&
+           hm_raft_abstains(named->maintenance.raft);
 }
 
 /* Formats the line of MARK_FILE for a log. The line contains the generation of the event log, so
  * that a recovery invalidates it. */
-static struct hm_bytes mark_line(const struct hm_node *node, const struct hm_named *named,
+static struct hm_bytes mark_line(const struct hm_node *node, const struct hm_named_log *named,
                                  char text[MARK_LINE_BYTES])
 {
     snprintf(text, MARK_LINE_BYTES, "%s %016llx log %u\n", HM_ID_TEXT(&node->id),
@@ -60,15 +61,15 @@ static struct hm_bytes mark_line(const struct hm_node *node, const struct hm_nam
 /* The logs that MARK_FILE lists keep waiting regardless of the current members, because the node
  * with the newer replica may be offline. Logs that now have other voters are left to their
  * leaders, which detect a rollback themselves. */
-static void recall_mark(struct hm_node *node, struct hm_bytes mark)
+static void load_mark(struct hm_node *node, struct hm_bytes mark)
 {
     char text[MARK_LINE_BYTES];
     node->stale_data_directory->marked = true;
     HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
         struct hm_bytes line = mark_line(node, *named, text);
-        if (hm_raft_is_sole_voter((*named)->upkeep.raft) && mark.size &&
+        if (hm_raft_is_sole_voter((*named)->maintenance.raft) && mark.size &&
             memmem(mark.data, mark.size, line.data, line.size)) {
-            hm_raft_note_rollback((*named)->upkeep.raft);
+            hm_raft_note_rollback((*named)->maintenance.raft);
         }
     }
 }
@@ -94,14 +95,14 @@ static void check_named_logs(struct hm_node *node)
         const struct hm_disk_file *saved_file = HM_FIND(node->module_files, node->module_file_count,
                                                         file, strcmp(file->name, MARK_FILE) == 0);
         if (saved_file) {
-            recall_mark(node, saved_file->content);
+            load_mark(node, saved_file->content);
         }
         if (disk->reported) {
             hm_named_logs_note_forgotten(node);
         }
     }
     HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
-        struct hm_raft *raft = (*named)->upkeep.raft;
+        struct hm_raft *raft = (*named)->maintenance.raft;
         hm_raft_note_all_present(raft, hm_raft_abstains(raft) && are_all_present(node, raft));
     }
     bool waits =
@@ -126,8 +127,8 @@ static void check_named_logs(struct hm_node *node)
 static bool has_leaders(const struct hm_node *node)
 {
     HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
-        struct hm_id leader = hm_raft_leader((*named)->upkeep.raft);
-        if (hm_raft_votes((*named)->upkeep.raft, &node->id) && hm_id_is_none(&leader)) {
+        struct hm_id leader = hm_raft_leader((*named)->maintenance.raft);
+        if (hm_raft_votes((*named)->maintenance.raft, &node->id) && hm_id_is_none(&leader)) {
             return false;
         }
     }

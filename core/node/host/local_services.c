@@ -211,7 +211,7 @@ static hm_ms host_deadline(const struct hm_node *node)
                   submit_at > node->now ? submit_at : resubmit_time(node));
 }
 
-static void pump_both(struct hm_node *node)
+static void pump_host_and_push(struct hm_node *node)
 {
     pump_host(node);
     pump_push(node);
@@ -280,6 +280,6 @@ const struct hm_subsystem hm_subsystem_local_services = {
     .phases = HM_IN_CLUSTER,
     .tick = tick_host,
     .deadline = host_deadline,
-    .pump = pump_both,
+    .pump = pump_host_and_push,
     .fini = free_host,
 };

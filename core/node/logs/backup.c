@@ -24,51 +24,52 @@
 #define PEER_ANSWER_MS 800u
 #define PEER_IDLE_MS   2000u
 
-static bool is_peer_handout(const struct hm_node *node, const struct hm_handout *handout)
+static bool is_peer_download(const struct hm_node *node, const struct hm_download *download)
 {
-    return handout == &node->backup->peer_handout;
+    return download == &node->backup->peer_download;
 }
 
-static struct hm_handout *handout_of(const struct hm_node *node, const struct hm_call *call)
+static struct hm_download *download_of(const struct hm_node *node, const struct hm_call *call)
 {
-    return call->user ? &node->backup->peer_handout : &node->backup->own;
+    return call->user ? &node->backup->peer_download : &node->backup->own;
 }
 
 /* Replaces the current call with a new call, so that late responses to the old call are ignored. */
-static struct hm_call *renew_call(struct hm_node *node, struct hm_handout *handout, hm_ms deadline)
+static struct hm_call *renew_call(struct hm_node *node, struct hm_download *download,
+                                  hm_ms deadline)
 {
-    hm_calls_remove(&node->calls, handout->call);
+    hm_calls_remove(&node->calls, download->call);
     struct hm_call *call =
-        hm_calls_add(&node->calls, HM_CALL_BACKUP, is_peer_handout(node, handout), deadline);
-    handout->call = call->id;
+        hm_calls_add(&node->calls, HM_CALL_BACKUP, is_peer_download(node, download), deadline);
+    download->call = call->id;
     return call;
 }
 
-static void drop_handout(struct hm_node *node, struct hm_handout *handout)
+static void drop_download(struct hm_node *node, struct hm_download *download)
 {
-    hm_calls_remove(&node->calls, handout->call);
-    hm_buf_fini(&handout->state);
-    *handout = (struct hm_handout){0};
+    hm_calls_remove(&node->calls, download->call);
+    hm_buf_fini(&download->state);
+    *download = (struct hm_download){0};
 }
 
 static void free_backup(struct hm_node *node)
 {
-    drop_handout(node, &node->backup->own);
-    drop_handout(node, &node->backup->peer_handout);
+    drop_download(node, &node->backup->own);
+    drop_download(node, &node->backup->peer_download);
 }
 
 void hm_backup_reader_gone(struct hm_node *node, uint64_t connection)
 {
     if (node->backup->own.call && node->backup->own.requester.connection == connection) {
-        drop_handout(node, &node->backup->own);
+        drop_download(node, &node->backup->own);
     }
 }
 
-static void fail_handout(struct hm_node *node, struct hm_handout *handout, enum hm_status status,
-                         const char *reason)
+static void fail_download(struct hm_node *node, struct hm_download *download, enum hm_status status,
+                          const char *reason)
 {
-    hm_incoming_answer_status(node, handout->token, status, "%s", reason);
-    drop_handout(node, handout);
+    hm_incoming_answer_status(node, download->token, status, "%s", reason);
+    drop_download(node, download);
 }
 
 /* ---- serving snapshots ---- */
@@ -80,7 +81,7 @@ static bool is_here(const struct hm_node *node, const struct hm_listed_log *log,
     const struct hm_member *self = hm_members_find(&node->view->members, &node->id);
     const struct hm_participant *participant = hm_logs_find(node->control.logs, log->record.id);
     return participant && (local ? hm_participant_applied(participant) > 0
-                                 : self && hm_named_logs_is_carrier(log, self));
+                                 : self && hm_named_logs_is_replica_node(log, self));
 }
 
 /* Lists all logs that exist as of the event log's snapshot in `head`, sorted by id. Returns
@@ -89,14 +90,14 @@ static bool list_logs(const struct hm_node *node, struct hm_arena *arena,
                       struct hm_backup_head *head, struct hm_name *missing)
 {
     struct hm_listed_log log;
-    struct hm_peer carrier;
+    struct hm_peer replica_node;
     size_t next = 0;
     head->logs = hm_arena_alloc(arena, HM_LOGS_MAX, sizeof *head->logs);
     head->logs[head->logs_count++].name = hm_name_of(HM_EVENT_LOG);
     while (head->logs_count < HM_LOGS_MAX &&
            hm_log_records_next(&node->view->records, &next, arena, &log)) {
         if (!is_here(node, &log, head->local) &&
-            hm_named_logs_carriers(node, &log, &carrier, 1) == 0) {
+            hm_named_logs_replica_nodes(node, &log, &replica_node, 1) == 0) {
             if (hm_named_logs_role_of(&log.name)) {
                 continue; /* no member has the role any more; back up the other logs */
             }
@@ -113,26 +114,26 @@ static bool list_logs(const struct hm_node *node, struct hm_arena *arena,
 }
 
 /* Responds with the piece of the snapshot at `offset`. */
-static void answer_piece(struct hm_node *node, struct hm_handout *handout, uint64_t token,
+static void answer_piece(struct hm_node *node, struct hm_download *download, uint64_t token,
                          uint64_t offset)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_name missing;
-    size_t left = handout->state.size - (size_t)offset;
+    size_t left = download->state.size - (size_t)offset;
     bool is_last = left <= HM_BACKUP_DATA_BYTES_MAX;
     struct hm_message message =
-        HM_MSG(backup_piece, .about = handout->log, .offset = offset,
-               .data = {handout->state.data + offset, is_last ? left : HM_BACKUP_DATA_BYTES_MAX});
+        HM_MSG(backup_piece, .about = download->log, .offset = offset,
+               .data = {download->state.data + offset, is_last ? left : HM_BACKUP_DATA_BYTES_MAX});
     struct hm_backup_head *head = &message.backup_piece.head;
     bool complete = true;
-    if (handout->log.log == 0 && offset == 0) {
+    if (download->log.log == 0 && offset == 0) {
         *head = (struct hm_backup_head){.cluster = node->cluster,
                                         .key = node->config.key_id,
                                         .generation = hm_raft_generation(node->control.raft),
                                         .epoch = node->view->epoch,
                                         .time_ms = node->now + node->wall_offset,
                                         .node = node->config.name,
-                                        .local = handout->query.local};
+                                        .local = download->query.local};
         complete = list_logs(node, &arena, head, &missing);
     }
     if (complete) {
@@ -143,54 +144,54 @@ static void answer_piece(struct hm_node *node, struct hm_handout *handout, uint6
                                   "had a replica, or delete the log",
                                   missing.text);
     }
-    if (!complete || (is_peer_handout(node, handout) && is_last)) {
-        drop_handout(node, handout);
+    if (!complete || (is_peer_download(node, download) && is_last)) {
+        drop_download(node, download);
     } else {
-        renew_call(node, handout,
-                   node->now + (is_peer_handout(node, handout) ? PEER_IDLE_MS : IDLE_MS));
+        renew_call(node, download,
+                   node->now + (is_peer_download(node, download) ? PEER_IDLE_MS : IDLE_MS));
     }
     if (is_last) {
-        hm_buf_fini(&handout->state);
+        hm_buf_fini(&download->state);
     }
 }
 
 /* Responds to the waiting request, once the snapshot is complete. */
-static void answer_first_piece(struct hm_node *node, struct hm_handout *handout)
+static void answer_first_piece(struct hm_node *node, struct hm_download *download)
 {
-    uint64_t token = handout->token;
-    handout->token = 0;
-    answer_piece(node, handout, token, 0);
+    uint64_t token = download->token;
+    download->token = 0;
+    answer_piece(node, download, token, 0);
 }
 
-static void take_snapshot(struct hm_node *node, struct hm_handout *handout)
+static void take_snapshot(struct hm_node *node, struct hm_download *download)
 {
-    uint32_t log = handout->query.log;
+    uint32_t log = download->query.log;
     const struct hm_participant *participant = hm_logs_find(node->control.logs, log);
     if (!participant || hm_participant_applied(participant) == 0 || node->view->cluster == 0) {
-        fail_handout(node, handout, HM_NOT_READY, "the log is still empty");
+        fail_download(node, download, HM_NOT_READY, "the log is still empty");
         return;
     }
     uint64_t applied = hm_participant_applied(participant);
     if (hm_raft_may_snapshot(hm_participant_raft(participant), applied) != HM_OK) {
         /* The leader's snapshot is about to replace the local state. */
-        handout->needed = applied + 1;
+        download->needed = applied + 1;
         return;
     }
     const struct hm_replica *replica = hm_participant_replica(participant);
-    hm_buf_clear(&handout->state);
-    hm_replica_snapshot(replica, true, &handout->state);
-    if (handout->state.size > HM_WIRE_STORED_BYTES_MAX) {
-        fail_handout(node, handout, HM_TOO_LARGE,
-                     "the log's state exceeds the maximum snapshot size");
+    hm_buf_clear(&download->state);
+    hm_replica_snapshot(replica, true, &download->state);
+    if (download->state.size > HM_WIRE_STORED_BYTES_MAX) {
+        fail_download(node, download, HM_TOO_LARGE,
+                      "the log's state exceeds the maximum snapshot size");
         return;
     }
-    handout->log = (struct hm_backup_log){.log = log,
-                                          .name = handout->log.name,
-                                          .index = log ? replica->index : node->view->index,
-                                          .applied = applied,
-                                          .term = hm_raft_term(hm_participant_raft(participant)),
-                                          .bytes = handout->state.size};
-    answer_first_piece(node, handout);
+    download->log = (struct hm_backup_log){.log = log,
+                                           .name = download->log.name,
+                                           .index = log ? replica->index : node->view->index,
+                                           .applied = applied,
+                                           .term = hm_raft_term(hm_participant_raft(participant)),
+                                           .bytes = download->state.size};
+    answer_first_piece(node, download);
 }
 
 /* ---- the index that a snapshot must include ---- */
@@ -205,13 +206,14 @@ static bool find_leader(const struct hm_node *node, const struct hm_participant 
            (!hm_id_is_none(&leader) && hm_peers_find(node, &leader, out));
 }
 
-static void query_leader(struct hm_node *node, struct hm_handout *handout, struct hm_call *call)
+static void query_leader(struct hm_node *node, struct hm_download *download, struct hm_call *call)
 {
-    struct hm_message request = HM_MSG(index_query, .call = call->id, .log = handout->query.log);
-    const struct hm_participant *participant = hm_logs_find(node->control.logs, handout->query.log);
+    struct hm_message request = HM_MSG(index_query, .call = call->id, .log = download->query.log);
+    const struct hm_participant *participant =
+        hm_logs_find(node->control.logs, download->query.log);
     if (!participant) {
-        fail_handout(node, handout, HM_NOT_FOUND,
-                     "the log was deleted during the backup: start the backup again");
+        fail_download(node, download, HM_NOT_FOUND,
+                      "the log was deleted during the backup: start the backup again");
     } else if (find_leader(node, participant, &call->peer)) {
         hm_calls_try_at(&node->calls, call, node->now + AGAIN_MS);
         hm_io_queue_send(node, &call->peer, &request);
@@ -260,46 +262,48 @@ void hm_backup_on_index_reply(struct hm_node *node, const struct hm_sender *send
         node->dropped++;
         return;
     }
-    handout_of(node, call)->needed = reply->applied;
+    download_of(node, call)->needed = reply->applied;
     hm_calls_try_at(&node->calls, call, HM_NEVER);
 }
 
 static void pump_backup(struct hm_node *node)
 {
-    struct hm_handout *handouts[] = {&node->backup->own, &node->backup->peer_handout};
+    struct hm_download *downloads[] = {&node->backup->own, &node->backup->peer_download};
     for (size_t i = 0; i < 2; i++) {
-        struct hm_handout *handout = handouts[i];
+        struct hm_download *download = downloads[i];
         const struct hm_participant *participant =
-            handout->token && handout->needed ? hm_logs_find(node->control.logs, handout->query.log)
-                                              : NULL;
-        if (participant && hm_participant_applied(participant) >= handout->needed) {
-            take_snapshot(node, handout);
+            download->token && download->needed
+                ? hm_logs_find(node->control.logs, download->query.log)
+                : NULL;
+        if (participant && hm_participant_applied(participant) >= download->needed) {
+            take_snapshot(node, download);
         }
     }
     hm_node_set_busy(node, HM_ROW_backup,
-                     node->backup->own.token || node->backup->peer_handout.token);
+                     node->backup->own.token || node->backup->peer_download.token);
 }
 
 /* ---- logs without a local replica ---- */
 
-static void request_piece(struct hm_node *node, struct hm_handout *handout, hm_ms deadline)
+static void request_piece(struct hm_node *node, struct hm_download *download, hm_ms deadline)
 {
-    struct hm_call *call = renew_call(node, handout, deadline);
-    struct hm_message request = {.kind = HM_MSG_backup_query, .backup_query = handout->query};
+    struct hm_call *call = renew_call(node, download, deadline);
+    struct hm_message request = {.kind = HM_MSG_backup_query, .backup_query = download->query};
     request.backup_query.call = call->id;
     hm_calls_try_at(&node->calls, call, node->now + PIECE_MS);
-    hm_io_queue_send(node, &handout->carrier, &request);
+    hm_io_queue_send(node, &download->replica_node, &request);
 }
 
 /* Stores the names as text, because a failed node may soon be removed from the members. */
-static void name_carriers(const struct hm_node *node, struct hm_handout *handout,
-                          const struct hm_peer *carriers, size_t count)
+static void name_replica_nodes(const struct hm_node *node, struct hm_download *download,
+                               const struct hm_peer *replica_nodes, size_t count)
 {
-    char *out = handout->carriers;
-    size_t size = sizeof handout->carriers;
+    char *out = download->replica_nodes;
+    size_t size = sizeof download->replica_nodes;
     size_t used = 0;
     for (size_t i = 0; i < count; i++) {
-        const struct hm_name *name = &hm_members_find(&node->view->members, &carriers[i].id)->name;
+        const struct hm_name *name =
+            &hm_members_find(&node->view->members, &replica_nodes[i].id)->name;
         if (used + name->size + 2 < size) {
             used += (size_t)snprintf(out + used, size - used, "%s%s", used ? ", " : "", name->text);
         }
@@ -308,37 +312,39 @@ static void name_carriers(const struct hm_node *node, struct hm_handout *handout
 
 /* Restarts the transfer with another node, whose replica may have applied a different number of
  * entries. */
-static void try_next_carrier(struct hm_node *node, struct hm_handout *handout, struct hm_call *call)
+static void try_next_replica_node(struct hm_node *node, struct hm_download *download,
+                                  struct hm_call *call)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_listed_log log;
-    struct hm_peer carriers[HM_LOG_CARRIERS_MAX];
-    size_t count = hm_log_records_of_id(&node->view->records, handout->query.log, &arena, &log)
-                       ? hm_named_logs_carriers(node, &log, carriers, HM_LOG_CARRIERS_MAX)
-                       : 0;
-    handout->query.applied = handout->query.offset = 0;
-    handout->log = (struct hm_backup_log){.name = handout->log.name};
-    hm_buf_clear(&handout->state);
+    struct hm_peer replica_nodes[HM_LOG_REPLICA_NODES_MAX];
+    size_t count =
+        hm_log_records_of_id(&node->view->records, download->query.log, &arena, &log)
+            ? hm_named_logs_replica_nodes(node, &log, replica_nodes, HM_LOG_REPLICA_NODES_MAX)
+            : 0;
+    download->query.applied = download->query.offset = 0;
+    download->log = (struct hm_backup_log){.name = download->log.name};
+    hm_buf_clear(&download->state);
     if (count) {
-        name_carriers(node, handout, carriers, count);
-        handout->carrier = carriers[handout->tries++ % count];
-        request_piece(node, handout, call->deadline);
+        name_replica_nodes(node, download, replica_nodes, count);
+        download->replica_node = replica_nodes[download->tries++ % count];
+        request_piece(node, download, call->deadline);
     } else {
         hm_calls_try_at(&node->calls, call, node->now + HM_RETRY_STEP_MS);
     }
 }
 
-static void handle_piece(struct hm_node *node, struct hm_handout *handout,
+static void handle_piece(struct hm_node *node, struct hm_download *download,
                          const struct hm_backup_piece *piece)
 {
-    handout->log = piece->about;
-    handout->query.applied = piece->about.applied;
-    handout->query.offset += piece->data.size;
-    hm_buf_append(&handout->state, piece->data.data, piece->data.size);
-    if (handout->state.size == handout->log.bytes) {
-        answer_first_piece(node, handout);
+    download->log = piece->about;
+    download->query.applied = piece->about.applied;
+    download->query.offset += piece->data.size;
+    hm_buf_append(&download->state, piece->data.data, piece->data.size);
+    if (download->state.size == download->log.bytes) {
+        answer_first_piece(node, download);
     } else {
-        request_piece(node, handout, node->now + ANSWER_MS);
+        request_piece(node, download, node->now + ANSWER_MS);
     }
 }
 
@@ -346,124 +352,125 @@ static void handle_piece(struct hm_node *node, struct hm_handout *handout,
 
 void hm_backup_send_call(struct hm_node *node, struct hm_call *call)
 {
-    struct hm_handout *handout = handout_of(node, call);
-    (handout->fetches ? try_next_carrier : query_leader)(node, handout, call);
+    struct hm_download *download = download_of(node, call);
+    (download->fetches ? try_next_replica_node : query_leader)(node, download, call);
 }
 
 void hm_backup_call_answered(struct hm_node *node, struct hm_call *call,
                              const struct hm_message *answer)
 {
-    struct hm_handout *handout = handout_of(node, call);
-    if (!handout->token || !handout->fetches) {
+    struct hm_download *download = download_of(node, call);
+    if (!download->token || !download->fetches) {
         return;
     }
     if (answer->kind == HM_MSG_backup_piece &&
-        hm_backup_is_next(&handout->query, handout->log.bytes, &answer->backup_piece)) {
-        handle_piece(node, handout, &answer->backup_piece);
+        hm_backup_is_next(&download->query, download->log.bytes, &answer->backup_piece)) {
+        handle_piece(node, download, &answer->backup_piece);
         return;
     }
     if (answer->kind == HM_MSG_answer && answer->answer.status != HM_OK) {
-        handout->status = (enum hm_status)answer->answer.status;
-        snprintf(handout->reason, sizeof handout->reason, "%.*s", HM_TEXT(answer->answer.reason));
+        download->status = (enum hm_status)answer->answer.status;
+        snprintf(download->reason, sizeof download->reason, "%.*s", HM_TEXT(answer->answer.reason));
     }
     hm_calls_try_at(&node->calls, call, node->now + HM_RETRY_STEP_MS);
 }
 
 void hm_backup_call_expired(struct hm_node *node, const struct hm_call *call)
 {
-    struct hm_handout *handout = handout_of(node, call);
+    struct hm_download *download = download_of(node, call);
     const char *self = node->config.name.text;
-    uint32_t log = handout->query.log;
-    bool lags = handout->needed != 0;
+    uint32_t log = download->query.log;
+    bool lags = download->needed != 0;
     enum hm_status status = lags ? HM_NOT_READY : HM_NO_QUORUM;
-    if (handout->fetches) {
+    if (download->fetches) {
         hm_incoming_answer_status(
-            node, handout->token, handout->status ? handout->status : HM_UNREACHABLE,
+            node, download->token, download->status ? download->status : HM_UNREACHABLE,
             "node %s has no replica of log %s and cannot fetch the log from its replicas (%s): %s",
-            self, handout->log.name.text, handout->carriers,
-            handout->status ? handout->reason : "they do not respond");
-    } else if (is_peer_handout(node, handout)) {
+            self, download->log.name.text, download->replica_nodes,
+            download->status ? download->reason : "they do not respond");
+    } else if (is_peer_download(node, download)) {
         /* The requesting node embeds this text in its own message. */
         hm_incoming_answer_status(
-            node, handout->token, status,
+            node, download->token, status,
             lags ? "their copy lags behind the leader; use --local to back up that copy"
                  : "the log has no leader with a quorum; use --local to back up their copy");
     } else {
         hm_incoming_answer_status(
-            node, handout->token, status, "%s%s %s; use --local to back up the copy on node %s",
-            log ? "log " : "the event log", log ? handout->log.name.text : "",
+            node, download->token, status, "%s%s %s; use --local to back up the copy on node %s",
+            log ? "log " : "the event log", log ? download->log.name.text : "",
             lags ? "on this node lags behind the leader" : "has no reachable leader with a quorum",
             self);
     }
-    drop_handout(node, handout);
+    drop_download(node, download);
 }
 
 /* ---- incoming requests ---- */
 
-static void begin_handout(struct hm_node *node, struct hm_handout *handout,
-                          const struct hm_request *request)
+static void begin_download(struct hm_node *node, struct hm_download *download,
+                           const struct hm_request *request)
 {
     const struct hm_backup_query *query = &request->message->backup_query;
     HM_LOCAL(hm_arena, arena);
     struct hm_listed_log log = {.name = hm_name_of(HM_EVENT_LOG)};
     bool is_named = query->log != 0;
     bool exists = !is_named || hm_log_records_of_id(&node->view->records, query->log, &arena, &log);
-    bool here = !is_named || (exists && is_here(node, &log, query->local));
+    bool is_local = !is_named || (exists && is_here(node, &log, query->local));
     if (!exists) {
         hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
                                   "log %u was deleted during the backup: start the backup again",
                                   query->log);
         return;
     }
-    if (!here && is_peer_handout(node, handout)) {
+    if (!is_local && is_peer_download(node, download)) {
         hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
                                   "the contacted node has no replica either");
         return;
     }
-    struct hm_origin requester = handout->requester;
-    hm_incoming_close(node, handout->token);
-    drop_handout(node, handout);
-    handout->requester = requester;
-    handout->query = *query;
-    handout->token = request->token;
+    struct hm_origin requester = download->requester;
+    hm_incoming_close(node, download->token);
+    drop_download(node, download);
+    download->requester = requester;
+    download->query = *query;
+    download->token = request->token;
     hm_node_set_busy(node, HM_ROW_backup, true);
-    handout->log.name = log.name;
-    handout->fetches = !here;
-    hm_ms wait_ms = is_peer_handout(node, handout) ? PEER_ANSWER_MS : ANSWER_MS;
-    struct hm_call *call = renew_call(node, handout, node->now + wait_ms);
-    if (here && query->local) {
-        take_snapshot(node, handout);
+    download->log.name = log.name;
+    download->fetches = !is_local;
+    hm_ms wait_ms = is_peer_download(node, download) ? PEER_ANSWER_MS : ANSWER_MS;
+    struct hm_call *call = renew_call(node, download, node->now + wait_ms);
+    if (is_local && query->local) {
+        take_snapshot(node, download);
     } else {
         hm_backup_send_call(node, call);
     }
 }
 
-static void go_on(struct hm_node *node, struct hm_handout *handout,
-                  const struct hm_request *request)
+static void continue_download(struct hm_node *node, struct hm_download *download,
+                              const struct hm_request *request)
 {
     const struct hm_backup_query *query = &request->message->backup_query;
-    if (query->log != handout->log.log || query->applied != handout->log.applied ||
-        query->offset >= handout->state.size || handout->token) {
+    if (query->log != download->log.log || query->applied != download->log.applied ||
+        query->offset >= download->state.size || download->token) {
         hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
                                   "the snapshot being read has expired: start the backup again");
         return;
     }
-    answer_piece(node, handout, request->token, query->offset);
+    answer_piece(node, download, request->token, query->offset);
 }
 
-static void read_logs(struct hm_node *node, struct hm_handout *handout,
+static void read_logs(struct hm_node *node, struct hm_download *download,
                       const struct hm_request *request)
 {
     struct hm_origin requester = *hm_incoming_origin(node, request->token);
-    if (handout->call && (handout->requester.connection != requester.connection ||
-                          !hm_id_equal(&handout->requester.peer.id, &requester.peer.id))) {
+    if (download->call && (download->requester.connection != requester.connection ||
+                           !hm_id_equal(&download->requester.peer.id, &requester.peer.id))) {
         hm_incoming_answer_status(node, request->token, HM_BUSY,
                                   "another backup is in progress on node %s: try again later",
                                   node->config.name.text);
         return;
     }
-    handout->requester = requester;
-    (request->message->backup_query.applied ? go_on : begin_handout)(node, handout, request);
+    download->requester = requester;
+    (request->message->backup_query.applied ? continue_download : begin_download)(node, download,
+                                                                                  request);
 }
 
 void hm_backup_on_query(struct hm_node *node, const struct hm_request *request)
@@ -483,7 +490,7 @@ void hm_backup_on_query(struct hm_node *node, const struct hm_request *request)
                                   "node %s is fenced: use --local to back up its data anyway",
                                   node->config.name.text);
     } else {
-        read_logs(node, is_ours ? &node->backup->own : &node->backup->peer_handout, request);
+        read_logs(node, is_ours ? &node->backup->own : &node->backup->peer_download, request);
     }
 }
 

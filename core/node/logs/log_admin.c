@@ -148,10 +148,10 @@ static void create_role_log(struct hm_node *node, const char *role)
  * with only this node. If the survivor has no replica, the record is deleted instead. Either the
  * log is lost, or it belongs to a role that this node lacks, and another node then recreates the
  * log. Returns false if the record is already up to date. */
-static bool go_on(struct hm_node *node, struct hm_listed_log *log)
+static bool resume_log_after_recovery(struct hm_node *node, struct hm_listed_log *log)
 {
     struct hm_voter self = {.id = node->id, .addr = node->config.addr, .voting = true};
-    struct hm_named *named = hm_named_logs_at(node, log->record.id);
+    struct hm_named_log *named = hm_named_logs_at(node, log->record.id);
     if (log->record.generation == node->generation) {
         return false;
     }
@@ -187,13 +187,13 @@ static void go_on_with_logs(struct hm_node *node)
         return;
     }
     while (hm_log_records_next(&node->view->records, &at, &arena, &log)) {
-        left = go_on(node, &log) || left;
+        left = resume_log_after_recovery(node, &log) || left;
     }
     node->log_admin->settled = left ? 0 : node->generation;
 }
 
 /* The survivor accepts no other voters until the records of all logs are updated. */
-static bool stays_alone(const struct hm_node *node)
+static bool must_remain_sole_voter(const struct hm_node *node)
 {
     return node->log_admin->settled != node->generation && is_alone(node);
 }
@@ -296,7 +296,7 @@ static void answer_unknown(struct hm_node *node, uint64_t token, const struct hm
 void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *request)
 {
     struct hm_name name = hm_name_lower(&request->message->log_delete.name);
-    uint32_t meant = request->message->log_delete.log;
+    uint32_t intended = request->message->log_delete.log;
     if (must_pass_on(node)) {
         hm_outgoing_forward(node, request->token, request->message);
         return;
@@ -309,8 +309,8 @@ void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *reque
     HM_LOCAL(hm_arena, arena);
     struct hm_listed_log known;
     bool is_found = hm_log_records_find(&node->view->records, &name, &arena, &known);
-    if (meant && meant < hm_log_records_next_id(&node->view->records) &&
-        !(is_found && known.record.id == meant)) {
+    if (intended && intended < hm_log_records_next_id(&node->view->records) &&
+        !(is_found && known.record.id == intended)) {
         hm_incoming_answer_status(node, request->token, HM_OK, "log %s was deleted%s", name.text,
                                   is_found ? "; a new log with the same name has been created since"
                                            : "");
@@ -327,13 +327,13 @@ void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *reque
 /* ---- replicas ---- */
 
 /* Returns true if at least one member may replicate the log. */
-static bool has_carrier(const struct hm_node *node, const struct hm_listed_log *log)
+static bool has_replica_node(const struct hm_node *node, const struct hm_listed_log *log)
 {
     struct hm_members_walk walk = {0};
     const struct hm_member *member;
     do {
         member = hm_members_next(&node->view->members, "control", &walk);
-    } while (member && !hm_named_logs_is_carrier(log, member));
+    } while (member && !hm_named_logs_is_replica_node(log, member));
     return member != NULL;
 }
 
@@ -370,7 +370,7 @@ void hm_log_admin_change(struct hm_node *node, const struct hm_request *request)
         }
         record->excluded = excluded_nodes;
         record->excluded_count = count;
-        if (change->what == HM_LOG_CHANGE_REMOVE && !has_carrier(node, &log)) {
+        if (change->what == HM_LOG_CHANGE_REMOVE && !has_replica_node(node, &log)) {
             hm_incoming_answer_status(node, token, HM_DENIED,
                                       "cannot remove the last replica of log %s: add the log to "
                                       "another control node first",
@@ -406,16 +406,17 @@ static struct hm_name member_name(const struct hm_node *node, const struct hm_id
     return member ? member->name : (struct hm_name){0};
 }
 
-void hm_log_admin_reply_members(struct hm_node *node, uint64_t token, const struct hm_named *named)
+void hm_log_admin_reply_members(struct hm_node *node, uint64_t token,
+                                const struct hm_named_log *named)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message = HM_MSG(log_members_reply);
     struct hm_log_members_reply *reply = &message.log_members_reply;
-    struct hm_id leader = hm_raft_leader(named->upkeep.raft);
+    struct hm_id leader = hm_raft_leader(named->maintenance.raft);
     size_t count;
-    const struct hm_voter *voters = hm_raft_voters(named->upkeep.raft, &count);
+    const struct hm_voter *voters = hm_raft_voters(named->maintenance.raft, &count);
     reply->members =
-        hm_arena_alloc(&arena, count + named->upkeep.excluded_count, sizeof *reply->members);
+        hm_arena_alloc(&arena, count + named->maintenance.excluded_count, sizeof *reply->members);
     for (size_t i = 0; i < count; i++) {
         bool leads = hm_id_equal(&voters[i].id, &leader);
         reply->members[reply->members_count++] =
@@ -426,10 +427,10 @@ void hm_log_admin_reply_members(struct hm_node *node, uint64_t token, const stru
                                                              : leads           ? "voter,leader"
                                                                                : "voter")};
     }
-    HM_EACH(named->upkeep.excluded, named->upkeep.excluded_count, id) {
+    HM_EACH(named->maintenance.excluded, named->maintenance.excluded_count, id) {
         const struct hm_member *member = hm_members_find(&node->view->members, id);
         /* An excluded node that is still a voter was listed above. */
-        if (member && !hm_raft_voter(named->upkeep.raft, id)) {
+        if (member && !hm_raft_voter(named->maintenance.raft, id)) {
             reply->members[reply->members_count++] =
                 (struct hm_log_member){.id = *id,
                                        .addr = member->addr,
@@ -442,23 +443,23 @@ void hm_log_admin_reply_members(struct hm_node *node, uint64_t token, const stru
 
 /* ---- list ---- */
 
-static void describe_log(const struct hm_node *node, const struct hm_named *named,
+static void describe_log(const struct hm_node *node, const struct hm_named_log *named,
                          struct hm_log_info *info)
 {
     const struct hm_replica *replica = hm_participant_replica(named->participant);
-    struct hm_id leader = hm_raft_leader(named->upkeep.raft);
+    struct hm_id leader = hm_raft_leader(named->maintenance.raft);
     info->leader = member_name(node, &leader);
     info->newest = replica->index;
     info->oldest = hm_replica_oldest(replica);
     size_t count;
-    const struct hm_voter *voters = hm_raft_voters(named->upkeep.raft, &count);
+    const struct hm_voter *voters = hm_raft_voters(named->maintenance.raft, &count);
     for (size_t i = 0; i < count; i++) {
         info->voters += voters[i].voting;
         info->learners += !voters[i].voting;
     }
 }
 
-void hm_log_admin_reply_logs(struct hm_node *node, uint64_t token, const struct hm_named *only)
+void hm_log_admin_reply_logs(struct hm_node *node, uint64_t token, const struct hm_named_log *only)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message = HM_MSG(log_listed);
@@ -473,7 +474,7 @@ void hm_log_admin_reply_logs(struct hm_node *node, uint64_t token, const struct 
     listed->logs = hm_arena_alloc(&arena, LOGS_MAX, sizeof *listed->logs);
     while (listed->logs_count < LOGS_MAX &&
            hm_log_records_next(&node->view->records, &at, &arena, &log)) {
-        const struct hm_named *named = hm_named_logs_at(node, log.record.id);
+        const struct hm_named_log *named = hm_named_logs_at(node, log.record.id);
         if (only && named != only) {
             continue;
         }
@@ -492,8 +493,8 @@ void hm_log_admin_reply_logs(struct hm_node *node, uint64_t token, const struct 
 static void tick_log_admin(struct hm_node *node)
 {
     if (hm_raft_role(node->control.raft) == HM_RAFT_LEADER) {
-        hm_named_logs_event_log(node)->upkeep.alone = stays_alone(node);
-        hm_voter_selection_tick(node, &hm_named_logs_event_log(node)->upkeep);
+        hm_named_logs_event_log(node)->maintenance.alone = must_remain_sole_voter(node);
+        hm_voter_selection_tick(node, &hm_named_logs_event_log(node)->maintenance);
     }
     create_role_logs(node);
 }
@@ -501,7 +502,7 @@ static void tick_log_admin(struct hm_node *node)
 static hm_ms log_admin_deadline(const struct hm_node *node)
 {
     bool leads = hm_raft_role(node->control.raft) == HM_RAFT_LEADER;
-    return leads ? hm_named_logs_event_log(node)->upkeep.next_check_at : HM_NEVER;
+    return leads ? hm_named_logs_event_log(node)->maintenance.next_check_at : HM_NEVER;
 }
 
 const struct hm_subsystem hm_subsystem_log_admin = {

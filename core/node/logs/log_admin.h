@@ -9,8 +9,9 @@ void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *reque
 void hm_log_admin_change(struct hm_node *node, const struct hm_request *request);
 /* Responds with all logs, or with the log `only` if it is not NULL. For a log without a local
  * replica, the response contains only the data in its record. */
-void hm_log_admin_reply_logs(struct hm_node *node, uint64_t token, const struct hm_named *only);
-void hm_log_admin_reply_members(struct hm_node *node, uint64_t token, const struct hm_named *named);
+void hm_log_admin_reply_logs(struct hm_node *node, uint64_t token, const struct hm_named_log *only);
+void hm_log_admin_reply_members(struct hm_node *node, uint64_t token,
+                                const struct hm_named_log *named);
 
 /* Hook of HM_CALL_LOGS. */
 void hm_log_admin_submitted(struct hm_node *node, const struct hm_call *call,

@@ -2,7 +2,7 @@
 
 #include "core/node/logs/named_logs.h"
 
-uint64_t hm_log_clock_now(const struct hm_node *node, const struct hm_named *named)
+uint64_t hm_log_clock_now(const struct hm_node *node, const struct hm_named_log *named)
 {
     uint64_t applied_ms = hm_participant_replica(named->participant)->time_ms;
     uint64_t now_ms = hm_participant_time(named->participant, node->now);

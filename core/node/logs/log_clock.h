@@ -4,10 +4,10 @@
 
 #include "core/node/runtime/node_struct.h"
 
-struct hm_named;
+struct hm_named_log;
 
 /* On the leader, returns the current time of the log in milliseconds. */
-uint64_t hm_log_clock_now(const struct hm_node *node, const struct hm_named *named);
+uint64_t hm_log_clock_now(const struct hm_node *node, const struct hm_named_log *named);
 /* Encodes a message log_clock, which is the content of both a log_query and its response. */
 void hm_log_clock_put(struct hm_buf *out, uint64_t time_ms);
 /* Decodes a message log_clock. Returns false and leaves `time_ms` unchanged if `data` is not

@@ -37,7 +37,7 @@ static void fill_page(const struct hm_replica *replica, const struct hm_log_read
     }
 }
 
-void hm_log_reads_serve(struct hm_node *node, uint64_t token, const struct hm_named *named,
+void hm_log_reads_serve(struct hm_node *node, uint64_t token, const struct hm_named_log *named,
                         const struct hm_log_read *read)
 {
     const struct hm_replica *replica = hm_participant_replica(named->participant);
@@ -77,7 +77,7 @@ static bool answer_read(struct hm_node *node, const struct hm_request *request, 
                         bool now)
 {
     const struct hm_log_read *read = &request->message->log_read;
-    const struct hm_named *named = hm_named_logs_at(node, (uint32_t)log);
+    const struct hm_named_log *named = hm_named_logs_at(node, (uint32_t)log);
     uint64_t newest = named ? hm_participant_replica(named->participant)->index : 0;
     if (!named) {
         hm_incoming_answer_status(node, request->token, HM_NOT_FOUND, "log %s was deleted",
@@ -91,7 +91,7 @@ static bool answer_read(struct hm_node *node, const struct hm_request *request, 
 }
 
 void hm_log_reads_wait(struct hm_node *node, const struct hm_request *request,
-                       const struct hm_named *named)
+                       const struct hm_named_log *named)
 {
     uint32_t wait_ms = request->message->log_read.wait_ms;
     hm_incoming_hold(node, request, named->id, hm_min(wait_ms, WAIT_MAX_MS), answer_read);

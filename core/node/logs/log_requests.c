@@ -82,7 +82,7 @@ static bool targets_event_log(const struct hm_message *message)
 
 /* Returns the local replica of the log that the request is for, or NULL. The event log accepts
  * only queries through this path. */
-static const struct hm_named *log_of(const struct hm_node *node, struct hm_message *message)
+static const struct hm_named_log *log_of(const struct hm_node *node, struct hm_message *message)
 {
     const struct hm_name *name = name_of(message);
     return !targets_event_log(message) ? hm_named_logs_find(node, name)
@@ -156,13 +156,13 @@ void hm_log_calls_expired(struct hm_node *node, const struct hm_call *call)
 
 static bool try_again(enum hm_status status)
 {
-    return hm_call_is_untaken(status) || status == HM_NOT_READY;
+    return hm_call_was_not_accepted(status) || status == HM_NOT_READY;
 }
 
 /* ---- on the leader ---- */
 
-static void transfer_here(struct hm_node *node, const struct hm_call *call,
-                          const struct hm_named *named, const struct hm_name *name)
+static void transfer_locally(struct hm_node *node, const struct hm_call *call,
+                             const struct hm_named_log *named, const struct hm_name *name)
 {
     const char *log = named->name.text;
     const struct hm_member *to = hm_members_find_name(&node->view->members, name);
@@ -174,7 +174,7 @@ static void transfer_here(struct hm_node *node, const struct hm_call *call,
                         log);
     } else {
         enum hm_status status =
-            hm_raft_transfer(named->upkeep.raft, node->now, to ? &to->id : NULL);
+            hm_raft_transfer(named->maintenance.raft, node->now, to ? &to->id : NULL);
         end_with_status(node, call, status,
                         status == HM_OK ? "%s is becoming the leader of log %s"
                         : status == HM_NOT_FOUND && to
@@ -188,8 +188,9 @@ static void transfer_here(struct hm_node *node, const struct hm_call *call,
     }
 }
 
-static void change_here(struct hm_node *node, const struct hm_call *call,
-                        const struct hm_named *named, const struct hm_log_change *change)
+static void change_voters_locally(struct hm_node *node, const struct hm_call *call,
+                                  const struct hm_named_log *named,
+                                  const struct hm_log_change *change)
 {
     if (change->what == HM_LOG_CHANGE_SNAPSHOT) {
         enum hm_status status = hm_participant_compact(named->participant);
@@ -201,11 +202,11 @@ static void change_here(struct hm_node *node, const struct hm_call *call,
                         status == HM_OK ? "" : hm_status_text(status));
         return;
     }
-    transfer_here(node, call, named, &change->node);
+    transfer_locally(node, call, named, &change->node);
 }
 
-static void do_here(struct hm_node *node, struct hm_call *call, const struct hm_named *named,
-                    const struct hm_message *message)
+static void execute_locally(struct hm_node *node, struct hm_call *call,
+                            const struct hm_named_log *named, const struct hm_message *message)
 {
     enum hm_status status = HM_OK;
     if (message->kind == HM_MSG_log_write) {
@@ -218,7 +219,7 @@ static void do_here(struct hm_node *node, struct hm_call *call, const struct hm_
     } else if (message->kind == HM_MSG_log_read || message->kind == HM_MSG_log_query) {
         status = hm_participant_read(named->participant, node->now, call->id);
     } else if (message->kind == HM_MSG_log_change) {
-        change_here(node, call, named, &message->log_change);
+        change_voters_locally(node, call, named, &message->log_change);
         return;
     } else if (message->kind == HM_MSG_log_list) {
         uint64_t token = call->user;
@@ -256,8 +257,8 @@ static void end_with_outcome(struct hm_node *node, const struct hm_call *call,
                                .data = outcome->data));
 }
 
-static void query_here(struct hm_node *node, const struct hm_call *call,
-                       const struct hm_named *named, struct hm_bytes question)
+static void query_locally(struct hm_node *node, const struct hm_call *call,
+                          const struct hm_named_log *named, struct hm_bytes question)
 {
     const struct hm_replica *replica = hm_participant_replica(named->participant);
     struct hm_outcome outcome = {.status = HM_OK, .index = replica->index};
@@ -284,16 +285,16 @@ static void query_here(struct hm_node *node, const struct hm_call *call,
 
 /* Serves a linearizable read: this node has applied everything that was committed before the
  * call. */
-static void read_here(struct hm_node *node, const struct hm_call *call)
+static void serve_linearizable_read(struct hm_node *node, const struct hm_call *call)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     decode_call(call, &arena, &message);
-    const struct hm_named *named = log_of(node, &message);
+    const struct hm_named_log *named = log_of(node, &message);
     if (!named) {
         end_with_status(node, call, HM_NOT_FOUND, "log %s was deleted", name_of(&message)->text);
     } else if (message.kind == HM_MSG_log_query) {
-        query_here(node, call, named, message.log_query.data);
+        query_locally(node, call, named, message.log_query.data);
     } else {
         uint64_t token = call->user;
         struct hm_log_read read = message.log_read;
@@ -316,23 +317,24 @@ void hm_log_calls_outcome(struct hm_node *node, uint64_t call_id, const struct h
     if (hm_get_varint(&kind) == HM_MSG_log_write) {
         end_with_outcome(node, call, outcome);
     } else {
-        read_here(node, call);
+        serve_linearizable_read(node, call);
     }
 }
 
 /* ---- routing to the leader ---- */
 
-static bool pick_carrier(const struct hm_node *node, const struct hm_name *log, uint32_t attempt,
-                         struct hm_peer *out)
+static bool pick_replica_node(const struct hm_node *node, const struct hm_name *log,
+                              uint32_t attempt, struct hm_peer *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_listed_log listed;
-    struct hm_peer carriers[HM_LOG_CARRIERS_MAX];
-    size_t count = hm_log_records_find(&node->view->records, log, &arena, &listed)
-                       ? hm_named_logs_carriers(node, &listed, carriers, HM_LOG_CARRIERS_MAX)
-                       : 0;
+    struct hm_peer replica_nodes[HM_LOG_REPLICA_NODES_MAX];
+    size_t count =
+        hm_log_records_find(&node->view->records, log, &arena, &listed)
+            ? hm_named_logs_replica_nodes(node, &listed, replica_nodes, HM_LOG_REPLICA_NODES_MAX)
+            : 0;
     if (count) {
-        *out = carriers[attempt % count];
+        *out = replica_nodes[attempt % count];
     }
     return count != 0;
 }
@@ -341,16 +343,16 @@ static bool pick_carrier(const struct hm_node *node, const struct hm_name *log, 
  * without a replica picks a node that has a replica, and any other node picks a control node.
  * Returns false if no suitable node is known. */
 static bool next_stop(struct hm_node *node, const struct hm_call *call, const struct hm_name *log,
-                      const struct hm_named *named, struct hm_peer *out)
+                      const struct hm_named_log *named, struct hm_peer *out)
 {
     const char *role = hm_named_logs_role_of(log);
     if (!node->control.logs) {
         return hm_outgoing_pick_control(node, role, call->attempt, out);
     }
     if (!named || hm_named_logs_is_excluded(node, named)) {
-        return pick_carrier(node, log, call->attempt, out);
+        return pick_replica_node(node, log, call->attempt, out);
     }
-    struct hm_id leader = hm_raft_leader(named->upkeep.raft);
+    struct hm_id leader = hm_raft_leader(named->maintenance.raft);
     return !hm_id_is_none(&leader) && !hm_id_equal(&leader, &node->id) &&
            hm_peers_find(node, &leader, out);
 }
@@ -444,8 +446,8 @@ void hm_log_calls_time_answered(struct hm_node *node, struct hm_call *call,
 
 /* On a control node, returns true if the log with this name has the id that the append is bound
  * to. Returns false if the append must wait, or if its log was deleted and the call is finished. */
-static bool is_meant(struct hm_node *node, struct hm_call *call, const struct hm_named *named,
-                     struct hm_message *message)
+static bool is_intended_log(struct hm_node *node, struct hm_call *call,
+                            const struct hm_named_log *named, struct hm_message *message)
 {
     uint32_t log = message->log_write.log;
     if (log == 0 && named) {
@@ -485,12 +487,12 @@ static bool is_role_vacant(const struct hm_node *node, const char *role)
 
 static void send_on(struct hm_node *node, struct hm_call *call, struct hm_message *message)
 {
-    const struct hm_named *named = log_of(node, message);
+    const struct hm_named_log *named = log_of(node, message);
     const char *role = hm_named_logs_role_of(name_of(message));
     struct hm_peer to;
     bool writes = message->kind == HM_MSG_log_write;
     bool needs_session = writes && hm_id_is_none(&message->log_write.session);
-    if (writes && node->control.logs && !is_meant(node, call, named, message)) {
+    if (writes && node->control.logs && !is_intended_log(node, call, named, message)) {
         return;
     }
     if (writes && !node->control.logs && !role && message->log_write.log == 0) {
@@ -506,11 +508,11 @@ static void send_on(struct hm_node *node, struct hm_call *call, struct hm_messag
                             "log %s does not exist: see `hivemind log list`",
                             name_of(message)->text);
         }
-    } else if (named && hm_raft_role(named->upkeep.raft) == HM_RAFT_LEADER) {
+    } else if (named && hm_raft_role(named->maintenance.raft) == HM_RAFT_LEADER) {
         if (needs_session) {
             begin_session(node, call, message, hm_log_clock_now(node, named));
         } else {
-            do_here(node, call, named, message);
+            execute_locally(node, call, named, message);
         }
     } else if (*heading_of(message).hops > HOPS_MAX) {
         end_with_status(node, call, HM_NOT_LEADER, "this node is not the leader of the log");
@@ -622,7 +624,7 @@ static void begin_call(struct hm_node *node, uint64_t token, const struct hm_mes
         (void)assign_session(node, call, &onward.log_write,
                              HM_NEVER); /* without a session, the append waits for the log's time */
     }
-    const struct hm_named *named = writes ? hm_named_logs_find(node, name_of(&onward)) : NULL;
+    const struct hm_named_log *named = writes ? hm_named_logs_find(node, name_of(&onward)) : NULL;
     if (named && onward.log_write.log == 0) {
         onward.log_write.log = named->id;
     }
@@ -639,7 +641,7 @@ static void read_locally(struct hm_node *node, const struct hm_request *request)
 {
     struct hm_message onward = *request->message;
     struct hm_log_read *read = &onward.log_read;
-    const struct hm_named *named = hm_named_logs_find(node, &read->name);
+    const struct hm_named_log *named = hm_named_logs_find(node, &read->name);
     if (named && !hm_named_logs_is_excluded(node, named)) {
         hm_log_reads_wait(node, request, named);
         return;
@@ -651,7 +653,7 @@ static void read_locally(struct hm_node *node, const struct hm_request *request)
 static void list_logs(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_name *name = &request->message->log_list.name;
-    const struct hm_named *named = hm_named_logs_find(node, name);
+    const struct hm_named_log *named = hm_named_logs_find(node, name);
     if (!name->size || (named && !hm_named_logs_is_excluded(node, named))) {
         hm_log_admin_reply_logs(node, request->token, named);
     } else {

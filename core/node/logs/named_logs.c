@@ -13,8 +13,9 @@
 
 /* A zeroed struct is a valid initial state. */
 struct hm_named_logs {
-    struct hm_named events;  /* the event log; `upkeep.raft` is NULL except on control nodes */
-    struct hm_named **named; /* the named logs */
+    struct hm_named_log
+        events; /* the event log; `maintenance.raft` is NULL except on control nodes */
+    struct hm_named_log **named; /* the named logs */
     size_t named_count;
     uint64_t logs_version; /* version of scope `control.logs` at the last hm_named_logs_sync */
     uint64_t synced_index; /* index of the state at that time; 0: the state was replaced since */
@@ -23,32 +24,33 @@ struct hm_named_logs {
 /* The retention limits until the log's record is known. */
 static const struct hm_keep keep_all = {HM_KEEP_ENTRIES_MAX, HM_KEEP_BYTES_MAX};
 
-struct hm_named *hm_named_logs_at(const struct hm_node *node, uint32_t id)
+struct hm_named_log *hm_named_logs_at(const struct hm_node *node, uint32_t id)
 {
     const struct hm_named_logs *carried = node->named_logs;
-    struct hm_named **found =
+    struct hm_named_log **found =
         HM_FIND(carried->named, carried->named_count, named, (*named)->id == id);
     return found ? *found : NULL;
 }
 
-struct hm_named *hm_named_logs_find(const struct hm_node *node, const struct hm_name *name)
+struct hm_named_log *hm_named_logs_find(const struct hm_node *node, const struct hm_name *name)
 {
     const struct hm_named_logs *carried = node->named_logs;
-    struct hm_named **found = HM_FIND(carried->named, carried->named_count, named,
-                                      name->size && hm_name_equal_nocase(&(*named)->name, name));
+    struct hm_named_log **found =
+        HM_FIND(carried->named, carried->named_count, named,
+                name->size && hm_name_equal_nocase(&(*named)->name, name));
     return found ? *found : NULL;
 }
 
-bool hm_named_logs_is_excluded(const struct hm_node *node, const struct hm_named *named)
+bool hm_named_logs_is_excluded(const struct hm_node *node, const struct hm_named_log *named)
 {
-    return hm_raft_role(named->upkeep.raft) != HM_RAFT_LEADER &&
-           HM_FIND(named->upkeep.excluded, named->upkeep.excluded_count, id,
+    return hm_raft_role(named->maintenance.raft) != HM_RAFT_LEADER &&
+           HM_FIND(named->maintenance.excluded, named->maintenance.excluded_count, id,
                    hm_id_equal(id, &node->id));
 }
 
 /* ---- carriers ---- */
 
-bool hm_named_logs_is_carrier(const struct hm_listed_log *log, const struct hm_member *member)
+bool hm_named_logs_is_replica_node(const struct hm_listed_log *log, const struct hm_member *member)
 {
     const char *role = hm_named_logs_role_of(&log->name);
     return !HM_FIND(log->record.excluded, log->record.excluded_count, one,
@@ -56,14 +58,14 @@ bool hm_named_logs_is_carrier(const struct hm_listed_log *log, const struct hm_m
            hm_member_has_role(member, "control") && (!role || hm_member_has_role(member, role));
 }
 
-size_t hm_named_logs_carriers(const struct hm_node *node, const struct hm_listed_log *log,
-                              struct hm_peer *out, size_t capacity)
+size_t hm_named_logs_replica_nodes(const struct hm_node *node, const struct hm_listed_log *log,
+                                   struct hm_peer *out, size_t capacity)
 {
     struct hm_members_walk walk = {0};
     const struct hm_member *member;
     size_t count = 0;
     while (count < capacity && (member = hm_members_next(&node->view->members, "control", &walk))) {
-        if (!hm_id_equal(&member->id, &node->id) && hm_named_logs_is_carrier(log, member)) {
+        if (!hm_id_equal(&member->id, &node->id) && hm_named_logs_is_replica_node(log, member)) {
             out[count++] = (struct hm_peer){member->id, member->addr};
         }
     }
@@ -118,18 +120,18 @@ bool hm_named_logs_use(void *context, uint32_t log, struct hm_participant_config
     return ctx || !(log & HM_ROLE_LOG_BIT);
 }
 
-static struct hm_named *add_log(struct hm_node *node, uint32_t id,
-                                struct hm_participant *participant)
+static struct hm_named_log *add_log(struct hm_node *node, uint32_t id,
+                                    struct hm_participant *participant)
 {
     struct hm_named_logs *carried = node->named_logs;
-    struct hm_named *named = hm_alloc(1, sizeof *named);
+    struct hm_named_log *named = hm_alloc(1, sizeof *named);
     const struct hm_module_ctx *ctx = module_of(node, id);
     named->id = id;
     named->participant = participant;
-    named->upkeep = (struct hm_upkeep){.raft = hm_participant_raft(participant),
-                                       .log = named->name.text,
-                                       .role = ctx ? ctx->module->roles[0] : NULL,
-                                       .next_check_at = node->now};
+    named->maintenance = (struct hm_maintenance){.raft = hm_participant_raft(participant),
+                                                 .log = named->name.text,
+                                                 .role = ctx ? ctx->module->roles[0] : NULL,
+                                                 .next_check_at = node->now};
     HM_APPEND(carried->named, carried->named_count) = named;
     return named;
 }
@@ -149,7 +151,7 @@ void hm_named_logs_adopt(struct hm_node *node)
 /* Opens a log. The nodes in the log's record start with the same voters. A node that joins later
  * starts with an empty log, and the leader adds it as a learner. A node that lost its disk has a
  * new id that is not in the record, so it cannot vote a second time. */
-static struct hm_named *open_log(struct hm_node *node, const struct hm_log_record *record)
+static struct hm_named_log *open_log(struct hm_node *node, const struct hm_log_record *record)
 {
     struct hm_participant_config config = {0};
     if (!hm_named_logs_use(node, record->id, &config)) {
@@ -164,21 +166,21 @@ static struct hm_named *open_log(struct hm_node *node, const struct hm_log_recor
 
 /* Initializes the log if this node is among the voters in its record. Otherwise, or if the log
  * is already initialized, the node waits for the leader. */
-static void bootstrap_if_voter(struct hm_node *node, struct hm_named *named,
+static void bootstrap_if_voter(struct hm_node *node, struct hm_named_log *named,
                                const struct hm_log_record *record)
 {
-    if (hm_raft_bootstrap_with(named->upkeep.raft, node->now, record->generation, record->voters,
-                               record->voters_count) == HM_OK) {
-        hm_named_logs_recall_leaves(node);
+    if (hm_raft_bootstrap_with(named->maintenance.raft, node->now, record->generation,
+                               record->voters, record->voters_count) == HM_OK) {
+        hm_named_logs_find_departed_voters(node);
     }
 }
 
-enum hm_status hm_named_logs_recover(struct hm_node *node, struct hm_named *named,
+enum hm_status hm_named_logs_recover(struct hm_node *node, struct hm_named_log *named,
                                      uint64_t generation)
 {
     enum hm_status status = hm_participant_recover(named->participant, node->now, generation, NULL);
     if (status == HM_OK) {
-        named->recovered = hm_raft_last_index(named->upkeep.raft);
+        named->recovered = hm_raft_last_index(named->maintenance.raft);
     }
     return status;
 }
@@ -187,42 +189,42 @@ enum hm_status hm_named_logs_recover(struct hm_node *node, struct hm_named *name
 bool hm_named_logs_are_recovered(const struct hm_node *node)
 {
     return !HM_FIND(node->named_logs->named, node->named_logs->named_count, named,
-                    hm_raft_commit((*named)->upkeep.raft) < (*named)->recovered);
+                    hm_raft_commit((*named)->maintenance.raft) < (*named)->recovered);
 }
 
 /* Recovers a log that is still in the generation before a control plane recovery. Its other
  * voters are fenced, so the log continues with only this node. This happens if the log's record
  * was found only after the recovery, or if a power failure undid the recovery of this log but
  * not the recovery of the event log. */
-static void recover_if_left(struct hm_node *node, struct hm_named *named,
+static void recover_if_left(struct hm_node *node, struct hm_named_log *named,
                             const struct hm_log_record *record)
 {
     if (record->generation != node->generation &&
-        hm_raft_generation(named->upkeep.raft) < node->generation &&
+        hm_raft_generation(named->maintenance.raft) < node->generation &&
         hm_named_logs_recover(node, named, node->generation) == HM_OK) {
         hm_io_queue_log(node, HM_LOG_WARN, "log recovered", "log=%s id=%u", named->name.text,
                         named->id);
     }
 }
 
-bool hm_named_logs_may_continue(struct hm_node *node, struct hm_named *named)
+bool hm_named_logs_may_continue(struct hm_node *node, struct hm_named_log *named)
 {
     size_t voters = 0;
-    (void)hm_raft_voters(named->upkeep.raft, &voters);
+    (void)hm_raft_voters(named->maintenance.raft, &voters);
     if (voters == 0) {
-        return hm_raft_may_bootstrap(named->upkeep.raft, node->generation);
+        return hm_raft_may_bootstrap(named->maintenance.raft, node->generation);
     }
-    if (hm_raft_generation(named->upkeep.raft) < node->generation &&
+    if (hm_raft_generation(named->maintenance.raft) < node->generation &&
         hm_named_logs_recover(node, named, node->generation) != HM_OK) {
         return false;
     }
-    return hm_raft_commit(named->upkeep.raft) >= named->recovered;
+    return hm_raft_commit(named->maintenance.raft) >= named->recovered;
 }
 
 static void forget_log(struct hm_node *node, size_t at)
 {
     struct hm_named_logs *carried = node->named_logs;
-    struct hm_named *named = carried->named[at];
+    struct hm_named_log *named = carried->named[at];
     hm_io_queue_log(node, HM_LOG_INFO, "log closed", "log=%s id=%u", named->name.text, named->id);
     hm_logs_forget(node->control.logs, named->id);
     hm_free(named);
@@ -232,7 +234,7 @@ static void forget_log(struct hm_node *node, size_t at)
 static void follow_record(struct hm_node *node, const struct hm_listed_log *log)
 {
     const struct hm_log_record *record = &log->record;
-    struct hm_named *named = hm_named_logs_at(node, record->id);
+    struct hm_named_log *named = hm_named_logs_at(node, record->id);
     bool fresh = !named;
     if (fresh && record->id != 0) {
         named = open_log(node, record);
@@ -241,9 +243,9 @@ static void follow_record(struct hm_node *node, const struct hm_listed_log *log)
         return;
     }
     named->name = log->name;
-    named->upkeep.excluded_count = 0;
+    named->maintenance.excluded_count = 0;
     for (uint32_t i = 0; i < record->excluded_count; i++) {
-        named->upkeep.excluded[named->upkeep.excluded_count++] = record->excluded[i].id;
+        named->maintenance.excluded[named->maintenance.excluded_count++] = record->excluded[i].id;
     }
     hm_participant_keep(named->participant,
                         (struct hm_keep){record->keep_entries, record->keep_bytes});
@@ -298,14 +300,14 @@ void hm_named_logs_sync(struct hm_node *node)
 
 /* ---- effects and timers ---- */
 
-static void handle_notice(struct hm_node *node, struct hm_named *named,
+static void handle_notice(struct hm_node *node, struct hm_named_log *named,
                           const struct hm_log_effect *effect)
 {
     if (effect->notice == HM_RAFT_ROLE_CHANGED &&
-        hm_raft_role(named->upkeep.raft) == HM_RAFT_LEADER) {
+        hm_raft_role(named->maintenance.raft) == HM_RAFT_LEADER) {
         hm_io_queue_log(node, HM_LOG_INFO, "became leader", "log=%s term=%llu", named->name.text,
                         (unsigned long long)effect->number);
-        named->upkeep.next_check_at = node->now;
+        named->maintenance.next_check_at = node->now;
     } else if (effect->notice == HM_RAFT_REMOVED && node->phase == HM_PHASE_LEAVING &&
                !hm_named_logs_votes(node)) {
         node->stop_at = node->now;
@@ -314,7 +316,7 @@ static void handle_notice(struct hm_node *node, struct hm_named *named,
 
 void hm_named_logs_on_effect(struct hm_node *node, const struct hm_log_effect *effect)
 {
-    struct hm_named *named = hm_named_logs_at(node, effect->log);
+    struct hm_named_log *named = hm_named_logs_at(node, effect->log);
     if (!named) {
         return;
     }
@@ -336,9 +338,9 @@ void hm_named_logs_on_effect(struct hm_node *node, const struct hm_log_effect *e
 static void tick_named(struct hm_node *node)
 {
     for (size_t i = 0; i < node->named_logs->named_count; i++) {
-        struct hm_named *named = node->named_logs->named[i];
-        if (hm_raft_role(named->upkeep.raft) == HM_RAFT_LEADER && named->name.size) {
-            hm_voter_selection_tick(node, &named->upkeep);
+        struct hm_named_log *named = node->named_logs->named[i];
+        if (hm_raft_role(named->maintenance.raft) == HM_RAFT_LEADER && named->name.size) {
+            hm_voter_selection_tick(node, &named->maintenance);
         }
     }
 }
@@ -347,10 +349,10 @@ static hm_ms named_deadline(const struct hm_node *node)
 {
     hm_ms soonest = HM_NEVER;
     for (size_t i = 0; i < node->named_logs->named_count; i++) {
-        const struct hm_named *named = node->named_logs->named[i];
-        if (hm_raft_role(named->upkeep.raft) == HM_RAFT_LEADER && named->name.size &&
-            named->upkeep.next_check_at < soonest) {
-            soonest = named->upkeep.next_check_at;
+        const struct hm_named_log *named = node->named_logs->named[i];
+        if (hm_raft_role(named->maintenance.raft) == HM_RAFT_LEADER && named->name.size &&
+            named->maintenance.next_check_at < soonest) {
+            soonest = named->maintenance.next_check_at;
         }
     }
     return soonest;
@@ -360,7 +362,7 @@ void hm_named_logs_keep_commits(struct hm_node *node)
 {
     hm_raft_keep_commit(node->control.raft);
     HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
-        hm_raft_keep_commit((*named)->upkeep.raft);
+        hm_raft_keep_commit((*named)->maintenance.raft);
     }
 }
 
@@ -368,7 +370,7 @@ void hm_named_logs_defer(struct hm_node *node)
 {
     if (!node->caught_up && !hm_raft_is_sole_voter(node->control.raft)) {
         HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
-            hm_raft_defer_sole_voter((*named)->upkeep.raft, node->now);
+            hm_raft_defer_sole_voter((*named)->maintenance.raft, node->now);
         }
     }
 }
@@ -379,23 +381,23 @@ void hm_named_logs_note_forgotten(struct hm_node *node)
         HM_LOCAL(hm_arena, arena);
         struct hm_listed_log log;
         struct hm_peer other;
-        size_t carriers;
-        (void)hm_raft_voters((*named)->upkeep.raft, &carriers);
-        if (carriers > 1 ||
+        size_t replica_nodes;
+        (void)hm_raft_voters((*named)->maintenance.raft, &replica_nodes);
+        if (replica_nodes > 1 ||
             (hm_log_records_of_id(&node->view->records, (*named)->id, &arena, &log) &&
-             hm_named_logs_carriers(node, &log, &other, 1))) {
-            hm_raft_note_rollback((*named)->upkeep.raft);
+             hm_named_logs_replica_nodes(node, &log, &other, 1))) {
+            hm_raft_note_rollback((*named)->maintenance.raft);
         }
     }
 }
 
-bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *named)
+bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named_log *named)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_listed_log log;
     size_t count, voting = 0, available = 0;
-    const struct hm_voter *voters = hm_raft_voters(named->upkeep.raft, &count);
-    if (hm_raft_has_quorum(named->upkeep.raft, node->now) ||
+    const struct hm_voter *voters = hm_raft_voters(named->maintenance.raft, &count);
+    if (hm_raft_has_quorum(named->maintenance.raft, node->now) ||
         hm_named_logs_is_excluded(node, named) ||
         !hm_log_records_of_id(&node->view->records, named->id, &arena, &log)) {
         return false;
@@ -404,7 +406,7 @@ bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *n
     HM_EACH(count ? voters : log.record.voters, count ? count : log.record.voters_count, voter) {
         const struct hm_member *member = hm_members_find(&node->view->members, &voter->id);
         voting += voter->voting;
-        available += voter->voting && member && hm_named_logs_is_carrier(&log, member);
+        available += voter->voting && member && hm_named_logs_is_replica_node(&log, member);
     }
     return 2 * available <= voting;
 }
@@ -413,7 +415,7 @@ void hm_named_logs_hand_over(struct hm_node *node)
 {
     struct hm_named_logs *carried = node->named_logs;
     for (size_t i = 0; i < carried->named_count; i++) {
-        struct hm_raft *raft = carried->named[i]->upkeep.raft;
+        struct hm_raft *raft = carried->named[i]->maintenance.raft;
         if (hm_raft_role(raft) == HM_RAFT_LEADER &&
             hm_raft_transfer(raft, node->now, NULL) != HM_OK) {
             hm_io_queue_log(node, HM_LOG_DEBUG, "leadership not transferred",
@@ -426,7 +428,7 @@ bool hm_named_logs_votes(const struct hm_node *node)
 {
     return hm_raft_votes(node->control.raft, &node->id) ||
            HM_FIND(node->named_logs->named, node->named_logs->named_count, named,
-                   hm_raft_votes((*named)->upkeep.raft, &node->id));
+                   hm_raft_votes((*named)->maintenance.raft, &node->id));
 }
 
 static void free_named(struct hm_node *node)
@@ -447,11 +449,12 @@ bool hm_named_logs_has_all(const struct hm_node *node, const struct hm_raft *raf
                         (other->voting || hm_voter_selection_may_vote(node, raft, &other->id)));
 }
 
-const struct hm_name *hm_named_logs_only_here(const struct hm_node *node)
+const struct hm_name *hm_named_logs_find_sole_replica(const struct hm_node *node)
 {
     const struct hm_named_logs *carried = node->named_logs;
-    struct hm_named *const *found = HM_FIND(carried->named, carried->named_count, named,
-                                            hm_named_logs_has_all(node, (*named)->upkeep.raft));
+    struct hm_named_log *const *found =
+        HM_FIND(carried->named, carried->named_count, named,
+                hm_named_logs_has_all(node, (*named)->maintenance.raft));
     return found ? &(*found)->name : NULL;
 }
 
@@ -459,23 +462,23 @@ void hm_named_logs_note_left(struct hm_node *node, const struct hm_id *id)
 {
     struct hm_named_logs *carried = node->named_logs;
     if (node->control.raft) {
-        hm_voter_selection_note_left(&carried->events.upkeep, id);
+        hm_voter_selection_note_left(&carried->events.maintenance, id);
     }
     for (size_t i = 0; i < carried->named_count; i++) {
-        hm_voter_selection_note_left(&carried->named[i]->upkeep, id);
+        hm_voter_selection_note_left(&carried->named[i]->maintenance, id);
     }
 }
 
 void hm_named_logs_forget_left(struct hm_node *node, const struct hm_id *id)
 {
     struct hm_named_logs *carried = node->named_logs;
-    hm_voter_selection_forget_left(&carried->events.upkeep, id);
+    hm_voter_selection_forget_left(&carried->events.maintenance, id);
     for (size_t i = 0; i < carried->named_count; i++) {
-        hm_voter_selection_forget_left(&carried->named[i]->upkeep, id);
+        hm_voter_selection_forget_left(&carried->named[i]->maintenance, id);
     }
 }
 
-void hm_named_logs_recall_leaves(struct hm_node *node)
+void hm_named_logs_find_departed_voters(struct hm_node *node)
 {
     uint64_t oldest;
     uint64_t newest;
@@ -491,12 +494,12 @@ void hm_named_logs_recall_leaves(struct hm_node *node)
     }
 }
 
-struct hm_named *hm_named_logs_event_log(const struct hm_node *node)
+struct hm_named_log *hm_named_logs_event_log(const struct hm_node *node)
 {
     return &node->named_logs->events;
 }
 
-struct hm_named *const *hm_named_logs_all(const struct hm_node *node)
+struct hm_named_log *const *hm_named_logs_all(const struct hm_node *node)
 {
     return node->named_logs->named;
 }

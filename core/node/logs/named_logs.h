@@ -8,17 +8,17 @@
 /* The log of a role has a name with this prefix, which `log create` rejects. Its id is a hash of
  * the role's name with HM_ROLE_LOG_BIT set, so that its state machine can be found at startup,
  * before any record is read. */
-#define HM_ROLE_LOG_PREFIX  "role."
-#define HM_LOG_CARRIERS_MAX 64u /* maximum number of candidates when picking a carrier */
-#define HM_ROLE_LOG_BIT     0x80000000u
-#define HM_EVENT_LOG        "events" /* no named log has this name */
+#define HM_ROLE_LOG_PREFIX       "role."
+#define HM_LOG_REPLICA_NODES_MAX 64u /* maximum number of candidates when picking a carrier */
+#define HM_ROLE_LOG_BIT          0x80000000u
+#define HM_EVENT_LOG             "events" /* no named log has this name */
 
 /* A named log in which this node participates. */
-struct hm_named {
+struct hm_named_log {
     uint32_t id;
     struct hm_name name; /* empty: the log's record is not known yet */
     struct hm_participant *participant;
-    struct hm_upkeep upkeep;
+    struct hm_maintenance maintenance;
     uint64_t recovered; /* Raft index of the last entry at the recovery; 0: not recovered */
 };
 
@@ -35,29 +35,29 @@ void hm_named_logs_adopt(struct hm_node *node);
 /* Opens and closes logs to match their records, if the records have changed. */
 void hm_named_logs_sync(struct hm_node *node);
 /* Return the local replica of the named log with this name or this id, or NULL. */
-struct hm_named *hm_named_logs_find(const struct hm_node *node, const struct hm_name *name);
-struct hm_named *hm_named_logs_at(const struct hm_node *node, uint32_t id);
+struct hm_named_log *hm_named_logs_find(const struct hm_node *node, const struct hm_name *name);
+struct hm_named_log *hm_named_logs_at(const struct hm_node *node, uint32_t id);
 /* Returns true if `log remove` has excluded this node and the node is no longer the log's
  * leader. The local replica is then outdated. */
-bool hm_named_logs_is_excluded(const struct hm_node *node, const struct hm_named *named);
+bool hm_named_logs_is_excluded(const struct hm_node *node, const struct hm_named_log *named);
 /* Recovers a named log, which continues in `generation` with this node as its only voter.
  * Returns the result of hm_participant_recover(). */
-HM_MUST_USE enum hm_status hm_named_logs_recover(struct hm_node *node, struct hm_named *named,
+HM_MUST_USE enum hm_status hm_named_logs_recover(struct hm_node *node, struct hm_named_log *named,
                                                  uint64_t generation);
 /* On the survivor of a control plane recovery, recovers the log unless that was already done.
  * Returns true if the log's recovery is durable, or if the log can be recreated because the
  * survivor has none of its data. */
-bool hm_named_logs_may_continue(struct hm_node *node, struct hm_named *named);
+bool hm_named_logs_may_continue(struct hm_node *node, struct hm_named_log *named);
 /* Returns true if the recovery of all named logs is durable. */
 bool hm_named_logs_are_recovered(const struct hm_node *node);
 /* Returns true if the member should replicate the log: it is a control node, has the log's role
  * if there is one, and is not excluded. */
-HM_MUST_USE bool hm_named_logs_is_carrier(const struct hm_listed_log *log,
-                                          const struct hm_member *member);
+HM_MUST_USE bool hm_named_logs_is_replica_node(const struct hm_listed_log *log,
+                                               const struct hm_member *member);
 /* Stores up to `capacity` other members that should replicate the log in `out`, and returns their
  * count. */
-size_t hm_named_logs_carriers(const struct hm_node *node, const struct hm_listed_log *log,
-                              struct hm_peer *out, size_t capacity);
+size_t hm_named_logs_replica_nodes(const struct hm_node *node, const struct hm_listed_log *log,
+                                   struct hm_peer *out, size_t capacity);
 /* Handles the effects of named logs, except answers. */
 void hm_named_logs_on_effect(struct hm_node *node, const struct hm_log_effect *effect);
 /* Transfers the leadership of named logs before the node stops. */
@@ -75,27 +75,28 @@ void hm_named_logs_keep_commits(struct hm_node *node);
 void hm_named_logs_note_forgotten(struct hm_node *node);
 /* Returns true if a log has no quorum because at least half of its voters are gone or no longer
  * have the log's role. */
-bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *named);
+bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named_log *named);
 /* Returns true if this node is a voter of at least one log. */
 bool hm_named_logs_votes(const struct hm_node *node);
 /* Returns true if this node has the only complete replica of a log: it is the only voter, and no
  * learner has caught up. */
 bool hm_named_logs_has_all(const struct hm_node *node, const struct hm_raft *raft);
 /* Returns the name of the first named log for which hm_named_logs_has_all() is true, or NULL. */
-const struct hm_name *hm_named_logs_only_here(const struct hm_node *node);
+const struct hm_name *hm_named_logs_find_sole_replica(const struct hm_node *node);
 
 /* Record for all logs that a member has left, or has rejoined. */
 void hm_named_logs_note_left(struct hm_node *node, const struct hm_id *id);
 void hm_named_logs_forget_left(struct hm_node *node, const struct hm_id *id);
 /* Finds the voters that have left by scanning the retained events, because a snapshot has no
  * list of those voters. */
-void hm_named_logs_recall_leaves(struct hm_node *node);
+void hm_named_logs_find_departed_voters(struct hm_node *node);
 
-/* Returns the local replica of the event log. `upkeep.raft` is NULL except on control nodes. */
-struct hm_named *hm_named_logs_event_log(const struct hm_node *node);
+/* Returns the local replica of the event log. `maintenance.raft` is NULL except on control nodes.
+ */
+struct hm_named_log *hm_named_logs_event_log(const struct hm_node *node);
 /* Return the local replicas of the named logs, without the event log, and the number of replicas.
  * The array is valid until a log is opened or closed. */
-struct hm_named *const *hm_named_logs_all(const struct hm_node *node);
+struct hm_named_log *const *hm_named_logs_all(const struct hm_node *node);
 size_t hm_named_logs_count(const struct hm_node *node);
 /* Records that a snapshot has replaced the state, so that hm_named_logs_sync() reads all records.
  */

@@ -18,27 +18,28 @@ static bool is_among(const struct hm_id *ids, size_t count, const struct hm_id *
     return HM_FIND(ids, count, one, hm_id_equal(one, id)) != NULL;
 }
 
-void hm_voter_selection_note_left(struct hm_upkeep *upkeep, const struct hm_id *id)
+void hm_voter_selection_note_left(struct hm_maintenance *maintenance, const struct hm_id *id)
 {
-    if (hm_raft_voter(upkeep->raft, id) && !is_among(upkeep->left, upkeep->left_count, id) &&
-        upkeep->left_count < HM_COUNT(upkeep->left)) {
-        upkeep->left[upkeep->left_count++] = *id;
+    if (hm_raft_voter(maintenance->raft, id) &&
+        !is_among(maintenance->left, maintenance->left_count, id) &&
+        maintenance->left_count < HM_COUNT(maintenance->left)) {
+        maintenance->left[maintenance->left_count++] = *id;
     }
 }
 
-void hm_voter_selection_forget_left(struct hm_upkeep *upkeep, const struct hm_id *id)
+void hm_voter_selection_forget_left(struct hm_maintenance *maintenance, const struct hm_id *id)
 {
-    HM_FILTER(upkeep->left, upkeep->left_count, left, !hm_id_equal(left, id));
+    HM_FILTER(maintenance->left, maintenance->left_count, left, !hm_id_equal(left, id));
 }
 
 /* Returns true if this member must not replicate the log, because it was excluded or lacks the
  * log's role. */
-static bool is_unwanted(const struct hm_node *node, const struct hm_upkeep *upkeep,
+static bool is_unwanted(const struct hm_node *node, const struct hm_maintenance *maintenance,
                         const struct hm_id *id)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, id);
-    return is_among(upkeep->excluded, upkeep->excluded_count, id) ||
-           (member && upkeep->role && !hm_member_has_role(member, upkeep->role));
+    return is_among(maintenance->excluded, maintenance->excluded_count, id) ||
+           (member && maintenance->role && !hm_member_has_role(member, maintenance->role));
 }
 
 bool hm_voter_selection_may_vote(const struct hm_node *node, const struct hm_raft *raft,
@@ -58,16 +59,16 @@ struct tally {
     const struct hm_voter *candidate;  /* the first of those learners */
 };
 
-static struct tally count_candidates(struct hm_node *node, const struct hm_upkeep *upkeep)
+static struct tally count_candidates(struct hm_node *node, const struct hm_maintenance *maintenance)
 {
     struct tally tally = {0};
     size_t count;
-    const struct hm_voter *voters = hm_raft_voters(upkeep->raft, &count);
+    const struct hm_voter *voters = hm_raft_voters(maintenance->raft, &count);
     HM_EACH(voters, count, voter) {
-        bool unwanted = is_unwanted(node, upkeep, &voter->id);
+        bool unwanted = is_unwanted(node, maintenance, &voter->id);
         bool member = hm_peers_stays_control(node, &voter->id) && !unwanted;
         /* A node that is giving up the role and has left the event log receives no more events. */
-        bool left = unwanted || is_among(upkeep->left, upkeep->left_count, &voter->id) ||
+        bool left = unwanted || is_among(maintenance->left, maintenance->left_count, &voter->id) ||
                     (!member && hm_peers_is_control(node, &voter->id) &&
                      !hm_raft_voter(node->control.raft, &voter->id));
         bool leaves = !member && (left || !voter->voting);
@@ -83,7 +84,7 @@ static struct tally count_candidates(struct hm_node *node, const struct hm_upkee
                     tally.first_dead && !hm_peers_is_control(node, &tally.first_dead->id);
                 tally.first_dead = is_gone ? tally.first_dead : voter;
             }
-        } else if (member && hm_voter_selection_may_vote(node, upkeep->raft, &voter->id)) {
+        } else if (member && hm_voter_selection_may_vote(node, maintenance->raft, &voter->id)) {
             tally.caught_up++;
             tally.candidate = tally.candidate ? tally.candidate : voter;
         }
@@ -95,35 +96,36 @@ static struct tally count_candidates(struct hm_node *node, const struct hm_upkee
  * voters would have no majority without the leaving voter, the failed voter is removed first,
  * while the leaving voter still votes. This does not apply to a revoked voter, which no longer
  * votes. */
-static const struct hm_voter *
-failed_before(const struct hm_node *node, const struct hm_upkeep *upkeep, const struct tally *tally)
+static const struct hm_voter *failed_before(const struct hm_node *node,
+                                            const struct hm_maintenance *maintenance,
+                                            const struct tally *tally)
 {
     size_t count;
-    const struct hm_voter *voters = hm_raft_voters(upkeep->raft, &count);
+    const struct hm_voter *voters = hm_raft_voters(maintenance->raft, &count);
     bool is_majority = 2 * (tally->voting - tally->dead) > tally->voting - 1;
     return tally->leaver && tally->leaver->voting && !is_majority &&
                    !hm_authorization_is_revoked(node->view, &tally->leaver->id)
                ? HM_FIND(voters, count, voter,
                          voter->voting && !hm_peers_is_control(node, &voter->id) &&
-                             !is_among(upkeep->left, upkeep->left_count, &voter->id))
+                             !is_among(maintenance->left, maintenance->left_count, &voter->id))
                : NULL;
 }
 
 /* Adds one control node as a learner, or updates its changed address. Returns true if it made a
  * change. */
-static bool add_newcomer(struct hm_node *node, const struct hm_upkeep *upkeep)
+static bool add_newcomer(struct hm_node *node, const struct hm_maintenance *maintenance)
 {
     for (size_t i = 0; i < node->view->members.count; i++) {
         const struct hm_member *member = node->view->members.items[i];
-        const struct hm_voter *voter = hm_raft_voter(upkeep->raft, &member->id);
-        if (!hm_member_has_role(member, "control") || is_unwanted(node, upkeep, &member->id) ||
+        const struct hm_voter *voter = hm_raft_voter(maintenance->raft, &member->id);
+        if (!hm_member_has_role(member, "control") || is_unwanted(node, maintenance, &member->id) ||
             (voter ? hm_addr_equal(&voter->addr, &member->addr)
                    : member->feeds & HM_MEMBER_GIVES_UP)) {
             continue;
         }
         struct hm_peer peer = {member->id, member->addr};
-        if (hm_raft_add_learner(upkeep->raft, node->now, &peer) == HM_OK) {
-            hm_io_queue_log(node, HM_LOG_INFO, "learner added", "log=%s name=%s", upkeep->log,
+        if (hm_raft_add_learner(maintenance->raft, node->now, &peer) == HM_OK) {
+            hm_io_queue_log(node, HM_LOG_INFO, "learner added", "log=%s name=%s", maintenance->log,
                             member->name.text);
             return true;
         }
@@ -131,16 +133,16 @@ static bool add_newcomer(struct hm_node *node, const struct hm_upkeep *upkeep)
     return false;
 }
 
-void hm_voter_selection_tick(struct hm_node *node, struct hm_upkeep *upkeep)
+void hm_voter_selection_tick(struct hm_node *node, struct hm_maintenance *maintenance)
 {
-    if (node->now < upkeep->next_check_at) {
+    if (node->now < maintenance->next_check_at) {
         return;
     }
-    upkeep->next_check_at = node->now + CHECK_INTERVAL_MS;
-    if (!upkeep->alone && add_newcomer(node, upkeep)) {
+    maintenance->next_check_at = node->now + CHECK_INTERVAL_MS;
+    if (!maintenance->alone && add_newcomer(node, maintenance)) {
         return;
     }
-    struct tally tally = count_candidates(node, upkeep);
+    struct tally tally = count_candidates(node, maintenance);
     struct hm_peer peer = {{{0}}, {0}};
     enum hm_status status = HM_NOT_FOUND;
     /* A log grows from one voter to three in immediate succession, because two voters tolerate
@@ -154,26 +156,26 @@ void hm_voter_selection_tick(struct hm_node *node, struct hm_upkeep *upkeep)
     /* A learner was promoted just as the voter that it was meant to replace returned. An even
      * number of voters tolerates no more failures than the next lower odd number. */
     bool is_one_too_many = tally.voting > node->config.voters_target && tally.voting % 2 == 0;
-    const struct hm_voter *goes = failed_before(node, upkeep, &tally);
-    goes = goes ? goes : succeeds ? NULL : tally.leaver;
-    if (goes) {
-        peer = (struct hm_peer){goes->id, goes->addr};
-        status = hm_raft_remove(upkeep->raft, node->now, &peer);
+    const struct hm_voter *failed_voter = failed_before(node, maintenance, &tally);
+    failed_voter = failed_voter ? failed_voter : succeeds ? NULL : tally.leaver;
+    if (failed_voter) {
+        peer = (struct hm_peer){failed_voter->id, failed_voter->addr};
+        status = hm_raft_remove(maintenance->raft, node->now, &peer);
     } else if (tally.dead > 0 &&
                (tally.voting > node->config.voters_target ||
                 (tally.voting == 2 && hm_peers_is_control(node, &tally.first_dead->id)))) {
         peer = (struct hm_peer){tally.first_dead->id, tally.first_dead->addr};
-        status = hm_raft_remove(upkeep->raft, node->now, &peer);
+        status = hm_raft_remove(maintenance->raft, node->now, &peer);
     } else if (is_one_too_many) {
         peer = (struct hm_peer){tally.follower->id, tally.follower->addr};
-        status = hm_raft_remove(upkeep->raft, node->now, &peer);
+        status = hm_raft_remove(maintenance->raft, node->now, &peer);
     } else if ((grows || replaces || succeeds) && tally.candidate) {
         peer = (struct hm_peer){tally.candidate->id, tally.candidate->addr};
-        status = hm_raft_promote(upkeep->raft, node->now, &peer);
+        status = hm_raft_promote(maintenance->raft, node->now, &peer);
     }
     if (status == HM_OK) {
         hm_io_queue_log(node, HM_LOG_INFO, "changing voters",
-                        "log=%s voting=%zu caught_up_learners=%zu", upkeep->log, tally.voting,
+                        "log=%s voting=%zu caught_up_learners=%zu", maintenance->log, tally.voting,
                         tally.caught_up);
     }
 }

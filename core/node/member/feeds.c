@@ -79,7 +79,7 @@ static void apply_event(struct hm_node *node, struct hm_bytes bytes)
     uint64_t kind = hm_get_varint(&body);
     bool fits = !is_of_members ||
                 (kind <= UINT16_MAX && hm_view_reports_members((enum hm_message_kind)kind));
-    if (fits && hm_initial_sync_evolve(node, event) == HM_OK) {
+    if (fits && hm_initial_sync_apply_event(node, event) == HM_OK) {
         node->upward->event(node, event);
     } else if (!is_of_members) { /* not fatal in feed `members`, which a host may have relayed */
         hm_io_queue_log(

@@ -33,7 +33,7 @@ struct hm_generation_change {
     /* A trusted control node that may have been recovered. The join is repeated while that node
      * rejects it, because this node's token may still be accepted. */
     struct hm_peer survivor;
-    hm_ms again_at; /* when to repeat the join; 0: not scheduled */
+    hm_ms retry_at; /* when to repeat the join; 0: not scheduled */
 };
 
 static uint64_t number_of(uint64_t generation)
@@ -174,7 +174,7 @@ static void follow_generation(struct hm_node *node, const struct hm_joined *dige
         node, HM_LOG_WARN, "control plane recovered",
         "epoch=%llu next=\"reloading the cluster state, and serving the previous state meanwhile\"",
         (unsigned long long)number_of(digest->generation));
-    node->generation_change->first_call = node->generation_change->again_at = 0;
+    node->generation_change->first_call = node->generation_change->retry_at = 0;
     node->stale = true;
     hm_joining_adopt(node, digest);
     notify_forgotten(node, neighbours, count);
@@ -205,7 +205,7 @@ void hm_generation_change_note_answer(struct hm_node *node, const struct hm_send
     following->is_revoked = digest->status == HM_CONFLICT && is_trusted;
     if (is_refusal && is_trusted && is_newer && !hm_recovery_has_log(node)) {
         following->survivor = sender->peer;
-        following->again_at = node->now + WAITING_MS;
+        following->retry_at = node->now + WAITING_MS;
     }
 }
 
@@ -264,28 +264,28 @@ void hm_generation_change_query_absent(struct hm_node *node)
 {
     struct hm_generation_change *following = node->generation_change;
     size_t count = 0;
-    if (following->again_at) {
+    if (following->retry_at) {
         return;
     }
     HM_EACH(hm_trust_nodes(node), hm_trust_count(node), one) {
         if (one->control && !hm_members_find_addr(&node->view->members, &one->addr) &&
             hm_random_below(&node->random, ++count) == 0) {
             following->survivor = (struct hm_peer){.addr = one->addr};
-            following->again_at = node->now + WAITING_MS;
+            following->retry_at = node->now + WAITING_MS;
         }
     }
 }
 
-static hm_ms again_deadline(const struct hm_node *node)
+static hm_ms retry_deadline(const struct hm_node *node)
 {
-    return node->generation_change->again_at ? node->generation_change->again_at : HM_NEVER;
+    return node->generation_change->retry_at ? node->generation_change->retry_at : HM_NEVER;
 }
 
 static void retry_request(struct hm_node *node)
 {
     struct hm_generation_change *following = node->generation_change;
-    if (node->now >= again_deadline(node)) {
-        following->again_at = 0; /* the next refusal sets the timer again */
+    if (node->now >= retry_deadline(node)) {
+        following->retry_at = 0; /* the next refusal sets the timer again */
         following->first_call = following->call = hm_joining_send(node, &following->survivor);
     }
 }
@@ -294,5 +294,5 @@ const struct hm_subsystem hm_subsystem_generation_change = {
     .size = sizeof(struct hm_generation_change),
     .phases = HM_IN(MEMBER),
     .tick = retry_request,
-    .deadline = again_deadline,
+    .deadline = retry_deadline,
 };

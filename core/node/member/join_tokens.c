@@ -99,13 +99,13 @@ bool hm_node_expects(const struct hm_node *node, hm_ms now, const struct hm_mess
 
 /* Returns true if no rejection of this token was logged in the last minute, and records the
  * time. */
-static bool is_news(struct hm_node *node, uint32_t token)
+static bool should_log_rejection(struct hm_node *node, uint32_t token)
 {
     size_t count = HM_COUNT(node->token_refused_at);
     hm_ms *at = &node->token_refused_at[token % count];
-    bool news = *at == 0 || node->now >= *at + REFUSAL_EVERY_MS;
-    *at = news ? node->now : *at;
-    return news;
+    bool is_due = *at == 0 || node->now >= *at + REFUSAL_EVERY_MS;
+    *at = is_due ? node->now : *at;
+    return is_due;
 }
 
 static void log_enrolled(struct hm_node *node, const struct hm_call *call,
@@ -123,10 +123,10 @@ static void log_enrolled(struct hm_node *node, const struct hm_call *call,
         uint32_t token = hm_state_token_id(requested->public_key);
         /* Anyone can send unknown tokens, or resend an expired token, at any rate. Such requests
          * must not flood the log. */
-        enum hm_log_level level = is_enrolled ? HM_LOG_INFO
-                                  : submitted->status == HM_NOT_FOUND || !is_news(node, token)
-                                      ? HM_LOG_DEBUG
-                                      : HM_LOG_WARN;
+        enum hm_log_level level =
+            is_enrolled                                                               ? HM_LOG_INFO
+            : submitted->status == HM_NOT_FOUND || !should_log_rejection(node, token) ? HM_LOG_DEBUG
+                                                                                      : HM_LOG_WARN;
         hm_io_queue_log(node, level,
                         is_enrolled ? "cluster key given to a machine with a join token"
                                     : "machine with a join token refused",

@@ -38,14 +38,14 @@
 struct hm_joining {
     hm_ms request_at;
     hm_ms backoff_ms;
-    size_t next;       /* index into config.join */
-    size_t next_known; /* index into the addresses of known_address() */
-    size_t hurried;    /* addresses contacted without backoff since the last wait */
-    bool hurries;      /* the next address is also contacted without backoff */
+    size_t next;               /* index into config.join */
+    size_t next_known;         /* index into the addresses of known_address() */
+    size_t immediate_attempts; /* addresses contacted without backoff since the last wait */
+    bool skips_backoff;        /* the next address is also contacted without backoff */
     /* A member that has contacted this node, and gets the next join; none: there is no such
      * member. */
     struct hm_addr caller;
-    hm_ms heed_at;            /* earliest time at which a probing member becomes `caller` */
+    hm_ms accept_caller_at;   /* earliest time at which a probing member becomes `caller` */
     struct hm_addr requested; /* the address that was contacted last */
     /* This node's joins have the call ids above `calls_before`, up to `last_call`; 0: no join
      * was sent yet. */
@@ -61,8 +61,8 @@ struct hm_joining {
     struct hm_buf why;    /* reason for the last rejection; empty: no response yet */
     const char *obstacle; /* the reason as a keyword; NULL: there is no keyword */
     bool is_revoked;      /* the reason is a revocation that a trusted control node has reported */
-    uint32_t next_lender; /* next consumer to contact, from the end of the trusted list */
-    hm_ms proved_until;   /* until this time, a trusted control node's reason takes precedence */
+    uint32_t next_consumer; /* next consumer to contact, from the end of the trusted list */
+    hm_ms proved_until;     /* until this time, a trusted control node's reason takes precedence */
 };
 
 struct hm_bytes hm_joining_why(const struct hm_node *node)
@@ -85,19 +85,19 @@ void hm_joining_begin(struct hm_node *node)
     struct hm_joining *joining = node->joining;
     joining->request_at = joining->began_at = joining->silent_since = node->now;
     joining->backoff_ms = BACKOFF_FIRST_MS;
-    joining->hurried = 0;
-    joining->hurries = joining->by_datagram = joining->by_stream = joining->connects = false;
+    joining->immediate_attempts = 0;
+    joining->skips_backoff = joining->by_datagram = joining->by_stream = joining->connects = false;
     joining->obstacle = NULL;
     joining->is_revoked = false;
     hm_buf_clear(&joining->why);
 }
 
-void hm_joining_send_soon(struct hm_node *node, const struct hm_addr *whom)
+void hm_joining_send_soon(struct hm_node *node, const struct hm_addr *destination)
 {
     struct hm_joining *joining = node->joining;
-    joining->caller = whom ? *whom : joining->caller;
-    joining->request_at = whom ? joining->request_at : node->now;
-    joining->joins_once = !whom && node->phase == HM_PHASE_MEMBER;
+    joining->caller = destination ? *destination : joining->caller;
+    joining->request_at = destination ? joining->request_at : node->now;
+    joining->joins_once = !destination && node->phase == HM_PHASE_MEMBER;
 }
 
 /* Call ids of joins start at a random value, so that an attacker cannot guess them. A forged
@@ -177,8 +177,8 @@ uint64_t hm_joining_send(struct hm_node *node, const struct hm_peer *to)
 static void schedule_next_join(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
-    if (joining->hurried + 1 < node->config.join_count) {
-        joining->hurries = true;
+    if (joining->immediate_attempts + 1 < node->config.join_count) {
+        joining->skips_backoff = true;
         joining->request_at = node->now;
     }
 }
@@ -193,7 +193,7 @@ static void try_another_address(struct hm_node *node, const struct hm_addr *addr
 
 /* A leader that is no longer a member, because it was removed while it was partitioned, proposes
  * its own join. No other node could admit it. */
-static void let_self_in(struct hm_node *node)
+static void propose_own_join(struct hm_node *node)
 {
     struct hm_label roles[HM_NODE_ROLES_MAX];
     HM_LOCAL(hm_buf, body);
@@ -206,9 +206,9 @@ static void let_self_in(struct hm_node *node)
 
 /* Returns true if a join request to this node is worthwhile. A host can only forward the
  * request, so hosts are tried only when no other node has responded for a while. */
-static bool lets_in(const struct hm_node *node, const struct hm_id *id)
+static bool is_useful_join_target(const struct hm_node *node, const struct hm_id *id)
 {
-    return node->is_control || hm_permissions_has_rights(node, id) ||
+    return node->is_control || hm_permissions_replicates_records(node, id) ||
            node->now >= node->joining->silent_since + SILENT_MS;
 }
 
@@ -225,8 +225,8 @@ static struct hm_addr known_address(const struct hm_node *node, size_t at)
         return hm_trust_nodes(node)[at].addr;
     }
     const struct hm_member *member = node->view->members.items[at - hm_trust_count(node)];
-    return lets_in(node, &member->id)
-               ? hm_moved_voters_whereabouts(node, &(struct hm_peer){member->id, member->addr}).addr
+    return is_useful_join_target(node, &member->id)
+               ? hm_moved_voters_locate(node, &(struct hm_peer){member->id, member->addr}).addr
                : (struct hm_addr){0};
 }
 
@@ -253,7 +253,7 @@ static bool next_known(struct hm_node *node, struct hm_addr *out)
 {
     struct hm_peer leader;
     if (node->control.raft && hm_peers_find_leader(node, &leader)) {
-        *out = hm_moved_voters_whereabouts(node, &leader).addr;
+        *out = hm_moved_voters_locate(node, &leader).addr;
         return true;
     }
     size_t count = node->known_count + hm_trust_count(node) + node->view->members.count;
@@ -277,12 +277,12 @@ static void send_join_to_trusted(struct hm_node *node)
     }
     (void)hm_joining_send(node, &(struct hm_peer){.addr = control.addr});
     uint32_t count = hm_trust_count(node);
-    uint32_t from_end = node->joining->next_lender++ % count;
-    const struct hm_node_with_key *lender = &hm_trust_nodes(node)[count - 1 - from_end];
-    if (!lender->control && hm_joining_is_unanswered(node)) {
-        (void)hm_joining_send(node, &(struct hm_peer){.addr = lender->addr});
+    uint32_t from_end = node->joining->next_consumer++ % count;
+    const struct hm_node_with_key *consumer = &hm_trust_nodes(node)[count - 1 - from_end];
+    if (!consumer->control && hm_joining_is_unanswered(node)) {
+        (void)hm_joining_send(node, &(struct hm_peer){.addr = consumer->addr});
     } else {
-        node->joining->next_lender = 0;
+        node->joining->next_consumer = 0;
     }
 }
 
@@ -313,9 +313,9 @@ void hm_joining_on_member(struct hm_node *node, const struct hm_peer *member)
 {
     struct hm_joining *joining = node->joining;
     joining->by_datagram = true;
-    if (node->phase == HM_PHASE_JOINING && node->now >= joining->heed_at &&
-        lets_in(node, &member->id)) {
-        joining->heed_at = node->now + ANSWER_MS;
+    if (node->phase == HM_PHASE_JOINING && node->now >= joining->accept_caller_at &&
+        is_useful_join_target(node, &member->id)) {
+        joining->accept_caller_at = node->now + ANSWER_MS;
         joining->caller = member->addr;
     }
 }
@@ -506,12 +506,12 @@ static void tick_joining(struct hm_node *node)
             }
             return;
         }
-        let_self_in(node);
+        propose_own_join(node);
         joining->request_at = node->now + ANSWER_MS;
         return;
     }
-    joining->hurried = joining->hurries ? joining->hurried + 1 : 0;
-    joining->hurries = false;
+    joining->immediate_attempts = joining->skips_backoff ? joining->immediate_attempts + 1 : 0;
+    joining->skips_backoff = false;
     explain_silence(node);
     if (!send_next_joins(node)) {
         static const char hint[] =
@@ -743,7 +743,7 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
     node->joining->connects = false;
     bool is_admission = digest->status == HM_OK && digest->cluster == node->cluster;
     if (digest->status == HM_NOT_READY || is_of_before(node, digest) ||
-        (is_admission && hm_known_members_outrun(node, digest))) {
+        (is_admission && hm_known_members_is_digest_stale(node, digest))) {
         record_refusal_reason(node, sender, digest->status ? HM_NOT_READY : HM_OK,
                               digest->status ? digest->reason : (struct hm_bytes){0}, false);
         schedule_next_join(node);

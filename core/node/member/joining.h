@@ -15,7 +15,7 @@ bool hm_joining_is_revoked(const struct hm_node *node);
 
 /* Implement the callbacks `joins` and `schedule_join` of struct hm_upward. */
 void hm_joining_begin(struct hm_node *node);
-void hm_joining_send_soon(struct hm_node *node, const struct hm_addr *whom);
+void hm_joining_send_soon(struct hm_node *node, const struct hm_addr *destination);
 
 /* Sends a join request. Returns the call id, which the response (a digest) will contain. */
 uint64_t hm_joining_send(struct hm_node *node, const struct hm_peer *to);

@@ -44,7 +44,7 @@ static bool is_needed(const struct hm_node *node, const struct hm_member *member
 }
 
 /* Drops the members that are neither in the slice nor needed for their roles. */
-static void forget_useless(struct hm_node *node)
+static void drop_unneeded_members(struct hm_node *node)
 {
     struct hm_members *members = &node->own_view.members;
     for (size_t i = node->is_control ? 0 : members->count; i > 0; i--) {
@@ -76,7 +76,7 @@ bool hm_known_members_add(struct hm_node *node, const struct hm_member *member, 
     bool changed = joined ? hm_partial_view_join(&node->slice, node->now, &peer)
                           : hm_partial_view_move(&node->slice, &peer);
     if (changed) {
-        forget_useless(node);
+        drop_unneeded_members(node);
     } else if (!needed && !hm_partial_view_holds(&node->slice, &member->id)) {
         hm_members_remove(&node->own_view.members, &member->id);
         return false;
@@ -98,7 +98,7 @@ void hm_known_members_remove(struct hm_node *node, const struct hm_id *id)
 void hm_known_members_reach(struct hm_node *node, uint64_t position)
 {
     if (hm_partial_view_reach(&node->slice, node->now, position)) {
-        forget_useless(node);
+        drop_unneeded_members(node);
         node->known_members->changed = true;
     }
 }
@@ -192,10 +192,10 @@ void hm_known_members_apply_digest(struct hm_node *node, const struct hm_joined 
     hm_free(before);
     node->known_members->fresh_by_joining =
         node->known_members->fresh_by_joining && !digest->is_complete;
-    node->known_members->outrun_since = 0;
+    node->known_members->stale_digests_since = 0;
     node->provenance.members = digest->is_complete ? HM_STATE_FROM_CONTROL : HM_STATE_FROM_PEER;
     start_slice(node, &view->members, digest->is_complete);
-    forget_useless(node);
+    drop_unneeded_members(node);
     if (!continues_feed) {
         hm_feed_start(feed, digest->members_feed_position);
     }
@@ -349,7 +349,7 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sen
         }
         bool changed = hm_partial_view_input(&node->slice, node->now, &sender->peer, message);
         node->known_members->changed = node->known_members->changed || changed;
-        forget_useless(node);
+        drop_unneeded_members(node);
         return;
     }
     const struct hm_neighbors_query *query = &message->neighbors_query;
@@ -397,7 +397,7 @@ void hm_known_members_want_fresh(struct hm_node *node, hm_ms later)
     }
 }
 
-bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *digest)
+bool hm_known_members_is_digest_stale(struct hm_node *node, const struct hm_joined *digest)
 {
     struct hm_known_members *slices = node->known_members;
     struct hm_feed_position ours = hm_feed_current_position(&node->feeds[HM_FEED_MEMBERS]);
@@ -416,8 +416,9 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
         slices->fresh_tries = 0;
         return true;
     }
-    slices->outrun_since = slices->outrun_since ? slices->outrun_since : node->now;
-    if (!digest->is_complete || node->now < slices->outrun_since + CATCH_UP_MS) {
+    slices->stale_digests_since =
+        slices->stale_digests_since ? slices->stale_digests_since : node->now;
+    if (!digest->is_complete || node->now < slices->stale_digests_since + CATCH_UP_MS) {
         return true;
     }
     node->distrusts_members_until = node->now + DISTRUST_MS;

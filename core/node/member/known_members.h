@@ -34,7 +34,7 @@ void hm_known_members_want_fresh(struct hm_node *node, hm_ms later);
 /* Returns true if the digest must be ignored because it is older than this node's view. That
  * applies only for a few seconds, while the control nodes catch up. After that, this node
  * concludes that it has received invalid events, and accepts the digest. */
-bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *digest);
+bool hm_known_members_is_digest_stale(struct hm_node *node, const struct hm_joined *digest);
 /* Returns true if the partial view has changed, and the subsystem has not processed the change yet.
  */
 bool hm_known_members_has_changes(const struct hm_node *node);

@@ -18,7 +18,7 @@ struct hm_known_members {
     uint32_t fresh_tries;
     bool fresh_can_wait; /* the current slice is complete, so the node just keeps retrying */
     /* Since when the control nodes have had fewer events than this node; 0: they are not behind. */
-    hm_ms outrun_since;
+    hm_ms stale_digests_since;
     /* No control node sent a complete slice, so this node rejoined, and has not received a
      * complete slice since. The node does not rejoin a second time for this reason. */
     bool fresh_by_joining;

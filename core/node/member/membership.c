@@ -25,7 +25,8 @@ struct hm_membership {
     struct hm_peer inquirer;
 };
 
-void hm_membership_on_came(struct hm_node *node, const struct hm_member *member, bool joined)
+void hm_membership_on_member_updated(struct hm_node *node, const struct hm_member *member,
+                                     bool joined)
 {
     hm_join_requests_committed(node, &member->id);
     if (!hm_known_members_add(node, member, joined)) {
@@ -43,14 +44,14 @@ void hm_membership_on_came(struct hm_node *node, const struct hm_member *member,
     }
 }
 
-void hm_membership_on_went(struct hm_node *node, const struct hm_id *id, const struct hm_name *name,
-                           enum hm_message_kind kind)
+void hm_membership_on_member_removed(struct hm_node *node, const struct hm_id *id,
+                                     const struct hm_name *name, enum hm_message_kind kind)
 {
     const char *event = kind == HM_MSG_member_left      ? "member left"
                         : kind == HM_MSG_member_stopped ? "member stopped"
                                                         : "member failed";
-    bool knew = node->is_control || hm_partial_view_holds(&node->slice, id) || node->consumes;
-    hm_io_queue_log(node, knew ? HM_LOG_INFO : HM_LOG_DEBUG, event, "name=%s", name->text);
+    bool was_known = node->is_control || hm_partial_view_holds(&node->slice, id) || node->consumes;
+    hm_io_queue_log(node, was_known ? HM_LOG_INFO : HM_LOG_DEBUG, event, "name=%s", name->text);
     if (!hm_id_equal(id, &node->id)) {
         hm_known_members_remove(node, id);
     } else if (node->phase == HM_PHASE_MEMBER || node->phase == HM_PHASE_ADOPTING) {
@@ -131,8 +132,8 @@ static void repeat_reports(struct hm_node *node)
     if (node->now < node->report_at) {
         return;
     }
-    struct hm_id unwell;
-    bool some = hm_swim_unwell(&node->swim, &unwell, 1) > 0;
+    struct hm_id unhealthy;
+    bool some = hm_swim_list_unhealthy(&node->swim, &unhealthy, 1) > 0;
     node->report_at = some ? node->now + REPORT_AGAIN_MS : HM_NEVER;
     bool hints = node->now >= node->membership->hint_at;
     node->membership->hint_at = hints ? node->now + HM_HINT_MS / 2 : node->membership->hint_at;
@@ -264,7 +265,7 @@ static void note_positions(struct hm_node *node, const struct hm_peer *from,
          * longer a member. */
         hm_io_queue_send(node, &control, &HM_MSG(ping));
     }
-    if (node->carries_state && state->epoch && hm_permissions_has_rights(node, &from->id)) {
+    if (node->carries_state && state->epoch && hm_permissions_replicates_records(node, &from->id)) {
         hm_feed_note_peer_position(&node->feeds[HM_FEED_STATE], node->now, from, *state);
     }
 }
@@ -371,13 +372,13 @@ void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sen
     if (!hm_id_equal(&target.id, &stops->target) || hm_id_equal(&target.id, &node->id)) {
         return;
     }
-    bool is_news = hm_swim_state(&node->swim, &target.id) != HM_SWIM_STATE_STOPPING ||
-                   hm_swim_incarnation(&node->swim, &target.id) < stops->incarnation ||
-                   (stops->grace_s > RELAYED_GRACE_MAX_S &&
-                    hm_swim_grace(&node->swim, node->now, &target.id) <= RELAYED_GRACE_MAX_S);
+    bool has_changed = hm_swim_state(&node->swim, &target.id) != HM_SWIM_STATE_STOPPING ||
+                       hm_swim_incarnation(&node->swim, &target.id) < stops->incarnation ||
+                       (stops->grace_s > RELAYED_GRACE_MAX_S &&
+                        hm_swim_grace(&node->swim, node->now, &target.id) <= RELAYED_GRACE_MAX_S);
     bool is_passed_on = message->kind == HM_MSG_member_stops && is_from_control;
     if (node->control.raft) {
-        hm_swim_attend(&node->swim, node->now, &target);
+        hm_swim_monitor_temporarily(&node->swim, node->now, &target);
     }
     enum hm_status status = hm_swim_input(
         &node->swim, node->now, &target,
@@ -385,7 +386,7 @@ void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sen
     if (status == HM_OK && member && node->control.raft) {
         hm_member_removal_note_stop(node, stops);
     }
-    if (is_news && !is_passed_on) {
+    if (has_changed && !is_passed_on) {
         pass_on_stopping(node, &reported);
     }
 }

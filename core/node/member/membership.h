@@ -5,9 +5,10 @@
 
 /* Handle the log events that report that a member has joined or changed, or was removed.
  * `kind` is the kind of the event. */
-void hm_membership_on_came(struct hm_node *node, const struct hm_member *member, bool joined);
-void hm_membership_on_went(struct hm_node *node, const struct hm_id *id, const struct hm_name *name,
-                           enum hm_message_kind kind);
+void hm_membership_on_member_updated(struct hm_node *node, const struct hm_member *member,
+                                     bool joined);
+void hm_membership_on_member_removed(struct hm_node *node, const struct hm_id *id,
+                                     const struct hm_name *name, enum hm_message_kind kind);
 void hm_membership_on_swim(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message);
 /* Handles the message `stopping` from a member that is stopping, or the message `member_stops`,

@@ -95,7 +95,8 @@ static void probe_role_members(struct hm_node *node, const struct hm_required_ro
         if (hm_id_equal(&member->id, &node->id)) {
             return;
         }
-        hm_swim_attend(&node->swim, node->now, &(struct hm_peer){member->id, member->addr});
+        hm_swim_monitor_temporarily(&node->swim, node->now,
+                                    &(struct hm_peer){member->id, member->addr});
         if (hm_swim_state(&node->swim, &member->id) == HM_SWIM_STATE_ALIVE) {
             return;
         }
@@ -112,7 +113,7 @@ void hm_required_roles_schedule_check(struct hm_node *node)
     }
 }
 
-static bool is_calm(const struct hm_required_roles *required)
+static bool are_required_roles_live(const struct hm_required_roles *required)
 {
     return !HM_FIND(required->roles, required->count, role,
                     !role->live || role->gone_at != HM_NEVER);
@@ -126,7 +127,8 @@ static void tick_required(struct hm_node *node)
     }
     required->changed = true;
     required->next_check_at =
-        node->now + (is_calm(required) ? CHECK_INTERVAL_MS : FAST_CHECK_INTERVAL_MS);
+        node->now +
+        (are_required_roles_live(required) ? CHECK_INTERVAL_MS : FAST_CHECK_INTERVAL_MS);
     for (size_t i = 0; i < required->count; i++) {
         probe_role_members(node, &required->roles[i]);
     }
@@ -163,7 +165,7 @@ static void check_required_role(struct hm_node *node, struct hm_required_role *r
 static void pump_required(struct hm_node *node)
 {
     struct hm_required_roles *required = node->required_roles;
-    if (required->changed || !is_calm(required)) {
+    if (required->changed || !are_required_roles_live(required)) {
         for (size_t i = 0; i < required->count; i++) {
             check_required_role(node, &required->roles[i]);
         }

@@ -66,14 +66,14 @@ void hm_trust_sync_on_list(struct hm_node *node, const struct hm_sender *sender,
 static void handle_control_reply(struct hm_node *node, const struct hm_joined *digest)
 {
     node->refusal = hm_joining_obstacle_of(digest->status) ? (enum hm_status)digest->status : HM_OK;
-    bool is_astray = digest->status == HM_OK && digest->generation != node->generation &&
-                     digest->generation >> 32 <= node->generation >> 32 &&
-                     digest->members_feed_position.epoch >= node->trust->date.epoch;
-    if ((node->refusal != HM_OK || is_astray) && hm_initial_sync_is_unverified(node) &&
+    bool is_other_generation = digest->status == HM_OK && digest->generation != node->generation &&
+                               digest->generation >> 32 <= node->generation >> 32 &&
+                               digest->members_feed_position.epoch >= node->trust->date.epoch;
+    if ((node->refusal != HM_OK || is_other_generation) && hm_initial_sync_is_unverified(node) &&
         node->phase < HM_PHASE_STOPPING) {
         hm_io_queue_log(node, HM_LOG_WARN,
-                        is_astray ? "unverified control plane generation was wrong"
-                                  : "refused by a control node",
+                        is_other_generation ? "unverified control plane generation was wrong"
+                                            : "refused by a control node",
                         "next=\"restarting without the unverified state\"");
         hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now,
                      "discarding unverified state");

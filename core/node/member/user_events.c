@@ -33,13 +33,13 @@ static void note_caught_up(struct hm_node *node)
     }
 }
 
-bool hm_user_events_is_news(struct hm_node *node, const struct hm_event *event)
+bool hm_user_events_should_deliver(struct hm_node *node, const struct hm_event *event)
 {
     struct hm_feed_position cursor = {event->epoch, event->members_position};
-    bool news = hm_feed_is_ahead(cursor, node->user_events->reported);
+    bool is_new = hm_feed_is_ahead(cursor, node->user_events->reported);
     /* A node that follows both feeds can receive an event twice. Only the copy from feed
      * `members` is delivered. */
-    if (event->members_position == 0 || !news) {
+    if (event->members_position == 0 || !is_new) {
         return false;
     }
     node->user_events->reported = cursor;

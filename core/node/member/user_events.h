@@ -6,7 +6,7 @@
 
 /* Returns true if this applied event must be delivered to the modules: it belongs to feed
  * `members`, and is later than the last delivered event. Marks the event as delivered. */
-bool hm_user_events_is_news(struct hm_node *node, const struct hm_event *event);
+bool hm_user_events_should_deliver(struct hm_node *node, const struct hm_event *event);
 /* Returns the position of the last event of feed `members` that was delivered to the modules. */
 struct hm_feed_position hm_user_events_delivered(const struct hm_node *node);
 /* Marks all events up to `cursor` as delivered, and all later events as undelivered. */

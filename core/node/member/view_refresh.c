@@ -32,7 +32,7 @@ static void seek_cluster(struct hm_node *node)
     struct hm_peer peer = {{{0}}};
     uint64_t join_count = node->config.join_count;
     bool found = hm_peers_pick_control(node, 0, &peer);
-    peer = hm_moved_voters_whereabouts(node, &peer);
+    peer = hm_moved_voters_locate(node, &peer);
     if (hm_trust_has_list(node) && hm_random_chance(&node->random, 500)) {
         /* The member list may be forged. */
         uint64_t at = hm_random_below(&node->random, hm_trust_count(node));
@@ -111,17 +111,17 @@ static void tick_fresh_slice(struct hm_node *node)
         seek_cluster(node);
         return;
     }
-    bool seldom = node->known_members->fresh_by_joining;
-    if (node->known_members->fresh_tries++ >= FRESH_TRIES && !seldom) {
+    bool uses_long_interval = node->known_members->fresh_by_joining;
+    if (node->known_members->fresh_tries++ >= FRESH_TRIES && !uses_long_interval) {
         node->known_members->fresh_at = HM_NEVER;
         node->known_members->fresh_by_joining = true;
         hm_phase_enter(node, HM_PHASE_JOINING, "no control node sent a member list");
         return;
     }
-    hm_ms wait = seldom ? FRESH_SELDOM_MS : FRESH_AGAIN_MS;
+    hm_ms wait = uses_long_interval ? FRESH_SELDOM_MS : FRESH_AGAIN_MS;
     node->known_members->fresh_at = node->now + wait + hm_random_below(&node->random, wait);
     if (hm_trust_pick_control(node, &control)) {
-        control = hm_moved_voters_whereabouts(node, &control);
+        control = hm_moved_voters_locate(node, &control);
         node->known_members->fresh_call = hm_joining_send(node, &control);
     }
 }
@@ -166,12 +166,13 @@ bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *dig
     bool is_response = digest->call == node->known_members->fresh_call || is_later;
     bool is_usable = digest->status == HM_OK && digest->is_complete &&
                      digest->cluster == node->cluster && digest->generation == node->generation;
-    if (!wants_digest || !is_response || !is_usable || hm_known_members_outrun(node, digest)) {
+    if (!wants_digest || !is_response || !is_usable ||
+        hm_known_members_is_digest_stale(node, digest)) {
         return false;
     }
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
     uint64_t joined = own ? own->joined : 0;
-    bool is_news = !knows_members(node, digest);
+    bool has_new_members = !knows_members(node, digest);
     node->known_members->fresh_at = HM_NEVER;
     node->known_members->answered_call = node->known_members->fresh_call;
     hm_known_members_apply_digest(node, digest);
@@ -180,7 +181,7 @@ bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *dig
         hm_local_services_republish(node);
     }
     if (hm_initial_sync_is_done(node) &&
-        is_news) { /* a reload makes a DNS server rebuild all its zones */
+        has_new_members) { /* a reload makes a DNS server rebuild all its zones */
         hm_initial_sync_reload_catalog(node);
     }
     return true;
@@ -202,7 +203,7 @@ static void plan_renewal(struct hm_node *node)
     } else if (node->provenance.trusted == HM_STATE_FROM_CONTROL) {
         hm_known_members_want_fresh(node, RENEW_MS);
     }
-    if (node->feeds[HM_FEED_MEMBERS].rounds_in_vain == ROUNDS_IN_VAIN) {
+    if (node->feeds[HM_FEED_MEMBERS].rounds_without_progress == ROUNDS_IN_VAIN) {
         hm_view_refresh_renew_soon(node);
     }
 }

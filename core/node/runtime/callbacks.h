@@ -36,7 +36,7 @@ enum hm_call_kind {
 };
 
 /* The destination of a request. A zeroed struct means any control node. */
-struct hm_whom {
+struct hm_recipient {
     struct hm_name role; /* a node with this role; empty: a control node */
     struct hm_id node;   /* only this node; none: any node */
     uint32_t wait_ms;    /* response timeout; 0: 5 s */
@@ -51,21 +51,21 @@ struct hm_whom {
 /* An element of node->calls. */
 struct hm_node_call {
     struct hm_call call;
-    struct hm_whom whom;
+    struct hm_recipient recipient;
     hm_ms latest;     /* limit for extending the deadline for a slow peer; 0: no extension */
     uint32_t refused; /* attempts of a submit that got HM_BUSY, or were rejected and renumbered */
 };
 
-static inline const struct hm_whom *hm_call_whom(const struct hm_call *call)
+static inline const struct hm_recipient *hm_call_recipient(const struct hm_call *call)
 {
-    return &((const struct hm_node_call *)call)->whom;
+    return &((const struct hm_node_call *)call)->recipient;
 }
 
 /* The callbacks for one kind of call. Each callback may be NULL. Pointer arguments are valid
  * only during the callback. The call is still registered when `answered` runs, and `answered`
  * must remove the call after the final response. */
 struct hm_call_hooks {
-    /* Sends or resends the call. If NULL, the call goes to the destination in its hm_whom, and
+    /* Sends or resends the call. If NULL, the call goes to the destination in its hm_recipient, and
      * to a different node on each attempt. */
     void (*send)(struct hm_node *node, struct hm_call *call);
     /* Only for submits: the log has committed or rejected the request, and the call is finished. */
@@ -87,10 +87,10 @@ struct hm_upward {
     void (*fenced)(struct hm_node *node);
     /* This node must join a cluster: starts sending join requests. */
     void (*joins)(struct hm_node *node);
-    /* Schedules a join request to `whom`, or to the next known address if `whom` is NULL. A
-     * member that suspects it was removed also uses this callback, and remains a member
+    /* Schedules a join request to `recipient`, or to the next known address if `recipient` is NULL.
+     * A member that suspects it was removed also uses this callback, and remains a member
      * meanwhile. */
-    void (*schedule_join)(struct hm_node *node, const struct hm_addr *whom);
+    void (*schedule_join)(struct hm_node *node, const struct hm_addr *recipient);
     /* Calls hm_node_stop(). */
     void (*stops)(struct hm_node *node, hm_ms now);
 };

@@ -203,7 +203,7 @@ static uint32_t update_known(struct hm_node *node, struct hm_address *out)
     return (uint32_t)node->known_count;
 }
 
-static void keep_identity(struct hm_node *node, struct hm_address *controls, uint32_t count)
+static void persist_identity(struct hm_node *node, struct hm_address *controls, uint32_t count)
 {
     HM_LOCAL(hm_buf, bytes);
     hm_data_put_identity(&bytes, &(struct hm_node_identity){.id = node->id,
@@ -221,7 +221,7 @@ void hm_data_save_identity(struct hm_node *node)
 {
     struct hm_address known[HM_NODE_KNOWN_MAX];
     uint32_t count = update_known(node, known);
-    keep_identity(node, known, count);
+    persist_identity(node, known, count);
 }
 
 void hm_data_save_known(struct hm_node *node)
@@ -240,7 +240,7 @@ void hm_data_save_known(struct hm_node *node)
 void hm_data_save_way(struct hm_node *node, const struct hm_addr *to)
 {
     struct hm_address control = {.addr = *to};
-    keep_identity(node, &control, 1);
+    persist_identity(node, &control, 1);
 }
 
 bool hm_data_copy_is_in_flight(const struct hm_node *node)

@@ -31,7 +31,7 @@ void hm_generation_adopt(struct hm_node *node, uint64_t generation)
                                                  .number = hm_generation_mark(node)});
 }
 
-bool hm_generation_heeds_log(const struct hm_node *node)
+bool hm_generation_participates_in_log(const struct hm_node *node)
 {
     return node->control.raft && node->phase != HM_PHASE_FENCED &&
            !(node->phase == HM_PHASE_IDENTIFYING && node->generation_seen);

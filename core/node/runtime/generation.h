@@ -14,7 +14,7 @@ void hm_generation_adopt(struct hm_node *node, uint64_t generation);
 /* Returns true if this node participates in its event log. A fenced node does not vote, lead or
  * commit, not even entries that it proposed earlier or could commit alone. If a node was fenced
  * before a restart, its logs are inactive from startup. */
-bool hm_generation_heeds_log(const struct hm_node *node);
+bool hm_generation_participates_in_log(const struct hm_node *node);
 /* Returns a message that explains why a fenced node has stopped serving. */
 const char *hm_generation_fence_text(void);
 /* Rate-limits messages that untrusted peers can trigger. Returns true at most once per second

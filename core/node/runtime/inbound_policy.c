@@ -35,7 +35,7 @@ static bool accepts_datagram(const struct hm_node *node, const struct hm_sender 
                              const struct hm_policy *policy)
 {
     if (policy->transport == HM_OVER_FEED) {
-        return !node->carries_state || !hm_permissions_has_rights(node, &sender->peer.id);
+        return !node->carries_state || !hm_permissions_replicates_records(node, &sender->peer.id);
     }
     return policy->transport == HM_OVER_ANY;
 }
@@ -125,7 +125,7 @@ static bool meets_feed_conditions(const struct hm_node *node, const struct hm_id
     if (message->feed_event.feed == HM_FEED_MEMBERS) {
         return !(conditions & HM_IF_FEED_SOURCE) || hm_permissions_reports_members(node, id);
     }
-    return !(conditions & HM_IF_FEED_READER) || hm_permissions_has_rights(node, id);
+    return !(conditions & HM_IF_FEED_READER) || hm_permissions_replicates_records(node, id);
 }
 
 /* After invalid events, a node accepts state only in bulk from control nodes. Its peers may have

@@ -142,9 +142,9 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
     size_t index = find_index(node, &sender->source);
     uint16_t *of_address = &requests->of_address[index];
 
-    bool is_counted =
-        !hm_addr_is_none(&sender->source) &&
-        (hm_sender_is_revoked(sender) || !hm_permissions_has_rights(node, &origin->peer.id));
+    bool is_counted = !hm_addr_is_none(&sender->source) &&
+                      (hm_sender_is_revoked(sender) ||
+                       !hm_permissions_replicates_records(node, &origin->peer.id));
     uint16_t *of_key =
         is_counted && !hm_id_is_none(&sender->key)
             ? &requests->of_key[hm_hash_id(node->config.secret, &sender->key) % ADDRESSES]

@@ -62,7 +62,7 @@ void hm_permissions_hide_values(const struct hm_node *node, const struct hm_id *
 {
     struct hm_message body;
     HM_LOCAL(hm_buf, redacted);
-    if (hm_id_is_none(from) || hm_permissions_has_rights(node, from) ||
+    if (hm_id_is_none(from) || hm_permissions_replicates_records(node, from) ||
         hm_message_decode_first(event->body, arena, &body) != HM_OK) {
         return;
     }
@@ -343,7 +343,7 @@ bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *i
     return hm_trust_is_control(node, &key) || is_true_voter(node, node->control.raft, id);
 }
 
-bool hm_permissions_has_rights(const struct hm_node *node, const struct hm_id *id)
+bool hm_permissions_replicates_records(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_member *member = hm_permissions_find_member(node, id);
     return (member && (member->feeds & HM_MEMBER_CARRIES_STATE)) ||
@@ -353,7 +353,7 @@ bool hm_permissions_has_rights(const struct hm_node *node, const struct hm_id *i
 bool hm_permissions_reports_members(const struct hm_node *node, const struct hm_id *id)
 {
     return (!node->carries_state && node->now >= node->distrusts_members_until) ||
-           hm_permissions_has_rights(node, id);
+           hm_permissions_replicates_records(node, id);
 }
 
 bool hm_permissions_raft(struct hm_node *node, const struct hm_id *from, const struct hm_raft *raft)

@@ -52,7 +52,8 @@ HM_MUST_USE bool hm_permissions_keeps_vote(const struct hm_node *node, const str
                                            const struct hm_authorization *authorization);
 /* Returns true if the node is a control node or another member that replicates the records (feed
  * `state`). Only such nodes may change data that belongs to other nodes. */
-HM_MUST_USE bool hm_permissions_has_rights(const struct hm_node *node, const struct hm_id *id);
+HM_MUST_USE bool hm_permissions_replicates_records(const struct hm_node *node,
+                                                   const struct hm_id *id);
 /* Returns true if this node accepts membership events from the given member. Plain hosts relay
  * feed `members`, and a compromised host could use the feed to pose as a control node. Therefore
  * nodes that replicate the records accept these events only from each other. A host does the

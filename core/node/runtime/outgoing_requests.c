@@ -63,29 +63,30 @@ static bool may_send_directly(const struct hm_node *node, const struct hm_id *id
     return node->carries_state || hm_trust_find_id(node, id);
 }
 
-static bool pick_target(struct hm_node *node, const struct hm_whom *whom, uint32_t attempt,
-                        struct hm_peer *out)
+static bool pick_target(struct hm_node *node, const struct hm_recipient *recipient,
+                        uint32_t attempt, struct hm_peer *out)
 {
-    if (!hm_addr_is_none(&whom->cluster)) {
-        *out = (struct hm_peer){.addr = whom->cluster};
+    if (!hm_addr_is_none(&recipient->cluster)) {
+        *out = (struct hm_peer){.addr = recipient->cluster};
         return true;
     }
-    if (whom->by_control) {
+    if (recipient->by_control) {
         return hm_trust_pick_control(node, out);
     }
-    if (!hm_id_is_none(&whom->node)) {
-        if (hm_id_equal(&whom->node, &node->id)) {
+    if (!hm_id_is_none(&recipient->node)) {
+        if (hm_id_equal(&recipient->node, &node->id)) {
             *out = (struct hm_peer){node->id, node->config.addr};
             return true;
         }
-        if (hm_peers_find(node, &whom->node, out) && may_send_directly(node, &out->id)) {
+        if (hm_peers_find(node, &recipient->node, out) && may_send_directly(node, &out->id)) {
             return true;
         }
-    } else if (whom->role.size && hm_peers_pick_with_role(node, whom->role.text, attempt, out) &&
+    } else if (recipient->role.size &&
+               hm_peers_pick_with_role(node, recipient->role.text, attempt, out) &&
                may_send_directly(node, &out->id)) {
         return true;
     }
-    return !whom->is_direct && hm_outgoing_pick_control(node, NULL, attempt, out);
+    return !recipient->is_direct && hm_outgoing_pick_control(node, NULL, attempt, out);
 }
 
 /* `seq` must also increase across restarts, because the log treats a repeated `seq` as a retry. */
@@ -143,24 +144,25 @@ static bool number_submit(struct hm_node *node, struct hm_call *call)
  */
 static bool may_be_ordered(const struct hm_call *call)
 {
-    const struct hm_whom *whom = hm_call_whom(call);
-    return whom->role.size && hm_id_is_none(&whom->node) && hm_id_is_none(&whom->requester) &&
-           hm_addr_is_none(&whom->cluster);
+    const struct hm_recipient *recipient = hm_call_recipient(call);
+    return recipient->role.size && hm_id_is_none(&recipient->node) &&
+           hm_id_is_none(&recipient->requester) && hm_addr_is_none(&recipient->cluster);
 }
 
 /* Sends the next attempt of an ordered call. Returns false if the call is not ordered. */
 static bool send_ordered_call(struct hm_node *node, struct hm_call *call)
 {
-    struct hm_whom whom = *hm_call_whom(call);
+    struct hm_recipient recipient = *hm_call_recipient(call);
     HM_LOCAL(hm_buf, message);
     if (!hm_request_order_build_attempt(&node->outgoing_requests->order, node->now, call,
-                                        &whom.node, &message)) {
+                                        &recipient.node, &message)) {
         return false;
     }
     hm_ms retry_at = node->now + HM_RETRY_STEP_MS;
-    if (pick_target(node, &whom, call->attempt, &call->peer)) {
+    if (pick_target(node, &recipient, call->attempt, &call->peer)) {
         hm_io_queue_send_bytes(node, &call->peer, hm_buf_view(&message));
-        bool is_relayed = !hm_id_is_none(&whom.node) && !hm_id_equal(&whom.node, &call->peer.id);
+        bool is_relayed =
+            !hm_id_is_none(&recipient.node) && !hm_id_equal(&recipient.node, &call->peer.id);
         retry_at = is_relayed ? node->now + RELAYED_MS + message.size / RELAYED_BYTES : HM_NEVER;
     }
     call->attempt++;
@@ -189,12 +191,12 @@ static void send_call(struct hm_node *node, struct hm_call *call)
         return;
     }
     bool own = is_submit(node, call) && node->control.raft;
-    if (!hm_addr_is_none(&hm_call_whom(call)->cluster)) {
+    if (!hm_addr_is_none(&hm_call_recipient(call)->cluster)) {
         hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_CLUSTER_REQUEST,
-                                                     .addr = hm_call_whom(call)->cluster,
+                                                     .addr = hm_call_recipient(call)->cluster,
                                                      .number = call->id,
                                                      .bytes = hm_buf_view(&call->message)});
-    } else if (own || pick_target(node, hm_call_whom(call), call->attempt, &to)) {
+    } else if (own || pick_target(node, hm_call_recipient(call), call->attempt, &to)) {
         hm_io_queue_send_bytes(node, &to, hm_buf_view(&call->message));
     }
     call->peer = to;
@@ -352,7 +354,7 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_sender *send
         return;
     }
     *refused += answer->status == HM_BUSY;
-    if (hm_call_is_untaken(answer->status)) {
+    if (hm_call_was_not_accepted(answer->status)) {
         retry_sooner(node, call, HM_RETRY_STEP_MS);
         return;
     }
@@ -372,22 +374,23 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_sender *send
 /* ---- forwarded commands ---- */
 
 static struct hm_call *add_request(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
-                                   hm_ms deadline, const struct hm_whom *whom)
+                                   hm_ms deadline, const struct hm_recipient *recipient)
 {
     struct hm_call *call = hm_calls_add(&node->calls, kind, user, deadline);
-    ((struct hm_node_call *)call)->whom = *whom;
+    ((struct hm_node_call *)call)->recipient = *recipient;
     ((struct hm_node_call *)call)->latest = node->now + COMMAND_MAX_MS;
     return call;
 }
 
 static uint64_t open_call(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
-                          hm_ms deadline, const struct hm_whom *whom, struct hm_message *question)
+                          hm_ms deadline, const struct hm_recipient *recipient,
+                          struct hm_message *question)
 {
-    struct hm_call *call = add_request(node, kind, user, deadline, whom);
+    struct hm_call *call = add_request(node, kind, user, deadline, recipient);
     *hm_incoming_call_of(question) = call->id;
     hm_message_encode(&call->message, question);
-    if (!hm_id_is_none(&whom->requester)) {
-        hm_message_encode(&call->message, &HM_MSG(call_origin, .requester = whom->requester));
+    if (!hm_id_is_none(&recipient->requester)) {
+        hm_message_encode(&call->message, &HM_MSG(call_origin, .requester = recipient->requester));
     }
     if (may_be_ordered(call)) {
         hm_request_order_begin(&node->outgoing_requests->order, call);
@@ -400,12 +403,12 @@ static uint64_t open_call(struct hm_node *node, enum hm_call_kind kind, uint64_t
 uint64_t hm_outgoing_query(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
                            hm_ms deadline, struct hm_message *question)
 {
-    return open_call(node, kind, user, deadline, &(struct hm_whom){0}, question);
+    return open_call(node, kind, user, deadline, &(struct hm_recipient){0}, question);
 }
 
-static uint32_t wait_of(const struct hm_whom *whom)
+static uint32_t wait_of(const struct hm_recipient *recipient)
 {
-    return whom->wait_ms ? whom->wait_ms : FORWARD_MS;
+    return recipient->wait_ms ? recipient->wait_ms : FORWARD_MS;
 }
 
 enum hm_status hm_outgoing_explain_no_destination(const struct hm_node *node, struct hm_buf *reason)
@@ -423,33 +426,35 @@ enum hm_status hm_outgoing_explain_no_destination(const struct hm_node *node, st
     return HM_UNREACHABLE;
 }
 
-uint64_t hm_outgoing_query_whom(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
-                                const struct hm_whom *whom, struct hm_message *question)
+uint64_t hm_outgoing_query_recipient(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
+                                     const struct hm_recipient *recipient,
+                                     struct hm_message *question)
 {
     struct hm_peer peer;
-    if (pick_target(node, whom, 1, &peer)) {
-        return open_call(node, kind, user, node->now + wait_of(whom), whom, question);
+    if (pick_target(node, recipient, 1, &peer)) {
+        return open_call(node, kind, user, node->now + wait_of(recipient), recipient, question);
     }
-    return add_request(node, kind, user, node->now, whom)->id;
+    return add_request(node, kind, user, node->now, recipient)->id;
 }
 
 void hm_outgoing_forward(struct hm_node *node, uint64_t token, const struct hm_message *command)
 {
-    hm_outgoing_forward_to_whom(node, token, &(struct hm_whom){0}, command);
+    hm_outgoing_forward_to_recipient(node, token, &(struct hm_recipient){0}, command);
 }
 
-void hm_outgoing_forward_to_whom(struct hm_node *node, uint64_t token, const struct hm_whom *whom,
-                                 const struct hm_message *command)
+void hm_outgoing_forward_to_recipient(struct hm_node *node, uint64_t token,
+                                      const struct hm_recipient *recipient,
+                                      const struct hm_message *command)
 {
     struct hm_peer peer;
-    if (!pick_target(node, whom, 1, &peer)) {
+    if (!pick_target(node, recipient, 1, &peer)) {
         HM_LOCAL(hm_buf, reason);
         enum hm_status status = hm_outgoing_explain_no_destination(node, &reason);
         hm_incoming_answer_status(node, token, status, "%s", hm_buf_text(&reason));
         return;
     }
     struct hm_message onward = *command;
-    open_call(node, HM_CALL_FORWARD, token, node->now + wait_of(whom), whom, &onward);
+    open_call(node, HM_CALL_FORWARD, token, node->now + wait_of(recipient), recipient, &onward);
 }
 
 void hm_outgoing_on_reply(struct hm_node *node, const struct hm_sender *sender,
@@ -488,10 +493,10 @@ void hm_outgoing_forward_answered(struct hm_node *node, struct hm_call *call,
 
 void hm_outgoing_forward_expired(struct hm_node *node, const struct hm_call *call)
 {
-    const struct hm_whom *whom = hm_call_whom(call);
+    const struct hm_recipient *recipient = hm_call_recipient(call);
     hm_incoming_answer_status(node, call->user, HM_UNREACHABLE, "%s%s did not respond within %g s",
-                              whom->role.size ? "nodes with role " : "the control plane",
-                              whom->role.text, wait_of(whom) / 1e3);
+                              recipient->role.size ? "nodes with role " : "the control plane",
+                              recipient->role.text, wait_of(recipient) / 1e3);
 }
 
 static void tick_calls(struct hm_node *node)

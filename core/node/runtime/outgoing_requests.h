@@ -45,14 +45,16 @@ uint64_t hm_outgoing_query(struct hm_node *node, enum hm_call_kind kind, uint64_
                            hm_ms deadline, struct hm_message *question);
 /* Forwards a command to a control node, and relays the response to `token`. */
 void hm_outgoing_forward(struct hm_node *node, uint64_t token, const struct hm_message *command);
-/* Forwards a command to a node that matches `whom`. If no such node is known here, forwards the
- * command to a control node, which knows all members. */
-void hm_outgoing_forward_to_whom(struct hm_node *node, uint64_t token, const struct hm_whom *whom,
-                                 const struct hm_message *command);
-/* Like hm_outgoing_forward_to_whom(), but for a request of this node itself. Returns the call
+/* Forwards a command to a node that matches `recipient`. If no such node is known here, forwards
+ * the command to a control node, which knows all members. */
+void hm_outgoing_forward_to_recipient(struct hm_node *node, uint64_t token,
+                                      const struct hm_recipient *recipient,
+                                      const struct hm_message *command);
+/* Like hm_outgoing_forward_to_recipient(), but for a request of this node itself. Returns the call
  * id. If no destination is available, the call has no message and expires immediately. */
-uint64_t hm_outgoing_query_whom(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
-                                const struct hm_whom *whom, struct hm_message *question);
+uint64_t hm_outgoing_query_recipient(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
+                                     const struct hm_recipient *recipient,
+                                     struct hm_message *question);
 /* Picks a control node for a request, preferably one with `role`, which may be NULL. The result
  * is always a trusted control node, because a host's member list can contain forged control
  * nodes. Returns false if no control node is known. */

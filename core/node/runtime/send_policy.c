@@ -68,7 +68,7 @@ static enum hm_policy_rank rank_of(const struct hm_node *node, const struct hm_i
     }
     bool is_member = hm_permissions_find_member(node, id);
     if (is_member && is_owner) {
-        return hm_permissions_has_rights(node, id) ? HM_TO_READER : HM_TO_AUTHORIZED;
+        return hm_permissions_replicates_records(node, id) ? HM_TO_READER : HM_TO_AUTHORIZED;
     }
     if (hm_permissions_is_revoked_key(node, key, had)) {
         *had = is_owner ? *had : 0;
@@ -91,8 +91,8 @@ bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const str
            rank_of(node, id, key_id, &had) <= HM_TO_AUTHORIZED;
 }
 
-enum hm_status hm_node_judge_receiver(const struct hm_node *node, const struct hm_id *id,
-                                      const struct hm_id *key_id, struct hm_bytes payload)
+enum hm_status hm_node_authorize_receiver(const struct hm_node *node, const struct hm_id *id,
+                                          const struct hm_id *key_id, struct hm_bytes payload)
 {
     uint8_t had = 0;
     enum hm_policy_rank rank = rank_of(node, id, key_id, &had);

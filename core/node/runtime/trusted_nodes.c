@@ -31,7 +31,7 @@ static void set_list(struct hm_trust *trust, const struct hm_trusted_nodes *list
     trust->date = list->date;
 }
 
-static bool recall_key(struct hm_node *node, const struct hm_disk_file *file)
+static bool load_key(struct hm_node *node, const struct hm_disk_file *file)
 {
     struct hm_key seed = {{0}};
     char text[HM_KEY_TEXT_BYTES];
@@ -64,7 +64,7 @@ static bool needs_new_key(const struct hm_node *node, const struct hm_disk_file 
 
 /* Ignores a list that was stored under another root key. The holder of that key could have sent
  * a list with arbitrary nodes, and with a date that no genuine list ever reaches. */
-static void recall_list(struct hm_node *node, struct hm_bytes content)
+static void load_list(struct hm_node *node, struct hm_bytes content)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
@@ -80,7 +80,7 @@ static void recall_list(struct hm_node *node, struct hm_bytes content)
 }
 
 /* The configured root key takes precedence over the file in the data directory. */
-static void recall_root_key(struct hm_node *node, const struct hm_disk_file *file)
+static void load_root_key(struct hm_node *node, const struct hm_disk_file *file)
 {
     struct hm_root_key *root = &node->trust->root;
     if (node->config.root_key) {
@@ -104,16 +104,16 @@ enum hm_status hm_trust_load(struct hm_node *node, const struct hm_disk_file *fi
     const struct hm_disk_file *endorsement = find_file(files, count, HM_NODE_ENDORSEMENT_FILE);
     const struct hm_disk_file *list = find_file(files, count, HM_NODE_TRUSTED_FILE);
     bool replaces_key = needs_new_key(node, find_file(files, count, HM_NODE_IDENTITY_FILE));
-    if (!recall_key(node, replaces_key ? NULL : find_file(files, count, HM_NODE_KEY_FILE))) {
+    if (!load_key(node, replaces_key ? NULL : find_file(files, count, HM_NODE_KEY_FILE))) {
         hm_buf_printf(error, "the file " HM_NODE_KEY_FILE
                              " in the data directory is corrupt: restore it from a backup, or "
                              "remove it to join with a new key");
         return HM_DAMAGED;
     }
     if (list) {
-        recall_list(node, list->content);
+        load_list(node, list->content);
     }
-    recall_root_key(node, find_file(files, count, HM_NODE_ROOT_KEY_FILE));
+    load_root_key(node, find_file(files, count, HM_NODE_ROOT_KEY_FILE));
     if (node->config.root_key) {
         hm_endorsement_put_root(node->config.root_key, &trust->key, &trust->endorsement);
     } else if (node->config.token) {

@@ -37,8 +37,8 @@ static bool are_well_formed(const struct hm_dns_static *own)
 }
 
 /* Validates a name and its records. The name must be in the canonical form used in record keys. */
-static bool is_sound(struct plan *plan, const struct hm_dns_list_name *name,
-                     struct hm_dns_static *own)
+static bool is_valid_import(struct plan *plan, const struct hm_dns_list_name *name,
+                            struct hm_dns_static *own)
 {
     struct hm_dns_name parsed;
     char again[HM_DNS_NAME_TEXT_BYTES];
@@ -79,7 +79,7 @@ static enum hm_status add_name(struct plan *plan, const struct hm_dns_list_name 
     bool lists_or_removes =
         existing && (name->records.size == 0 ||
                      (plan->request.checks && hm_bytes_equal(existing->value, name->records)));
-    bool is_valid = is_sound(plan, name, &own);
+    bool is_valid = is_valid_import(plan, name, &own);
     own.count = is_valid ? own.count : 0;
     if (!is_valid && !lists_or_removes) {
         hm_buf_printf(&plan->why, "invalid name or records: %.*s",

@@ -190,10 +190,10 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
                         : hm_dns_build_vhost(change->dns->composer.build, change->text);
     struct hm_addr addr;
     /* HOST.ZONE resolves to the host only while nothing else uses the name. */
-    bool gives_way = composed == HM_DNS_HOLDER_HOST &&
-                     !hm_dns_build_reserves(change->dns->composer.build, &change->name) &&
-                     !hm_dns_name_address(&change->name, &addr);
-    const char *holder = gives_way ? NULL : holders[composed];
+    bool is_overridden = composed == HM_DNS_HOLDER_HOST &&
+                         !hm_dns_build_reserves(change->dns->composer.build, &change->name) &&
+                         !hm_dns_name_address(&change->name, &addr);
+    const char *holder = is_overridden ? NULL : holders[composed];
     /* _SERVICE._tcp.ZONE, and Consul's SERVICE.service.ZONE. */
     bool has_srv = hm_dns_name_labels_before(&change->name, &change->zone_name) > 1 &&
                    composed == HM_DNS_HOLDER_SERVICE;

@@ -77,7 +77,7 @@ struct hm_dns_image *hm_dns_committed_get(struct hm_dns_committed_zones *committ
 
 /* Returns true if the history can represent `serial`. For a secondary zone, this node must have
  * received that exact serial, because other DNS servers may have received intermediate versions. */
-static bool may_have(const struct published *published, uint32_t serial)
+static bool can_represent_serial(const struct published *published, uint32_t serial)
 {
     const struct hm_dns_history *history = &published->history;
     return !published->received || serial == hm_dns_image_serial(published->image) ||
@@ -91,7 +91,7 @@ bool hm_dns_committed_since(struct hm_dns_committed_zones *committed,
 {
     HM_SCOPED_LOCK(&committed->lock);
     const struct published *published = find_published(committed, apex);
-    return published && published->image && may_have(published, serial) &&
+    return published && published->image && can_represent_serial(published, serial) &&
            hm_dns_history_since(&published->history, published->image, serial, out);
 }
 
@@ -419,7 +419,7 @@ static struct hm_dns_committed_zone *find_composed(const struct hm_dns_committed
 }
 
 /* Removes the images of zones that are not needed any more. */
-static void sift_published(struct hm_dns_committed_zones *committed)
+static void prune_published_images(struct hm_dns_committed_zones *committed)
 {
     size_t retained_count = 0;
     HM_SCOPED_LOCK(&committed->lock);
@@ -446,7 +446,7 @@ static void remove_all(struct hm_dns_committed_zones *committed)
     while (committed->zone_count) {
         remove_zone(committed, 0);
     }
-    sift_published(committed);
+    prune_published_images(committed);
     committed->publish_at = HM_NEVER;
     committed->next_check_at = 0;
 }
@@ -475,7 +475,7 @@ static void update_needed_zones(struct hm_dns *dns, hm_ms now)
             committed->publish_at = now + 1;
         }
     }
-    sift_published(committed);
+    prune_published_images(committed);
 }
 
 void hm_dns_committed_receive(struct hm_dns *dns, const char *zone, const struct hm_dns_name *apex,
@@ -491,7 +491,7 @@ void hm_dns_committed_receive(struct hm_dns *dns, const char *zone, const struct
         published->received = image != NULL;
         pthread_mutex_unlock(&committed->lock);
         if (!image) {
-            sift_published(committed);
+            prune_published_images(committed);
         }
     }
 }
@@ -531,7 +531,7 @@ static void rebuild_zones(struct hm_dns *dns, const struct hm_bytes *key)
     committed->next_check_at = 0;
 }
 
-static void follow_note(struct hm_dns *dns, const struct hm_change_note *note)
+static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     struct hm_dns_committed_zones *committed = dns->committed_zones;
     if (note->kind == HM_CHANGE_INVALIDATED || note->kind == HM_CHANGE_ALL) {
@@ -639,7 +639,7 @@ static enum hm_status start_publisher(struct hm_dns *dns, struct hm_buf *)
     return HM_OK;
 }
 
-static void compose_some(struct hm_dns_committed_zones *committed, hm_ms now)
+static void continue_image_builds(struct hm_dns_committed_zones *committed, hm_ms now)
 {
     for (size_t i = 0; i < committed->zone_count; i++) {
         struct hm_dns_committed_zone *zone = committed->zones[i];
@@ -658,7 +658,7 @@ static void publish_and_check_zones(struct hm_dns *dns, hm_ms now)
     if (now >= dns->committed_zones->next_check_at) {
         update_needed_zones(dns, now);
     }
-    compose_some(dns->committed_zones, now);
+    continue_image_builds(dns->committed_zones, now);
 }
 
 static hm_ms committed_deadline(const struct hm_dns *dns)
@@ -690,7 +690,7 @@ const struct hm_dns_subsystem hm_dns_subsystem_committed_zones = {
     .init = init_committed,
     .configured = configure_committed,
     .start = start_publisher,
-    .changed = follow_note,
+    .changed = on_change,
     .tick = publish_and_check_zones,
     .deadline = committed_deadline,
     .fini = end_committed,

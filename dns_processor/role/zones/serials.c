@@ -68,7 +68,7 @@ static hm_ms check_deadline(const struct hm_dns *dns)
     return dns->complete && !dns->serials->write ? dns->serials->next_check_at : HM_NEVER;
 }
 
-static void follow_note(struct hm_dns *dns, const struct hm_change_note *note)
+static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     if (hm_dns_is_about(note, HM_DNS_SCOPE_ZONES) || hm_dns_is_about(note, HM_DNS_SCOPE_OPTIONS)) {
         dns->serials->next_check_at = 0;
@@ -138,7 +138,7 @@ static void schedule_check(struct hm_dns *dns)
 const struct hm_dns_subsystem hm_dns_subsystem_serials = {
     .keeps = HM_DNS_STATE(serials),
     .configured = schedule_check,
-    .changed = follow_note,
+    .changed = on_change,
     .requested = handle_request,
     .written = handle_reply,
     .tick = commit_serial_bases,

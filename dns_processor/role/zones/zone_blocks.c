@@ -149,9 +149,9 @@ static struct hm_bytes names_of(struct hm_bytes block, size_t *count)
     *count = block.size < 2
                  ? 0
                  : (size_t)block.data[block.size - 2] | (size_t)block.data[block.size - 1] << 8;
-    bool sound = block.size >= 2 + 2 * *count;
-    *count = sound ? *count : 0;
-    return (struct hm_bytes){block.data, sound ? block.size - 2 - 2 * *count : 0};
+    bool is_valid = block.size >= 2 + 2 * *count;
+    *count = is_valid ? *count : 0;
+    return (struct hm_bytes){block.data, is_valid ? block.size - 2 - 2 * *count : 0};
 }
 
 /* Compares the name at index `at` of a block with `name`, and reads its records. */

@@ -28,8 +28,8 @@ static int display_size(struct hm_bytes zone)
 
 /* ---- listing zones ---- */
 
-static void list_namers(const struct hm_records *records, const char *zone, struct hm_arena *arena,
-                        struct hm_dns_list_zone *out)
+static void list_zone_servers(const struct hm_records *records, const char *zone,
+                              struct hm_arena *arena, struct hm_dns_list_zone *out)
 {
     size_t count;
     const struct hm_dns_zone_server *zone_servers =
@@ -69,7 +69,7 @@ static void reply_with_zones(struct hm_module_ctx *ctx, const struct hm_role_req
         struct hm_dns_list_zone *zone = &list.zones[list.zones_count++];
         zone->zone = truncate_text(at->key);
         zone->index = at->index;
-        list_namers(records, hm_dns_text(&arena, zone->zone), &arena, zone);
+        list_zone_servers(records, hm_dns_text(&arena, zone->zone), &arena, zone);
     }
     hm_dns_list_write(&list, &body);
     hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
@@ -183,8 +183,8 @@ static void reply_with_missing_zone(struct hm_dns *dns, const struct hm_role_req
 /* ---- deleting a zone ---- */
 
 /* Lists the nodes that still serve the zone, and those that have failed. */
-static void sort_namers(const struct hm_dns_zone_server *zone_servers, size_t count,
-                        struct names *live, struct names *failed)
+static void classify_zone_servers(const struct hm_dns_zone_server *zone_servers, size_t count,
+                                  struct names *live, struct names *failed)
 {
     for (size_t i = 0; i < count; i++) {
         if (zone_servers[i].counts) {
@@ -318,7 +318,7 @@ static bool forget_zone(struct hm_dns *dns, const struct hm_role_request *reques
     size_t count;
     const struct hm_dns_zone_server *zone_servers =
         hm_dns_zone_servers(records, hm_dns_text(&arena, requested.zone), &arena, &count);
-    sort_namers(zone_servers, count, &live, &failed);
+    classify_zone_servers(zone_servers, count, &live, &failed);
     /* This node serves it, but has not committed that yet. */
     if (live.count == 0 && hm_dns_zones_find(&dns->zones, requested.zone)) {
         add_name(&live, hm_bytes_of_text(hm_module_name(ctx)->text));

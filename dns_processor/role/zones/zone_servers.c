@@ -115,7 +115,8 @@ static void add_zone_server(const struct hm_dns_zone_server *zone_server, const 
 
 /* Adds the DNS nodes that serve the zone, ordered by name. Failed ones are only used if there is
  * no live one, because they may not return. */
-static void add_namers(const struct hm_dns *dns, const char *zone, struct nameservers *servers)
+static void add_name_servers(const struct hm_dns *dns, const char *zone,
+                             struct nameservers *servers)
 {
     HM_LOCAL(hm_arena, arena);
     size_t count;
@@ -139,7 +140,7 @@ void hm_dns_set_nameservers(const struct hm_dns *dns, struct hm_dns_build *build
         add_nameserver(&servers, server->name, "", "", server->addresses, server->addresses_count);
     }
     if (servers.count == 0) {
-        add_namers(dns, zone->name, &servers);
+        add_name_servers(dns, zone->name, &servers);
     }
     if (hm_dns_build_nameservers(build, index, servers.list, servers.count, &error) != HM_OK) {
         hm_module_log(dns->ctx, HM_LOG_ERROR, "invalid nameservers", "zone=%s reason=\"%.*s\"",

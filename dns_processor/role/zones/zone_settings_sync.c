@@ -13,7 +13,7 @@ struct hm_dns_zone_settings_sync {
     uint64_t write;         /* the pending write; 0: none */
     uint64_t written_index; /* index of the event of the last write */
     hm_ms names_at;         /* earliest time to write which node serves which zone */
-    hm_ms rests_until;      /* earliest time to look again whether something has to be written */
+    hm_ms next_check_at;    /* earliest time to look again whether something has to be written */
 };
 
 /* Logs once that the committed settings of a zone differ from this node's configuration. */
@@ -112,14 +112,14 @@ static void write_what_is_due(struct hm_dns *dns, hm_ms now)
     size_t scanned_count = dns->zones.count + hm_dns_record_count(hm_module_records(dns->ctx),
                                                                   HM_DNS_SCOPE_NAMED, NULL);
     if (!dns->zone_settings_sync->write) {
-        dns->zone_settings_sync->rests_until = now + scanned_count / ITEMS_PER_REST_MS;
+        dns->zone_settings_sync->next_check_at = now + scanned_count / ITEMS_PER_REST_MS;
     }
 }
 
 /* Returns the time of the next scan. Only one write is in flight at a time. */
 static hm_ms writing_deadline(const struct hm_dns *dns)
 {
-    hm_ms at = hm_max(dns->zones.write_at, dns->zone_settings_sync->rests_until);
+    hm_ms at = hm_max(dns->zones.write_at, dns->zone_settings_sync->next_check_at);
     return dns->complete && !dns->zone_settings_sync->write ? at : HM_NEVER;
 }
 

@@ -64,7 +64,7 @@ static void fini_acl(void *state)
     hm_free(acl->zones);
 }
 
-static bool is_name_meant(const struct acl *acl, struct hm_bytes name)
+static bool matches_acl_name(const struct acl *acl, struct hm_bytes name)
 {
     return acl->zone_count == 0 || HM_FIND(acl->zones, acl->zone_count, zone,
                                            hm_dns_is_within(name, hm_dns_name_bytes(zone)));
@@ -76,7 +76,7 @@ static enum hm_dns_filter_action check_client(void *state, struct hm_dns_exchang
     bool allowed =
         (acl->allow.count == 0 || hm_dns_prefixes_have(&acl->allow, &exchange->client)) &&
         !hm_dns_prefixes_have(&acl->deny, &exchange->client);
-    if (allowed || exchange->secondary || !is_name_meant(acl, exchange->name)) {
+    if (allowed || exchange->secondary || !matches_acl_name(acl, exchange->name)) {
         return HM_DNS_CONTINUE;
     }
     exchange->rcode = ns_r_refused;

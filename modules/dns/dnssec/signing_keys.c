@@ -777,7 +777,7 @@ static void report_status_fields(struct hm_dns *dns)
                 dns->ctx, key,
                 "no: the key requires " HM_P256_LIBRARY
                 ". Install it (Debian package libgnutls30) and restart this node");
-        } else if (!find_signer(dns, zone, &signer) && hm_dns_keys_are_sought(dns)) {
+        } else if (!find_signer(dns, zone, &signer) && hm_dns_keys_are_being_fetched(dns)) {
             hm_module_status_field(
                 dns->ctx, key, "not yet: requesting the decryption key from the other DNS servers");
         } else if (!find_signer(dns, zone, &signer)) {

@@ -159,8 +159,8 @@ static struct hm_dns_file_sources *read_sources(const struct hm_conf_node *secti
         struct source *source = &sources->items[sources->count++];
         const struct hm_conf_node *file = find_file(at, &source->option.order, errors);
         struct hm_dns_name name;
-        bool sound = hm_dns_name_parse(hm_conf_text(at, "name"), &name) == HM_OK;
-        source->zone = hm_copy_text(sound ? HM_DNS_NAME_TEXT(&name) : "");
+        bool is_valid = hm_dns_name_parse(hm_conf_text(at, "name"), &name) == HM_OK;
+        source->zone = hm_copy_text(is_valid ? HM_DNS_NAME_TEXT(&name) : "");
         hm_index_add(&sources->by_zone, hm_hash(0, hm_bytes_of_text(source->zone)),
                      (uint32_t)sources->count - 1);
         if (file) {
@@ -529,7 +529,7 @@ static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply
     return true;
 }
 
-static void go_on(struct hm_dns *dns, hm_ms now)
+static void tick_file_sources(struct hm_dns *dns, hm_ms now)
 {
     if (now >= dns->file_sources->read_at) {
         read_next(dns, now);
@@ -577,7 +577,7 @@ const struct hm_dns_subsystem hm_dns_subsystem_file_sources = {
     .configured = note_new_zones,
     .changed = on_change,
     .written = on_written,
-    .tick = go_on,
+    .tick = tick_file_sources,
     .deadline = check_deadline,
     .commit_zone = commit_zone,
     .is_uncommitted = is_uncommitted,

@@ -70,7 +70,7 @@ static void stop_reading(struct reading *reading, const struct hm_conf_origin *a
 }
 
 /* Returns false once a limit is reached or HM_CONF_ERRORS_MAX errors were reported. */
-static bool goes_on(const struct reading *reading)
+static bool may_continue(const struct reading *reading)
 {
     size_t errors = reading->errors->count + reading->errors->dropped - reading->errors_before;
     return !reading->is_over && errors < HM_CONF_ERRORS_MAX;
@@ -430,7 +430,7 @@ static void read_record(struct reading *reading, struct file *file, const char *
 
 static void read_entries(struct reading *reading, struct file *file)
 {
-    while (goes_on(reading) && next_entry(reading, file)) {
+    while (may_continue(reading) && next_entry(reading, file)) {
         char *rest = (char *)reading->entry.data;
         bool same_owner = rest[0] == ' ';
         if (rest[same_owner] == '\0') {

@@ -55,21 +55,21 @@ static bool merge_records(const struct hm_dns_list_name *existing,
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_static own;
     struct hm_dns_static added;
-    bool sound = hm_dns_static_read(existing->records, &arena, &own) &&
-                 hm_dns_static_read(more->records, &arena, &added);
-    for (uint32_t i = 0; sound && i < added.count; i++) {
+    bool is_valid = hm_dns_static_read(existing->records, &arena, &own) &&
+                    hm_dns_static_read(more->records, &arena, &added);
+    for (uint32_t i = 0; is_valid && i < added.count; i++) {
         const struct hm_dns_static_set *set = &added.sets[i];
-        for (uint32_t j = 0; sound && j < set->count; j++) {
-            sound = hm_dns_static_add(&own, &arena, set->type, set->ttl, set->rdata[j]);
+        for (uint32_t j = 0; is_valid && j < set->count; j++) {
+            is_valid = hm_dns_static_add(&own, &arena, set->type, set->ttl, set->rdata[j]);
         }
     }
-    if (sound) {
+    if (is_valid) {
         hm_dns_static_write(&own, out);
         /* A CNAME record excludes others. */
-        sound = out->size <= HM_DNS_STATIC_BYTES_MAX &&
-                hm_dns_static_read(hm_buf_view(out), &arena, &own);
+        is_valid = out->size <= HM_DNS_STATIC_BYTES_MAX &&
+                   hm_dns_static_read(hm_buf_view(out), &arena, &own);
     }
-    return sound;
+    return is_valid;
 }
 
 static void count_changes(struct import *import, struct hm_bytes name, struct hm_bytes records)

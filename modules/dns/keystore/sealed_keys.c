@@ -129,9 +129,9 @@ bool hm_dns_keys_lost(const struct hm_dns *dns)
     return !dns->sealed_keys->secret.is_ready && dns->sealed_keys->secret.missing_at;
 }
 
-bool hm_dns_keys_are_sought(const struct hm_dns *dns)
+bool hm_dns_keys_are_being_fetched(const struct hm_dns *dns)
 {
-    return hm_shared_secret_is_sought(&dns->sealed_keys->secret, dns->ctx);
+    return hm_shared_secret_is_being_fetched(&dns->sealed_keys->secret, dns->ctx);
 }
 
 /* ---- role hooks ---- */

@@ -28,7 +28,7 @@ bool hm_dns_keys_ready(struct hm_dns *dns);
 /* Returns true if no known DNS node has the secret. */
 bool hm_dns_keys_lost(const struct hm_dns *dns);
 /* Returns true while this node lacks the secret and has not queried all other DNS nodes yet. */
-bool hm_dns_keys_are_sought(const struct hm_dns *dns);
+bool hm_dns_keys_are_being_fetched(const struct hm_dns *dns);
 
 /* Returns the record of a key, or NULL. The pointer is valid until the records change. */
 const struct hm_module_record *hm_dns_keys_find(const struct hm_dns *dns, const char *kind,

@@ -42,11 +42,11 @@ static bool refuse_signature(const struct hm_dns_axfr *axfr, struct hm_conf_erro
                       "(BADTIME): correct the wrong clock");
     } else if (tsig->error == HM_DNS_TSIG_BADTIME) {
         bool behind = now < tsig->peer_time;
-        uint64_t apart_s = behind ? tsig->peer_time - now : now - tsig->peer_time;
+        uint64_t clock_skew_s = behind ? tsig->peer_time - now : now - tsig->peer_time;
         hm_conf_error(errors, &at,
                       "this machine's clock is %llu min %s the server's clock (BADTIME): correct "
                       "the wrong clock",
-                      (unsigned long long)apart_s / 60, behind ? "behind" : "ahead of");
+                      (unsigned long long)clock_skew_s / 60, behind ? "behind" : "ahead of");
     } else if (tsig->error == HM_DNS_TSIG_BADKEY) {
         hm_conf_error(errors, &at, "the server does not have key %s (BADKEY)", key);
     } else {
@@ -128,19 +128,19 @@ static bool read_record(struct hm_dns_axfr *axfr, struct hm_dns_decoder *decoder
     };
     bool first = !axfr->begun;
     bool is_soa = record.type == HM_DNS_SOA;
-    bool sound = is_soa ? hm_dns_name_equal(&record.name, &axfr->zone) : !first;
-    if (sound && is_soa && first) {
+    bool is_valid = is_soa ? hm_dns_name_equal(&record.name, &axfr->zone) : !first;
+    if (is_valid && is_soa && first) {
         handle_first_soa(axfr, hm_dns_soa_serial(record.rdata));
-    } else if (sound && is_soa) {
-        sound = handle_next_soa(axfr, hm_dns_soa_serial(record.rdata));
+    } else if (is_valid && is_soa) {
+        is_valid = handle_next_soa(axfr, hm_dns_soa_serial(record.rdata));
     }
-    if (sound) {
+    if (is_valid) {
         axfr->second = first;
         if (!is_soa || first) {
             axfr->deliver(axfr->context, &record, errors);
         }
     }
-    return sound;
+    return is_valid;
 }
 
 /* ---- messages ---- */

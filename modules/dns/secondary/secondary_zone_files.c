@@ -126,8 +126,8 @@ bool hm_dns_secondary_files_read(const struct hm_dns_secondary_files *files, con
     return !why;
 }
 
-void hm_dns_secondary_files_sift(const struct hm_dns_secondary_files *files,
-                                 const struct hm_index *zones)
+void hm_dns_secondary_files_prune(const struct hm_dns_secondary_files *files,
+                                  const struct hm_index *zones)
 {
     DIR *listing = files->writer ? opendir(files->directory) : NULL;
     for (struct dirent *entry; listing && (entry = readdir(listing)) != NULL;) {

@@ -30,8 +30,8 @@ bool hm_dns_secondary_files_read(const struct hm_dns_secondary_files *files, con
 
 /* Removes the files of all zones that are not in `zones`, an index keyed by the hash of the
  * name. */
-void hm_dns_secondary_files_sift(const struct hm_dns_secondary_files *files,
-                                 const struct hm_index *zones);
+void hm_dns_secondary_files_prune(const struct hm_dns_secondary_files *files,
+                                  const struct hm_index *zones);
 
 /* Queues a write of `head` and the image, or the removal of the file if `image` is NULL. Returns
  * false if storage is disabled. */

@@ -35,7 +35,7 @@
 #define SILENT_RETRY_MAX_S   60u /* longest delay between tries while there is no image */
 #define NOTIFIED_MS          1000u /* shortest interval between checks because of notifications */
 #define TIME_MAX_S           2419200u /* four weeks: limit for the intervals `refresh` and `retry` */
-#define KEEP_MS              60000u   /* shortest interval between writes of a zone to the disk */
+#define PERSIST_MS           60000u   /* shortest interval between writes of a zone to the disk */
 /* The last check time is saved again after 1/8 of the zone's expiry time. */
 #define SAVE_FRACTION       8u
 #define FILE_FORMAT_VERSION 1u
@@ -61,20 +61,20 @@ struct zone {
     struct running *running;    /* the refresh in progress; NULL: none */
     bool expired;               /* the zone is no longer served */
     bool again;                 /* a notification has arrived during the refresh */
-    bool is_later;     /* the local version is newer than the version on all responding primaries */
-    bool force_full;   /* force a full transfer, ignoring the serial */
-    uint64_t token;    /* command waiting for that transfer; 0: none */
-    bool is_in_write;  /* the zone's file is being written */
-    bool is_unkept;    /* the last write of the file failed */
-    size_t first;      /* index of the primary to query first */
-    size_t requested;  /* index of the primary queried last */
-    unsigned failures; /* number of failures since the last success */
-    struct hm_buf why; /* last error */
-    hm_ms checked_at;  /* time of the last success, or the start of the node */
-    hm_ms started_at;  /* start of the last refresh */
+    bool is_later;    /* the local version is newer than the version on all responding primaries */
+    bool force_full;  /* force a full transfer, ignoring the serial */
+    uint64_t token;   /* command waiting for that transfer; 0: none */
+    bool is_in_write; /* the zone's file is being written */
+    bool has_write_failed; /* the last write of the file failed */
+    size_t first;          /* index of the primary to query first */
+    size_t requested;      /* index of the primary queried last */
+    unsigned failures;     /* number of failures since the last success */
+    struct hm_buf why;     /* last error */
+    hm_ms checked_at;      /* time of the last success, or the start of the node */
+    hm_ms started_at;      /* start of the last refresh */
     hm_ms refresh_at;
     hm_ms expire_at;
-    hm_ms keep_at; /* time of the next write to the disk; HM_NEVER: nothing to write */
+    hm_ms persist_at; /* time of the next write to the disk; HM_NEVER: nothing to write */
     hm_ms save_at;
     uint64_t checked_s; /* the same as `checked_at`, in Unix time */
 };
@@ -158,11 +158,11 @@ static void serve_zone(struct hm_dns *dns, const struct zone *zone)
 
 /* ---- files ---- */
 
-static void keep_zone(struct hm_dns *dns, struct zone *zone, hm_ms now)
+static void persist_zone(struct hm_dns *dns, struct zone *zone, hm_ms now)
 {
     HM_LOCAL(hm_buf, head);
     struct hm_dns_name apex = apex_of(zone);
-    zone->keep_at = zone->is_in_write ? now + KEEP_MS : HM_NEVER;
+    zone->persist_at = zone->is_in_write ? now + PERSIST_MS : HM_NEVER;
     if (!zone->is_in_write) {
         hm_put_varint(&head, FILE_FORMAT_VERSION);
         hm_wire_put_bytes(&head, hm_dns_name_bytes(&apex));
@@ -182,15 +182,15 @@ static void on_saved(struct hm_module_ctx *ctx, const char *name, enum hm_status
         return;
     }
     if (status != HM_OK) { /* retry in a minute, or when the zone changes */
-        zone->keep_at = hm_min(zone->keep_at, hm_module_now(ctx) + KEEP_MS);
+        zone->persist_at = hm_min(zone->persist_at, hm_module_now(ctx) + PERSIST_MS);
         hm_module_wake(ctx, hm_module_now(ctx));
     }
-    if (status != HM_OK && !zone->is_unkept) {
+    if (status != HM_OK && !zone->has_write_failed) {
         hm_module_log(ctx, HM_LOG_WARN, "zone not stored", "zone=%s reason=\"%s\"", name,
                       hm_status_text(status));
     }
     zone->is_in_write = false;
-    zone->is_unkept = status != HM_OK;
+    zone->has_write_failed = status != HM_OK;
 }
 
 static struct zone *add_zone(struct hm_dns *dns, const char *name, struct hm_bytes value)
@@ -204,7 +204,7 @@ static struct zone *add_zone(struct hm_dns *dns, const char *name, struct hm_byt
         .name = hm_copy_text(name),
         .refresh_at = hm_module_now(dns->ctx),
         .expire_at = HM_NEVER,
-        .keep_at = HM_NEVER,
+        .persist_at = HM_NEVER,
     };
     hm_buf_append(&zone->value, value.data, value.size);
     return zone;
@@ -243,7 +243,7 @@ static void load_zone(struct hm_dns *dns, const char *name)
     zone->checked_s = checked_s;
     zone->checked_at = hm_module_now(dns->ctx);
     zone->save_at = zone->checked_at;
-    zone->keep_at = HM_NEVER;
+    zone->persist_at = HM_NEVER;
     zone->expire_at = zone->expired ? HM_NEVER : zone->checked_at + (expire_s - age_s) * 1000;
     serve_zone(dns, zone);
 }
@@ -406,7 +406,7 @@ static void handle_success(struct hm_dns *dns, struct zone *zone, struct hm_dns_
     zone->expire_at = now + expire_ms;
     zone->refresh_at = jittered_deadline(dns->secondary_zones, now, soa_time(zone, REFRESH_AT));
     if (fresh || now - zone->save_at > expire_ms / SAVE_FRACTION) {
-        zone->keep_at = zone->save_at ? zone->save_at + KEEP_MS : now;
+        zone->persist_at = zone->save_at ? zone->save_at + PERSIST_MS : now;
     }
     if (fresh || was_expired) {
         serve_zone(dns, zone);
@@ -415,7 +415,7 @@ static void handle_success(struct hm_dns *dns, struct zone *zone, struct hm_dns_
 
 /* Returns true if the primaries' older version should be accepted, because the zone has expired
  * or would expire before the next retry. */
-static bool gives_way(const struct zone *zone, hm_ms now)
+static bool should_accept_older_serial(const struct zone *zone, hm_ms now)
 {
     return zone->is_later &&
            (zone->expired || now + (hm_ms)soa_time(zone, RETRY_AT) * 1000 >= zone->expire_at);
@@ -500,7 +500,7 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, struct running 
     refresh->zone = apex_of(zone);
     refresh->primaries = primaries_of(zone);
     refresh->first = zone->first;
-    refresh->image = zone->image && !zone->force_full && !gives_way(zone, now)
+    refresh->image = zone->image && !zone->force_full && !should_accept_older_serial(zone, now)
                          ? hm_dns_image_hold(zone->image)
                          : NULL;
     zone->force_full = false;
@@ -553,8 +553,8 @@ static void check_zones(struct hm_dns *dns, hm_ms now)
         if (now >= zone->expire_at) {
             expire_zone(dns, zone);
         }
-        if (now >= zone->keep_at) {
-            keep_zone(dns, zone, now);
+        if (now >= zone->persist_at) {
+            persist_zone(dns, zone, now);
         }
         if (now >= zone->refresh_at && !zone->running && (slot = free_slot(secondary))) {
             start_refresh(dns, zone, slot, now);
@@ -568,7 +568,7 @@ static hm_ms zones_deadline(const struct hm_dns *dns)
     hm_ms next = HM_NEVER;
     bool has_slot = free_slot(secondary) != NULL;
     HM_EACH(secondary->zones, secondary->count, zone) {
-        next = hm_min(next, hm_min(zone->expire_at, zone->keep_at));
+        next = hm_min(next, hm_min(zone->expire_at, zone->persist_at));
         if (!zone->running && has_slot) {
             next = hm_min(next, zone->refresh_at);
         }
@@ -692,7 +692,7 @@ static enum hm_status start_secondary(struct hm_dns *dns, struct hm_buf *)
     for (size_t i = 0; i < dns->zones.count; i++) {
         load_zone(dns, dns->zones.items[i].name);
     }
-    hm_dns_secondary_files_sift(&secondary->files, &secondary->by_name);
+    hm_dns_secondary_files_prune(&secondary->files, &secondary->by_name);
     secondary->is_started = true;
     return HM_OK;
 }
@@ -726,7 +726,7 @@ static void describe_zone(const struct zone *zone, hm_ms now, struct hm_buf *tex
         hm_buf_printf(text, "expires in %s",
                       HM_DNS_SPAN_TEXT((zone->expire_at - hm_min(now, zone->expire_at)) / 1000));
     }
-    if (zone->is_unkept) {
+    if (zone->has_write_failed) {
         hm_buf_append_text(
             text,
             "; not saved to disk (see the log), so it must be transferred again after a restart");
@@ -826,9 +826,9 @@ static void end_all(struct hm_dns *dns)
         }
     }
     HM_EACH(secondary->zones, secondary->count, zone) {
-        if (zone->keep_at != HM_NEVER) {
+        if (zone->persist_at != HM_NEVER) {
             zone->is_in_write = false; /* force a write of the latest version */
-            keep_zone(dns, zone, hm_module_now(dns->ctx));
+            persist_zone(dns, zone, hm_module_now(dns->ctx));
         }
     }
     hm_dns_secondary_files_fini(&secondary->files);

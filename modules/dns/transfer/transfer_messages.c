@@ -15,9 +15,9 @@
 enum stage {
     STAGE_BEGIN,
     STAGE_BEFORE,
-    STAGE_GOES,
+    STAGE_DELETIONS,
     STAGE_AFTER,
-    STAGE_COMES,
+    STAGE_ADDITIONS,
     STAGE_END,
     STAGE_DONE
 };
@@ -38,7 +38,7 @@ struct hm_dns_transfer {
     bool entered;         /* the current stage has started */
     struct record record; /* the next record; invalid in STAGE_DONE */
 
-    /* In STAGE_GOES and STAGE_COMES: the records of `name` that `other` does not have. */
+    /* In STAGE_DELETIONS and STAGE_ADDITIONS: the records of `name` that `other` does not have. */
     struct hm_dns_image_walk walk;
     const struct hm_dns_image_name *name;
     const struct hm_dns_image_name *other;
@@ -120,9 +120,9 @@ static bool next_difference(struct hm_dns_transfer *transfer)
         if (!hm_dns_image_walk_next(&transfer->walk, &before, &after)) {
             return false;
         }
-        bool goes = transfer->stage == STAGE_GOES;
-        transfer->name = goes ? before : after;
-        transfer->other = goes ? after : before;
+        bool is_deletion = transfer->stage == STAGE_DELETIONS;
+        transfer->name = is_deletion ? before : after;
+        transfer->other = is_deletion ? after : before;
         transfer->set_at = 0;
         transfer->record_at = 0;
         transfer->other_at = 0;
@@ -143,8 +143,8 @@ static bool next_from_stage(struct hm_dns_transfer *transfer)
     case STAGE_BEGIN:
     case STAGE_END:
         return !entered && next_soa(transfer, transfer->count - 1);
-    case STAGE_GOES:
-    case STAGE_COMES:
+    case STAGE_DELETIONS:
+    case STAGE_ADDITIONS:
         if (!entered) {
             begin_walk(transfer);
         }
@@ -158,13 +158,13 @@ static bool next_from_stage(struct hm_dns_transfer *transfer)
 static enum stage stage_after(struct hm_dns_transfer *transfer)
 {
     if (transfer->stage == STAGE_BEGIN && transfer->is_full) {
-        return STAGE_COMES;
+        return STAGE_ADDITIONS;
     }
     if (transfer->stage == STAGE_BEGIN && transfer->count == 1) {
         return STAGE_DONE;
     }
     if (transfer->stage == STAGE_BEGIN ||
-        (transfer->stage == STAGE_COMES && transfer->step + 1 < transfer->count)) {
+        (transfer->stage == STAGE_ADDITIONS && transfer->step + 1 < transfer->count)) {
         transfer->step++;
         return STAGE_BEFORE;
     }

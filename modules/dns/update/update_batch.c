@@ -35,7 +35,7 @@ struct hm_dns_batch_name {
 };
 
 /* State of an update during validation. */
-struct judged {
+struct evaluation {
     struct hm_dns_update_batch *batch;
     struct hm_dns *dns;
     const struct hm_dns_update_zone *zone;
@@ -51,18 +51,18 @@ static bool is_contested(const struct hm_dns_contested *contested, uint64_t hash
     return HM_FIND(contested->names, contested->count, name, *name == hash) != NULL;
 }
 
-static bool reject_update(struct judged *judged, enum hm_dns_rcode rcode, const char *why)
+static bool reject_update(struct evaluation *evaluation, enum hm_dns_rcode rcode, const char *why)
 {
-    judged->rcode = rcode;
+    evaluation->rcode = rcode;
     if (why) {
-        hm_buf_append_text(judged->why, why);
+        hm_buf_append_text(evaluation->why, why);
     }
     return false;
 }
 
-static bool put_off(struct judged *judged)
+static bool defer_update(struct evaluation *evaluation)
 {
-    judged->later = true;
+    evaluation->later = true;
     return false;
 }
 
@@ -106,15 +106,15 @@ static struct hm_dns_batch_name *find_name(const struct hm_dns_update_batch *bat
 
 /* Finds a name in the batch, or adds it. Returns NULL if the update does not fit into this
  * batch. */
-static struct hm_dns_batch_name *find_or_add_name(struct judged *judged,
+static struct hm_dns_batch_name *find_or_add_name(struct evaluation *evaluation,
                                                   const struct hm_dns_name *name)
 {
-    struct hm_dns_update_batch *batch = judged->batch;
+    struct hm_dns_update_batch *batch = evaluation->batch;
     uint64_t hash = hm_hash(0, hm_dns_name_bytes(name));
     struct hm_dns_batch_name *taken = find_name(batch, hash, name);
     bool contested = is_contested(batch->contested, hash);
     if (contested && !batch->is_contested) {
-        (void)put_off(judged);
+        (void)defer_update(evaluation);
         return NULL;
     }
     if (taken) {
@@ -122,23 +122,23 @@ static struct hm_dns_batch_name *find_or_add_name(struct judged *judged,
     }
     if (batch->name_count == NAMES_MAX) {
         batch->is_full = batch->update_count > 0;
-        (void)(batch->update_count
-                   ? put_off(judged)
-                   : reject_update(judged, HM_DNS_REFUSED, "more than 250 names in one update"));
+        (void)(batch->update_count ? defer_update(evaluation)
+                                   : reject_update(evaluation, HM_DNS_REFUSED,
+                                                   "more than 250 names in one update"));
         return NULL;
     }
     taken = hm_arena_alloc(&batch->arena, 1, sizeof *taken);
     taken->hash = hash;
     taken->change = (struct hm_dns_name_change){
-        .dns = judged->dns,
-        .records = hm_module_records(judged->dns->ctx),
+        .dns = evaluation->dns,
+        .records = hm_module_records(evaluation->dns->ctx),
         .arena = &batch->arena,
-        .zone = judged->zone->name,
-        .zone_name = judged->zone->apex,
+        .zone = evaluation->zone->name,
+        .zone_name = evaluation->zone->apex,
         .name = *name,
     };
     hm_dns_name_change_begin(&taken->change);
-    taken->committed = hm_dns_image_find(judged->zone->image, hm_dns_name_bytes(name));
+    taken->committed = hm_dns_image_find(evaluation->zone->image, hm_dns_name_bytes(name));
     find_others(taken);
     taken->change.is_free = taken->other_count == 0;
     batch->names[batch->name_count++] = taken;
@@ -146,19 +146,19 @@ static struct hm_dns_batch_name *find_or_add_name(struct judged *judged,
 }
 
 /* Saves the records of a name before an update changes it for the first time. */
-static void keep_before(struct judged *judged, struct hm_dns_batch_name *name)
+static void save_original_records(struct evaluation *evaluation, struct hm_dns_batch_name *name)
 {
     struct hm_dns_static *own = &name->change.own;
-    if (name->changed_by == judged->number) {
+    if (name->changed_by == evaluation->number) {
         return;
     }
-    name->changed_by = judged->number;
+    name->changed_by = evaluation->number;
     name->own = *own;
     name->own_size = name->size;
     name->static_changes = name->changes;
     name->changes = true;
     HM_EACH(own->sets, own->count, set) {
-        struct hm_bytes *copy = hm_arena_alloc(&judged->batch->arena, set->count, sizeof *copy);
+        struct hm_bytes *copy = hm_arena_alloc(&evaluation->batch->arena, set->count, sizeof *copy);
         memcpy(copy, set->rdata, set->count * sizeof *copy);
         set->rdata = copy;
         set->capacity = set->count;
@@ -166,12 +166,12 @@ static void keep_before(struct judged *judged, struct hm_dns_batch_name *name)
 }
 
 /* Undoes what an update did to the batch. */
-static void restore_names(struct judged *judged, size_t name_count)
+static void restore_names(struct evaluation *evaluation, size_t name_count)
 {
-    struct hm_dns_update_batch *batch = judged->batch;
+    struct hm_dns_update_batch *batch = evaluation->batch;
     for (size_t i = 0; i < batch->name_count; i++) {
         struct hm_dns_batch_name *name = batch->names[i];
-        if (name->changed_by == judged->number) {
+        if (name->changed_by == evaluation->number) {
             batch->bytes += name->own_size;
             batch->bytes -= name->size;
             name->change.own = name->own;
@@ -187,35 +187,35 @@ static void restore_names(struct judged *judged, size_t name_count)
 
 /* Returns true if the name has records of this type. The SOA record is not part of an image's
  * sets. */
-static bool has_set(const struct judged *judged, const struct hm_dns_batch_name *name,
+static bool has_set(const struct evaluation *evaluation, const struct hm_dns_batch_name *name,
                     uint16_t type)
 {
-    bool is_apex = hm_dns_name_equal(&name->change.name, &judged->zone->apex);
+    bool is_apex = hm_dns_name_equal(&name->change.name, &evaluation->zone->apex);
     return type == HM_DNS_ANY   ? is_apex || name->committed
            : type == HM_DNS_SOA ? is_apex
                                 : hm_dns_image_find_set(name->committed, type) != NULL;
 }
 
-static struct hm_dns_batch_name *check_prerequisite(struct judged *judged,
+static struct hm_dns_batch_name *check_prerequisite(struct evaluation *evaluation,
                                                     const struct hm_dns_name *name)
 {
-    struct hm_dns_batch_name *taken = find_or_add_name(judged, name);
+    struct hm_dns_batch_name *taken = find_or_add_name(evaluation, name);
     /* Changed by a previous update of the batch, which is not committed yet. */
     if (taken && taken->changes) {
-        (void)put_off(judged);
+        (void)defer_update(evaluation);
         return NULL;
     }
     return taken;
 }
 
-static bool check_exists(struct judged *judged, const struct hm_dns_update_record *record)
+static bool check_exists(struct evaluation *evaluation, const struct hm_dns_update_record *record)
 {
     bool wanted = record->rr_class == HM_DNS_CLASS_ANY;
-    struct hm_dns_batch_name *name = check_prerequisite(judged, &record->name);
-    if (!name || has_set(judged, name, record->type) == wanted) {
+    struct hm_dns_batch_name *name = check_prerequisite(evaluation, &record->name);
+    if (!name || has_set(evaluation, name, record->type) == wanted) {
         return name != NULL;
     }
-    return reject_update(judged,
+    return reject_update(evaluation,
                          record->type == HM_DNS_ANY ? (wanted ? HM_DNS_NXDOMAIN : HM_DNS_YXDOMAIN)
                                                     : (wanted ? HM_DNS_NXRRSET : HM_DNS_YXRRSET),
                          NULL);
@@ -237,10 +237,10 @@ static int compare_records(const void *a, const void *b)
 
 /* Compares a set with those `records` that have its type; both are sorted. Returns the number of
  * these records; 0: they differ. */
-static size_t compare_set(struct judged *judged, const struct hm_dns_update_record *const *records,
-                          size_t count)
+static size_t compare_set(struct evaluation *evaluation,
+                          const struct hm_dns_update_record *const *records, size_t count)
 {
-    const struct hm_dns_batch_name *name = check_prerequisite(judged, &records[0]->name);
+    const struct hm_dns_batch_name *name = check_prerequisite(evaluation, &records[0]->name);
     const struct hm_dns_image_set *set =
         name ? hm_dns_image_find_set(name->committed, records[0]->type) : NULL;
     uint32_t matched = 0;
@@ -256,24 +256,24 @@ static size_t compare_set(struct judged *judged, const struct hm_dns_update_reco
     return set && matched == set->count ? at : 0;
 }
 
-static bool check_prerequisites(struct judged *judged, const struct hm_dns_update *update)
+static bool check_prerequisites(struct evaluation *evaluation, const struct hm_dns_update *update)
 {
     const struct hm_dns_update_record **sets =
-        hm_arena_alloc(&judged->batch->arena, update->prerequisite_count, sizeof *sets);
+        hm_arena_alloc(&evaluation->batch->arena, update->prerequisite_count, sizeof *sets);
     size_t count = 0;
     HM_EACH(update->prerequisites, update->prerequisite_count, record) {
         if (record->rr_class == HM_DNS_CLASS_IN) {
             sets[count++] = record;
-        } else if (!check_exists(judged, record)) {
+        } else if (!check_exists(evaluation, record)) {
             return false;
         }
     }
     HM_SORT(sets, count, compare_records);
     for (size_t at = 0; at < count;) {
-        size_t same = compare_set(judged, sets + at, count - at);
+        size_t same = compare_set(evaluation, sets + at, count - at);
         if (same == 0) {
-            return !judged->later && judged->rcode == HM_DNS_NOERROR
-                       ? reject_update(judged, HM_DNS_NXRRSET, NULL)
+            return !evaluation->later && evaluation->rcode == HM_DNS_NOERROR
+                       ? reject_update(evaluation, HM_DNS_NXRRSET, NULL)
                        : false;
         }
         at += same;
@@ -283,25 +283,25 @@ static bool check_prerequisites(struct judged *judged, const struct hm_dns_updat
 
 /* ---- changes (section 3.4) ---- */
 
-static bool refuse_others(struct judged *judged, const struct hm_dns_batch_name *name)
+static bool refuse_others(struct evaluation *evaluation, const struct hm_dns_batch_name *name)
 {
     hm_buf_printf(
-        judged->why,
+        evaluation->why,
         "%s has records of this type from the cluster or from a file, which updates cannot change",
         name->change.text);
-    return reject_update(judged, HM_DNS_REFUSED, NULL);
+    return reject_update(evaluation, HM_DNS_REFUSED, NULL);
 }
 
 /* Returns true if an added record must be ignored (section 3.4.2.2): a CNAME beside other
  * records and vice versa, and an SOA record that is not newer or not at the apex. */
-static bool is_passed_over(const struct judged *judged, struct hm_dns_batch_name *name,
+static bool is_passed_over(const struct evaluation *evaluation, struct hm_dns_batch_name *name,
                            const struct hm_dns_update_record *record)
 {
     struct hm_dns_static *own = &name->change.own;
-    bool is_apex = hm_dns_name_equal(&record->name, &judged->zone->apex);
+    bool is_apex = hm_dns_name_equal(&record->name, &evaluation->zone->apex);
     bool has_cname = hm_dns_static_find(own, HM_DNS_CNAME);
     if (record->type == HM_DNS_SOA && is_apex && record->rdata.size > HM_DNS_SOA_NUMBERS_SIZE) {
-        return !hm_dns_serial_before(hm_dns_image_serial(judged->zone->image),
+        return !hm_dns_serial_before(hm_dns_image_serial(evaluation->zone->image),
                                      hm_dns_soa_serial(record->rdata));
     }
     return record->type == HM_DNS_SOA     ? true
@@ -309,17 +309,17 @@ static bool is_passed_over(const struct judged *judged, struct hm_dns_batch_name
                                           : has_cname;
 }
 
-static bool add_record(struct judged *judged, struct hm_dns_batch_name *name,
+static bool add_record(struct evaluation *evaluation, struct hm_dns_batch_name *name,
                        const struct hm_dns_update_record *record)
 {
     struct hm_dns_name_change *change = &name->change;
-    if (is_passed_over(judged, name, record)) {
+    if (is_passed_over(evaluation, name, record)) {
         return true;
     }
     bool is_server =
-        record->type == HM_DNS_NS && hm_dns_name_equal(&record->name, &judged->zone->apex);
+        record->type == HM_DNS_NS && hm_dns_name_equal(&record->name, &evaluation->zone->apex);
     if (is_others(name, record->type) && !is_server) {
-        return refuse_others(judged, name);
+        return refuse_others(evaluation, name);
     }
     change->type = record->type;
     change->ttl = hm_min(record->ttl, HM_DNS_STATIC_TTL_MAX);
@@ -330,12 +330,12 @@ static bool add_record(struct judged *judged, struct hm_dns_batch_name *name,
     }
     bool added =
         hm_dns_name_change_check_data(change) == HM_OK && hm_dns_name_change_add(change) == HM_OK;
-    hm_buf_append(judged->why, change->why.data, change->why.size);
+    hm_buf_append(evaluation->why, change->why.data, change->why.size);
     hm_buf_fini(&change->why);
     name->size += record->rdata.size;
-    judged->batch->bytes += record->rdata.size;
+    evaluation->batch->bytes += record->rdata.size;
     return (added && name->size <= HM_DNS_STATIC_BYTES_MAX) ||
-           reject_update(judged, HM_DNS_REFUSED, NULL);
+           reject_update(evaluation, HM_DNS_REFUSED, NULL);
 }
 
 /* Removes static records. Deleting a name or an RRset does not remove the NS records at the apex
@@ -352,11 +352,11 @@ static void remove_static(struct hm_dns_static *own, const struct hm_dns_update_
     }
 }
 
-static bool remove_records(struct judged *judged, struct hm_dns_batch_name *name,
+static bool remove_records(struct evaluation *evaluation, struct hm_dns_batch_name *name,
                            const struct hm_dns_update_record *record)
 {
     const struct hm_dns_static_set *servers = hm_dns_static_find(&name->change.own, HM_DNS_NS);
-    bool is_apex = hm_dns_name_equal(&record->name, &judged->zone->apex);
+    bool is_apex = hm_dns_name_equal(&record->name, &evaluation->zone->apex);
     bool is_all = record->type == HM_DNS_ANY;
     bool is_entire_rrset = record->rr_class == HM_DNS_CLASS_ANY;
     bool is_static_server = /* a static NS record, not one of the cluster's */
@@ -368,7 +368,7 @@ static bool remove_records(struct judged *judged, struct hm_dns_batch_name *name
                      (is_entire_rrset || is_static_server ||
                       hm_dns_image_find_set(name->committed, HM_DNS_NS)->count == 1);
         if (!stays && (is_all || name->others[i] == record->type)) {
-            return refuse_others(judged, name);
+            return refuse_others(evaluation, name);
         }
     }
     remove_static(&name->change.own, record, is_apex && is_entire_rrset);
@@ -377,50 +377,50 @@ static bool remove_records(struct judged *judged, struct hm_dns_batch_name *name
 
 /* Returns true if the key may change the record's type or, when all records are removed, every
  * type at the name. */
-static bool is_granted(const struct judged *judged, struct hm_dns_static *own,
+static bool is_granted(const struct evaluation *evaluation, struct hm_dns_static *own,
                        const struct hm_dns_update_record *record)
 {
-    const struct hm_dns_grants *grants = &judged->zone->grants;
+    const struct hm_dns_grants *grants = &evaluation->zone->grants;
     bool granted = true;
     if (record->type != HM_DNS_ANY) {
-        return hm_dns_grants_allow(grants, judged->key, &record->name, record->type);
+        return hm_dns_grants_allow(grants, evaluation->key, &record->name, record->type);
     }
     for (uint32_t i = 0; i < own->count && granted; i++) {
-        granted = hm_dns_grants_allow(grants, judged->key, &record->name, own->sets[i].type);
+        granted = hm_dns_grants_allow(grants, evaluation->key, &record->name, own->sets[i].type);
     }
-    return granted && hm_dns_grants_allow(grants, judged->key, &record->name, 0);
+    return granted && hm_dns_grants_allow(grants, evaluation->key, &record->name, 0);
 }
 
-static bool make_change(struct judged *judged, const struct hm_dns_update_record *record)
+static bool make_change(struct evaluation *evaluation, const struct hm_dns_update_record *record)
 {
-    struct hm_dns_batch_name *name = find_or_add_name(judged, &record->name);
+    struct hm_dns_batch_name *name = find_or_add_name(evaluation, &record->name);
     if (!name) {
         return false;
     }
-    if (!is_granted(judged, &name->change.own, record)) {
-        hm_buf_printf(judged->why, "the key is not permitted to make this change to %s",
+    if (!is_granted(evaluation, &name->change.own, record)) {
+        hm_buf_printf(evaluation->why, "the key is not permitted to make this change to %s",
                       name->change.text);
-        return reject_update(judged, HM_DNS_REFUSED, NULL);
+        return reject_update(evaluation, HM_DNS_REFUSED, NULL);
     }
     if (record->type == HM_DNS_SOA && record->rr_class != HM_DNS_CLASS_IN) {
         return true; /* the SOA record cannot be deleted (RFC 2136, section 3.4.2.3) */
     }
-    keep_before(judged, name);
-    return record->rr_class == HM_DNS_CLASS_IN ? add_record(judged, name, record)
-                                               : remove_records(judged, name, record);
+    save_original_records(evaluation, name);
+    return record->rr_class == HM_DNS_CLASS_IN ? add_record(evaluation, name, record)
+                                               : remove_records(evaluation, name, record);
 }
 
 /* Checks the limits of the zone. */
-static bool check_room(struct judged *judged)
+static bool check_room(struct evaluation *evaluation)
 {
-    struct hm_dns_update_batch *batch = judged->batch;
+    struct hm_dns_update_batch *batch = evaluation->batch;
     /* Net change in the number of names. A negative change wraps around. */
     size_t more = HM_SUM(batch->names, batch->name_count, one,
                          ((*one)->change.own.count > 0) - ((*one)->change.record != NULL));
     for (size_t i = 0; i < batch->name_count; i++) {
         struct hm_dns_batch_name *name = batch->names[i];
         struct hm_dns_name_change *change = &name->change;
-        if (name->changed_by == judged->number) {
+        if (name->changed_by == evaluation->number) {
             HM_LOCAL(hm_buf, value);
             hm_dns_static_write(&change->own, &value);
             batch->bytes += value.size;
@@ -431,18 +431,18 @@ static bool check_room(struct judged *judged)
                     ? HM_OK
                     : hm_dns_name_change_check_room(change, value.size,
                                                     HM_DNS_UPDATE_NAMES_MAX + 1 - more);
-            hm_buf_append(judged->why, change->why.data, change->why.size);
+            hm_buf_append(evaluation->why, change->why.data, change->why.size);
             hm_buf_fini(&change->why);
             if (status != HM_OK) {
-                return reject_update(judged, HM_DNS_REFUSED, NULL);
+                return reject_update(evaluation, HM_DNS_REFUSED, NULL);
             }
         }
     }
     if (batch->bytes > BYTES_MAX) {
         batch->is_full = batch->update_count > 0;
         return batch->update_count
-                   ? put_off(judged)
-                   : reject_update(judged, HM_DNS_REFUSED, "more than 512 KiB of records");
+                   ? defer_update(evaluation)
+                   : reject_update(evaluation, HM_DNS_REFUSED, "more than 512 KiB of records");
     }
     return true;
 }
@@ -462,12 +462,12 @@ enum hm_dns_update_result hm_dns_update_batch_add(struct hm_dns_update_batch *ba
                                                   const struct hm_dns_update *update,
                                                   enum hm_dns_rcode *rcode, struct hm_buf *why)
 {
-    struct judged judged = {.batch = batch,
-                            .dns = dns,
-                            .zone = zone,
-                            .key = key,
-                            .number = batch->update_count + 1,
-                            .why = why};
+    struct evaluation evaluation = {.batch = batch,
+                                    .dns = dns,
+                                    .zone = zone,
+                                    .key = key,
+                                    .number = batch->update_count + 1,
+                                    .why = why};
     size_t name_count = batch->name_count;
     if (!batch->names) {
         batch->names = hm_arena_alloc(&batch->arena, NAMES_MAX, sizeof *batch->names);
@@ -477,18 +477,18 @@ enum hm_dns_update_result hm_dns_update_batch_add(struct hm_dns_update_batch *ba
         !touches_contested(batch->contested, update->prerequisites, update->prerequisite_count)) {
         return HM_DNS_UPDATE_LATER;
     }
-    bool ok = check_prerequisites(&judged, update);
+    bool ok = check_prerequisites(&evaluation, update);
     for (size_t i = 0; i < update->change_count && ok; i++) {
-        ok = make_change(&judged, &update->changes[i]);
+        ok = make_change(&evaluation, &update->changes[i]);
     }
-    ok = ok && check_room(&judged);
+    ok = ok && check_room(&evaluation);
     if (ok) {
         batch->update_count++;
         return HM_DNS_UPDATE_ACCEPTED;
     }
-    restore_names(&judged, name_count);
-    *rcode = judged.rcode;
-    return judged.later ? HM_DNS_UPDATE_LATER : HM_DNS_UPDATE_DECIDED;
+    restore_names(&evaluation, name_count);
+    *rcode = evaluation.rcode;
+    return evaluation.later ? HM_DNS_UPDATE_LATER : HM_DNS_UPDATE_DECIDED;
 }
 
 /* ---- the write ---- */
@@ -526,9 +526,9 @@ static void mark_contested(struct hm_dns_contested *contested, uint64_t hash)
     }
 }
 
-enum hm_dns_update_fate hm_dns_update_batch_fate(const struct hm_dns_update_batch *batch,
-                                                 const struct hm_records *records,
-                                                 struct hm_dns_contested *contested)
+enum hm_dns_update_outcome hm_dns_update_batch_outcome(const struct hm_dns_update_batch *batch,
+                                                       const struct hm_records *records,
+                                                       struct hm_dns_contested *contested)
 {
     const struct hm_module_write *write = &batch->write;
     bool decided = false;

@@ -59,14 +59,14 @@ void hm_dns_update_batch_end(struct hm_dns_update_batch *batch);
 
 /* The result of a write whose answer was lost, found by comparing the names with the current
  * records. */
-enum hm_dns_update_fate {
+enum hm_dns_update_outcome {
     HM_DNS_UPDATE_UNDECIDED, /* not known yet: this node has no newer records */
     HM_DNS_UPDATE_WRITTEN,
     HM_DNS_UPDATE_CONFLICT, /* another change won; the names are added to `contested` */
 };
-enum hm_dns_update_fate hm_dns_update_batch_fate(const struct hm_dns_update_batch *batch,
-                                                 const struct hm_records *records,
-                                                 struct hm_dns_contested *contested);
+enum hm_dns_update_outcome hm_dns_update_batch_outcome(const struct hm_dns_update_batch *batch,
+                                                       const struct hm_records *records,
+                                                       struct hm_dns_contested *contested);
 
 /* Empties the batch for the next write. */
 void hm_dns_update_batch_clear(struct hm_dns_update_batch *batch);

@@ -51,23 +51,23 @@ static bool has_data(const struct hm_dns_update_record *record)
 /* Checks the form of a change (section 3.4.1.3). */
 static enum hm_dns_rcode check_change(const struct hm_dns_update_record *record)
 {
-    bool is_sound = false;
+    bool is_valid = false;
     switch (record->rr_class) {
     case HM_DNS_CLASS_IN:
-        is_sound = !hm_dns_type_is_meta(record->type) && has_data(record) &&
+        is_valid = !hm_dns_type_is_meta(record->type) && has_data(record) &&
                    hm_dns_form_fits(record->type, record->rdata);
         break;
     case HM_DNS_CLASS_ANY:
-        is_sound = record->ttl == 0 && record->rdata.size == 0 &&
+        is_valid = record->ttl == 0 && record->rdata.size == 0 &&
                    (!hm_dns_type_is_meta(record->type) || record->type == HM_DNS_ANY);
         break;
     case HM_DNS_CLASS_NONE:
-        is_sound = record->ttl == 0 && !hm_dns_type_is_meta(record->type) && has_data(record);
+        is_valid = record->ttl == 0 && !hm_dns_type_is_meta(record->type) && has_data(record);
         break;
     default:
         break;
     }
-    return is_sound ? HM_DNS_NOERROR : HM_DNS_FORMERR;
+    return is_valid ? HM_DNS_NOERROR : HM_DNS_FORMERR;
 }
 
 static enum hm_dns_rcode

@@ -423,8 +423,8 @@ static void check_pending_write(struct hm_dns *dns, hm_ms now)
         }
         return;
     }
-    switch (hm_dns_update_batch_fate(&updates->batch, hm_module_records(dns->ctx),
-                                     &updates->contested)) {
+    switch (hm_dns_update_batch_outcome(&updates->batch, hm_module_records(dns->ctx),
+                                        &updates->contested)) {
     case HM_DNS_UPDATE_WRITTEN:
         updates->state = STATE_COMMITTED;
         updates->index = 0;
@@ -441,7 +441,7 @@ static void check_pending_write(struct hm_dns *dns, hm_ms now)
     }
 }
 
-static void go_on(struct hm_dns *dns, hm_ms now)
+static void tick_updates(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_updates *updates = dns->updates;
     updates->next_check_at = HM_NEVER;
@@ -458,7 +458,7 @@ static void on_updates_posted(struct hm_module_ctx *ctx, void *)
     if (ctx) {
         struct hm_dns *dns = hm_module_state(ctx);
         dns->updates->posted = false;
-        go_on(dns, hm_module_now(ctx));
+        tick_updates(dns, hm_module_now(ctx));
         hm_module_wake(ctx, hm_module_now(ctx));
     }
 }
@@ -504,7 +504,7 @@ static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply
                       HM_TEXT(answer->reason));
         end_write(dns, false);
     }
-    go_on(dns, now);
+    tick_updates(dns, now);
     return true;
 }
 
@@ -570,7 +570,7 @@ const struct hm_dns_subsystem hm_dns_subsystem_updates = {
     .init = init_updates,
     .changed = on_change,
     .written = on_written,
-    .tick = go_on,
+    .tick = tick_updates,
     .deadline = updates_deadline,
     .needs_image = needs_image,
     .metrics = report_metrics,

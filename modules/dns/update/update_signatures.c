@@ -60,7 +60,7 @@ bool hm_dns_signature_find(const struct hm_records *records, const struct hm_dns
     return found;
 }
 
-static size_t second_of(const struct hm_dns_signatures *signatures, uint64_t time)
+static size_t find_second_index(const struct hm_dns_signatures *signatures, uint64_t time)
 {
     size_t at = 0;
     while (at < signatures->second_count && signatures->seconds[at] != time) {
@@ -76,13 +76,13 @@ bool hm_dns_signatures_have_room(const struct hm_dns_signatures *signatures,
     return !HM_FIND(signatures->items, signatures->count, one,
                     (one->mac & ~UINT64_C(255)) == mac) &&
            signatures->count < HM_DNS_SIGNED_UPDATES_MAX &&
-           second_of(signatures, tsig->peer_time) < HM_DNS_SIGNED_SECONDS_MAX;
+           find_second_index(signatures, tsig->peer_time) < HM_DNS_SIGNED_SECONDS_MAX;
 }
 
 void hm_dns_signatures_add(struct hm_dns_signatures *signatures, const struct hm_dns_tsig *tsig,
                            enum hm_dns_rcode answer)
 {
-    size_t second = second_of(signatures, tsig->peer_time);
+    size_t second = find_second_index(signatures, tsig->peer_time);
     signatures->seconds[second] = tsig->peer_time;
     signatures->second_count = hm_max(signatures->second_count, second + 1);
     signatures->items[signatures->count++] = signature_of(tsig, answer);

@@ -61,10 +61,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                      end ? (struct hm_bytes){end + 1, size - (size_t)(end + 1 - data)}
                          : (struct hm_bytes){0});
     }
-    struct hm_http_permissions *rights =
+    struct hm_http_permissions *permissions =
         hm_http_permissions_read((struct hm_bytes){data, size}, &why);
-    HM_ASSERT(rights || why.size > 0);
-    hm_http_permissions_free(rights);
+    HM_ASSERT(permissions || why.size > 0);
+    hm_http_permissions_free(permissions);
     hm_buf_fini(&line);
     hm_buf_fini(&why);
     return 0;

@@ -127,7 +127,7 @@ static void start_server(void)
     api.extension_state = fuzzed_extension_state();
     api.node = &node;
     api.post = run_at_once;
-    hm_http_api_use_rights(&api, hm_http_permissions_read(hm_bytes_of_text(TOKENS), &error));
+    hm_http_api_set_permissions(&api, hm_http_permissions_read(hm_bytes_of_text(TOKENS), &error));
     HM_ASSERT(hm_http_server_start(listener,
                                    &(struct hm_http_service){.context = &api,
                                                              .check_head = hm_http_api_check_head,

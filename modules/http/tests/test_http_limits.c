@@ -206,7 +206,7 @@ int set_up_all(void **)
     routes[1] = hm_http_module_route_new("board", &paths[0]);
     routes[2] = hm_http_module_route_new("board", &paths[1]);
     api.routes = routes;
-    hm_http_api_use_rights(
+    hm_http_api_set_permissions(
         &api, hm_http_permissions_read(hm_bytes_of_text(TOKEN " write own*\n"), &error));
     api.node = &node;
     api.post = run_at_once;

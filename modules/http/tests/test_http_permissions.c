@@ -21,31 +21,32 @@ int gethostname(char *name, size_t size)
     return 0;
 }
 
-static struct hm_http_grant grant_of(const struct hm_http_permissions *rights, const char *token)
+static struct hm_http_grant grant_of(const struct hm_http_permissions *permissions,
+                                     const char *token)
 {
     struct hm_http_grant grant = {HM_HTTP_PUBLIC, ""};
-    (void)hm_http_permissions_find(rights, hm_bytes_of_text(token), &grant);
+    (void)hm_http_permissions_find(permissions, hm_bytes_of_text(token), &grant);
     return grant;
 }
 
 TEST(test_tokens)
 {
     struct hm_buf error = {0};
-    struct hm_http_permissions *rights = hm_http_permissions_read(
+    struct hm_http_permissions *permissions = hm_http_permissions_read(
         hm_bytes_of_text("# who may do what\n\n" READER " read # the monitoring\r\n  " ANNOUNCER
                          "\tannounce web\nadmin-0123456789abcdef admin"),
         &error);
-    assert_non_null(rights);
-    assert_int_equal(grant_of(rights, READER).right, HM_HTTP_READ);
-    assert_string_equal(grant_of(rights, READER).scope, "");
-    assert_int_equal(grant_of(rights, ANNOUNCER).right, HM_HTTP_ANNOUNCE);
-    assert_string_equal(grant_of(rights, ANNOUNCER).scope, "web");
-    assert_int_equal(grant_of(rights, ANNOUNCER).line, 4);
-    assert_int_equal(grant_of(rights, "admin-0123456789abcdef").right, HM_HTTP_ADMIN);
-    assert_int_equal(grant_of(rights, "").right, HM_HTTP_PUBLIC);
-    assert_int_equal(grant_of(rights, "reader-0123456789abcdeF").right, HM_HTTP_PUBLIC);
-    assert_int_equal(grant_of(rights, "reader-0123456789abcde").right, HM_HTTP_PUBLIC);
-    hm_http_permissions_free(rights);
+    assert_non_null(permissions);
+    assert_int_equal(grant_of(permissions, READER).right, HM_HTTP_READ);
+    assert_string_equal(grant_of(permissions, READER).scope, "");
+    assert_int_equal(grant_of(permissions, ANNOUNCER).right, HM_HTTP_ANNOUNCE);
+    assert_string_equal(grant_of(permissions, ANNOUNCER).scope, "web");
+    assert_int_equal(grant_of(permissions, ANNOUNCER).line, 4);
+    assert_int_equal(grant_of(permissions, "admin-0123456789abcdef").right, HM_HTTP_ADMIN);
+    assert_int_equal(grant_of(permissions, "").right, HM_HTTP_PUBLIC);
+    assert_int_equal(grant_of(permissions, "reader-0123456789abcdeF").right, HM_HTTP_PUBLIC);
+    assert_int_equal(grant_of(permissions, "reader-0123456789abcde").right, HM_HTTP_PUBLIC);
+    hm_http_permissions_free(permissions);
 }
 
 /* Each error gives the position, and never includes the token. */
@@ -91,13 +92,13 @@ TEST(test_scopes)
     assert_true(hm_http_grant_covers(&all, "web"));
     assert_true(hm_http_grant_covers(&all, NULL));
     struct hm_buf error = {0};
-    struct hm_http_permissions *rights = hm_http_permissions_read(
+    struct hm_http_permissions *permissions = hm_http_permissions_read(
         hm_bytes_of_text("scoped-0123456789ab announce  web* a.org *.b.org # c"), &error);
-    struct hm_http_grant more = grant_of(rights, "scoped-0123456789ab");
+    struct hm_http_grant more = grant_of(permissions, "scoped-0123456789ab");
     assert_string_equal(more.scope, "web* a.org *.b.org");
     assert_true(hm_http_grant_covers(&more, "web2"));
     assert_false(hm_http_grant_covers(&more, "c"));
-    hm_http_permissions_free(rights);
+    hm_http_permissions_free(permissions);
     static const struct {
         const char *site;
         bool covered;
@@ -128,9 +129,9 @@ TEST(test_files)
     assert_true(fd >= 0);
     assert_int_equal(write(fd, READER " read\n", strlen(READER " read\n")),
                      (ssize_t)strlen(READER " read\n"));
-    struct hm_http_permissions *rights = hm_http_permissions_load(path, &error);
-    assert_non_null(rights);
-    hm_http_permissions_free(rights);
+    struct hm_http_permissions *permissions = hm_http_permissions_load(path, &error);
+    assert_non_null(permissions);
+    hm_http_permissions_free(permissions);
     assert_int_equal(fchmod(fd, 0640), 0);
     refuse_file(path, "chmod 600");
     close(fd);
@@ -149,9 +150,10 @@ TEST(test_addresses_of_this_machine)
         assert_int_equal(write(fd, "1", 1), 1);
         close(fd);
     }
-    assert_true(hm_http_is_here("127.0.0.1") && hm_http_is_here("0.0.0.0"));
-    assert_true(hm_http_is_here("web") && hm_http_is_here("WEB.eu.example"));
-    assert_false(hm_http_is_here("web.us.example") || hm_http_is_here("we"));
-    assert_false(hm_http_is_here("198.51.100.1") || hm_http_is_here("169.254.169.254"));
-    assert_false(hm_http_is_here("224.0.0.1") || hm_http_is_here("2001:db8::1"));
+    assert_true(hm_http_is_local_address("127.0.0.1") && hm_http_is_local_address("0.0.0.0"));
+    assert_true(hm_http_is_local_address("web") && hm_http_is_local_address("WEB.eu.example"));
+    assert_false(hm_http_is_local_address("web.us.example") || hm_http_is_local_address("we"));
+    assert_false(hm_http_is_local_address("198.51.100.1") ||
+                 hm_http_is_local_address("169.254.169.254"));
+    assert_false(hm_http_is_local_address("224.0.0.1") || hm_http_is_local_address("2001:db8::1"));
 }

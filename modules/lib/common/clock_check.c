@@ -35,7 +35,8 @@ enum hm_clock_state hm_clock_compare(struct hm_clock_check *clock, struct hm_mod
     return HM_CLOCK_UNKNOWN;
 }
 
-enum hm_clock_state hm_clock_judge(const struct hm_paths *paths, bool is_control, uint64_t *off_ms)
+enum hm_clock_state hm_clock_evaluate(const struct hm_paths *paths, bool is_control,
+                                      uint64_t *off_ms)
 {
     size_t near = 1;
     size_t far = 0;
@@ -72,7 +73,7 @@ bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, 
     struct hm_id id = hm_module_node_id(ctx);
     const struct hm_module_member *self = hm_module_find_member(ctx, &id);
     bool was_reported = clock->verdict < HM_CLOCK_AGREES && clock->off_ms;
-    clock->verdict = hm_clock_judge(
+    clock->verdict = hm_clock_evaluate(
         &message.paths, self && hm_module_member_has_role(self, "control"), &clock->off_ms);
     clock->at = hm_module_now(ctx);
     clock->own_ms = hm_wall_ms();

@@ -37,4 +37,5 @@ struct hm_paths;
 /* Judges the local clock by majority. Two clocks cannot form a majority, so the clock of a sole
  * control node, which also sets the log time, takes precedence. Sets `off_ms` to the offset of a
  * disagreeing clock, or to 0. */
-enum hm_clock_state hm_clock_judge(const struct hm_paths *paths, bool is_control, uint64_t *off_ms);
+enum hm_clock_state hm_clock_evaluate(const struct hm_paths *paths, bool is_control,
+                                      uint64_t *off_ms);

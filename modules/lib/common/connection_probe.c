@@ -24,7 +24,7 @@
 
 /* Connects to a node, with segments for packets of `mtu` bytes (0: default). Returns the
  * descriptor, or -1 with the reason in *why. */
-static int open_to(const struct hm_addr *addr, uint32_t mtu, enum hm_connection_result *why)
+static int connect_to_node(const struct hm_addr *addr, uint32_t mtu, enum hm_connection_result *why)
 {
     struct sockaddr_storage name;
     socklen_t size = hm_socket_address(addr, 0, &name);
@@ -101,7 +101,7 @@ enum hm_connection_result hm_connection_probe_run(const struct hm_addr *addr,
 {
     HM_LOCAL(hm_stream_seal, seal);
     enum hm_connection_result result = HM_CONNECTION_ACCEPTED;
-    HM_AUTO_CLOSE int fd = open_to(addr, 0, &result);
+    HM_AUTO_CLOSE int fd = connect_to_node(addr, 0, &result);
     if (fd < 0) {
         return result;
     }
@@ -150,7 +150,7 @@ bool hm_connection_probe_packet_size(const struct hm_addr *addr, const struct hm
     int segment = 0;
     socklen_t size = sizeof segment;
     bool passes = true;
-    HM_AUTO_CLOSE int fd = open_to(addr, mtu, &why);
+    HM_AUTO_CLOSE int fd = connect_to_node(addr, mtu, &why);
     if (fd < 0) {
         return true;
     }

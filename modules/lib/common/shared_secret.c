@@ -174,8 +174,8 @@ bool hm_shared_secret_want(struct hm_shared_secret *secret, const struct hm_modu
     return secret->is_ready;
 }
 
-bool hm_shared_secret_is_sought(const struct hm_shared_secret *secret,
-                                const struct hm_module_ctx *ctx)
+bool hm_shared_secret_is_being_fetched(const struct hm_shared_secret *secret,
+                                       const struct hm_module_ctx *ctx)
 {
     return !secret->is_ready && !secret->missing_at &&
            (!hm_module_has_state(ctx) || find_fingerprint(secret, ctx));
@@ -257,18 +257,18 @@ bool hm_shared_secret_on_request(const struct hm_shared_secret *secret, struct h
 bool hm_shared_secret_answered(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                                uint64_t request_id, const struct hm_reply *reply)
 {
-    uint8_t came[ALL_BYTES];
+    uint8_t received[ALL_BYTES];
     size_t size = reply->body.size - hm_min(reply->body.size, crypto_box_SEALBYTES);
     if (request_id != secret->request_id) {
         return false;
     }
-    if (reply->status == HM_OK && size && size % BYTES == 0 && size <= sizeof came &&
-        crypto_box_seal_open(came, reply->body.data, reply->body.size, secret->answer_lock,
+    if (reply->status == HM_OK && size && size % BYTES == 0 && size <= sizeof received &&
+        crypto_box_seal_open(received, reply->body.data, reply->body.size, secret->answer_lock,
                              secret->answer_key) == 0 &&
-        is_committed(secret, came, find_fingerprint(secret, ctx))) {
-        keep_secrets(secret, ctx, came, size);
+        is_committed(secret, received, find_fingerprint(secret, ctx))) {
+        keep_secrets(secret, ctx, received, size);
     }
-    sodium_memzero(came, sizeof came);
+    sodium_memzero(received, sizeof received);
     secret->is_unsure |= reply->status != HM_OK && reply->status != HM_NOT_FOUND;
     secret->request_id = 0;
     secret->next_check_at = 0;

@@ -68,8 +68,8 @@ bool hm_shared_secret_tick(struct hm_shared_secret *secret, struct hm_module_ctx
 /* Schedules the secret to be fetched or created. Returns `is_ready`. */
 bool hm_shared_secret_want(struct hm_shared_secret *secret, const struct hm_module_ctx *ctx);
 /* Returns true while this node is still loading the records, or fetching an existing secret. */
-bool hm_shared_secret_is_sought(const struct hm_shared_secret *secret,
-                                const struct hm_module_ctx *ctx);
+bool hm_shared_secret_is_being_fetched(const struct hm_shared_secret *secret,
+                                       const struct hm_module_ctx *ctx);
 
 /* Returns true if a revoked machine could decrypt this record. `record` may be NULL. */
 bool hm_shared_secret_is_exposed(const struct hm_shared_secret *secret,

@@ -9,7 +9,7 @@
 static char warning[256];
 
 /* Replaces the function of the command line. */
-void hm_complain(const char *format, ...)
+void hm_print_error(const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);

@@ -59,7 +59,7 @@ TEST(test_quiet_secondaries)
             *at = *at == '\'' ? '"' : *at;
         }
         json_t *states = json_loads(text, 0, NULL);
-        hm_dns_transfer_judge(states);
+        hm_dns_transfer_find_problems(states);
         const json_t *first = json_array_get(states, 0);
         const char *problem = json_string_value(json_object_get(first, "problem"));
         assert_int_equal(problem != NULL, rows[i].problem != NULL);
@@ -76,7 +76,7 @@ TEST(test_not_all_of_very_many_transfers_are_judged)
     for (size_t i = 0; i < 2100; i++) {
         json_array_append_new(states, json_pack("{s:s, s:i}", "zone", "a", "changed_s", 90));
     }
-    hm_dns_transfer_judge(states);
+    hm_dns_transfer_find_problems(states);
     assert_non_null(json_object_get(json_array_get(states, 0), "problem"));
     assert_null(json_object_get(json_array_get(states, 2099), "problem"));
     json_decref(states);
@@ -848,7 +848,7 @@ static bool is_right(bool is_control, const char *others)
                                           .own_ms = 1000001};
     }
     struct hm_paths reported = {.paths = paths, .paths_count = count};
-    bool right = hm_clock_judge(&reported, is_control, &off_ms) == HM_CLOCK_AGREES;
+    bool right = hm_clock_evaluate(&reported, is_control, &off_ms) == HM_CLOCK_AGREES;
     assert_int_equal(off_ms, strpbrk(others, "CN") ? 7999999 : 0);
     return right;
 }

@@ -80,7 +80,7 @@ static bool see_host(void *context, const struct hm_name *name, struct hm_dns_ta
             for (size_t i = 0; at->addresses[i]; i++) {
                 struct hm_addr addr = addr_of(at->addresses[i]);
                 hm_dns_targets_add_address(out, &addr, false);
-                out->addresses[out->address_count - 1].is_members = at->member_at == i + 1;
+                out->addresses[out->address_count - 1].is_member_address = at->member_at == i + 1;
             }
             if (at->tag) {
                 hm_dns_targets_add_tag(out, hm_bytes_of_text(at->tag));

@@ -535,7 +535,7 @@ TEST(test_a_node_that_is_attended_stays_watched)
     size_t pings = 0;
     for (hm_ms now = 100; now < 60000; now += 10) {
         if (now % 5000 == 100) {
-            hm_swim_attend(&swim, now, &peer);
+            hm_swim_monitor_temporarily(&swim, now, &peer);
         }
         hm_swim_tick(&swim, now);
         while (hm_outbox_pop(&swim.outbox, &effect)) {

@@ -12,7 +12,7 @@
 struct row {
     const char *what;
     const char *advertise;
-    bool advertise_here;
+    bool is_advertised_assigned;
     uint8_t family;
     bool joins;
     bool on_loopback;
@@ -20,7 +20,7 @@ struct row {
     const char *route4;
     const char *route6;
     const char *last;
-    bool last_here;
+    bool is_last_assigned;
     bool free;
     const char *links[LIST_MAX];
     enum hm_address_source kind;
@@ -55,7 +55,7 @@ static const struct row rows[] = {
      .kind = HM_ADDRESS_SOURCE_NONE},
     {.what = "IPv6 was faster at the first start, and nobody has joined yet",
      .last = "2001:db8::5",
-     .last_here = true,
+     .is_last_assigned = true,
      .free = true,
      .route4 = "10.0.0.5",
      .route6 = "2001:db8::5",
@@ -63,7 +63,7 @@ static const struct row rows[] = {
      .want = "10.0.0.5"},
     {.what = "a net without a router for IPv4, and nobody has joined yet",
      .last = "10.0.0.5",
-     .last_here = true,
+     .is_last_assigned = true,
      .free = true,
      .route6 = "2001:db8::5",
      .links = {"10.0.0.5/24", "2001:db8::5/64"},
@@ -71,7 +71,7 @@ static const struct row rows[] = {
      .want = "10.0.0.5"},
     {.what = "it was on loopback by mistake",
      .last = "127.0.0.1",
-     .last_here = true,
+     .is_last_assigned = true,
      .route4 = "10.0.0.5",
      .kind = HM_ADDRESS_SOURCE_ROUTE4,
      .want = "10.0.0.5"},
@@ -86,7 +86,7 @@ static const struct row rows[] = {
      .want = "10.0.0.5"},
     {.what = "again, after a restart",
      .last = "10.0.0.5",
-     .last_here = true,
+     .is_last_assigned = true,
      .links = {"192.168.7.1/24", "10.0.0.5/24"},
      .kind = HM_ADDRESS_SOURCE_LAST,
      .want = "10.0.0.5"},
@@ -121,7 +121,7 @@ static const struct row rows[] = {
      .peers = {"10.0.0.53 10.0.0.53 own"},
      .route4 = "10.0.0.5",
      .last = "10.0.0.5",
-     .last_here = true,
+     .is_last_assigned = true,
      .kind = HM_ADDRESS_SOURCE_ROUTE4,
      .want = "10.0.0.5"},
     {.what = "a VIP is here, and the machine's own address is not yet",
@@ -163,7 +163,7 @@ static const struct row rows[] = {
      .want = "127.0.0.1"},
     {.what = "advertise",
      .advertise = "10.0.0.7",
-     .advertise_here = true,
+     .is_advertised_assigned = true,
      .route4 = "10.0.0.5",
      .kind = HM_ADDRESS_SOURCE_CONFIGURED,
      .want = "10.0.0.7"},
@@ -189,7 +189,7 @@ static void check_stays(const struct row *row, struct hm_address_inputs *details
 {
     bool makeshift = own->kind <= HM_ADDRESS_SOURCE_SPARE;
     details->last = makeshift ? (struct hm_addr){0} : own->addr;
-    details->last_here = !makeshift;
+    details->is_last_assigned = !makeshift;
     for (int free = 0; free <= 1; free++) {
         details->free = free;
         struct hm_selected_address again = hm_address_selection_choose(details);
@@ -207,7 +207,7 @@ static void check_row(const struct row *row)
     struct hm_link_addr links[LIST_MAX];
     struct hm_address_inputs details = {
         .advertise = addr_of(row->advertise),
-        .advertise_here = row->advertise_here,
+        .is_advertised_assigned = row->is_advertised_assigned,
         .family = row->family,
         .joins = row->joins,
         .on_loopback = row->on_loopback,
@@ -215,7 +215,7 @@ static void check_row(const struct row *row)
         .route4 = addr_of(row->route4),
         .route6 = addr_of(row->route6),
         .last = addr_of(row->last),
-        .last_here = row->last_here,
+        .is_last_assigned = row->is_last_assigned,
         .free = row->free,
         .links = links,
     };

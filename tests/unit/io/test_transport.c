@@ -270,7 +270,7 @@ TEST(test_refusals_need_proof)
         hm_seal_shared(&world.a.transport->sealer, 0, hm_bytes_of_text("there?"), &seen);
         hm_port_unreachable_note_sent(world.a.transport, &gone, hm_buf_view(&seen));
         hm_port_unreachable_handle_icmp(world.a.transport, &world.b.addr, hm_buf_view(&seen));
-        assert_int_equal(counters->unfounded, 3);
+        assert_int_equal(counters->unmatched_icmp_errors, 3);
         assert_int_equal(world.a.transport->check_count, 0);
         hm_buf_fini(&seen);
         /* Simulates a firewall that rejects only datagrams, by closing the UDP socket. */
@@ -289,7 +289,7 @@ TEST(test_refusals_need_proof)
         world.b.transport = NULL;
         send_text(&world.a, &gone, false, "there?");
         UNTIL(&world, world.a.refusals == 3);
-        assert_int_equal(counters->unfounded, 3);
+        assert_int_equal(counters->unmatched_icmp_errors, 3);
         world_fini(&world);
     }
 }

@@ -76,7 +76,7 @@ TEST(test_frames_that_are_redirected_to_another_node)
     }
     UNTIL(&world, counters_of(&c)->unsealed == 2 && counters_of(&c)->unknown == 1);
     send_as_node(&world.a, redirected, BY_STREAM, "for b");
-    UNTIL(&world, counters_of(&world.a)->astray == 1);
+    UNTIL(&world, counters_of(&world.a)->misdirected == 1);
     send_as_node(&world.a, node_at(&c), BY_STREAM, "for c");
     UNTIL(&world, c.payloads == 1);
     assert_true(last_text_is(&c, "for c"));
@@ -98,7 +98,7 @@ TEST(test_a_recording_is_refused_before_and_after_a_restart)
     assert_int_equal(world.b.datagrams, 2);
     restart_b(&world);
     inject(&world.b, &recorded);
-    UNTIL(&world, counters_of(&world.b)->astray == 1);
+    UNTIL(&world, counters_of(&world.b)->misdirected == 1);
     assert_int_equal(world.b.datagrams, 0);
     /* This frame is addressed to the old process. The new process replies, and the frame is
      * resent. */
@@ -113,7 +113,7 @@ TEST(test_a_reply_needs_no_hello)
     begin(&world, NULL);
     send_as_node(&world.b, node_at(&world.a), BRIEFLY, "reply");
     UNTIL(&world, world.a.datagrams == 1);
-    assert_int_equal(counters_of(&world.a)->astray, 0);
+    assert_int_equal(counters_of(&world.a)->misdirected, 0);
     world_fini(&world);
 }
 
@@ -161,7 +161,7 @@ TEST(test_answers_that_an_attacker_has_saved_change_no_route)
     send_as_node(&world.a, node_at(&world.b), BRIEFLY, "last");
     UNTIL(&world, last_text_is(&world.b, "last") || counters_of(&world.b)->unknown);
     assert_int_equal(world.b.datagrams, received + 1);
-    assert_int_equal(counters_of(&world.b)->astray, 1);
+    assert_int_equal(counters_of(&world.b)->misdirected, 1);
     world_fini(&world);
 }
 

@@ -149,7 +149,7 @@ TEST(test_a_stream_has_the_key_of_its_sender)
 {
     struct world world;
     begin(&world, NULL);
-    world.a.transport->events.judge_receiver = knows_bob;
+    world.a.transport->events.authorize_receiver = knows_bob;
     send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
     UNTIL(&world, world.b.payloads == 1);
     assert_true(hm_id_equal(&world.b.signer, &alice.key.id));
@@ -174,7 +174,7 @@ TEST(test_each_payload_of_a_stream_is_judged)
     send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
     UNTIL(&world, world.b.payloads == 1);
     uint64_t frames = counters_of(&world.a)->frames_out;
-    world.a.transport->events.judge_receiver = knows_better;
+    world.a.transport->events.authorize_receiver = knows_better;
     send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
     hm_transport_flush(world.a.transport);
     assert_int_equal(counters_of(&world.a)->forged, 1);
@@ -229,7 +229,7 @@ TEST(test_a_greeting_is_not_forged_or_repeated)
     struct world world;
     struct call recorded;
     begin(&world, NULL);
-    world.a.transport->events.judge_receiver = knows_bob;
+    world.a.transport->events.authorize_receiver = knows_bob;
     open_call(&world, &recorded, &intruder);
     for (size_t round = 0; round < 2; round++) {
         uint8_t preamble[HM_PREAMBLE_BYTES];
@@ -288,7 +288,7 @@ TEST(test_a_node_that_strips_the_mark_gets_no_signer)
     struct hm_id peer;
     uint8_t marked[HM_PREAMBLE_BYTES];
     begin(&world, NULL);
-    world.a.transport->events.judge_receiver = knows_bob;
+    world.a.transport->events.authorize_receiver = knows_bob;
     int fd = lure(&world, marked);
     hm_preamble_make(&ours, 0, marked + HM_PREAMBLE_BYTES - HM_PREAMBLE_RANDOM_BYTES,
                      call.preamble);
@@ -299,7 +299,7 @@ TEST(test_a_node_that_strips_the_mark_gets_no_signer)
                      HM_OK);
     put_frame(call.fd, &call.first, (struct hm_bytes){0});
     put_frame(call.fd, &call.first, word_of(&alice));
-    UNTIL(&world, counters_of(&world.b)->astray == 1);
+    UNTIL(&world, counters_of(&world.b)->misdirected == 1);
     assert_int_equal(world.b.payloads, 0);
     hm_greeting_make(&ours, 0, (uint8_t[HM_PREAMBLE_RANDOM_BYTES]){2}, &bob.id, marked,
                      call.greeting, &call.first);

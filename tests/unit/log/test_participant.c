@@ -573,7 +573,7 @@ TEST(test_a_snapshot_is_written_in_pieces)
         if (round == 0) {
             hm_participant_shorten(log);
         } else {
-            hm_participant_let_go(log);
+            hm_participant_compact_in_background(log);
         }
         assert_int_equal(propose(&process, 1, 9, 2 * round + 2, "later", 0), HM_OK);
         for (size_t i = 0; i < pieces; i++) {

@@ -53,7 +53,7 @@ static void evolve(struct fixture *fixture, const struct hm_message *body)
                              .members_position = position,
                              .state_position = position,
                              .body = hm_buf_view(&bytes)};
-    assert_int_equal(hm_view_evolve(&fixture->view, &event), HM_OK);
+    assert_int_equal(hm_view_apply_event(&fixture->view, &event), HM_OK);
     hm_buf_fini(&bytes);
 }
 

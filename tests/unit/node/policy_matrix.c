@@ -537,8 +537,8 @@ static bool check_deliveries(struct matrix *matrix, struct hm_message message)
             expect_delivery(&matrix->table[cell.kind], cell.kind, route->rank, cell.is_foreign);
         matrix->allowed_cells += is_allowed;
         matrix->denied_cells += !is_allowed;
-        if ((hm_node_judge_receiver(matrix->cluster.nodes[number], &to.id, &to.key,
-                                    hm_buf_view(&payload)) == HM_OK) != is_allowed) {
+        if ((hm_node_authorize_receiver(matrix->cluster.nodes[number], &to.id, &to.key,
+                                        hm_buf_view(&payload)) == HM_OK) != is_allowed) {
             return fail_cell(matrix, &cell, is_allowed ? "not sent back" : "sent back");
         }
     }

@@ -591,9 +591,9 @@ static void run_restored(struct disk *disk, uint64_t epoch, uint64_t index)
     assert_non_null(hm_members_find(&view->members, &self));
     assert_non_null(hm_members_find(&view->members, &host));
     struct hm_name audit = hm_name_of("audit");
-    const struct hm_named *named = hm_named_logs_find(node, &audit);
+    const struct hm_named_log *named = hm_named_logs_find(node, &audit);
     assert_non_null(named);
-    assert_int_equal(hm_raft_role(named->upkeep.raft), HM_RAFT_LEADER);
+    assert_int_equal(hm_raft_role(named->maintenance.raft), HM_RAFT_LEADER);
     const struct hm_replica *replica = hm_participant_replica(named->participant);
     assert_int_equal(replica->index, 3);
     struct hm_log_item item;

@@ -39,7 +39,7 @@ static size_t start_with_log(struct cluster *cluster)
                                    .log_write = {.name = audit, .data = {data, sizeof data}}});
     }
     run_for(cluster, 1000);
-    const struct hm_named *named = hm_named_logs_find(cluster->nodes[lacking], &audit);
+    const struct hm_named_log *named = hm_named_logs_find(cluster->nodes[lacking], &audit);
     assert_int_equal(named ? hm_participant_applied(named->participant) : 0, 0);
     return lacking;
 }
@@ -111,13 +111,13 @@ TEST(test_another_replica_continues)
 {
     struct cluster cluster = {0};
     size_t lacking = start_with_log(&cluster);
-    const struct hm_handout *handout = &cluster.nodes[lacking]->backup->own;
+    const struct hm_download *handout = &cluster.nodes[lacking]->backup->own;
     send_query(&cluster, lacking, (struct hm_backup_query){0});
     expect_log(&cluster, lacking, false);
 
     send_query(&cluster, lacking, (struct hm_backup_query){0});
     await_first_piece(&cluster, lacking);
-    cluster.dead[number_of(&cluster, &handout->carrier.id)] = true;
+    cluster.dead[number_of(&cluster, &handout->replica_node.id)] = true;
     expect_log(&cluster, lacking, false);
     finish(&cluster);
 }

@@ -78,7 +78,7 @@ static void evolve(struct fixture *fixture, const struct hm_message *body)
                              .members_position = fixture->position,
                              .state_position = fixture->position,
                              .body = hm_buf_view(&bytes)};
-    assert_int_equal(hm_view_evolve(&fixture->view, &event), HM_OK);
+    assert_int_equal(hm_view_apply_event(&fixture->view, &event), HM_OK);
     hm_buf_fini(&bytes);
 }
 
@@ -674,7 +674,7 @@ TEST(a_spared_host_outlives_a_reload, set_up, tear_down)
     }
     join_at(fixture, 5, "e", "control", "10.0.0.5:9610");
     commit(fixture, 5, 1, 1, config_of(&config, "web", NULL));
-    hm_catalog_spare(fixture->catalog, 1000);
+    hm_catalog_start_grace_period(fixture->catalog, 1000);
     hm_view_fini(&fixture->view);
     fixture->view = empty;
     join_at(fixture, 1, "a", "host", "10.0.0.1:9610");

@@ -21,8 +21,8 @@ static struct hm_name moves;
 static size_t leader_of_moves(const struct cluster *cluster)
 {
     for (size_t i = 0; i < CONTROLS; i++) {
-        const struct hm_named *named = hm_named_logs_find(cluster->nodes[i], &moves);
-        if (!cluster->dead[i] && named && hm_raft_role(named->upkeep.raft) == HM_RAFT_LEADER) {
+        const struct hm_named_log *named = hm_named_logs_find(cluster->nodes[i], &moves);
+        if (!cluster->dead[i] && named && hm_raft_role(named->maintenance.raft) == HM_RAFT_LEADER) {
             return i;
         }
     }
@@ -72,7 +72,7 @@ TEST(test_an_append_goes_into_the_log_that_was_meant)
     do_on(&cluster, waits,
           &(struct hm_message){.kind = HM_MSG_log_write,
                                .log_write = {.name = moves, .data = hm_bytes_of_text("new")}});
-    const struct hm_named *named = hm_named_logs_find(cluster.nodes[waits], &moves);
+    const struct hm_named_log *named = hm_named_logs_find(cluster.nodes[waits], &moves);
     assert_int_equal(hm_participant_replica(named->participant)->index, 1);
     finish(&cluster);
 }
@@ -81,7 +81,7 @@ static uint64_t newest_of_moves(const struct cluster *cluster)
 {
     uint64_t newest = 0;
     for (size_t i = 0; i < CONTROLS; i++) {
-        const struct hm_named *named = hm_named_logs_find(cluster->nodes[i], &moves);
+        const struct hm_named_log *named = hm_named_logs_find(cluster->nodes[i], &moves);
         uint64_t index = named ? hm_participant_replica(named->participant)->index : 0;
         newest = index > newest ? index : newest;
     }

@@ -367,7 +367,7 @@ static void request_join(struct world *world, const struct hm_member *member)
 static bool is_sought_at(const struct world *world, const struct hm_addr *addr)
 {
     struct hm_peer known = {member_of(CONTROL_1, 0).id, addr_at(CONTROL_1)};
-    struct hm_peer found = hm_moved_voters_whereabouts(world->node, &known);
+    struct hm_peer found = hm_moved_voters_locate(world->node, &known);
     return hm_addr_equal(&found.addr, addr);
 }
 

@@ -278,7 +278,7 @@ TEST(test_no_node_can_report_the_move_of_another_voter)
     join.join.hops = 0;
     say(&cluster, last, in_name_of(&cluster, 1), &join);
     run_for(&cluster, 100);
-    struct hm_peer found = hm_moved_voters_whereabouts(cluster.nodes[last], &voter);
+    struct hm_peer found = hm_moved_voters_locate(cluster.nodes[last], &voter);
     assert_true(hm_addr_equal(&found.addr, &voter.addr));
     finish(&cluster);
 }
@@ -415,7 +415,7 @@ TEST(test_only_a_control_node_gets_the_root_key)
     hm_message_encode(&payload, &HM_MSG(root_key_reply));
     struct voice dns = voice_of(&cluster, DNS);
     assert_int_not_equal(
-        hm_node_judge_receiver(cluster.nodes[leader], &dns.id, &dns.key, hm_buf_view(&payload)),
+        hm_node_authorize_receiver(cluster.nodes[leader], &dns.id, &dns.key, hm_buf_view(&payload)),
         HM_OK);
     revoke_node(&cluster, follower);
     assert_false(gives_root_key(&cluster, follower));

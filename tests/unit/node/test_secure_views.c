@@ -545,7 +545,7 @@ static bool gets(struct hm_node *node, struct voice to, const struct hm_message 
     HM_LOCAL(hm_buf, payload);
     hm_envelope_put(node, true, &payload);
     hm_message_encode(&payload, message);
-    return hm_node_judge_receiver(node, &to.id, &to.key, hm_buf_view(&payload)) == HM_OK;
+    return hm_node_authorize_receiver(node, &to.id, &to.key, hm_buf_view(&payload)) == HM_OK;
 }
 
 /* The messages that were queued for the real node contain record values. */

@@ -289,7 +289,7 @@ TEST(test_a_view_follows_by_events_alone)
     assert_int_equal(oldest, 1);
     for (int round = 0; round < 2; round++) { /* applying the events twice changes nothing */
         for (uint64_t i = oldest; i <= newest; i++) {
-            assert_int_equal(hm_view_evolve(&view, hm_state_event(state, i)), HM_OK);
+            assert_int_equal(hm_view_apply_event(&view, hm_state_event(state, i)), HM_OK);
         }
     }
     const struct hm_view *voter = hm_state_view(state);

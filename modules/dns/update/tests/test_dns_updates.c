@@ -234,17 +234,17 @@ TEST(test_conflicts, set_up, tear_down)
     assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
     assert_int_equal(add(fixture, "all", "b.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
     hm_dns_update_batch_end(&fixture->batch);
-    assert_int_equal(hm_dns_update_batch_fate(&fixture->batch, records, &fixture->contested),
+    assert_int_equal(hm_dns_update_batch_outcome(&fixture->batch, records, &fixture->contested),
                      HM_DNS_UPDATE_UNDECIDED);
     static const char others[] = "\1\1\5\1\4\2\2\2\2"; /* one type, A, TTL 5, one record */
     put_record(&fixture->running, HM_DNS_SCOPE_RECORDS, "corp.internal a", BYTES(others));
-    assert_int_equal(hm_dns_update_batch_fate(&fixture->batch, records, &fixture->contested),
+    assert_int_equal(hm_dns_update_batch_outcome(&fixture->batch, records, &fixture->contested),
                      HM_DNS_UPDATE_CONFLICT);
     begin(fixture);
     assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_LATER);
     assert_int_equal(add(fixture, "all", "b.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
     write_batch(fixture);
-    assert_int_equal(hm_dns_update_batch_fate(&fixture->batch, records, &fixture->contested),
+    assert_int_equal(hm_dns_update_batch_outcome(&fixture->batch, records, &fixture->contested),
                      HM_DNS_UPDATE_WRITTEN);
     begin(fixture);
     fixture->batch.is_contested = true;
