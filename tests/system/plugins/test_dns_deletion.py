@@ -1,15 +1,12 @@
 """A tree without DNS plugins builds and works, also in a cluster whose other servers have the plugins."""
 
 import contextlib
-import json
 import re
 import subprocess
 import sys
-import unittest.mock
 
 import pytest
 
-import cluster as system
 from cluster import Cluster, free_ports, hivemind, until
 from dnsquery import NOERROR, SERVFAIL, SOA, lookup
 from paths import ROOT
@@ -17,6 +14,7 @@ from test_deletion import deleted, run, scratch_tree
 
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.exclusive]
 
+PROGRAM = "build/bin/hivemind"
 PLUGINS = {name: set(re.findall(r"\w+", requirements)) for name, requirements in
            re.findall(r"^  '([a-z]+)': \[(.*)\]", (ROOT / "modules/dns/meson.build").read_text(), re.M)}
 
@@ -46,15 +44,12 @@ def check_settings_are_refused(tree, names):
         for name in names:
             readme = (ROOT / "modules/dns" / name / "README.md").read_text()
             for example in re.findall(r"^```yaml\n(.*?)^```", readme, re.M | re.S):
+                if "- plugin:" in example:  # an error about another filter would prevent the attempt to load the plugin
+                    example = re.sub(r"^    - (?!plugin:).*\n", "", example, flags=re.M)
                 node = cluster.add(name, 9610, "dns", "join: [127.0.0.1]\n" + example)
-                with use_program_of(tree):
-                    result = hivemind("check-config", node.file)
+                result = hivemind("check-config", node.file, program=tree / PROGRAM)
                 error = f"{name}.so" if "- plugin:" in example else f"requires the plugin '{name}'"
                 assert result.returncode == 2 and error in result.stderr, result
-
-
-def use_program_of(tree):
-    return unittest.mock.patch.object(system, "HIVEMIND", tree / "build/bin/hivemind")
 
 
 def check_mixed_cluster(tree):
@@ -74,18 +69,19 @@ dns:
             return (lookup(("127.0.0.1", port), zone, SOA) or [None])[0]
 
         until("the zones are committed", lambda: rcode(complete_port, "plain.test") == NOERROR)
-        with use_program_of(tree):
-            minimal = cluster.add("minimal", node_port, "dns", f"""join: ['127.0.0.1:{control_port}']
+        minimal = cluster.add("minimal", node_port, "dns", f"""join: ['127.0.0.1:{control_port}']
 dns:
   listen: ['127.0.0.1:{minimal_port}']
   zones: [{{name: signed.test}}, {{name: secondary.test}}, {{name: plain.test}}]
-""").start()
+""")
+        minimal.program = tree / PROGRAM
+        minimal.start()
         until("the plain zone is served", lambda: rcode(minimal_port, "plain.test") == NOERROR)
-        report = json.dumps(json.loads(hivemind("doctor", "-c", minimal.file, "--format", "json").stdout))
+        report = hivemind("doctor", "-c", minimal.file, "--format", "json").stdout
         for zone, plugin in ("signed.test", "dnssec"), ("secondary.test", "secondary"):
             assert rcode(minimal_port, zone) == SERVFAIL, zone
             assert f"does not contain the plugin '{plugin}'" in report, report
-        refusal = hivemind("dns", "commit", "signed.test", "-c", minimal.file)
+        refusal = hivemind("dns", "commit", "signed.test", "--socket", minimal.socket)
         assert refusal.returncode != 0 and "would disable DNSSEC" in refusal.stderr, refusal
 
 
@@ -94,8 +90,8 @@ def test_without_any_plugin():
         check_settings_are_refused(tree, PLUGINS)
         check_mixed_cluster(tree)
         run(tree, sys.executable, "-m", "pytest", "tests/system/test_smoke.py")
-        with use_program_of(tree):
-            plan = hivemind("init", "--dry-run", "--name", "one", "--address", "127.0.0.1", "--roles", "control,dns")
+        plan = hivemind("init", "--dry-run", "--name", "one", "--address", "127.0.0.1", "--roles", "control,dns",
+                        program=tree / PROGRAM)
         assert plan.returncode == 0 and "rrl" not in plan.stdout, plan
 
 
