@@ -98,6 +98,7 @@ nav:
       - Doctor checks: reference/doctor.md
       - Limits: reference/limits.md
       - Compatibility promise: reference/compatibility.md
+      - Known issues: reference/known-issues.md
   - Explanation:
       - Architecture: explanation/architecture.md
       - Consistency and quorum: explanation/consistency.md
