@@ -8,7 +8,7 @@ export NINJA_STATUS='  %p ' # the same format as show_progress
 # verb | arguments | description. The function do_VERB below runs it.
 verbs='
 build    | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, san, fuzz
-demo     | [--once | WHICH]     | run a complete cluster on this machine; --once runs the failure scenarios and exits; WHICH: blog, federation
+demo     | [--once or WHICH]    | run a complete cluster on this machine; --once runs the failure scenarios and exits; WHICH: blog, federation
 test     | [TIER]               | run the quick tests (6 minutes); TIER: --integration (25 minutes), --full (all, hours)
 coverage | [PYTEST-ARGUMENT..]  | report line and branch coverage per folder, of all tests or of some Python tests
 sim      | [SEED..] [--planted] | replay simulated clusters from seeds; --scenario [NAME]; find planted bugs
