@@ -7,6 +7,9 @@
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 
+/* Limits the work for the host names in the headers of one request. */
+#define HEADER_HOSTS_MAX 16u
+
 /* This worker's cached lookups: for the request's site, for its server, for its service, and for
  * any other name. */
 static struct hm_site requested, of_server, of_service, other;
@@ -239,22 +242,59 @@ static const struct hm_site *site_of_server(ngx_http_request_t *r, const struct 
     return name.size ? hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &of_server) : site;
 }
 
-/* Applies check_site to the site in the Host header. nginx prefers a host in the
- * request line, but `$http_host`, FastCGI, uwsgi and SCGI pass the header on. */
-static ngx_int_t check_host_header(ngx_http_request_t *r)
+/* Applies check_site to `host`, which may have a port. `count` counts the hosts that differ from
+ * the request's host. */
+static ngx_int_t check_host(ngx_http_request_t *r, struct hm_bytes host, size_t *count)
 {
-    if (r->headers_in.host == NULL) {
-        return NGX_OK;
-    }
-    ngx_str_t host = r->headers_in.host->value;
-    const u_char *port = ngx_strlchr(host.data, host.data + host.len, ':');
-    struct hm_bytes name = {host.data, port ? (size_t)(port - host.data) : host.len};
+    const uint8_t *port = host.size ? memchr(host.data, ':', host.size) : NULL;
+    struct hm_bytes name = {host.data, port ? (size_t)(port - host.data) : host.size};
     name.size -= name.size && name.data[name.size - 1] == '.';
     if (hm_bytes_equal(name,
                        (struct hm_bytes){r->headers_in.server.data, r->headers_in.server.len})) {
         return NGX_OK;
     }
+    if (++*count > HEADER_HOSTS_MAX) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: invalid request: the forwarding headers name more than %ud hosts",
+                      HEADER_HOSTS_MAX);
+        return NGX_HTTP_BAD_REQUEST;
+    }
     return check_site(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &other));
+}
+
+/* Removes the next host from `value`, the rest of the header `key`. Returns false at the end, and
+ * for a header that does not name hosts. */
+static bool pop_header_host(struct hm_bytes key, struct hm_bytes *value, struct hm_bytes *host)
+{
+    if (hm_text_is(key, "host")) {
+        *host = *value;
+        value->size = 0;
+        return host->size > 0;
+    }
+    if (hm_text_is(key, "x-forwarded-host")) {
+        *host = hm_forwarded_next_item(value);
+        return host->size > 0;
+    }
+    return hm_text_is(key, "forwarded") && hm_forwarded_next_parameter(value, "host", host);
+}
+
+/* Applies check_site to every site that a backend may take from the headers. nginx prefers a host
+ * in the request line, but `$http_host`, FastCGI, uwsgi and SCGI pass the Host header on.
+ * Frameworks that trust their proxy prefer the forwarding headers. */
+static ngx_int_t check_host_headers(ngx_http_request_t *r)
+{
+    ngx_int_t status = NGX_OK;
+    size_t count = 0;
+    for (ngx_list_part_t *part = &r->headers_in.headers.part; part; part = part->next) {
+        HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
+            struct hm_bytes key = {header->lowcase_key, header->lowcase_key ? header->key.len : 0};
+            struct hm_bytes value = {header->value.data, header->value.len}, host;
+            while (status == NGX_OK && pop_header_host(key, &value, &host)) {
+                status = check_host(r, host, &count);
+            }
+        }
+    }
+    return status;
 }
 
 /* Redirects to another site, preserving the scheme, port and path. Browsers must not cache the
@@ -288,7 +328,7 @@ static ngx_int_t apply_rules(ngx_http_request_t *r)
         status = check_site(r, site_of_server(r, site));
     }
     if (status == NGX_OK) {
-        status = check_host_header(r);
+        status = check_host_headers(r);
     }
     if (status != NGX_OK) {
         return status;

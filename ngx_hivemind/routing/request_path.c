@@ -179,20 +179,30 @@ static bool equals_ignoring_case(struct hm_bytes a, struct hm_bytes b)
 static bool is_script_name(struct hm_bytes name)
 {
     size_t size = strlen(SCRIPT_SUFFIX);
-    return name.size > size &&
+    return name.size >= size && name.data[name.size - size] == '.' &&
            strncasecmp((const char *)name.data + name.size - size, SCRIPT_SUFFIX, size) == 0;
+}
+
+/* Like pop_segment, but a script name also ends the segment: Symfony reads "/index.phpadmin" as
+ * "/index.php/admin". */
+static struct hm_bytes pop_segment_or_script(struct hm_bytes *segments)
+{
+    struct hm_bytes name = {segments->data, 0};
+    while (name.data[name.size] != '/' && !is_script_name(name)) {
+        name.size++;
+    }
+    size_t consumed = name.size + (name.data[name.size] == '/');
+    *segments = (struct hm_bytes){segments->data + consumed, segments->size - consumed};
+    return name;
 }
 
 static bool match_segments(struct hm_bytes segments, bool is_incomplete, struct hm_bytes prefix)
 {
-    bool has_skipped_script = false;
     while (prefix.size && segments.size) {
-        struct hm_bytes name = pop_segment(&segments), prefix_rest = prefix;
-        if (equals_ignoring_case(name, pop_segment(&prefix_rest))) {
+        struct hm_bytes name = pop_segment_or_script(&segments), prefix_rest = prefix;
+        if (equals_ignoring_case(name, pop_segment_or_script(&prefix_rest))) {
             prefix = prefix_rest;
-        } else if (!has_skipped_script && is_script_name(name)) {
-            has_skipped_script = true;
-        } else {
+        } else if (!is_script_name(name)) {
             return false;
         }
     }

@@ -238,7 +238,7 @@ def test_route_spellings():
         sites.expect("200 app /x/../y", WIKI, "/x/../y")
         for path in "/x/..;/admin/", "/admin/..%2fx", "/admin/../x", "/x/../admin", "/x#/../admin", f"http://{SHOP}/admin/%2e%2e":
             assert proxy.get(SHOP, path) == proxy.get(SHOP, path, source="127.0.0.2") == "400", path
-        for path in "/admin;x/", "/ADMIN/?a", "/;a%2fb/admin", "/admin//help", "/admin/%68elp":
+        for path in "/admin;x/", "/ADMIN/?a", "/;a%2fb/admin", "/admin//help", "/admin/%68elp", "/index.phpadmin":
             assert (proxy.get(SHOP, path), proxy.get(SHOP, path, source="127.0.0.2")) == ("403", f"200 app {path}"), path
         for path in "/;jsessionid=1", "/admin/help/a%2Fb//c;jsessionid=1", "/admin/help?/..":
             assert proxy.get(SHOP, path) == f"200 app {path}"
@@ -260,6 +260,26 @@ def test_route_spellings():
         sites.expect("403", SHOP, "/ADMIN", source="127.0.0.2")
         sites.expect("403", SHOP, "/ADMIN")
         assert (proxy.get(SHOP, "/admin/down"), proxy.headers["X-Page"]) == ("502", "200")
+
+
+@pytest.mark.namespaces("net")
+def test_forwarded_host():
+    """An application that serves several sites may select the site by a forwarding header."""
+    with Sites() as sites:
+        host, proxy, port = sites.hosts[0], sites.proxies[0], start_application("app")
+        admin = "admin.corp.internal"
+        announce(host, "admin", port, "--vhost", admin, "--allow-from=127.0.0.2")
+        announce(host, "shop", port, "--vhost", SHOP, "--route=/admin=admin")
+        announce(host, "wiki", port, "--vhost", WIKI)
+        sites.expect("200 app /", WIKI)
+        for header in ({"X-Forwarded-Host": admin}, {"X-Forwarded-Host": f"{WIKI}, {admin.upper()}.:443"},
+                       {"Forwarded": f'proto=http;Host="{admin}:80"'}):
+            assert proxy.get(WIKI, **header) == "403", header
+            assert proxy.get(WIKI, source="127.0.0.2", **header) == "200 app /", header
+        assert proxy.get(WIKI, "/admin", X_Forwarded_Host=SHOP) == "403"
+        for names in WIKI, SHOP, "cdn.example, [::1]:80, :", "x" * 2000:
+            assert proxy.get(WIKI, X_Forwarded_Host=names) == "200 app /", names
+        assert proxy.get(WIKI, X_Forwarded_Host=",".join([SHOP] * 17)) == "400"
 
 
 class ConnectionLogin(Application):
@@ -546,6 +566,9 @@ def test_login_with_forged_headers():
             assert "forged" not in str(headers) and headers.get_all("X-Real-IP") == ["127.0.0.1"], str(headers)
         assert (received["login"]["X-Forwarded-Uri"], received["login"]["X-Unknown"]) == ("/page", None)
         assert received["wiki"]["Remote-User"] == "alice"
+        for path in "//admin/health", "/\\admin/health", "/health#/../admin", f"http://{WIKI}//admin/health":
+            assert proxy.get(WIKI, path) == "400", "a URL parser reads the path /health in " + path
+        assert proxy.get(WIKI, "/a//b%23?next=//c") == "200"
         assert "could not build" not in (proxy.dir / "log").read_text()
 
 

@@ -56,6 +56,8 @@ TEST(every_spelling_of_a_prefix_matches)
     expect_services("A", "//admin /admin%2fx /admin\\x /\\admin /admin#x /admin%3f /admin%0a");
     expect_services("A", "/admin. /%20admin%20/ /admin\xa0 /admin%c2%85 /adm%C4%B1n /.../admin");
     expect_services("A", "//host/admin /\\host/admin ///host/admin /index.php/admin");
+    expect_services("A", "/index.phpadmin /app.PHP%61dmin/x /a.phpb.php/admin //a.phpb/admin");
+    expect_services("BC", "/api/index.phpkeys /index.phpapi/keys");
     expect_services("D", "/b%C3%BCro /B%C3%9CRO /b%FCro");
     expect_services("E", "/v;1 /V;1/x");
 }
