@@ -111,8 +111,9 @@ static void try_instances(struct hm_doctor *doctor)
         if (one->served && (one->vhosts_count || is_nginx) && tried++ < INSTANCES_MAX &&
             hm_connection_probe_run(&one->addr, NULL) >= HM_CONNECTION_SILENT) {
             struct hm_bytes what = is_nginx ? hm_name_bytes(&sites) : one->vhosts->name;
-            hm_doctor_problem(doctor, "nginx cannot connect to %s on port %u, which serves %.*s",
-                              one->host.text, one->addr.port, HM_TEXT(what));
+            hm_doctor_problem(
+                doctor, "nginx cannot connect to %s on port %u, which serves %.*s at %s",
+                one->host.text, one->addr.port, HM_TEXT(what), HM_IP_TEXT(&one->addr));
             hm_doctor_fix_on(doctor, one->host,
                              "nft list ruleset  # open TCP port %u in this firewall and in any "
                              "firewall on the path",
