@@ -29,19 +29,20 @@ static bool accepts_connections(const struct hm_addr *addr)
     return fd >= 0 && poll(&connection, 1, CONNECT_MS) == 1 && !(connection.revents & POLLERR);
 }
 
-/* An instance of unknown health is served even if its application has never started, so its port is
- * tested here. A port without a local listener may be forwarded to a container. */
+/* An instance of unknown health is served even if its application has never started, and a check
+ * may test another port, so the instance's port is tested here. A port without a local listener may
+ * be forwarded to a container. */
 static bool is_ready(const struct hm_instance_view *instance)
 {
-    if (!instance->passing || instance->health == HM_HEALTH_PASSING) {
+    bool is_udp =
+        HM_FIND(instance->tags, instance->tags_count, tag, hm_name_is(&tag->name, HM_UDP_TAG));
+    if (!instance->passing || (is_udp && instance->health == HM_HEALTH_PASSING)) {
         return instance->passing;
     }
     if (hm_route_is_own(&instance->addr)) {
         HM_LOCAL(hm_buf, ignored);
         return hm_port_is_open(&instance->addr, &ignored) || accepts_connections(&instance->addr);
     }
-    bool is_udp =
-        HM_FIND(instance->tags, instance->tags_count, tag, hm_name_is(&tag->name, HM_UDP_TAG));
     return is_udp || accepts_connections(&instance->addr); /* remote UDP cannot be tested */
 }
 
@@ -53,10 +54,12 @@ static bool is_selected(const struct hm_instance_view *instance,
             hm_addr_same_ip(&selector->address, &instance->addr));
 }
 
-/* Returns true if all selected instances of this host are ready. Otherwise sets `reason`. */
+/* Returns true if all selected instances of this host are ready. Otherwise sets `reason`.
+ * Sets `needs_nginx` if the instances are ready and have a virtual host. */
 static bool are_instances_ready(struct hm_client *client, const struct hm_change_instance *selector,
-                                struct hm_buf *reason)
+                                struct hm_buf *reason, bool *needs_nginx)
 {
+    *needs_nginx = false;
     HM_LOCAL(hm_arena, arena);
     struct hm_message reply;
     const struct hm_instances_reply *list = &reply.instances_reply;
@@ -79,6 +82,8 @@ static bool are_instances_ready(struct hm_client *client, const struct hm_change
                       HM_TEXT(cause));
         return false;
     }
+    *needs_nginx = HM_FIND(list->instances, list->instances_count, instance,
+                           is_selected(instance, selector) && instance->vhosts_count);
     return selector->service.size == 0 || HM_FIND(list->instances, list->instances_count, instance,
                                                   is_selected(instance, selector));
 }
@@ -95,6 +100,16 @@ static bool is_accepted(const struct hm_message *reply)
     enum hm_status status = status_of(reply);
     return status == HM_TIMEOUT ||
            (reply->kind == HM_MSG_change_report && (status == HM_OK || status == HM_NOT_READY));
+}
+
+/* Returns true if all nodes serve the change. "All nodes" is not enough for a virtual host while no
+ * nginx is running. */
+static bool is_served(const struct hm_message *reply, bool needs_nginx)
+{
+    const struct hm_change_report *report = &reply->change_report;
+    return status_of(reply) == HM_OK &&
+           (!needs_nginx || HM_FIND(report->serving, report->serving_count, role,
+                                    hm_name_is(&role->role, "nginx") && role->served));
 }
 
 static struct hm_change_instance selector_of(const struct hm_message *request,
@@ -120,23 +135,30 @@ static int await_traffic(struct hm_invocation *invocation, const struct hm_messa
     HM_LOCAL(hm_buf, reason);
     const struct hm_change_instance selector = selector_of(request, reply);
     struct hm_change_report *report = &reply->change_report;
-    bool ready = are_instances_ready(&invocation->client, &selector, &reason);
-    if (ready && status_of(reply) == HM_OK) {
+    bool needs_nginx;
+    bool ready = are_instances_ready(&invocation->client, &selector, &reason, &needs_nginx);
+    if (ready && is_served(reply, needs_nginx)) {
         return EXIT_OK;
     }
     if (reply->kind == HM_MSG_change_report && report->reason.size) {
         /* Only the first report lists the dropped settings. */
         hm_print_error("waiting: %.*s", HM_TEXT(report->reason));
     }
-    while (is_accepted(reply) && !(ready && status_of(reply) == HM_OK) && hm_now_ms() < deadline) {
+    while (is_accepted(reply) && !(ready && is_served(reply, needs_nginx)) &&
+           hm_now_ms() < deadline) {
         (void)poll(NULL, 0, POLL_MS);
-        ready = are_instances_ready(&invocation->client, &selector, &reason);
+        ready = are_instances_ready(&invocation->client, &selector, &reason, &needs_nginx);
         int code = ready ? hm_change_send(invocation, request, reply) : EXIT_OK;
         if (code != EXIT_OK) {
             return code;
         }
     }
-    if (!ready && status_of(reply) == HM_OK) {
+    if (ready && status_of(reply) == HM_OK && !is_served(reply, needs_nginx)) {
+        report->status = HM_NOT_READY;
+        report->reason =
+            hm_bytes_of_text("no nginx node is running, so clients cannot reach the virtual hosts. "
+                             "Run `hivemind doctor` on an nginx machine");
+    } else if (!ready && status_of(reply) == HM_OK) {
         report->status = HM_NOT_READY;
         report->reason = hm_arena_copy(&invocation->client.arena, hm_buf_view(&reason));
     }

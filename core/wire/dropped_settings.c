@@ -134,19 +134,34 @@ static enum hm_audience audience_of(const struct hm_announce *announce)
     return hm_tags_only(announce->tags, announce->tags_count, &networks);
 }
 
+/* Returns a remark about an omitted allowlist, or "". The allowlist belongs to the virtual hosts.
+ */
+static const char *describe_allowlist(const struct hm_announce *previous,
+                                      const struct hm_announce *next)
+{
+    if (audience_of(previous) != HM_FOR_LISTED || audience_of(next) != HM_FOR_UNSAID) {
+        return "";
+    }
+    HM_EACH(previous->vhosts, previous->vhosts_count, vhost) {
+        char name[HM_TAG_BYTES_MAX + 1];
+        snprintf(name, sizeof name, "%.*s", HM_TEXT(vhost->name));
+        if (has_vhost(next, name)) {
+            return " (the IP allowlist stays in effect)";
+        }
+    }
+    return " (its IP allowlist no longer protects routes to the service)";
+}
+
 void hm_dropped_settings_describe(const struct hm_announce *previous,
                                   const struct hm_announce *next, struct hm_buf *out)
 {
     struct option_list list = {0};
     list_dropped_options(previous, next, &list);
     if (list.text.size) {
-        bool allowlist_remains =
-            audience_of(previous) == HM_FOR_LISTED && audience_of(next) == HM_FOR_UNSAID;
         hm_buf_printf(out,
                       "this announcement drops settings of %s on port %u%s. To keep the settings, "
                       "announce again and add:%.*s",
-                      next->service.text, next->port,
-                      allowlist_remains ? " (the IP allowlist stays in effect)" : "",
+                      next->service.text, next->port, describe_allowlist(previous, next),
                       HM_TEXT(list.text));
     }
     if (list.omitted_count) {

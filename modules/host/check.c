@@ -440,25 +440,33 @@ bool hm_check_waits(const struct hm_check *check)
     return check && (check->waits || hm_check_waits(check->further));
 }
 
+static bool was_never_open(const struct hm_check *check)
+{
+    return check->plan.listens && check->health == HM_HEALTH_UNKNOWN;
+}
+
 static bool has_passed(const struct hm_check *check)
 {
-    if (check->plan.listens && check->health == HM_HEALTH_UNKNOWN) {
+    if (was_never_open(check)) {
         return !check->waits;
     }
     /* A changed check inherits the service's health before its first run. */
     bool is_confirmed = (check->passes > 0 && !waits_for_scan(check)) || check->plan.reported;
-    return check->health == HM_HEALTH_PASSING && is_confirmed && !check->waits;
+    return check->health == HM_HEALTH_PASSING && is_confirmed && !check->waits &&
+           !check->is_result_pending;
 }
 
 void hm_check_request_result(struct hm_check *check, uint32_t timeout_ms)
 {
     for (; check && hm_module_io(check->checks->ctx); check = check->further) {
-        if (has_passed(check) || check->plan.reported || check->plan.timeout_ms > timeout_ms) {
+        if (was_never_open(check) || check->plan.reported || check->plan.timeout_ms > timeout_ms) {
             continue;
         }
         check->is_result_pending = true;
         /* An additional run must not shorten the time that `fall` or `rise` require. */
-        if (check->health != HM_HEALTH_PASSING && check->passes == 0 && !is_running(check)) {
+        bool is_changing =
+            check->health == HM_HEALTH_PASSING ? check->fails > 0 : check->passes > 0;
+        if (!is_changing && !is_running(check)) {
             check->next_at = hm_module_now(check->checks->ctx);
         }
     }
@@ -513,6 +521,9 @@ static void handle_result(struct hm_check *check, bool passed, const char *why)
     const char *id = check->plan.id && !passed ? check->plan.id : "";
     snprintf(check->why, sizeof check->why, "%.200s%s%s", id, *id ? ": " : "", passed ? "" : why);
     check->last_pass_at = passed ? hm_module_now(check->checks->ctx) : check->last_pass_at;
+    if (!passed && check->is_result_pending && check->passes > 0 && !check->waits) {
+        check->next_at += check->plan.every_ms; /* the early run replaces the next regular run */
+    }
     check->is_result_pending = false;
     check->passes = passed ? check->passes + 1 : 0;
     check->fails = passed ? 0 : check->fails + 1;

@@ -87,8 +87,8 @@ void hm_check_assume_health(struct hm_check *check, enum hm_health health);
  * Otherwise releases the hold. */
 void hm_check_wait(struct hm_check *check, bool waits);
 bool hm_check_waits(const struct hm_check *check);
-/* Requests a new result from each check of a service that has not passed its latest run. Skips
- * checks that may take longer than `timeout_ms`, and TTL checks. `check` may be NULL. */
+/* Requests a new result from each check of a service. Skips checks that may take longer than
+ * `timeout_ms`, TTL checks, and a port that was never open. `check` may be NULL. */
 void hm_check_request_result(struct hm_check *check, uint32_t timeout_ms);
 /* Returns true while a result that hm_check_request_result requested is missing. */
 bool hm_check_is_result_pending(const struct hm_check *check);

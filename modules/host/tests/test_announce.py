@@ -19,7 +19,7 @@ def single_node():
 
 
 def expect_report(node, command, status, warning="", code=0):
-    done = node.cli(command, "--format", "json")
+    done = node.cli(*shlex.split(command), "--format", "json")
     assert done.returncode == code and json.loads(done.stdout)["status"] == status and warning in done.stderr, done
 
 
@@ -58,6 +58,41 @@ def test_wait_healthy():
                 expect_report(node, "drain", "OK")
                 expect_report(node, f"{announce}=300ms", "NOT_READY", "web is drained", code=1)
                 expect_report(node, "undrain --wait-healthy", "OK")
+
+
+def test_earlier_pass_does_not_count():
+    """A deployment restarts the application, and repeats the command before the next regular check."""
+    with single_node() as node:
+        for service, command in ("web", "announce web {port} --tag {tag}"), ("api", "undrain api"):
+            tag = "'check=tcp every=3600000'"
+            with socket.create_server(("127.0.0.1", 0)) as application:
+                port = application.getsockname()[1]
+                expect_report(node, f"announce {service} {port} --tag {tag}", "OK")
+                expect_report(node, command.format(port=port, tag=tag), "OK")
+            expect_report(node, command.format(port=port, tag=tag), "NOT_READY", "refused")
+
+
+def test_wait_healthy_with_a_check_of_another_port():
+    with single_node() as node:
+        port, = free_ports(1)
+        announce = f"announce web {port} --check tcp:{serve_plain()} --wait-healthy"
+        expect_report(node, f"{announce}=300ms", "NOT_READY", "nothing listens", code=1)
+        with socket.create_server(("127.0.0.1", port)):
+            expect_report(node, announce, "OK")
+
+
+def test_wait_healthy_without_nginx():
+    with single_node() as node:
+        announce = f"announce web {serve_plain()} --vhost {NAME}"
+        expect_report(node, announce, "OK")
+        for command in announce, "undrain":
+            expect_report(node, f"{command} --wait-healthy=300ms", "NOT_READY", "no nginx node", code=1)
+
+
+def test_dropped_internal_virtual_host():
+    with single_node() as node:
+        expect_report(node, "announce admin 8080 --vhost a.example --internal", "OK")
+        expect_report(node, "announce admin 8080", "OK", "no longer protects routes")
 
 
 def test_dropped_settings():
