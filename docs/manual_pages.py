@@ -82,14 +82,14 @@ def begin(page, section, version, purpose):
 
 # ---- commands ----
 
-def ask(*words):
+def run_hivemind(*words):
     environment = dict(os.environ, ARGP_HELP_FMT="rmargin=9999,opt-doc-col=60,long-opt-col=6")
     return subprocess.run([PROGRAM, *words], env=environment, check=True, capture_output=True, text=True).stdout
 
 
 def list_commands(*group):
     """The use of each command, such as "append NAME [DATA|-]", and what it does."""
-    return dict(re.findall(r"^  (\S.*?)  +(.+)$", ask(*group, "--help"), re.MULTILINE))
+    return dict(re.findall(r"^  (\S.*?)  +(.+)$", run_hivemind(*group, "--help"), re.MULTILINE))
 
 
 def write_options(lines, common):
@@ -105,7 +105,7 @@ def write_options(lines, common):
 
 def write_command(group, use):
     name = re.match(r"[a-z][a-z-]*( [a-z][a-z-]*)*", use).group().split()
-    lines = [line for line in ask(*group, *name, "--help").splitlines()[1:] if line and not line.startswith("Mandatory or")]
+    lines = [line for line in run_hivemind(*group, *name, "--help").splitlines()[1:] if line and not line.startswith("Mandatory or")]
     options = [line for line in lines if line.startswith("  ")]
     about, *more = [line for line in lines if line not in options]
     page = heading("SS", " ".join([*group, use])) + sentence(about) + write_options(options, False)
@@ -116,7 +116,7 @@ def write_commands(group, purpose):
     name = "-".join(["hivemind", *group])
     lists = list_commands(*group)
     groups = [use.split()[0] for use in lists if use.endswith(" COMMAND")]
-    about = ask(*group, "--help").split("\n")[1]
+    about = run_hivemind(*group, "--help").split("\n")[1]
     page = begin(name, 1, VERSION, purpose) + heading("SH", "SYNOPSIS")
     page += rf"\fB{' '.join(['hivemind', *group])} \fICOMMAND\fR [\fIOPTION\fR...]" + "\n"
     page += heading("SH", "DESCRIPTION") + prose(about) + heading("SH", "COMMANDS")
@@ -127,10 +127,10 @@ def write_commands(group, purpose):
         else:
             page += write_command(group, use)
     page += heading("SH", "OPTIONS FOR COMMANDS THAT CONNECT TO A NODE") + write_options(
-        re.findall(r"^  .*", ask("status", "--help"), re.MULTILINE), True)
+        re.findall(r"^  .*", run_hivemind("status", "--help"), re.MULTILINE), True)
     page += heading("SH", "EXIT STATUS") + entries(EXIT_STATUS)
     if not group:
-        topics = dict(line.split("\t") for line in ask("complete", "hivemind help ").splitlines())
+        topics = dict(line.split("\t") for line in run_hivemind("complete", "hivemind help ").splitlines())
         page += heading("SH", "TOPICS") + prose("`hivemind help TOPIC` prints a section of the manual:")
         page += entries({topic: about for topic, about in topics.items() if topic not in lists}, sentence)
         for title, places in PLACES.items():
@@ -147,7 +147,7 @@ def write_settings():
     page = begin("hivemind.yaml", 5, VERSION, "configuration of a Hivemind node")
     page += heading("SH", "DESCRIPTION") + prose(ABOUT_SETTINGS) + heading("SH", "EXAMPLE")
     page += f".nf\n{literal(EXAMPLE)}\n.fi\n" + heading("SH", "KEYS")
-    for line in ask("schema", "--manual").splitlines()[1:]:
+    for line in run_hivemind("schema", "--manual").splitlines()[1:]:
         row = re.fullmatch(r"\| `(.*?)` \| (.*?) \| (.*?) \| (yes|restart) \| (.*) \|", line)
         if row:
             key, value, default, live, about = row.groups()
@@ -162,7 +162,7 @@ def write_settings():
 
 
 PROGRAM, DIRECTORY, SECTION = sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3]
-VERSION = ask("--version").strip()
+VERSION = run_hivemind("--version").strip()
 DIRECTORY.mkdir(exist_ok=True)
 if SECTION == "1":
     write_commands([], "self-hosted service discovery for nginx and DNS")

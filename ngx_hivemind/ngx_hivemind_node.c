@@ -49,9 +49,9 @@ static struct node {
     struct hm_feeder *feeder;
     bool broken;
     struct hm_timer *leave; /* timer for leaving the cluster; NULL until nginx requests that */
-    bool impatient;
+    bool has_logged_long_wait;
     hm_ms waiting_since; /* start of the wait for the previous process; 0: not waiting */
-    hm_ms followed_at;
+    hm_ms table_reloaded_at;
 } node;
 
 /* ---- shutdown ---- */
@@ -355,7 +355,7 @@ static enum hm_status acquire_data_directory(const struct ngx_hivemind_conf *con
         status = hand_over(data, path, conf, true, why);
     }
     if (status == HM_OK && conf->user.uid != 0) {
-        status = hm_process_become(conf->user.name, conf->user.uid, conf->user.gid, why);
+        status = hm_process_drop_privileges(conf->user.name, conf->user.uid, conf->user.gid, why);
     }
     if (status == HM_OK && access(path, R_OK | W_OK | X_OK) != 0) {
         hm_buf_printf(why, "the user %s cannot use the directory %s: %s", conf->user.name, path,
@@ -422,16 +422,16 @@ static hm_ms wait_for_other(const struct ngx_hivemind_conf *conf)
     }
     /* During an upgrade the node of the old binary still follows the cluster, and writes the file:
      * the new binary's table gets the changes from there. */
-    if (node.writer.table && now - node.followed_at >= SELDOM_MS) {
-        node.followed_at = now;
+    if (node.writer.table && now - node.table_reloaded_at >= SELDOM_MS) {
+        node.table_reloaded_at = now;
         (void)!ngx_hivemind_read_table(conf, &node.file, &node.writer);
         hm_buf_clear(&node.writer.changes);
     }
     if (now - node.waiting_since < EXTRA_WAIT_MS) {
         return TAKEOVER_MS;
     }
-    if (!node.impatient) {
-        node.impatient = true;
+    if (!node.has_logged_long_wait) {
+        node.has_logged_long_wait = true;
         ngx_time_update();
         ngx_log_error(NGX_LOG_ERR, ngx_cycle->log, 0,
                       "hivemind: cannot start the node yet: another process has locked \"%V/node\" "

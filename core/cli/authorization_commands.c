@@ -161,7 +161,7 @@ static int run_allow(struct hm_invocation *invocation)
     return print_result(invocation, answer.index, &text);
 }
 
-static void check_allow(struct hm_invocation *invocation, struct argp_state *state)
+static void parse_allow_arguments(struct hm_invocation *invocation, struct argp_state *state)
 {
     struct arguments *own = invocation->own;
     struct hm_key_command *command = &own->command;
@@ -216,7 +216,7 @@ const struct hm_command hm_command_allow = {
             {"force", KEY_FORCE, NULL, 0, "Accept a role that no module on this machine has"},
             {0}},
     .context_bytes = sizeof(struct arguments),
-    .check = check_allow,
+    .check = parse_allow_arguments,
     .run = run_allow,
 };
 
@@ -363,7 +363,7 @@ static int run_revoke(struct hm_invocation *invocation)
     return code == EXIT_OK ? send_revocation(invocation, *command) : code;
 }
 
-static void check_revoke(struct hm_invocation *invocation, struct argp_state *state)
+static void parse_revoke_arguments(struct hm_invocation *invocation, struct argp_state *state)
 {
     bool secrets = hm_invocation_option(invocation, KEY_SECRETS) != NULL;
     if (secrets && invocation->words[0]) {
@@ -393,6 +393,6 @@ const struct hm_command hm_command_revoke = {
              "restored backup lacks"},
             {0}},
     .context_bytes = sizeof(struct arguments),
-    .check = check_revoke,
+    .check = parse_revoke_arguments,
     .run = run_revoke,
 };

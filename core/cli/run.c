@@ -416,7 +416,7 @@ static enum hm_status become_user(struct run *run)
         stat(HM_CONTROL_DIRECTORY, &about) == 0 && about.st_uid == 0) {
         (void)!chown(HM_CONTROL_DIRECTORY, uid, gid);
     }
-    return hm_process_become(name, uid, gid, &run->error);
+    return hm_process_drop_privileges(name, uid, gid, &run->error);
 }
 
 /* On a control node, loads the control sides of all installed modules. The node starts without a

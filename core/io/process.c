@@ -70,7 +70,8 @@ enum hm_status hm_process_find_user(const char *name, uid_t *uid, gid_t *gid, st
     return HM_OK;
 }
 
-enum hm_status hm_process_become(const char *name, uid_t uid, gid_t gid, struct hm_buf *error)
+enum hm_status hm_process_drop_privileges(const char *name, uid_t uid, gid_t gid,
+                                          struct hm_buf *error)
 {
     struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct capability_sets[_LINUX_CAPABILITY_U32S_3] = {{0}};

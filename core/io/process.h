@@ -18,7 +18,7 @@ HM_MUST_USE enum hm_status hm_process_find_user(const char *name, uid_t *uid, gi
 /* Permanently drops root privileges to this user and the user's groups, retaining
  * CAP_NET_BIND_SERVICE. Call this before starting any thread. Returns HM_DENIED, with a message
  * in `error`, on failure; the process must then exit. */
-HM_MUST_USE enum hm_status hm_process_become(const char *name, uid_t uid, gid_t gid,
-                                             struct hm_buf *error);
+HM_MUST_USE enum hm_status hm_process_drop_privileges(const char *name, uid_t uid, gid_t gid,
+                                                      struct hm_buf *error);
 /* Raises the limit of open files as far as the system allows, but at most to 65,536. */
 void hm_process_allow_descriptors(void);

@@ -46,8 +46,8 @@ struct hm_role_set hm_authorization_wanted(const struct hm_member *member)
     return wanted;
 }
 
-bool hm_authorization_put_lacking(const struct hm_member *wanted, const struct hm_member *has,
-                                  struct hm_buf *out)
+bool hm_authorization_append_missing_roles(const struct hm_member *wanted,
+                                           const struct hm_member *has, struct hm_buf *out)
 {
     struct hm_role_set roles = hm_authorization_wanted(wanted);
     size_t before = out->size;
@@ -256,16 +256,16 @@ bool hm_authorization_restrict(const struct hm_view *view, const struct hm_membe
         return false;
     }
     /* A control node could grant itself any role. */
-    bool allows_any = hm_authorization_allows(&authorization, "control");
+    bool allows_all_roles = hm_authorization_allows(&authorization, "control");
     bool has_nginx = hm_member_has_role(requester, "nginx") &&
-                     (allows_any || hm_authorization_allows(&authorization, "nginx"));
+                     (allows_all_roles || hm_authorization_allows(&authorization, "nginx"));
     roles->count = 0;
     HM_EACH(requester->roles, requester->roles_count, role) {
         /* Without nginx, this pseudo-role would give a plain host all records. */
         bool is_allowed =
             hm_name_is(&role->name, HM_NGINX_NO_SITES)
                 ? has_nginx
-                : allows_any || hm_authorization_allows(&authorization, role->name.text);
+                : allows_all_roles || hm_authorization_allows(&authorization, role->name.text);
         if (is_allowed && !hm_name_is(&role->name, HM_ROLE_LITE)) {
             hm_role_set_add(roles, role, 1);
         }
@@ -273,7 +273,7 @@ bool hm_authorization_restrict(const struct hm_view *view, const struct hm_membe
     *out = *requester;
     out->roles = roles->items;
     out->roles_count = roles->count;
-    if (is_plain_host(out) && !allows_any &&
+    if (is_plain_host(out) && !allows_all_roles &&
         !hm_authorization_allows(&authorization, HM_ROLE_STATE)) {
         out->feeds = 0;
     }

@@ -41,8 +41,8 @@ void hm_role_set_add(struct hm_role_set *set, const struct hm_label *roles, uint
 /* Returns the roles that must be authorized for a member with these roles and feeds. */
 struct hm_role_set hm_authorization_wanted(const struct hm_member *member);
 /* Appends the roles that `wanted` needs and `has` lacks, each after a space. False: none. */
-bool hm_authorization_put_lacking(const struct hm_member *wanted, const struct hm_member *has,
-                                  struct hm_buf *out);
+bool hm_authorization_append_missing_roles(const struct hm_member *wanted,
+                                           const struct hm_member *has, struct hm_buf *out);
 static inline bool hm_authorization_allows(const struct hm_authorization *authorization,
                                            const char *role)
 {

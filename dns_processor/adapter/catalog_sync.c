@@ -77,7 +77,7 @@ static void queue_failover_names(struct hm_dns *dns, const struct hm_name *servi
     const struct hm_dns_pairs *index = &dns->catalog_sync->failover_names;
     struct hm_bytes name;
     for (uint32_t cursor = 0; hm_dns_pairs_next(index, service, &cursor, &name);) {
-        hm_dns_rebuild_queue_add(&dns->composer.queue,
+        hm_dns_rebuild_queue_add(&dns->synthesis.queue,
                                  &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, false, name});
     }
 }
@@ -89,11 +89,11 @@ static void queue_all_names(struct hm_dns *dns)
     size_t cursor = 0;
     const struct hm_name *at;
     while ((at = hm_module_next_host(dns->ctx, &cursor))) {
-        hm_dns_synthesis_add(&dns->composer, HM_DNS_SUBJECT_HOST, at);
+        hm_dns_synthesis_add(&dns->synthesis, HM_DNS_SUBJECT_HOST, at);
     }
     cursor = 0;
     while ((at = hm_module_next_service(dns->ctx, &cursor))) {
-        hm_dns_synthesis_add(&dns->composer, HM_DNS_SUBJECT_SERVICE, at);
+        hm_dns_synthesis_add(&dns->synthesis, HM_DNS_SUBJECT_SERVICE, at);
     }
     hm_dns_pairs_fini(&dns->vhosts);
     for (struct hm_bytes key; hm_dns_walk_next(&vhosts, &key);) {
@@ -101,7 +101,7 @@ static void queue_all_names(struct hm_dns *dns)
     }
     update_proxies(dns);
     index_all_failover_names(dns);
-    hm_dns_synthesis_add_others(&dns->composer);
+    hm_dns_synthesis_add_others(&dns->synthesis);
     dns->serial = hm_dns_cluster_serial(dns->ctx);
 }
 
@@ -117,15 +117,15 @@ static bool activate_if_filled(struct hm_dns *dns);
 static void build_queued_names(struct hm_dns *dns)
 {
     struct hm_dns_catalog_sync *follow = dns->catalog_sync;
-    if (!hm_dns_synthesis_continue(&dns->composer, &follow->slice)) {
+    if (!hm_dns_synthesis_continue(&dns->synthesis, &follow->slice)) {
         return;
     }
     if (has_answers(dns)) {
-        hm_dns_build_serial(dns->composer.build, dns->serial);
+        hm_dns_build_serial(dns->synthesis.build, dns->serial);
     }
     if (follow->filling.map && !follow->filling.composed) {
         follow->filling.composed = true;
-        follow->filling.order = hm_dns_writer_last(dns->composer.writer);
+        follow->filling.order = hm_dns_writer_last(dns->synthesis.writer);
         (void)activate_if_filled(dns);
     }
 }
@@ -133,8 +133,8 @@ static void build_queued_names(struct hm_dns *dns)
 void hm_dns_catalog_sync_free_map(struct hm_dns *dns, struct hm_dns_map *map)
 {
     hm_dns_map_hand_over(map);
-    if (dns->composer.writer) {
-        hm_dns_writer_free_map(dns->composer.writer, map);
+    if (dns->synthesis.writer) {
+        hm_dns_writer_free_map(dns->synthesis.writer, map);
     } else {
         urcu_qsbr_thread_online();
         hm_dns_map_free(map);
@@ -155,7 +155,7 @@ static void use_filled(struct hm_dns *dns)
         hm_dns_server_use(dns->server, dns->map);
     }
     if (old) {
-        hm_dns_writer_free_map(dns->composer.writer, old);
+        hm_dns_writer_free_map(dns->synthesis.writer, old);
     }
     if (follow->stale) {
         hm_dns_listening_answer_soon(dns);
@@ -174,7 +174,7 @@ static bool activate_if_filled(struct hm_dns *dns)
 {
     struct hm_dns_catalog_sync *follow = dns->catalog_sync;
     if (follow->filling.map && follow->filling.composed &&
-        hm_dns_writer_wait(dns->composer.writer, follow->filling.order, 0)) {
+        hm_dns_writer_wait(dns->synthesis.writer, follow->filling.order, 0)) {
         use_filled(dns);
     }
     return !follow->filling.map;
@@ -182,8 +182,8 @@ static bool activate_if_filled(struct hm_dns *dns)
 
 bool hm_dns_catalog_sync_serves(struct hm_dns *dns)
 {
-    return hm_dns_rebuild_queue_is_empty(&dns->composer.queue) &&
-           hm_dns_writer_is_done(dns->composer.writer) && activate_if_filled(dns);
+    return hm_dns_rebuild_queue_is_empty(&dns->synthesis.queue) &&
+           hm_dns_writer_is_done(dns->synthesis.writer) && activate_if_filled(dns);
 }
 
 bool hm_dns_catalog_sync_fills(const struct hm_dns *dns)
@@ -198,14 +198,14 @@ static void rebuild_map(struct hm_dns *dns)
 {
     struct hm_dns_catalog_sync *follow = dns->catalog_sync;
     if (!activate_if_filled(dns)) {
-        hm_dns_writer_free_map(dns->composer.writer, follow->filling.map);
+        hm_dns_writer_free_map(dns->synthesis.writer, follow->filling.map);
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_zone_config *configs = hm_dns_zones_configs(&dns->zones, &arena);
     HM_DNS_CALL_SUBSYSTEMS(configure_zones, dns, configs)
-    dns->composer.max_ttl = follow->stale ? STALE_TTL_S : 0;
-    hm_dns_synthesis_begin(&dns->composer, configs, dns->zones.count);
-    struct hm_dns_map *map = dns->composer.build->map;
+    dns->synthesis.max_ttl = follow->stale ? STALE_TTL_S : 0;
+    hm_dns_synthesis_begin(&dns->synthesis, configs, dns->zones.count);
+    struct hm_dns_map *map = dns->synthesis.build->map;
     hm_dns_map_number_zones(map, &dns->counted);
     hm_dns_map_hand_over(map);
     if (has_answers(dns)) {
@@ -222,7 +222,7 @@ void hm_dns_catalog_sync_zones(struct hm_dns *dns, bool from_scratch)
     changed =
         hm_dns_consul_reload(&dns->zones, hm_module_records(dns->ctx), (struct hm_bytes){0}) ||
         changed;
-    changed = (has_answers(dns) && hm_dns_synthesis_delegates(&dns->composer)) || changed;
+    changed = (has_answers(dns) && hm_dns_synthesis_delegates(&dns->synthesis)) || changed;
     if (changed || from_scratch) {
         rebuild_map(dns);
     }
@@ -247,7 +247,7 @@ static bool is_complete(const struct hm_dns *dns, hm_ms now)
     return reported && (has_state || now - dns->catalog_sync->reported_at >= EMPTY_BELIEF_MS);
 }
 
-/* Updates the composer's inputs after a record has changed. */
+/* Updates the inputs of record synthesis after a record has changed. */
 static void handle_record_change(struct hm_dns *dns, const struct hm_name *scope,
                                  struct hm_bytes key)
 {
@@ -307,7 +307,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
      * change. If one write changes many zones, its first change triggers a single scan and a
      * single new map. */
     bool is_alone = hm_dns_is_setting(&note->scope) && zone.size &&
-                    !hm_dns_delegations_concern(&dns->composer.delegations, &dns->zones, zone);
+                    !hm_dns_delegations_concern(&dns->synthesis.delegations, &dns->zones, zone);
     bool is_others = is_alone && !hm_dns_zones_find(&dns->zones, zone);
     if (is_others) {
         dns->zones.write_at = 0;
@@ -330,7 +330,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
     } else if (note->kind == HM_CHANGE_SERVICE) {
         queue_failover_names(dns, &note->name);
     }
-    if (!is_others && hm_dns_synthesis_follow(&dns->composer, note)) {
+    if (!is_others && hm_dns_synthesis_follow(&dns->synthesis, note)) {
         rebuild_map(dns);
     }
     dns->serial = hm_dns_cluster_serial(ctx);
@@ -343,9 +343,9 @@ static void configure_map(struct hm_dns *dns)
     if (dns->map) {
         hm_dns_catalog_sync_zones(dns, true);
     } else {
-        dns->composer = (struct hm_dns_synthesis){
+        dns->synthesis = (struct hm_dns_synthesis){
             .dns = dns, .writer = hm_dns_writer_new(), .view = hm_dns_cluster_view(dns->ctx)};
-        dns->composer.view.own = hm_dns_failover_records;
+        dns->synthesis.view.own = hm_dns_failover_records;
         rebuild_map(dns);
     }
 }
@@ -357,8 +357,8 @@ static void on_written(struct hm_module_ctx *ctx, void *)
     if (ctx) {
         struct hm_dns *dns = hm_module_state(ctx);
         (void)activate_if_filled(dns);
-        dns->composer.has_room = true;
-        if (!hm_dns_rebuild_queue_is_empty(&dns->composer.queue)) {
+        dns->synthesis.has_room = true;
+        if (!hm_dns_rebuild_queue_is_empty(&dns->synthesis.queue)) {
             hm_module_wake(ctx, hm_module_now(ctx));
         }
     }
@@ -376,14 +376,15 @@ static enum hm_status start_writer(struct hm_dns *dns, struct hm_buf *)
     /* False in a simulator, which has no threads. */
     if (hm_module_post(dns->ctx, on_written, NULL)) {
         hm_dns_map_hand_over(dns->map);
-        hm_dns_writer_start(dns->composer.writer, post_written, dns->ctx);
+        hm_dns_writer_start(dns->synthesis.writer, post_written, dns->ctx);
     }
     return HM_OK;
 }
 
 static hm_ms follow_deadline(const struct hm_dns *dns)
 {
-    bool composes = dns->composer.has_room && !hm_dns_rebuild_queue_is_empty(&dns->composer.queue);
+    bool composes =
+        dns->synthesis.has_room && !hm_dns_rebuild_queue_is_empty(&dns->synthesis.queue);
     return composes ? 0 : dns->complete ? HM_NEVER : dns->catalog_sync->complete_at;
 }
 
@@ -430,7 +431,7 @@ static void report_status_fields(struct hm_dns *dns)
                            : dns->catalog_sync->answers ? "yes"
                            : dns->catalog_sync->ended   ? "no: fenced"
                                                         : "no");
-    if (hm_dns_catalog_sync_fills(dns) || !hm_dns_rebuild_queue_is_empty(&dns->composer.queue)) {
+    if (hm_dns_catalog_sync_fills(dns) || !hm_dns_rebuild_queue_is_empty(&dns->synthesis.queue)) {
         hm_module_status_field(dns->ctx, "dns.behind",
                                "still applying the latest changes to the zones");
     }
@@ -454,14 +455,14 @@ static void report_status_fields(struct hm_dns *dns)
 static void end_map(struct hm_dns *dns)
 {
     struct hm_dns_map *maps[] = {dns->map, dns->catalog_sync->filling.map};
-    hm_dns_writer_free(dns->composer.writer);
-    dns->composer.writer = NULL;
+    hm_dns_writer_free(dns->synthesis.writer);
+    dns->synthesis.writer = NULL;
     for (size_t i = 0; i < HM_COUNT(maps); i++) {
         if (maps[i]) {
             hm_dns_catalog_sync_free_map(dns, maps[i]);
         }
     }
-    hm_dns_synthesis_fini(&dns->composer);
+    hm_dns_synthesis_fini(&dns->synthesis);
     hm_dns_targets_fini(&dns->proxies);
     hm_dns_pairs_fini(&dns->vhosts);
     hm_dns_pairs_fini(&dns->catalog_sync->failover_names);

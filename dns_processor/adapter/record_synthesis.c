@@ -12,40 +12,40 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Returns the zones that the composer builds. Valid until the configuration changes. */
-static struct hm_dns_zones zones_of(const struct hm_dns_synthesis *composer)
+/* Returns the zones that `synthesis` builds. Valid until the configuration changes. */
+static struct hm_dns_zones zones_of(const struct hm_dns_synthesis *synthesis)
 {
-    struct hm_dns_zones zones = composer->dns->zones;
-    if (composer->alone) {
+    struct hm_dns_zones zones = synthesis->dns->zones;
+    if (synthesis->alone) {
         zones = (struct hm_dns_zones){
-            .items = hm_dns_zones_find(&zones, hm_bytes_of_text(composer->alone)), .count = 1};
+            .items = hm_dns_zones_find(&zones, hm_bytes_of_text(synthesis->alone)), .count = 1};
         HM_ASSERT(zones.items);
     }
     return zones;
 }
 
-bool hm_dns_synthesis_delegates(struct hm_dns_synthesis *composer)
+bool hm_dns_synthesis_delegates(struct hm_dns_synthesis *synthesis)
 {
-    struct hm_dns_zones zones = zones_of(composer);
-    composer->delegations.view = composer->alone ? &composer->view : NULL;
-    return hm_dns_delegations_reload(&composer->delegations, &zones, composer->dns->ctx);
+    struct hm_dns_zones zones = zones_of(synthesis);
+    synthesis->delegations.view = synthesis->alone ? &synthesis->view : NULL;
+    return hm_dns_delegations_reload(&synthesis->delegations, &zones, synthesis->dns->ctx);
 }
 
-void hm_dns_synthesis_begin(struct hm_dns_synthesis *composer, struct hm_dns_zone_config *zones,
+void hm_dns_synthesis_begin(struct hm_dns_synthesis *synthesis, struct hm_dns_zone_config *zones,
                             size_t count)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_zone_config *configs =
-        hm_dns_delegations_configs(&composer->delegations, zones, count, &arena);
-    count += composer->delegations.count;
-    HM_DNS_CALL_SUBSYSTEMS(add_ds_keys, composer->dns, configs, count, &arena)
+        hm_dns_delegations_configs(&synthesis->delegations, zones, count, &arena);
+    count += synthesis->delegations.count;
+    HM_DNS_CALL_SUBSYSTEMS(add_ds_keys, synthesis->dns, configs, count, &arena)
     for (size_t i = 0; i < count; i++) {
-        configs[i].max_ttl = composer->max_ttl;
+        configs[i].max_ttl = synthesis->max_ttl;
     }
-    hm_dns_rebuild_queue_clear(&composer->queue);
-    hm_dns_build_free(composer->build);
-    composer->build =
-        hm_dns_build_new(hm_dns_map_new(), composer->writer, &composer->view, configs, count);
+    hm_dns_rebuild_queue_clear(&synthesis->queue);
+    hm_dns_build_free(synthesis->build);
+    synthesis->build =
+        hm_dns_build_new(hm_dns_map_new(), synthesis->writer, &synthesis->view, configs, count);
 }
 
 /* ---- the queue ---- */
@@ -57,21 +57,21 @@ static bool is_composed(const struct hm_dns_build *build, const struct hm_dns_fo
     return !forward->config.copied || build->created[hm_dns_zone_index(forward->zone)].above;
 }
 
-static void add_name(struct hm_dns_synthesis *composer, struct hm_bytes name)
+static void add_name(struct hm_dns_synthesis *synthesis, struct hm_bytes name)
 {
-    hm_dns_rebuild_queue_add(&composer->queue,
+    hm_dns_rebuild_queue_add(&synthesis->queue,
                              &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, false, name});
 }
 
-void hm_dns_synthesis_add(struct hm_dns_synthesis *composer, enum hm_dns_subject subject,
+void hm_dns_synthesis_add(struct hm_dns_synthesis *synthesis, enum hm_dns_subject subject,
                           const struct hm_name *name)
 {
-    hm_dns_rebuild_queue_add(&composer->queue,
+    hm_dns_rebuild_queue_add(&synthesis->queue,
                              &(struct hm_dns_queued){subject, false, hm_name_bytes(name)});
 }
 
 /* Queues the name of a static record, given the tail of its key. */
-static void queue_static_name(struct hm_dns_synthesis *composer, const char *zone,
+static void queue_static_name(struct hm_dns_synthesis *synthesis, const char *zone,
                               struct hm_bytes within)
 {
     char text[2 * HM_DNS_NAME_TEXT_BYTES];
@@ -81,15 +81,15 @@ static void queue_static_name(struct hm_dns_synthesis *composer, const char *zon
     int size = is_apex ? snprintf(text, sizeof text, "%s", zone)
                        : snprintf(text, sizeof text, "%.*s.%s", HM_TEXT(within), zone);
     if (size < (int)sizeof text) {
-        add_name(composer, (struct hm_bytes){(const uint8_t *)text, (size_t)size});
+        add_name(synthesis, (struct hm_bytes){(const uint8_t *)text, (size_t)size});
     }
 }
 
 /* Queues all names of a zone that have static records or records of a role, or appear in its
  * zone file. */
-static void queue_static_names(struct hm_dns_synthesis *composer, const char *zone)
+static void queue_static_names(struct hm_dns_synthesis *synthesis, const char *zone)
 {
-    const struct hm_records *records = hm_module_records(composer->dns->ctx);
+    const struct hm_records *records = hm_module_records(synthesis->dns->ctx);
     struct hm_dns_walk added = hm_dns_walk(records, HM_DNS_SCOPE_RECORDS, zone);
     struct hm_dns_blocks_walk filed;
     struct hm_dns_role_walk roles;
@@ -97,73 +97,73 @@ static void queue_static_names(struct hm_dns_synthesis *composer, const char *zo
     struct hm_bytes within, value;
     hm_dns_role_walk_begin(&roles, records, zone, (struct hm_bytes){0});
     while (hm_dns_role_walk_next(&roles, &published)) {
-        queue_static_name(composer, zone, published.name);
+        queue_static_name(synthesis, zone, published.name);
     }
     while (hm_dns_walk_next(&added, &within)) {
-        queue_static_name(composer, zone, within);
+        queue_static_name(synthesis, zone, within);
     }
     hm_dns_blocks_walk_begin(&filed, records, zone);
     while (hm_dns_blocks_walk_next(&filed, &within, &value)) {
-        queue_static_name(composer, zone, within);
+        queue_static_name(synthesis, zone, within);
     }
 }
 
 /* Queues names with static records in reverse zones: the name of the record with this key, or
  * all names if `key` is empty. */
-static void add_reverse(struct hm_dns_synthesis *composer, struct hm_bytes key)
+static void add_reverse(struct hm_dns_synthesis *synthesis, struct hm_bytes key)
 {
     const struct hm_dns_name *zone;
     bool may_be = !key.size || memmem(key.data, key.size, ".arpa ", strlen(".arpa "));
-    for (size_t i = 0; may_be && (zone = hm_dns_build_reverse(composer->build, i)); i++) {
+    for (size_t i = 0; may_be && (zone = hm_dns_build_reverse(synthesis->build, i)); i++) {
         struct hm_bytes within;
         const char *text = HM_DNS_NAME_TEXT(zone);
         if (!key.size) {
-            queue_static_names(composer, text);
+            queue_static_names(synthesis, text);
         } else if (hm_dns_zone_tail(key, text, &within)) {
-            queue_static_name(composer, text, within);
+            queue_static_name(synthesis, text, within);
         }
     }
 }
 
-static void add_vhosts(struct hm_dns_synthesis *composer)
+static void add_vhosts(struct hm_dns_synthesis *synthesis)
 {
     struct hm_dns_walk walk =
-        hm_dns_walk(hm_module_records(composer->dns->ctx), HM_SCOPE_VHOSTS, NULL);
+        hm_dns_walk(hm_module_records(synthesis->dns->ctx), HM_SCOPE_VHOSTS, NULL);
     struct hm_bytes key;
     while (hm_dns_walk_next(&walk, &key)) {
-        add_name(composer, key);
+        add_name(synthesis, key);
     }
 }
 
 /* Sets the name servers of a zone that this node has. */
-static void set_servers_of(struct hm_dns_synthesis *composer, struct hm_bytes name)
+static void set_servers_of(struct hm_dns_synthesis *synthesis, struct hm_bytes name)
 {
-    struct hm_dns_zones zones = zones_of(composer);
+    struct hm_dns_zones zones = zones_of(synthesis);
     const struct hm_dns_configured_zone *zone = hm_dns_zones_find(&zones, name);
     size_t i = zone ? (size_t)(zone - zones.items) : 0;
     if (zone && hm_dns_zone_is_served(zone) &&
-        is_composed(composer->build, &composer->build->forward[i])) {
-        hm_dns_set_nameservers(composer->dns, composer->build, i, &zone->committed);
+        is_composed(synthesis->build, &synthesis->build->forward[i])) {
+        hm_dns_set_nameservers(synthesis->dns, synthesis->build, i, &zone->committed);
     }
 }
 
-static void add_servers(struct hm_dns_synthesis *composer, struct hm_bytes zone)
+static void add_servers(struct hm_dns_synthesis *synthesis, struct hm_bytes zone)
 {
-    hm_dns_rebuild_queue_add(&composer->queue,
+    hm_dns_rebuild_queue_add(&synthesis->queue,
                              &(struct hm_dns_queued){HM_DNS_SUBJECT_ZONE, false, zone});
 }
 
 /* Queues an update of every zone's name servers, since there may be thousands of zones, and sets
  * the name servers of delegated cluster zones. Delegations from NS records are skipped. */
-static void set_servers(struct hm_dns_synthesis *composer, const struct hm_dns_zones *zones)
+static void set_servers(struct hm_dns_synthesis *synthesis, const struct hm_dns_zones *zones)
 {
-    const struct hm_dns_delegations *delegations = &composer->delegations;
+    const struct hm_dns_delegations *delegations = &synthesis->delegations;
     for (size_t i = 0; i < zones->count; i++) {
-        add_servers(composer, hm_bytes_of_text(zones->items[i].name));
+        add_servers(synthesis, hm_bytes_of_text(zones->items[i].name));
     }
     for (size_t i = 0; i < delegations->count; i++) {
         if (delegations->items[i].index) {
-            hm_dns_set_nameservers(composer->dns, composer->build, zones->count + i,
+            hm_dns_set_nameservers(synthesis->dns, synthesis->build, zones->count + i,
                                    &delegations->items[i].zone);
         }
     }
@@ -171,34 +171,34 @@ static void set_servers(struct hm_dns_synthesis *composer, const struct hm_dns_z
 
 /* Returns true if the nginx addresses, which virtual hosts resolve to, changed since the last
  * call. */
-static bool have_proxies_moved(struct hm_dns_synthesis *composer)
+static bool have_proxies_moved(struct hm_dns_synthesis *synthesis)
 {
-    const struct hm_dns_targets *proxies = &composer->dns->proxies;
-    uint64_t before = composer->proxies;
-    composer->proxies = proxies->address_count;
+    const struct hm_dns_targets *proxies = &synthesis->dns->proxies;
+    uint64_t before = synthesis->proxies;
+    synthesis->proxies = proxies->address_count;
     for (size_t i = 0; i < proxies->address_count; i++) {
         const struct hm_dns_address *proxy = &proxies->addresses[i];
-        composer->proxies =
-            hm_hash(composer->proxies, (struct hm_bytes){proxy->addr.ip, sizeof proxy->addr.ip});
-        composer->proxies =
-            hm_hash(composer->proxies,
+        synthesis->proxies =
+            hm_hash(synthesis->proxies, (struct hm_bytes){proxy->addr.ip, sizeof proxy->addr.ip});
+        synthesis->proxies =
+            hm_hash(synthesis->proxies,
                     (struct hm_bytes){proxy->public_addr.ip, sizeof proxy->public_addr.ip});
     }
-    return composer->proxies != before;
+    return synthesis->proxies != before;
 }
 
-void hm_dns_synthesis_add_others(struct hm_dns_synthesis *composer)
+void hm_dns_synthesis_add_others(struct hm_dns_synthesis *synthesis)
 {
-    struct hm_dns_zones zones = zones_of(composer);
-    (void)have_proxies_moved(composer);
-    add_vhosts(composer);
+    struct hm_dns_zones zones = zones_of(synthesis);
+    (void)have_proxies_moved(synthesis);
+    add_vhosts(synthesis);
     for (size_t i = 0; i < zones.count; i++) {
-        if (is_composed(composer->build, &composer->build->forward[i])) {
-            queue_static_names(composer, zones.items[i].name);
+        if (is_composed(synthesis->build, &synthesis->build->forward[i])) {
+            queue_static_names(synthesis, zones.items[i].name);
         }
     }
-    add_reverse(composer, (struct hm_bytes){0});
-    set_servers(composer, &zones);
+    add_reverse(synthesis, (struct hm_bytes){0});
+    set_servers(synthesis, &zones);
 }
 
 /* ---- changes ---- */
@@ -206,20 +206,20 @@ void hm_dns_synthesis_add_others(struct hm_dns_synthesis *composer)
 /* Queues a service, and its virtual hosts if they depend on its instances. Without nginx,
  * virtual hosts resolve to the instances. A zone with the `show` setting contains a virtual host
  * only while it publishes the service. */
-static void follow_service(struct hm_dns_synthesis *composer, const struct hm_dns_zones *zones,
+static void follow_service(struct hm_dns_synthesis *synthesis, const struct hm_dns_zones *zones,
                            const struct hm_name *name)
 {
-    struct hm_dns *dns = composer->dns;
+    struct hm_dns *dns = synthesis->dns;
     struct hm_bytes key;
     hm_dns_rebuild_queue_add(
-        &composer->queue,
-        &(struct hm_dns_queued){HM_DNS_SUBJECT_SERVICE, !composer->alone, hm_name_bytes(name)});
+        &synthesis->queue,
+        &(struct hm_dns_queued){HM_DNS_SUBJECT_SERVICE, !synthesis->alone, hm_name_bytes(name)});
     bool leads = dns->proxies.address_count == 0 || hm_dns_zones_show_some(zones);
     for (uint32_t cursor = 0; leads && hm_dns_pairs_next(&dns->vhosts, name, &cursor, &key);) {
-        add_name(composer, key);
+        add_name(synthesis, key);
     }
     if (hm_name_is(name, HM_SITES_SERVICE)) {
-        add_vhosts(composer);
+        add_vhosts(synthesis);
     }
 }
 
@@ -237,101 +237,101 @@ bool hm_dns_is_setting(const struct hm_name *scope)
 
 /* Handles a change of zone servers or nginx members. Returns true if delegations changed, or if
  * Consul names were enabled or disabled for a zone. */
-static bool follow_consumers(struct hm_dns_synthesis *composer, const struct hm_dns_zones *zones)
+static bool follow_consumers(struct hm_dns_synthesis *synthesis, const struct hm_dns_zones *zones)
 {
-    bool changed = hm_dns_synthesis_delegates(composer);
+    bool changed = hm_dns_synthesis_delegates(synthesis);
     for (size_t i = 0; i < zones->count; i++) {
-        changed |= composer->build->forward[i].config.consul != zones->items[i].consul;
+        changed |= synthesis->build->forward[i].config.consul != zones->items[i].consul;
     }
     if (!changed) {
-        set_servers(composer, zones);
-        const struct hm_records *records = hm_module_records(composer->dns->ctx);
+        set_servers(synthesis, zones);
+        const struct hm_records *records = hm_module_records(synthesis->dns->ctx);
         struct hm_dns_walk approvals = hm_dns_walk(records, HM_DNS_SCOPE_APPROVALS, NULL);
         struct hm_dns_vhost_address address;
         /* A machine that drops the role of a floating address no longer holds that address. */
-        if (have_proxies_moved(composer) || hm_dns_vhost_address_next(&approvals, &address)) {
-            add_vhosts(composer);
+        if (have_proxies_moved(synthesis) || hm_dns_vhost_address_next(&approvals, &address)) {
+            add_vhosts(synthesis);
         }
     }
     return changed;
 }
 
 /* Handles a change of one zone's servers. Returns the same as follow_consumers. */
-static bool follow_servers(struct hm_dns_synthesis *composer, const struct hm_dns_zones *zones,
+static bool follow_servers(struct hm_dns_synthesis *synthesis, const struct hm_dns_zones *zones,
                            struct hm_bytes name)
 {
     const struct hm_dns_configured_zone *zone = hm_dns_zones_find(zones, name);
-    if (hm_dns_delegations_concern(&composer->delegations, zones, name) ||
-        (zone && composer->build->forward[zone - zones->items].config.consul != zone->consul)) {
-        return follow_consumers(composer, zones);
+    if (hm_dns_delegations_concern(&synthesis->delegations, zones, name) ||
+        (zone && synthesis->build->forward[zone - zones->items].config.consul != zone->consul)) {
+        return follow_consumers(synthesis, zones);
     }
     if (zone) {
-        add_servers(composer, name);
+        add_servers(synthesis, name);
     }
     return false;
 }
 
-bool hm_dns_synthesis_follow(struct hm_dns_synthesis *composer, const struct hm_change_note *note)
+bool hm_dns_synthesis_follow(struct hm_dns_synthesis *synthesis, const struct hm_change_note *note)
 {
-    struct hm_dns_zones zones = zones_of(composer);
-    struct hm_module_ctx *ctx = composer->dns->ctx;
+    struct hm_dns_zones zones = zones_of(synthesis);
+    struct hm_module_ctx *ctx = synthesis->dns->ctx;
     bool differs = false;
     if (note->kind == HM_CHANGE_HOST) {
-        hm_dns_synthesis_add(composer, HM_DNS_SUBJECT_HOST, &note->name);
+        hm_dns_synthesis_add(synthesis, HM_DNS_SUBJECT_HOST, &note->name);
     } else if (note->kind == HM_CHANGE_SERVICE) {
-        follow_service(composer, &zones, &note->name);
+        follow_service(synthesis, &zones, &note->name);
         differs =
-            hm_dns_delegations_differ_by_service(&zones, ctx, &composer->dns->vhosts, &note->name);
+            hm_dns_delegations_differ_by_service(&zones, ctx, &synthesis->dns->vhosts, &note->name);
     } else if (note->kind == HM_CHANGE_VHOST) {
         hm_dns_rebuild_queue_add(
-            &composer->queue,
-            &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, !composer->alone, note->key});
+            &synthesis->queue,
+            &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, !synthesis->alone, note->key});
         differs = hm_dns_delegations_differ_by_vhost(&zones, ctx, note->key);
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_RECORDS)) {
         const struct hm_dns_configured_zone *zone =
             hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));
         if (zone) {
-            queue_static_name(composer, zone->name, hm_dns_key_tail(note->key));
+            queue_static_name(synthesis, zone->name, hm_dns_key_tail(note->key));
         }
-        add_reverse(composer, note->key);
-        differs = hm_dns_delegations_differ(&composer->delegations, &zones, ctx, note->key);
+        add_reverse(synthesis, note->key);
+        differs = hm_dns_delegations_differ(&synthesis->delegations, &zones, ctx, note->key);
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_NAMED)) {
-        return follow_servers(composer, &zones, hm_dns_key_zone(note->key));
+        return follow_servers(synthesis, &zones, hm_dns_key_zone(note->key));
     } else if (hm_name_is(&note->scope, HM_SCOPE_VHOST_ALLOWLISTS)) {
-        add_name(composer, note->key); /* the allowlist selects public or private addresses */
+        add_name(synthesis, note->key); /* the allowlist selects public or private addresses */
     } else if (hm_dns_lists_servers(&note->scope) ||
                hm_name_is(&note->scope, HM_NGINX_SCOPE_PUBLIC)) {
-        return follow_consumers(composer, &zones);
+        return follow_consumers(synthesis, &zones);
     } else if (hm_dns_role_record_changed(hm_module_records(ctx), note)) {
         const struct hm_dns_configured_zone *zone =
             hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));
         if (zone) {
-            queue_static_name(composer, zone->name, hm_dns_key_tail(note->key));
+            queue_static_name(synthesis, zone->name, hm_dns_key_tail(note->key));
         }
     } else if (hm_dns_vhost_address_changed(hm_module_records(ctx), note)) {
-        add_vhosts(composer);
+        add_vhosts(synthesis);
     }
-    return differs && hm_dns_synthesis_delegates(composer);
+    return differs && hm_dns_synthesis_delegates(synthesis);
 }
 
 /* ---- composing ---- */
 
 /* Generates the records of a queued item. Logs the reason if a virtual host cannot be served. */
-static void compose_item(struct hm_dns_synthesis *composer, const struct hm_dns_queued *item)
+static void compose_item(struct hm_dns_synthesis *synthesis, const struct hm_dns_queued *item)
 {
     static const char *const holders[] = {
         [HM_DNS_HOLDER_HOST] = "host",       [HM_DNS_HOLDER_NAMESERVER] = "nameserver",
         [HM_DNS_HOLDER_SERVICE] = "service", [HM_DNS_HOLDER_VHOST] = NULL,
         [HM_DNS_HOLDER_RECORDS] = "record",
     };
-    struct hm_module_ctx *ctx = composer->dns->ctx;
+    struct hm_module_ctx *ctx = synthesis->dns->ctx;
     bool none_healthy;
     const char *text = (const char *)item->text.data;
     if (item->subject == HM_DNS_SUBJECT_ZONE) {
-        set_servers_of(composer, item->text);
+        set_servers_of(synthesis, item->text);
         return;
     }
-    const char *holder = holders[hm_dns_build_item(composer->build, item, &none_healthy)];
+    const char *holder = holders[hm_dns_build_item(synthesis->build, item, &none_healthy)];
     struct hm_name owner;
     if (item->logs_unserved && none_healthy) {
         hm_module_log(ctx, HM_LOG_WARN, "no healthy instance", "service=%s", text);
@@ -343,24 +343,24 @@ static void compose_item(struct hm_dns_synthesis *composer, const struct hm_dns_
     }
 }
 
-bool hm_dns_synthesis_continue(struct hm_dns_synthesis *composer, struct hm_dns_slice *slice)
+bool hm_dns_synthesis_continue(struct hm_dns_synthesis *synthesis, struct hm_dns_slice *slice)
 {
-    hm_ms now = hm_module_now(composer->dns->ctx);
+    hm_ms now = hm_module_now(synthesis->dns->ctx);
     struct hm_dns_queued item;
-    composer->has_room = true;
-    while (!hm_dns_rebuild_queue_is_empty(&composer->queue) && hm_dns_slice_is_open(slice, now) &&
-           (composer->has_room = hm_dns_writer_has_room(composer->writer)) &&
-           hm_dns_rebuild_queue_take(&composer->queue, &item)) {
-        size_t before = composer->build->composed;
-        compose_item(composer, &item);
-        slice->done += 1 + composer->build->composed - before;
+    synthesis->has_room = true;
+    while (!hm_dns_rebuild_queue_is_empty(&synthesis->queue) && hm_dns_slice_is_open(slice, now) &&
+           (synthesis->has_room = hm_dns_writer_has_room(synthesis->writer)) &&
+           hm_dns_rebuild_queue_take(&synthesis->queue, &item)) {
+        size_t before = synthesis->build->composed;
+        compose_item(synthesis, &item);
+        slice->done += 1 + synthesis->build->composed - before;
     }
-    return hm_dns_rebuild_queue_is_empty(&composer->queue);
+    return hm_dns_rebuild_queue_is_empty(&synthesis->queue);
 }
 
-void hm_dns_synthesis_fini(struct hm_dns_synthesis *composer)
+void hm_dns_synthesis_fini(struct hm_dns_synthesis *synthesis)
 {
-    hm_dns_build_free(composer->build);
-    hm_dns_rebuild_queue_fini(&composer->queue);
-    hm_dns_delegations_fini(&composer->delegations);
+    hm_dns_build_free(synthesis->build);
+    hm_dns_rebuild_queue_fini(&synthesis->queue);
+    hm_dns_delegations_fini(&synthesis->delegations);
 }

@@ -1,6 +1,6 @@
-/* A composer translates cluster changes into a queue of names, and passes the names to a builder
- * (zone_builder.h) that generates their records. One composer serves live answers for all of this
- * node's zones (catalog_sync.c). Each committed zone has a separate composer with a view of
+/* A synthesis object translates cluster changes into a queue of names, and passes the names to a
+ * builder (zone_builder.h) that generates their records. One object serves live answers for all of
+ * this node's zones (catalog_sync.c). Each committed zone has a separate object with a view of
  * committed data (zone_image_builder.c). */
 #pragma once
 
@@ -22,25 +22,25 @@ struct hm_dns_synthesis {
 };
 
 /* Rereads the delegations. Returns true if they changed, which makes `build` outdated. */
-bool hm_dns_synthesis_delegates(struct hm_dns_synthesis *composer);
+bool hm_dns_synthesis_delegates(struct hm_dns_synthesis *synthesis);
 /* Creates a new builder and a new map for these zones and the delegations below them. The caller
  * owns both the new map and the previous map. */
-void hm_dns_synthesis_begin(struct hm_dns_synthesis *composer, struct hm_dns_zone_config *zones,
+void hm_dns_synthesis_begin(struct hm_dns_synthesis *synthesis, struct hm_dns_zone_config *zones,
                             size_t count);
 /* Adds a host or service to the queue. */
-void hm_dns_synthesis_add(struct hm_dns_synthesis *composer, enum hm_dns_subject subject,
+void hm_dns_synthesis_add(struct hm_dns_synthesis *synthesis, enum hm_dns_subject subject,
                           const struct hm_name *name);
 /* Queues all names other than hosts and services, and updates the name servers. */
-void hm_dns_synthesis_add_others(struct hm_dns_synthesis *composer);
+void hm_dns_synthesis_add_others(struct hm_dns_synthesis *synthesis);
 /* Returns true if records of this scope determine a zone's servers or the nginx members. */
 bool hm_dns_lists_servers(const struct hm_name *scope);
 /* Returns true if records of this scope are zone settings. */
 bool hm_dns_is_setting(const struct hm_name *scope);
 /* Queues the names that a change affects. Returns true if the change affects delegations or the
  * naming scheme; the caller must then rebuild everything, starting with hm_dns_synthesis_begin. */
-bool hm_dns_synthesis_follow(struct hm_dns_synthesis *composer, const struct hm_change_note *note);
+bool hm_dns_synthesis_follow(struct hm_dns_synthesis *synthesis, const struct hm_change_note *note);
 /* Builds queued names until `slice` is used up or the writer's queue is full. Returns true if
  * the queue is empty. */
-bool hm_dns_synthesis_continue(struct hm_dns_synthesis *composer, struct hm_dns_slice *slice);
-/* Frees the composer, but not its map or its writer. */
-void hm_dns_synthesis_fini(struct hm_dns_synthesis *composer);
+bool hm_dns_synthesis_continue(struct hm_dns_synthesis *synthesis, struct hm_dns_slice *slice);
+/* Frees `synthesis`, but not its map or its writer. */
+void hm_dns_synthesis_fini(struct hm_dns_synthesis *synthesis);

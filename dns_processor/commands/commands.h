@@ -32,7 +32,7 @@ int hm_dns_command_request(struct hm_cli *cli, uint32_t number,
                            struct hm_cli_reply *answer);
 /* Makes a DNS node run the operation `number` now, for the zone in the first argument. Prints
  * `prefix` and the reply. Returns the exit code. */
-int hm_dns_command_trigger(struct hm_cli *cli, uint32_t number, const char *prefix);
+int hm_dns_command_run_zone_operation(struct hm_cli *cli, uint32_t number, const char *prefix);
 /* Splits the name of a listed item. Returns the name relative to the zone. `configured` is set if
  * commands cannot change the records; `role` receives the role that publishes them, or no bytes. */
 struct hm_bytes hm_dns_command_item_name(const struct hm_dns_list_name *item, bool *configured,

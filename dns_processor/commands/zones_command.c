@@ -273,7 +273,7 @@ int hm_dns_command_request(struct hm_cli *cli, uint32_t number,
     return hm_cli_request(cli, number, body.data, body.size, request.timeout_ms, answer);
 }
 
-int hm_dns_command_trigger(struct hm_cli *cli, uint32_t number, const char *prefix)
+int hm_dns_command_run_zone_operation(struct hm_cli *cli, uint32_t number, const char *prefix)
 {
     char zone[HM_DOMAIN_MAX + 1];
     struct hm_cli_reply answer;

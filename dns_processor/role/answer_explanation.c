@@ -394,7 +394,7 @@ static void reply_with_explanation(struct hm_dns *dns, const struct hm_role_requ
         hm_dns_reply(dns, request->token, HM_BAD_ARGUMENT,
                      "invalid record type: expected a type such as A, SRV or TYPE65280");
     } else {
-        json_t *json = describe_name(dns->ctx, dns->map, dns->composer.build, &name,
+        json_t *json = describe_name(dns->ctx, dns->map, dns->synthesis.build, &name,
                                      type ? hm_dns_type_read(type) : 0);
         if (hm_dns_map_zone_of(dns->map, &name) || hm_dns_is_from_peer(dns, request)) {
             hm_dns_reply_json(dns, request->token, json);
@@ -418,10 +418,10 @@ static void reply_with_vhosts(struct hm_dns *dns, const struct hm_role_request *
             !hm_dns_map_zone_of(dns->map, &name)) {
             continue; /* a wildcard, or not in a local zone */
         }
-        json_t *json = describe_name(dns->ctx, dns->map, dns->composer.build, &name, HM_DNS_A);
+        json_t *json = describe_name(dns->ctx, dns->map, dns->synthesis.build, &name, HM_DNS_A);
         if (json_array_size(json_object_get(json, "records")) == 0) {
             json_decref(json);
-            json = describe_name(dns->ctx, dns->map, dns->composer.build, &name, HM_DNS_AAAA);
+            json = describe_name(dns->ctx, dns->map, dns->synthesis.build, &name, HM_DNS_AAAA);
         }
         json_object_del(json, "instances");
         json_array_append_new(sites, json);

@@ -29,8 +29,8 @@ struct hm_dns {
     struct hm_clock_check clock;     /* detects skew of the local clock */
 
     /* ---- live answers, maintained by catalog_sync.c ---- */
-    struct hm_dns_map *map;           /* the active map */
-    struct hm_dns_synthesis composer; /* builds the newest map */
+    struct hm_dns_map *map;            /* the active map */
+    struct hm_dns_synthesis synthesis; /* builds the newest map */
     struct hm_dns_zone_numbers counted;
     struct hm_dns_pairs vhosts; /* virtual host to service; valid while `complete` */
     /* Addresses of the nginx members; without any, virtual hosts have the addresses of the

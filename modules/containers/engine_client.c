@@ -257,9 +257,10 @@ static bool wait_readable(struct reader *reader, int fd)
     return wait[ANSWER].revents;
 }
 
-/* Requests /containers/ID followed by `what`, and returns the JSON body or NULL. `code` receives
- * the HTTP status, or 0 without a response. */
-static json_t *request_json(struct reader *reader, const char *id, const char *what, unsigned *code)
+/* Requests /containers/ID followed by `what`, and returns the JSON body or NULL. `http_status`
+ * receives the HTTP status, or 0 without a response. */
+static json_t *request_json(struct reader *reader, const char *id, const char *what,
+                            unsigned *http_status)
 {
     char path[128];
     HM_LOCAL(hm_buf, answer);
@@ -274,13 +275,13 @@ static json_t *request_json(struct reader *reader, const char *id, const char *w
     hm_close(fd);
     const char *text = hm_buf_text(&answer);
     const char *body = strstr(text, "\r\n\r\n");
-    *code = 0;
+    *http_status = 0;
     reader->list_ms = PROBE_MS; /* Podman has no event for the start of a stop */
-    if (!is_open && body && sscanf(text, "HTTP/1.%*u %u", code) == 1) {
+    if (!is_open && body && sscanf(text, "HTTP/1.%*u %u", http_status) == 1) {
         reader->list_ms = memmem(text, (size_t)(body - text), "Libpod", 6) ? PROBE_MS : LIST_MS;
     }
-    json_t *json = *code && answer.size < limit ? json_loads(body, 0, NULL) : NULL;
-    reader->answered_at = json && *code == 200 ? hm_now_ms() : reader->answered_at;
+    json_t *json = *http_status && answer.size < limit ? json_loads(body, 0, NULL) : NULL;
+    reader->answered_at = json && *http_status == 200 ? hm_now_ms() : reader->answered_at;
     return json;
 }
 
@@ -288,20 +289,20 @@ static json_t *request_json(struct reader *reader, const char *id, const char *w
 static void inspect_container(struct reader *reader, struct hm_container *container)
 {
     const char shared[] = "container:";
-    unsigned code;
-    unsigned code_of_network;
-    json_auto_t *details = request_json(reader, container->id, "/json", &code);
+    unsigned http_status;
+    unsigned network_http_status;
+    json_auto_t *details = request_json(reader, container->id, "/json", &http_status);
     const char *mode = hm_json_text_at(json_object_get(details, "HostConfig"), "NetworkMode");
     json_auto_t *network =
         strncmp(mode, shared, sizeof shared - 1) == 0
-            ? request_json(reader, mode + sizeof shared - 1, "/json", &code_of_network)
+            ? request_json(reader, mode + sizeof shared - 1, "/json", &network_http_status)
             : json_incref(details);
     if (network && hm_container_read(container, details, network)) {
         struct epoll_event end = {.events = EPOLLIN};
         (void)epoll_ctl(reader->ends, EPOLL_CTL_ADD, container->process, &end);
     } else {
         container->inspections_due = 1;
-        if (code != 404 && container->labels_count == 0) {
+        if (http_status != 404 && container->labels_count == 0) {
             container->labels[container->labels_count++].wrong =
                 "the container engine returned no valid data for this container; docker inspect";
         }

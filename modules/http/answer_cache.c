@@ -16,7 +16,7 @@ static uint64_t hash_key(const char *key)
     return hm_hash(0, hm_bytes_of_text(key));
 }
 
-void hm_http_shared_drop(struct hm_http_answer_shared *answer)
+void hm_http_cached_answer_release(struct hm_http_cached_answer *answer)
 {
     if (--answer->users == 0) {
         if (answer->response) {
@@ -28,71 +28,71 @@ void hm_http_shared_drop(struct hm_http_answer_shared *answer)
     }
 }
 
-static void clear_cache(struct hm_http_shared *shared)
+static void clear_cache(struct hm_http_cache *cache)
 {
-    for (size_t i = 0; i < shared->count; i++) {
-        hm_http_shared_drop(shared->items[i]);
+    for (size_t i = 0; i < cache->count; i++) {
+        hm_http_cached_answer_release(cache->items[i]);
     }
-    shared->count = 0;
-    shared->bytes = 0;
-    shared->ends_at = 0;
-    hm_index_clear(&shared->index);
+    cache->count = 0;
+    cache->bytes = 0;
+    cache->ends_at = 0;
+    hm_index_clear(&cache->index);
 }
 
-struct hm_http_answer_shared *hm_http_shared_find(struct hm_http_shared *shared, uint64_t changes,
-                                                  const char *key)
+struct hm_http_cached_answer *hm_http_cache_find(struct hm_http_cache *cache, uint64_t changes,
+                                                 const char *key)
 {
-    if (shared->changes != changes || (shared->ends_at && hm_now_ms() >= shared->ends_at)) {
-        clear_cache(shared);
-        shared->changes = changes;
+    if (cache->changes != changes || (cache->ends_at && hm_now_ms() >= cache->ends_at)) {
+        clear_cache(cache);
+        cache->changes = changes;
     }
-    uint32_t at = HM_INDEX_FIND(&shared->index, hash_key(key), slot,
-                                strcmp(shared->items[slot]->key, key) == 0);
-    return at == HM_INDEX_END ? NULL : shared->items[at];
+    uint32_t at = HM_INDEX_FIND(&cache->index, hash_key(key), slot,
+                                strcmp(cache->items[slot]->key, key) == 0);
+    return at == HM_INDEX_END ? NULL : cache->items[at];
 }
 
-struct hm_http_answer_shared *hm_http_shared_add(struct hm_http_shared *shared, const char *key)
+struct hm_http_cached_answer *hm_http_cache_add(struct hm_http_cache *cache, const char *key)
 {
-    if (shared->count == ANSWERS_MAX || shared->bytes > BYTES_MAX) {
+    if (cache->count == ANSWERS_MAX || cache->bytes > BYTES_MAX) {
         return NULL;
     }
-    struct hm_http_answer_shared *answer = hm_alloc(1, sizeof *answer);
+    struct hm_http_cached_answer *answer = hm_alloc(1, sizeof *answer);
     answer->key = hm_copy_text(key);
     answer->hash = hash_key(key);
     answer->users = 2;
-    hm_index_add(&shared->index, answer->hash, (uint32_t)shared->count);
-    HM_APPEND(shared->items, shared->count) = answer;
+    hm_index_add(&cache->index, answer->hash, (uint32_t)cache->count);
+    HM_APPEND(cache->items, cache->count) = answer;
     return answer;
 }
 
-void hm_http_shared_fill(struct hm_http_shared *shared, struct hm_http_answer_shared *answer,
-                         struct MHD_Response *response, const char *tag, size_t bytes)
+void hm_http_cache_store_response(struct hm_http_cache *cache, struct hm_http_cached_answer *answer,
+                                  struct MHD_Response *response, const char *tag, size_t bytes)
 {
     answer->response = response;
     answer->unchanged = hm_http_response_unchanged(tag);
     memcpy(answer->tag, tag, sizeof answer->tag);
-    shared->bytes += bytes; /* too high if the list was cleared meanwhile, until the next change */
+    cache->bytes += bytes; /* too high if the list was cleared meanwhile, until the next change */
 }
 
-void hm_http_shared_forget(struct hm_http_shared *shared, struct hm_http_answer_shared *answer)
+void hm_http_cache_remove(struct hm_http_cache *cache, struct hm_http_cached_answer *answer)
 {
-    uint32_t slot = HM_INDEX_FIND(&shared->index, answer->hash, one, shared->items[one] == answer);
+    uint32_t slot = HM_INDEX_FIND(&cache->index, answer->hash, one, cache->items[one] == answer);
     if (slot == HM_INDEX_END) {
         return; /* data has changed since the question */
     }
-    struct hm_http_answer_shared *last = shared->items[--shared->count];
-    hm_index_remove(&shared->index, answer->hash, slot);
+    struct hm_http_cached_answer *last = cache->items[--cache->count];
+    hm_index_remove(&cache->index, answer->hash, slot);
     if (last != answer) {
-        hm_index_move(&shared->index, last->hash, (uint32_t)shared->count, slot);
-        shared->items[slot] = last;
+        hm_index_move(&cache->index, last->hash, (uint32_t)cache->count, slot);
+        cache->items[slot] = last;
     }
-    hm_http_shared_drop(answer);
+    hm_http_cached_answer_release(answer);
 }
 
-void hm_http_shared_fini(struct hm_http_shared *shared)
+void hm_http_cache_fini(struct hm_http_cache *cache)
 {
-    clear_cache(shared);
-    hm_index_fini(&shared->index);
-    hm_free(shared->items);
-    *shared = (struct hm_http_shared){0};
+    clear_cache(cache);
+    hm_index_fini(&cache->index);
+    hm_free(cache->items);
+    *cache = (struct hm_http_cache){0};
 }

@@ -14,7 +14,7 @@ struct hm_http_call;
 #define HM_HTTP_TAG_BYTES 19u /* 16 hex digits in quotes: "0123456789abcdef" */
 
 /* A cached answer, or one that was requested from the node. */
-struct hm_http_answer_shared {
+struct hm_http_cached_answer {
     char *key;
     uint64_t hash;
     enum hm_http_permission right;  /* the permission required to read it */
@@ -27,10 +27,10 @@ struct hm_http_answer_shared {
 };
 
 /* All zero is a valid empty cache. */
-struct hm_http_shared {
+struct hm_http_cache {
     uint64_t changes; /* hm_http_api.changes when the answers were valid */
     struct hm_index index;
-    struct hm_http_answer_shared **items;
+    struct hm_http_cached_answer **items;
     size_t count;
     size_t bytes;
     /* When the whole cache expires, because a response has data without change notifications; 0:
@@ -39,15 +39,15 @@ struct hm_http_shared {
 };
 
 /* Returns the entry for `key`, or NULL if there is none or the cache is outdated or expired. */
-struct hm_http_answer_shared *hm_http_shared_find(struct hm_http_shared *shared, uint64_t changes,
-                                                  const char *key);
+struct hm_http_cached_answer *hm_http_cache_find(struct hm_http_cache *cache, uint64_t changes,
+                                                 const char *key);
 /* Adds an answer that the caller is about to request, with a reference for the caller; NULL: there
  * are too many. */
-struct hm_http_answer_shared *hm_http_shared_add(struct hm_http_shared *shared, const char *key);
+struct hm_http_cached_answer *hm_http_cache_add(struct hm_http_cache *cache, const char *key);
 /* Stores `response` and takes ownership of it. `tag` is its ETag. */
-void hm_http_shared_fill(struct hm_http_shared *shared, struct hm_http_answer_shared *answer,
-                         struct MHD_Response *response, const char *tag, size_t bytes);
+void hm_http_cache_store_response(struct hm_http_cache *cache, struct hm_http_cached_answer *answer,
+                                  struct MHD_Response *response, const char *tag, size_t bytes);
 /* Removes an entry whose query failed, so that the next client queries the node again. */
-void hm_http_shared_forget(struct hm_http_shared *shared, struct hm_http_answer_shared *answer);
-void hm_http_shared_drop(struct hm_http_answer_shared *answer);
-void hm_http_shared_fini(struct hm_http_shared *shared);
+void hm_http_cache_remove(struct hm_http_cache *cache, struct hm_http_cached_answer *answer);
+void hm_http_cached_answer_release(struct hm_http_cached_answer *answer);
+void hm_http_cache_fini(struct hm_http_cache *cache);

@@ -27,7 +27,7 @@ struct hm_http_api {
     struct hm_http_permissions
         *permissions; /* under the lock; NULL: no tokens, and everybody may read */
     struct hm_http_feed feed;
-    struct hm_http_shared shared[2];           /* HTTP thread only; [1] is for HM_HTTP_MEDIA_TYPE */
+    struct hm_http_cache shared[2];            /* HTTP thread only; [1] is for HM_HTTP_MEDIA_TYPE */
     const struct hm_http_extension *extension; /* NULL: not installed */
     void *extension_state;                     /* NULL: the extension is disabled */
     struct MHD_Response *page; /* the web UI, created on first use; HTTP thread only */

@@ -29,7 +29,7 @@ static void choose_hosts(struct hm_http_call *call, const struct hm_instances_re
         }
     }
     call->own = failing_checks;
-    struct hm_http_shared *shared = &call->api->shared[call->versioned];
+    struct hm_http_cache *shared = &call->api->shared[call->versioned];
     if (failing_checks->count && !shared->ends_at) {
         shared->ends_at = hm_now_ms() + OUTPUTS_MS;
     }

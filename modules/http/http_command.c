@@ -4,7 +4,7 @@
 #include "modules/http/all_routes.h"
 #include "modules/http/route_documentation.h"
 
-static int run_document(struct hm_cli *cli)
+static int print_api_reference(struct hm_cli *cli)
 {
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, complaints);
@@ -26,7 +26,7 @@ static const struct hm_cli_command document = {
     .doc = "Print the reference of all HTTP API endpoints as Markdown, including the endpoints of "
            "modules that are installed or in $HIVEMIND_MODULES. A running node serves the same "
            "information at /openapi.json.",
-    .run = run_document,
+    .run = print_api_reference,
 };
 
 static const struct hm_cli_command *const list[] = {&document, NULL};

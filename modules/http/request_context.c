@@ -205,14 +205,14 @@ const char *hm_http_media_type(const struct hm_http_call *call)
 static void end_sharing(struct hm_http_call *call, struct MHD_Response *response, const char *tag,
                         size_t bytes)
 {
-    struct hm_http_answer_shared *answer = call->leads;
-    struct hm_http_shared *shared = &call->api->shared[call->versioned];
+    struct hm_http_cached_answer *answer = call->leads;
+    struct hm_http_cache *shared = &call->api->shared[call->versioned];
     if (answer && response) {
-        hm_http_shared_fill(shared, answer, response, tag, bytes);
+        hm_http_cache_store_response(shared, answer, response, tag, bytes);
     } else if (response) {
         hm_http_release(response);
     } else if (answer) {
-        hm_http_shared_forget(shared, answer);
+        hm_http_cache_remove(shared, answer);
     }
     if (answer) {
         for (struct hm_http_call *at = answer->followers; at; at = at->next) {
@@ -220,7 +220,7 @@ static void end_sharing(struct hm_http_call *call, struct MHD_Response *response
         }
         answer->followers = NULL;
         call->leads = NULL;
-        hm_http_shared_drop(answer);
+        hm_http_cached_answer_release(answer);
     }
 }
 
@@ -385,14 +385,14 @@ bool hm_http_gets(struct hm_http_call *call, const struct hm_message *reply,
 
 /* ---- shared responses ---- */
 
-static void send_shared(struct hm_http_request *request, struct hm_http_answer_shared *answer)
+static void send_shared(struct hm_http_request *request, struct hm_http_cached_answer *answer)
 {
     const char *known = hm_http_header(request, "If-None-Match");
     bool same = known && strstr(known, answer->tag);
     hm_http_reply(request, same ? 304 : 200, same ? answer->unchanged : answer->response);
 }
 
-static void follow_shared_answer(struct hm_http_call *call, struct hm_http_answer_shared *answer)
+static void follow_shared_answer(struct hm_http_call *call, struct hm_http_cached_answer *answer)
 {
     call->follows = answer;
     answer->users++;
@@ -472,7 +472,7 @@ static void dispatch_request(struct hm_http_call *call, bool shares)
         } else if (hm_http_is_in_scope(call)) {
             if (shares && call->route->shared) {
                 call->leads =
-                    hm_http_shared_add(&call->api->shared[call->versioned], request->target);
+                    hm_http_cache_add(&call->api->shared[call->versioned], request->target);
             }
             if (call->leads) {
                 call->leads->right = call->route->right;
@@ -518,7 +518,7 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
     bool by_cookie;
     bool known = version && strncmp(version, HM_HTTP_MEDIA_TYPE, strlen(HM_HTTP_MEDIA_TYPE)) == 0;
     bool shares = hm_http_reads(request->method) && (known || !version);
-    struct hm_http_answer_shared *answer = NULL;
+    struct hm_http_cached_answer *answer = NULL;
     const struct hm_http_extension *extension = hm_http_extension_for(api, request->target);
     struct hm_http_watch watch = {0};
     if (extension && api->extension_state) {
@@ -530,7 +530,7 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
                   atomic_load(watch.index) <= watch.above;
     if (shares && !untrusted_reason && !blocks) {
         answer =
-            hm_http_shared_find(&api->shared[known], atomic_load(&api->changes), request->target);
+            hm_http_cache_find(&api->shared[known], atomic_load(&api->changes), request->target);
         if (answer && answer->right > grant.right) {
             answer = NULL;
             shares = false;
@@ -622,14 +622,14 @@ void hm_http_api_serve(void *context, struct hm_http_request *request)
     if (!call) {
         begin_request(context, request);
     } else if (call->follows) {
-        struct hm_http_answer_shared *answer = call->follows;
+        struct hm_http_cached_answer *answer = call->follows;
         call->follows = NULL;
         if (answer->response) {
             send_shared(request, answer);
         } else {
             dispatch_request(call, false);
         }
-        hm_http_shared_drop(answer);
+        hm_http_cached_answer_release(answer);
     } else {
         resume_handler(call);
     }
@@ -650,7 +650,7 @@ void hm_http_api_end(void *, struct hm_http_request *request)
         if (*at) {
             *at = call->next;
         }
-        hm_http_shared_drop(call->follows);
+        hm_http_cached_answer_release(call->follows);
     }
     free_handler_data(call);
     shrink_call(call);
@@ -699,7 +699,7 @@ void hm_http_api_fini(struct hm_http_api *api)
 {
     hm_http_feed_fini(&api->feed);
     for (size_t i = 0; i < 2; i++) {
-        hm_http_shared_fini(&api->shared[i]);
+        hm_http_cache_fini(&api->shared[i]);
     }
     hm_http_permissions_free(api->permissions);
     if (api->page) {

@@ -94,8 +94,8 @@ struct hm_http_call {
     bool versioned;                        /* the client asked for HM_HTTP_MEDIA_TYPE */
     bool begins_again;                     /* a blocking query has woken, and restarts */
     uint64_t resource_index;               /* for the extension's `add_index`; 0: none */
-    struct hm_http_answer_shared *leads;   /* the shared response that this request produces */
-    struct hm_http_answer_shared *follows; /* the shared response that this request waits for */
+    struct hm_http_cached_answer *leads;   /* the shared response that this request produces */
+    struct hm_http_cached_answer *follows; /* the shared response that this request waits for */
     struct hm_http_call *next;             /* next request that waits for the same answer */
     bool requested;
     bool wants_data; /* the reply is opaque role data, not a message */

@@ -226,7 +226,7 @@ struct neighbour {
     uint8_t mac[6];
 };
 
-bool hm_vip_open(int fds[2], bool receives)
+bool hm_vip_open_neighbor_sockets(int fds[2], bool receives)
 {
     /* An address reserved for documentation (RFC 5737). */
     const struct hm_addr test_addr = {.family = 4, .ip = {192, 0, 2, 1}};

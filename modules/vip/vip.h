@@ -86,7 +86,7 @@ int hm_vip_connect(const struct hm_addr *to, uint32_t timeout_ms, struct hm_addr
 /* If `receives` is set, opens the sockets for ARP and for IPv6 neighbor advertisements; an
  * unavailable socket is -1. Returns false if the process lacks CAP_NET_RAW for them, or
  * CAP_NET_ADMIN for hm_vip_set. */
-bool hm_vip_open(int fds[2], bool receives);
+bool hm_vip_open_neighbor_sockets(int fds[2], bool receives);
 enum hm_vip_notice {
     HM_VIP_CLAIM,  /* a claim (gratuitous ARP): neighbors should route the VIP to this machine */
     HM_VIP_PROBE,  /* a probe: the address's owner replies with a claim */

@@ -125,7 +125,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
     struct hm_bytes held = hm_module_load_file(ctx, HM_VIP_HELD);
     struct hm_addr addr;
     vips->own = hm_name_lower(hm_module_name(ctx));
-    vips->lacks_capabilities = !hm_vip_open(vips->fds, !vips->command);
+    vips->lacks_capabilities = !hm_vip_open_neighbor_sockets(vips->fds, !vips->command);
     for (size_t at = 0; at + sizeof addr <= held.size; at += sizeof addr) {
         memcpy(&addr, held.data + at, sizeof addr);
         struct hm_vip *vip = hm_vip_find_or_add(vips, &addr);

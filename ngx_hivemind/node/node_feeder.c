@@ -57,8 +57,8 @@ struct hm_feeder {
     /* Watches for changes of this node's address; NULL until it is open. */
     struct hm_address_monitor *roaming;
     struct hm_node_config node;
-    struct hm_timer *show; /* due when the catalog has changed; batches the changes */
-    struct hm_timer *late;
+    struct hm_timer *publish_timer; /* due when the catalog has changed; batches the changes */
+    struct hm_timer *not_ready_timer;
     const struct hm_module *modules[1];
     struct hm_buf line;
     struct hm_endpoint_counts *counts; /* endpoint statistics; may be NULL */
@@ -68,7 +68,7 @@ struct hm_feeder {
     /* The local configuration items that this node publishes (local_config.h). */
     struct own_record local_items;
     struct own_record public_address;
-    struct hm_route_builder follow; /* changes of the catalog that are not in the table yet */
+    struct hm_route_builder builder; /* changes of the catalog that are not in the table yet */
     struct hm_address_cache *addresses;
     uint64_t networks; /* checksum of the networks in `addresses` */
     bool ready;        /* the catalog is complete */
@@ -90,9 +90,9 @@ static void advance_tick(struct hm_module_ctx *ctx, hm_ms at)
 
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
-    hm_route_builder_note(&only->follow, note);
+    hm_route_builder_mark_outdated(&only->builder, note);
     hm_shared_secret_change(&only->https.secret, note);
-    hm_timer_set(only->show, 0);
+    hm_timer_set(only->publish_timer, 0);
     if (note->kind == HM_CHANGE_ALL) {
         only->https.published_index = only->https.version = 0;
     }
@@ -109,18 +109,18 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
 /* Rescans this machine's networks, because Docker may add one at any time. */
 static void rescan_networks(struct hm_feeder *feeder, const struct hm_addr *own)
 {
-    struct hm_route_builder *follow = &feeder->follow;
-    follow->own = *own;
+    struct hm_route_builder *builder = &feeder->builder;
+    builder->own = *own;
     hm_address_cache_update(feeder->addresses);
     const struct hm_link_list *links = hm_address_cache_list(feeder->addresses);
-    follow->links = links->items;
-    follow->link_count = links->count;
-    uint64_t sum = HM_SUM(follow->links, follow->link_count, link,
+    builder->links = links->items;
+    builder->link_count = links->count;
+    uint64_t sum = HM_SUM(builder->links, builder->link_count, link,
                           hm_hash_addr(&link->addr) + link->prefix_bits + link->inner);
     if (sum != feeder->networks) {
         feeder->networks = sum;
-        follow->all = true;
-        hm_timer_set(feeder->show, 0);
+        builder->all = true;
+        hm_timer_set(feeder->publish_timer, 0);
     }
 }
 
@@ -143,15 +143,16 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
 
 /* Updates the table. Until the catalog is complete, the table of the last process is better than a
  * part of the catalog. */
-static void on_show(void *user)
+static void publish_routes(void *user)
 {
     struct hm_feeder *feeder = user;
     const struct hm_node *node =
         feeder->ready && feeder->roaming ? hm_address_monitor_node(feeder->roaming) : NULL;
     const struct hm_catalog *catalog = node ? hm_node_catalog(node) : NULL;
-    if (catalog && (feeder->follow.count || feeder->follow.all)) {
-        hm_route_builder_show(&feeder->follow, feeder->sink.writer, catalog, hm_node_view(node),
-                              feeder->counts ? &feeder->counts->known : NULL, uv_now(feeder->loop));
+    if (catalog && (feeder->builder.count || feeder->builder.all)) {
+        hm_route_builder_publish(&feeder->builder, feeder->sink.writer, catalog, hm_node_view(node),
+                                 feeder->counts ? &feeder->counts->known : NULL,
+                                 uv_now(feeder->loop));
         hm_writer_current(feeder->sink.writer, true);
         feeder->sink.changed(feeder->sink.context);
     }
@@ -162,8 +163,8 @@ static void on_show(void *user)
 static bool on_serves(struct hm_module_ctx *ctx)
 {
     (void)ctx;
-    on_show(only);
-    return only->follow.count == 0;
+    publish_routes(only);
+    return only->builder.count == 0;
 }
 
 static void on_status(struct hm_module_ctx *ctx)
@@ -173,10 +174,10 @@ static void on_status(struct hm_module_ctx *ctx)
     if (!only->left) { /* skipped when nginx leaves because of its configuration */
         hm_shared_secret_status(&only->https.secret, ctx);
     }
-    if (only->ready && only->follow.count) {
+    if (only->ready && only->builder.count) {
         hm_module_status_field(ctx, "nginx.table",
                                "out of memory: %zu services or virtual hosts are not updated",
-                               only->follow.count);
+                               only->builder.count);
     } else {
         hm_module_status_field(ctx, "nginx.table", "up to date");
     }
@@ -184,7 +185,7 @@ static void on_status(struct hm_module_ctx *ctx)
         only->ready && only->roaming ? hm_address_monitor_node(only->roaming) : NULL;
     const struct hm_catalog *catalog = node ? hm_node_catalog(node) : NULL;
     struct hm_name host =
-        catalog ? hm_route_builder_refused(&only->follow, catalog) : (struct hm_name){0};
+        catalog ? hm_route_builder_refused(&only->builder, catalog) : (struct hm_name){0};
     if (host.size) {
         hm_module_status_field(
             ctx, "nginx.refused",
@@ -208,7 +209,7 @@ static void reply_site_list(struct hm_module_ctx *ctx, uint64_t token)
         .reason = hm_bytes_of_text(
             "cannot list the sites: nginx is still loading the service catalog. Retry later")};
     if (only->ready) {
-        on_show(only);
+        publish_routes(only);
         hm_site_list_append(ctx, only->sink.writer->table, &json);
         reply = (struct hm_reply){.body = hm_buf_view(&json)};
     }
@@ -375,23 +376,23 @@ static void on_starts(void *context)
     feeder->sink.starts();
     feeder->ready = false;
     hm_writer_current(feeder->sink.writer, false);
-    hm_timer_set(feeder->late, LATE_MS);
+    hm_timer_set(feeder->not_ready_timer, LATE_MS);
 }
 
 /* The node waits for something; after LATE_MS that is logged. */
 static void on_waits(void *context, const char *why)
 {
     struct hm_feeder *feeder = context;
-    hm_timer_set(feeder->late, why || !feeder->ready ? LATE_MS : HM_NEVER);
+    hm_timer_set(feeder->not_ready_timer, why || !feeder->ready ? LATE_MS : HM_NEVER);
 }
 
 static void on_ready(void *context)
 {
     struct hm_feeder *feeder = context;
     feeder->ready = true;
-    feeder->follow.all = true;
-    hm_timer_set(feeder->late, HM_NEVER);
-    hm_timer_set(feeder->show, 0);
+    feeder->builder.all = true;
+    hm_timer_set(feeder->not_ready_timer, HM_NEVER);
+    hm_timer_set(feeder->publish_timer, 0);
 }
 
 /* Writes a line to nginx's log, without control characters that could forge another line. */
@@ -406,7 +407,7 @@ static void on_log(void *context, enum hm_log_level level, struct hm_bytes text)
 
 /* Logs as an error why the node is not ready. nginx hides lower levels by default, and the node
  * only warns about such trouble, because it may pass. */
-static void on_late(void *user)
+static void report_not_ready(void *user)
 {
     struct hm_feeder *feeder = user;
     char how[512];
@@ -431,7 +432,7 @@ static void on_stopped(void *context, enum hm_status status, const char *why)
     if (feeder->left && status == HM_OK) {
         feeder->left();
     }
-    hm_timer_set(feeder->late, status == HM_OK ? HM_NEVER : LATE_MS);
+    hm_timer_set(feeder->not_ready_timer, status == HM_OK ? HM_NEVER : LATE_MS);
     if (!feeder->ending) {
         HM_LOCAL(hm_buf, line);
         hm_buf_printf(&line, "the node has %s: %s",
@@ -455,11 +456,11 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->counts = config->counts;
     feeder->local_items = (struct own_record){HM_LOCAL_CONFIG_SCOPE, config->local_items};
     feeder->public_address = (struct own_record){HM_NGINX_SCOPE_PUBLIC, config->public_address};
-    feeder->follow.lost = write_lost_rule;
+    feeder->builder.lost = write_lost_rule;
     feeder->https.writer = sink->certificates;
     feeder->https.uses_certificates = config->certificates;
-    feeder->show = hm_timer_open(loop, on_show, feeder);
-    feeder->late = hm_timer_open(loop, on_late, feeder);
+    feeder->publish_timer = hm_timer_open(loop, publish_routes, feeder);
+    feeder->not_ready_timer = hm_timer_open(loop, report_not_ready, feeder);
     only = feeder;
     struct hm_addr listen = hm_socket_name(config->udp);
     feeder->node = (struct hm_node_config){
@@ -500,7 +501,7 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
         roaming.advertise = listen;
     }
     /* A failure needs no cleanup, because the process exits then. */
-    hm_timer_set(feeder->late, LATE_MS);
+    hm_timer_set(feeder->not_ready_timer, LATE_MS);
     feeder->stopped = hm_address_monitor_open(loop, &roaming, &feeder->roaming, error) != HM_OK;
     return feeder->stopped ? NULL : feeder;
 }

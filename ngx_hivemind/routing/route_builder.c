@@ -7,43 +7,45 @@
 
 #include <string.h>
 
-static void add_key(struct hm_route_builder *follow, const struct hm_route_key *key)
+static void add_key(struct hm_route_builder *builder, const struct hm_route_key *key)
 {
     size_t cursor = 0;
     uint32_t slot;
-    while ((slot = hm_index_next(&follow->by_key, key->hash, &cursor)) != HM_INDEX_END) {
-        const struct hm_route_key *other = &follow->keys[slot];
+    while ((slot = hm_index_next(&builder->by_key, key->hash, &cursor)) != HM_INDEX_END) {
+        const struct hm_route_key *other = &builder->keys[slot];
         if (other->kind == key->kind && other->size == key->size &&
             memcmp(other->name, key->name, key->size) == 0) {
             return;
         }
     }
-    hm_index_add(&follow->by_key, key->hash, (uint32_t)follow->count);
-    HM_APPEND(follow->keys, follow->count) = *key;
+    hm_index_add(&builder->by_key, key->hash, (uint32_t)builder->count);
+    HM_APPEND(builder->keys, builder->count) = *key;
 }
 
-static void add_name(struct hm_route_builder *follow, enum hm_route_kind kind, struct hm_bytes name)
+static void add_name(struct hm_route_builder *builder, enum hm_route_kind kind,
+                     struct hm_bytes name)
 {
     struct hm_route_key key;
     if (hm_route_key_set(&key, kind, name)) {
-        add_key(follow, &key);
+        add_key(builder, &key);
     }
 }
 
-void hm_route_builder_note(struct hm_route_builder *follow, const struct hm_change_note *note)
+void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
+                                    const struct hm_change_note *note)
 {
     if (note->kind == HM_CHANGE_SERVICE) {
-        add_name(follow, HM_ROUTE_SERVICE, hm_name_bytes(&note->name));
+        add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&note->name));
     } else if (note->kind == HM_CHANGE_VHOST ||
                hm_name_is(&note->scope, HM_SCOPE_VHOST_ALLOWLISTS)) {
-        add_name(follow, HM_ROUTE_VHOST, note->key);
+        add_name(builder, HM_ROUTE_VHOST, note->key);
     } else if (note->kind == HM_CHANGE_ALL) {
-        follow->all = true;
+        builder->all = true;
     }
 }
 
 /* Marks every route of the table and of the cluster as changed. */
-static void add_all(struct hm_route_builder *follow, const struct hm_table *table,
+static void add_all(struct hm_route_builder *builder, const struct hm_table *table,
                     const struct hm_catalog *catalog, const struct hm_view *view)
 {
     struct hm_table_reading reading;
@@ -51,33 +53,33 @@ static void add_all(struct hm_route_builder *follow, const struct hm_table *tabl
     uint64_t at = 0;
     bool begun = hm_table_begin(table, &reading);
     while (begun && hm_table_next(&reading, &at, &route)) {
-        add_name(follow, route.kind, hm_route_name(&route));
+        add_name(builder, route.kind, hm_route_name(&route));
     }
     const struct hm_name *name;
     size_t cursor = 0;
     while ((name = hm_catalog_next_service(catalog, &cursor))) {
-        add_name(follow, HM_ROUTE_SERVICE, hm_name_bytes(name));
+        add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(name));
     }
     for (int closed = 0; closed < 2; closed++) {
         struct hm_range range =
             hm_records_range(&view->records, closed ? HM_SCOPE_VHOST_ALLOWLISTS : HM_SCOPE_VHOSTS);
         for (size_t i = range.first; i < range.end; i++) {
-            add_name(follow, HM_ROUTE_VHOST, view->records.items[i]->key);
+            add_name(builder, HM_ROUTE_VHOST, view->records.items[i]->key);
         }
     }
 }
 
-static bool is_here(const struct hm_route_builder *follow, const struct hm_addr *addr)
+static bool is_here(const struct hm_route_builder *builder, const struct hm_addr *addr)
 {
-    return hm_addr_same_ip(addr, &follow->own) ||
-           HM_FIND(follow->links, follow->link_count, link, hm_addr_same_ip(&link->addr, addr));
+    return hm_addr_same_ip(addr, &builder->own) ||
+           HM_FIND(builder->links, builder->link_count, link, hm_addr_same_ip(&link->addr, addr));
 }
 
 /* Returns true if the instance's address could be used for server-side request forgery: an
  * address of this machine, of a local container network, or of a cloud metadata service.
  * Metadata addresses are rejected for every host, because a compromised host can claim any
  * address. */
-static bool is_inner(const struct hm_route_builder *follow,
+static bool is_inner(const struct hm_route_builder *builder,
                      const struct hm_catalog_instance *instance)
 {
     static const struct hm_addr clouds[] = {
@@ -96,30 +98,30 @@ static bool is_inner(const struct hm_route_builder *follow,
     if (HM_FIND(clouds, HM_COUNT(clouds), cloud, hm_addr_same_ip(cloud, addr))) {
         return true;
     }
-    return !hm_addr_same_ip(&instance->addr, host) && !is_here(follow, host) &&
-           (is_here(follow, addr) ||
-            HM_FIND(follow->links, follow->link_count, link,
+    return !hm_addr_same_ip(&instance->addr, host) && !is_here(builder, host) &&
+           (is_here(builder, addr) ||
+            HM_FIND(builder->links, builder->link_count, link,
                     link->inner && hm_addr_same_network(&link->addr, link->prefix_bits, addr) &&
                         !hm_addr_same_network(&link->addr, link->prefix_bits, host)));
 }
 
 struct refusal {
-    const struct hm_route_builder *follow;
+    const struct hm_route_builder *builder;
     struct hm_name host;
 };
 
 static void note_refused(void *context, const struct hm_catalog_instance *instance)
 {
     struct refusal *refusal = context;
-    if (is_inner(refusal->follow, instance)) {
+    if (is_inner(refusal->builder, instance)) {
         refusal->host = instance->host->name;
     }
 }
 
-struct hm_name hm_route_builder_refused(const struct hm_route_builder *follow,
+struct hm_name hm_route_builder_refused(const struct hm_route_builder *builder,
                                         const struct hm_catalog *catalog)
 {
-    struct refusal refusal = {.follow = follow};
+    struct refusal refusal = {.builder = builder};
     const struct hm_name *name;
     size_t cursor = 0;
     while (!refusal.host.size && (name = hm_catalog_next_service(catalog, &cursor))) {
@@ -129,7 +131,7 @@ struct hm_name hm_route_builder_refused(const struct hm_route_builder *follow,
 }
 
 struct service {
-    struct hm_route_builder *follow;
+    struct hm_route_builder *builder;
     const struct hm_table *table;
     const struct hm_view *view;
     struct hm_draft draft;
@@ -172,7 +174,7 @@ static void add_site_rules(struct service *service, const struct hm_service *ins
 static void add_instance(void *context, const struct hm_catalog_instance *instance)
 {
     struct service *service = context;
-    if (is_inner(service->follow, instance)) {
+    if (is_inner(service->builder, instance)) {
         return;
     }
     struct hm_table_endpoint endpoint = {
@@ -213,18 +215,18 @@ static void add_rules(void *context, const struct hm_catalog_instance *instance)
  * newer than the committed rules. An internal-only site keeps a route, without a service, even
  * if no service owns the name. A rule that the records lost in a recovery or restore stays in
  * force until it is committed again. */
-static void make_site(const struct hm_route_builder *follow, struct hm_bytes site,
+static void make_site(const struct hm_route_builder *builder, struct hm_bytes site,
                       const struct hm_catalog *catalog, const struct hm_view *view,
                       const struct hm_route *before, struct hm_buf *out)
 {
-    struct hm_rules_draft draft = {.site = site, .history = follow->history};
+    struct hm_rules_draft draft = {.site = site, .history = builder->history};
     struct hm_name service = {0}, owner = before->data ? hm_route_service(before) : service;
     struct hm_bytes had = before->data ? hm_route_rules(before) : (struct hm_bytes){0};
     const struct hm_record *closed = hm_records_of(&view->records, HM_SCOPE_VHOST_ALLOWLISTS, site);
     if (hm_catalog_vhost(catalog, site, &service)) {
         hm_catalog_site_instances(catalog, &service, site, add_rules, &draft);
     }
-    uint64_t then = follow->history;
+    uint64_t then = builder->history;
     struct hm_bytes old = hm_rules_before_recovery(had, &then);
     bool keeps = !draft.is_claimed && owner.size && hm_name_equal(&owner, &service) && !old.data;
     if (closed && !draft.has_audience) {
@@ -233,7 +235,7 @@ static void make_site(const struct hm_route_builder *follow, struct hm_bytes sit
     } else if (old.data && !closed && !draft.is_opened) {
         hm_rules_add_networks(&draft.text, old);
         draft.history = then;
-        follow->lost(site, old);
+        builder->lost(site, old);
     }
     if (service.size || draft.text.size) {
         hm_route_put_vhost(out, site, &service, keeps ? had : hm_rules_draft_end(&draft));
@@ -242,16 +244,16 @@ static void make_site(const struct hm_route_builder *follow, struct hm_bytes sit
 }
 
 /* Makes the current route of a key; empty: there is none. */
-static void make_route(struct hm_route_builder *follow, const struct hm_table *table,
+static void make_route(struct hm_route_builder *builder, const struct hm_table *table,
                        const struct hm_route_key *key, const struct hm_catalog *catalog,
                        const struct hm_view *view, const struct hm_route *before,
                        struct hm_buf *out)
 {
     struct hm_name name;
     if (key->kind == HM_ROUTE_VHOST) {
-        make_site(follow, (struct hm_bytes){key->name, key->size}, catalog, view, before, out);
+        make_site(builder, (struct hm_bytes){key->name, key->size}, catalog, view, before, out);
     } else if (hm_name_set(&name, (const char *)key->name, key->size)) {
-        struct service service = {.follow = follow, .table = table, .view = view};
+        struct service service = {.builder = builder, .table = table, .view = view};
         hm_catalog_instances(catalog, &name, add_instance, &service);
         service.draft.rules = hm_rules_draft_end(&service.rules);
         if (service.draft.count) {
@@ -282,7 +284,7 @@ static void wait_for_new_service(const struct hm_table *table, const struct hm_r
 }
 
 /* Updates the route of a key. False: the table has no memory for it. */
-static bool show_route(struct hm_route_builder *follow, const struct hm_route_key *key,
+static bool show_route(struct hm_route_builder *builder, const struct hm_route_key *key,
                        struct hm_writer *writer, const struct hm_catalog *catalog,
                        const struct hm_view *view, struct hm_balance_known *known, hm_ms now)
 {
@@ -292,7 +294,7 @@ static bool show_route(struct hm_route_builder *follow, const struct hm_route_ke
     if (!hm_table_begin(writer->table, &reading) || !hm_table_find(&reading, key, &before)) {
         before = (struct hm_route){0};
     }
-    make_route(follow, writer->table, key, catalog, view, &before, &route);
+    make_route(builder, writer->table, key, catalog, view, &before, &route);
     (void)!hm_route_open(&after, hm_buf_view(&route));
     if (known) {
         hm_balance_changed(known, key->hash, &before, &after, now);
@@ -308,7 +310,7 @@ static bool show_route(struct hm_route_builder *follow, const struct hm_route_ke
         before.data ? hm_route_rules(&before) : (struct hm_bytes){0}, hm_route_rules(&after));
     if ((rules_differ || hm_route_rules(&after).size) && key->kind == HM_ROUTE_VHOST) {
         struct hm_name service = hm_route_service(&after);
-        add_name(follow, HM_ROUTE_SERVICE, hm_name_bytes(&service));
+        add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&service));
     }
     bool is_published = hm_writer_put(writer, hm_buf_view(&route)) == HM_OK;
     if (!is_published && before.data && rules_differ) {
@@ -317,42 +319,42 @@ static bool show_route(struct hm_route_builder *follow, const struct hm_route_ke
     return is_published;
 }
 
-void hm_route_builder_show(struct hm_route_builder *follow, struct hm_writer *writer,
-                           const struct hm_catalog *catalog, const struct hm_view *view,
-                           struct hm_balance_known *known, hm_ms now)
+void hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writer *writer,
+                              const struct hm_catalog *catalog, const struct hm_view *view,
+                              struct hm_balance_known *known, hm_ms now)
 {
     /* After a recovery, the members arrive before the records, which still belong to the old
      * history. */
     uint64_t history = view->state_epoch / HM_EPOCH_RECOVERY == view->epoch / HM_EPOCH_RECOVERY
                            ? hm_hash_id(0, &view->history)
-                           : follow->history;
-    if (follow->all || follow->history != history) {
-        follow->history = history;
-        add_all(follow, writer->table, catalog, view);
+                           : builder->history;
+    if (builder->all || builder->history != history) {
+        builder->history = history;
+        add_all(builder, writer->table, catalog, view);
     }
-    struct hm_route_builder full = {.own = follow->own,
-                                    .links = follow->links,
-                                    .link_count = follow->link_count,
+    struct hm_route_builder full = {.own = builder->own,
+                                    .links = builder->links,
+                                    .link_count = builder->link_count,
                                     .history = history,
-                                    .lost = follow->lost};
+                                    .lost = builder->lost};
     /* Sites come first, so that their rules hold before an instance gets requests. */
     for (int kind = HM_ROUTE_VHOST; kind >= HM_ROUTE_SERVICE; kind--) {
-        for (size_t i = 0; i < follow->count; i++) {
+        for (size_t i = 0; i < builder->count; i++) {
             const struct hm_route_key key =
-                follow->keys[i]; /* copy: a site may append its service's key */
+                builder->keys[i]; /* copy: a site may append its service's key */
             if ((int)key.kind == kind &&
-                !show_route(follow, &key, writer, catalog, view, known, now)) {
+                !show_route(builder, &key, writer, catalog, view, known, now)) {
                 add_key(&full, &key); /* the table is full: retry with the next change */
             }
         }
     }
-    hm_route_builder_fini(follow);
-    *follow = full;
+    hm_route_builder_fini(builder);
+    *builder = full;
 }
 
-void hm_route_builder_fini(struct hm_route_builder *follow)
+void hm_route_builder_fini(struct hm_route_builder *builder)
 {
-    hm_free(follow->keys);
-    hm_index_fini(&follow->by_key);
-    *follow = (struct hm_route_builder){0};
+    hm_free(builder->keys);
+    hm_index_fini(&builder->by_key);
+    *builder = (struct hm_route_builder){0};
 }

@@ -24,11 +24,12 @@ struct hm_route_builder {
     void (*lost)(struct hm_bytes site, struct hm_bytes networks);
 };
 
-void hm_route_builder_note(struct hm_route_builder *follow, const struct hm_change_note *note);
+void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
+                                    const struct hm_change_note *note);
 
 /* Returns a host that was rejected for announcing an address local to this machine, or an empty
  * name. */
-struct hm_name hm_route_builder_refused(const struct hm_route_builder *follow,
+struct hm_name hm_route_builder_refused(const struct hm_route_builder *builder,
                                         const struct hm_catalog *catalog);
 
 /* Updates the outdated routes. There is one route per announced service, and one per committed
@@ -38,8 +39,8 @@ struct hm_name hm_route_builder_refused(const struct hm_route_builder *follow,
  * Instances with a failing check or a suspected host become SUSPECT. They are the last resort, so
  * that a faulty check or cluster cannot empty a service. Draining and not yet checked instances
  * become DRAINING. Failures of recovered instances are cleared from `known`, which may be NULL. */
-void hm_route_builder_show(struct hm_route_builder *follow, struct hm_writer *writer,
-                           const struct hm_catalog *catalog, const struct hm_view *view,
-                           struct hm_balance_known *known, hm_ms now);
+void hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writer *writer,
+                              const struct hm_catalog *catalog, const struct hm_view *view,
+                              struct hm_balance_known *known, hm_ms now);
 
-void hm_route_builder_fini(struct hm_route_builder *follow);
+void hm_route_builder_fini(struct hm_route_builder *builder);

@@ -645,7 +645,7 @@ static void answer_unchanged(struct hm_node *node, const struct hm_sender *sende
                              const struct hm_id *from, const struct hm_join *join)
 {
     HM_LOCAL(hm_buf, lacking);
-    bool waits = hm_authorization_put_lacking(
+    bool waits = hm_authorization_append_missing_roles(
         &join->member, hm_members_find(&node->view->members, &join->member.id), &lacking);
     if (node->is_control && join->hops && !hm_trust_is_control(node, &sender->key)) {
         /* The forwarding node could have altered the roles whose members the join requests. */

@@ -167,7 +167,7 @@ bool hm_trust_sync_waits(const struct hm_node *node, struct hm_buf *roles)
     if (!known) {
         return false;
     }
-    return hm_authorization_put_lacking(&own, known, roles);
+    return hm_authorization_append_missing_roles(&own, known, roles);
 }
 
 /* Returns true if the log allows this control node more roles than its member record contains. */
@@ -179,8 +179,8 @@ static bool may_have_more(const struct hm_node *node)
     struct hm_member allowed;
     struct hm_role_set roles;
     return hm_authorization_restrict(node->view, &own, &roles, &allowed) &&
-           hm_authorization_put_lacking(&allowed, hm_members_find(&node->view->members, &node->id),
-                                        &more);
+           hm_authorization_append_missing_roles(
+               &allowed, hm_members_find(&node->view->members, &node->id), &more);
 }
 
 /* A node can join or leave the control plane only at startup. Restarts the node and returns true

@@ -240,7 +240,7 @@ static void handle_challenge(struct hm_dns *dns, const struct hm_role_request *r
     hm_buf_printf(&text, "_acme-challenge.%.*s", HM_TEXT(site));
     const struct hm_dns_name *zone =
         hm_dns_name_parse(hm_buf_text(&text), &name) == HM_OK
-            ? hm_dns_build_zone_of(dns->composer.build, &name, HM_DNS_TXT)
+            ? hm_dns_build_zone_of(dns->synthesis.build, &name, HM_DNS_TXT)
             : NULL;
     edit.role = requester && hm_module_member_has_role(requester, "dc") ? "dc" : HM_NGINX_ROLE;
     if (!hm_module_authorize_command(dns->ctx, &edit)) {

@@ -138,8 +138,8 @@ static bool cluster_has(const struct hm_dns_name_change *change, const char *wit
 {
     return hm_dns_cluster_has(
         change->dns->ctx, NULL,
-        hm_dns_build_find_tag_filter(change->dns->composer.build, &change->zone_name), change->zone,
-        within);
+        hm_dns_build_find_tag_filter(change->dns->synthesis.build, &change->zone_name),
+        change->zone, within);
 }
 
 static const struct hm_dns_name arpa = {.size = 6, .wire = "\4arpa"};
@@ -158,7 +158,7 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
     uint16_t type = change->type;
     bool apex = hm_dns_name_equal(&change->name, &change->zone_name);
     bool is_cut = type == HM_DNS_NS && !apex;
-    if (is_cut && hm_dns_build_reserves(change->dns->composer.build, &change->name)) {
+    if (is_cut && hm_dns_build_reserves(change->dns->synthesis.build, &change->name)) {
         hm_buf_printf(&change->why,
                       "cannot delegate %s: the name is reserved for the cluster's hosts and "
                       "services. Use another name",
@@ -187,11 +187,11 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
     }
     enum hm_dns_holder composed =
         change->is_free ? HM_DNS_HOLDER_NONE
-                        : hm_dns_build_vhost(change->dns->composer.build, change->text);
+                        : hm_dns_build_vhost(change->dns->synthesis.build, change->text);
     struct hm_addr addr;
     /* HOST.ZONE resolves to the host only while nothing else uses the name. */
     bool is_overridden = composed == HM_DNS_HOLDER_HOST &&
-                         !hm_dns_build_reserves(change->dns->composer.build, &change->name) &&
+                         !hm_dns_build_reserves(change->dns->synthesis.build, &change->name) &&
                          !hm_dns_name_address(&change->name, &addr);
     const char *holder = is_overridden ? NULL : holders[composed];
     /* _SERVICE._tcp.ZONE, and Consul's SERVICE.service.ZONE. */
@@ -268,7 +268,7 @@ static enum hm_status check_other_zones(struct hm_dns_name_change *change)
     const struct hm_dns_name *zone =
         change->type == HM_DNS_NS || change->type == HM_DNS_DS
             ? NULL
-            : hm_dns_build_zone_of(change->dns->composer.build, &change->name, change->type);
+            : hm_dns_build_zone_of(change->dns->synthesis.build, &change->name, change->type);
     if (zone && hm_dns_name_labels_before(zone, &change->zone_name) > 0) {
         hm_buf_printf(
             &change->why,

@@ -152,7 +152,7 @@ static void warn_of_copy(const struct hm_dns *dns, const struct hm_dns_configure
     if (zone->sources == HM_DNS_SOURCES_SECONDARY &&
         hm_dns_name_parse(hm_dns_text(&arena, vhost), &name) == HM_OK) {
         urcu_qsbr_thread_online();
-        const struct hm_dns_zone *served = hm_dns_map_zone_of(dns->composer.build->map, &name);
+        const struct hm_dns_zone *served = hm_dns_map_zone_of(dns->synthesis.build->map, &name);
         const struct hm_dns_image *image = served ? hm_dns_zone_signed(served) : NULL;
         bool exists = !image;
         if (image) {

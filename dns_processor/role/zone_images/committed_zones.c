@@ -26,13 +26,13 @@ struct published {
     char *zone; /* the configured zone; for a reverse zone, its owner */
     /* The last job submitted to the publisher: */
     struct hm_dns_image *plain; /* image without signatures */
-    uint64_t signer;            /* hash of the signer; 0: the zone is unsigned */
+    uint64_t signer_hash;       /* hash of the signer; 0: the zone is unsigned */
     uint32_t base;              /* base of the serial (serials.c); 0 for a secondary zone */
     bool received;              /* a secondary zone, transferred from another server */
     /* The result, which only the publisher changes, with the lock: */
     struct hm_dns_image *image;    /* the published image; NULL: none yet */
     struct hm_dns_image *image_of; /* the value of `plain` that `image` was made from */
-    uint64_t image_signer;
+    uint64_t image_signer_hash;
     struct hm_dns_history history;
     bool has_changed; /* the subsystems have not been notified yet */
 };
@@ -146,8 +146,8 @@ struct publication {
     struct published *published;
     struct hm_dns_image *plain;
     struct hm_dns_image *answered;  /* the signed image being served, or NULL */
-    struct hm_dnssec_signer signer; /* valid only if `signed_by` is not 0 */
-    uint64_t signed_by;
+    struct hm_dnssec_signer signer; /* valid only if `signer_hash` is not 0 */
+    uint64_t signer_hash;
     bool is_new; /* the zone's history must be dropped */
 };
 
@@ -161,21 +161,21 @@ static void publish_image(void *argument)
     struct hm_dns_image *old = published->image;
     struct hm_dns_image *old_plain = published->image_of;
     urcu_qsbr_thread_offline(); /* do not delay RCU grace periods while signing */
-    bool same_signer = order->signed_by == published->image_signer;
+    bool same_signer = order->signer_hash == published->image_signer_hash;
     bool changed = !old || order->is_new || !same_signer || has_changed(old_plain, order->plain);
     struct hm_dns_image *image =
-        order->signed_by
+        order->signer_hash
             ? hm_dnssec_sign_zone(&order->signer, order->plain, same_signer ? old_plain : NULL,
-                                  published->image_signer ? old : order->answered)
+                                  published->image_signer_hash ? old : order->answered)
             : hm_dns_image_hold(order->plain);
     pthread_mutex_lock(&committed->lock);
     published->image = image;
     published->image_of = order->plain;
-    published->image_signer = order->signed_by;
+    published->image_signer_hash = order->signer_hash;
     if (order->is_new) {
         hm_dns_history_fini(&published->history);
     }
-    if (changed || order->signed_by) {
+    if (changed || order->signer_hash) {
         hm_dns_history_add(&published->history, image);
     }
     bool must_notify = changed && !committed->has_changed;
@@ -231,14 +231,14 @@ static void hand_over(struct hm_dns *dns, const char *zone, const struct hm_dns_
     struct hm_dns_committed_zones *committed = dns->committed_zones;
     const struct hm_dns_name *apex = hm_dns_image_apex(plain);
     struct published *published = find_published(committed, apex);
-    uint64_t signed_by = signer ? hm_dnssec_signer_hash(signer) : 0;
+    uint64_t signer_hash = signer ? hm_dnssec_signer_hash(signer) : 0;
     published = published ? published : add_published(committed, zone, apex);
     struct hm_dns_image *old = published->plain;
     bool moved = strcmp(published->zone, zone) != 0;
     bool raised =
         old && (base != published->base ||
                 hm_dns_serial_before(hm_dns_image_serial(plain), hm_dns_image_serial(old)));
-    if (plain == old && signed_by == published->signer && !raised && !gap && !moved) {
+    if (plain == old && signer_hash == published->signer_hash && !raised && !gap && !moved) {
         return;
     }
     if (moved) {
@@ -250,15 +250,15 @@ static void hand_over(struct hm_dns *dns, const char *zone, const struct hm_dns_
         .committed = committed,
         .published = published,
         .plain = hm_dns_image_hold(plain),
-        .signed_by = signed_by,
+        .signer_hash = signer_hash,
         .is_new = raised || gap || moved,
     };
     if (signer) {
         order->signer = *signer;
-        order->answered = published->signer ? NULL : find_answered(dns, apex);
+        order->answered = published->signer_hash ? NULL : find_answered(dns, apex);
     }
     published->plain = hm_dns_image_hold(plain);
-    published->signer = signed_by;
+    published->signer_hash = signer_hash;
     published->base = base;
     hm_dns_image_release(old);
     hm_dns_writer_run(committed->publisher, publish_image, order);
@@ -271,7 +271,7 @@ static bool waits_for_answers(const struct hm_dns *dns, const struct hm_dns_comm
 {
     const struct published *published =
         find_published(dns->committed_zones, &zone->composed[0].apex);
-    return signer && zone->is_needed && !(published && published->signer) &&
+    return signer && zone->is_needed && !(published && published->signer_hash) &&
            hm_dns_catalog_sync_fills(dns);
 }
 
@@ -281,7 +281,7 @@ static void publish_zone(struct hm_dns *dns, struct hm_dns_committed_zone *zone,
     uint32_t serial = dns->committed_zones->serial;
     bool gap = zone->is_late && zone->late_since != serial;
     zone->is_late = false;
-    hm_dns_build_serial(zone->composer.build, serial);
+    hm_dns_build_serial(zone->synthesis.build, serial);
     for (size_t i = 0; i < zone->composed_count; i++) {
         const struct hm_dns_image *image = hm_dns_committed_zone_image(zone, i);
         if (zone->is_needed) {
@@ -524,7 +524,7 @@ static void rebuild_zones(struct hm_dns *dns, const struct hm_bytes *key)
         if (!is_served(dns, zone->name)) {
             remove_zone(committed, i - 1);
         } else if (!key || hm_text_is_within(hm_dns_key_zone(*key), hm_bytes_of_text(zone->name)) ||
-                   hm_dns_delegations_has(&zone->composer.delegations, hm_dns_key_zone(*key))) {
+                   hm_dns_delegations_has(&zone->synthesis.delegations, hm_dns_key_zone(*key))) {
             hm_dns_committed_zone_rebuild(zone);
         }
     }
@@ -592,7 +592,7 @@ enum hm_status hm_dns_committed_now(struct hm_dns *dns, const struct hm_dns_name
     if (!zone || !zone->is_complete) {
         return zone ? HM_BUSY : HM_NOT_FOUND;
     }
-    hm_dns_build_serial(zone->composer.build, committed->serial);
+    hm_dns_build_serial(zone->synthesis.build, committed->serial);
     *out = hm_dns_image_hold(hm_dns_committed_zone_image(zone, index));
     return HM_OK;
 }

@@ -101,8 +101,8 @@ const struct hm_dns_image *hm_dns_committed_zone_image(struct hm_dns_committed_z
 
 static void compose_slice(struct hm_dns_committed_zone *zone, struct hm_dns_slice *slice)
 {
-    hm_ms now = hm_module_now(zone->composer.dns->ctx);
-    bool is_complete = hm_dns_synthesis_continue(&zone->composer, slice);
+    hm_ms now = hm_module_now(zone->synthesis.dns->ctx);
+    bool is_complete = hm_dns_synthesis_continue(&zone->synthesis, slice);
     HM_EACH(zone->composed, zone->composed_count, composed) {
         if (composed->fresh && !composed->sharing) {
             add_names(composed, &composed->fresh);
@@ -133,7 +133,7 @@ static void free_composed(struct hm_dns_composed *composed, size_t count)
 /* Creates an entry for the zone and each reverse zone, reusing their previous images. */
 static void add_composed(struct hm_dns_committed_zone *zone)
 {
-    const struct hm_dns_build *build = zone->composer.build;
+    const struct hm_dns_build *build = zone->synthesis.build;
     struct hm_dns_composed *before = zone->composed;
     size_t before_count = zone->composed_count;
     zone->composed_count = 1 + build->reverse_count;
@@ -159,38 +159,38 @@ static void queue_all(struct hm_dns_committed_zone *zone)
     size_t cursor = 0;
     const struct hm_name *at;
     while ((at = hm_committed_next_host(zone->hosts->table, &cursor))) {
-        hm_dns_synthesis_add(&zone->composer, HM_DNS_SUBJECT_HOST, at);
+        hm_dns_synthesis_add(&zone->synthesis, HM_DNS_SUBJECT_HOST, at);
     }
     cursor = 0;
     while ((at = hm_committed_next_service(zone->hosts->table, &cursor))) {
-        hm_dns_synthesis_add(&zone->composer, HM_DNS_SUBJECT_SERVICE, at);
+        hm_dns_synthesis_add(&zone->synthesis, HM_DNS_SUBJECT_SERVICE, at);
     }
-    hm_dns_synthesis_add_others(&zone->composer);
+    hm_dns_synthesis_add_others(&zone->synthesis);
 }
 
 static void free_map(struct hm_dns_committed_zone *zone)
 {
-    if (zone->composer.build) {
-        hm_dns_catalog_sync_free_map(zone->composer.dns, zone->composer.build->map);
+    if (zone->synthesis.build) {
+        hm_dns_catalog_sync_free_map(zone->synthesis.dns, zone->synthesis.build->map);
     }
 }
 
 void hm_dns_committed_zone_rebuild(struct hm_dns_committed_zone *zone)
 {
-    struct hm_dns_synthesis *composer = &zone->composer;
+    struct hm_dns_synthesis *synthesis = &zone->synthesis;
     const struct hm_dns_configured_zone *configured =
-        hm_dns_zones_find(&composer->dns->zones, hm_bytes_of_text(zone->name));
+        hm_dns_zones_find(&synthesis->dns->zones, hm_bytes_of_text(zone->name));
     HM_ASSERT(configured);
     struct hm_dns_zone_config config = hm_dns_zone_config_of(configured);
     free_map(zone);
     /* Zones of other servers are delegated, whether or not this node serves them, too. */
-    (void)hm_dns_synthesis_delegates(composer);
-    hm_dns_synthesis_begin(composer, &config, 1);
-    composer->build->deliver = store_name;
-    composer->build->taker = zone;
+    (void)hm_dns_synthesis_delegates(synthesis);
+    hm_dns_synthesis_begin(synthesis, &config, 1);
+    synthesis->build->deliver = store_name;
+    synthesis->build->taker = zone;
     add_composed(zone);
     queue_all(zone);
-    hm_dns_build_serial(composer->build, composer->dns->serial);
+    hm_dns_build_serial(synthesis->build, synthesis->dns->serial);
     for (size_t i = 0; i < zone->composed_count; i++) {
         add_names(&zone->composed[i], &zone->composed[i].fresh); /* starts a full image */
     }
@@ -206,10 +206,10 @@ struct hm_dns_committed_zone *hm_dns_committed_zone_new(struct hm_dns *dns,
     zone->hosts = hosts;
     zone->slice = slice;
     zone->name = hm_copy_text(name);
-    zone->composer = (struct hm_dns_synthesis){.dns = dns,
-                                               .alone = zone->name,
-                                               .view = hm_dns_committed_view(hosts),
-                                               .writer = hm_dns_writer_new()};
+    zone->synthesis = (struct hm_dns_synthesis){.dns = dns,
+                                                .alone = zone->name,
+                                                .view = hm_dns_committed_view(hosts),
+                                                .writer = hm_dns_writer_new()};
     hm_dns_committed_zone_rebuild(zone);
     return zone;
 }
@@ -217,9 +217,9 @@ struct hm_dns_committed_zone *hm_dns_committed_zone_new(struct hm_dns *dns,
 void hm_dns_committed_zone_free(struct hm_dns_committed_zone *zone)
 {
     free_map(zone);
-    hm_dns_synthesis_fini(&zone->composer);
+    hm_dns_synthesis_fini(&zone->synthesis);
     free_composed(zone->composed, zone->composed_count);
-    hm_dns_writer_free(zone->composer.writer);
+    hm_dns_writer_free(zone->synthesis.writer);
     hm_free(zone->name);
     hm_free(zone);
 }
@@ -228,7 +228,7 @@ void hm_dns_committed_zone_follow(struct hm_dns_committed_zone *zone,
                                   const struct hm_change_note *note)
 {
     struct hm_dns_slice slice = {0};
-    if (hm_dns_synthesis_follow(&zone->composer, note)) {
+    if (hm_dns_synthesis_follow(&zone->synthesis, note)) {
         hm_dns_committed_zone_rebuild(zone);
     } else if (zone->is_complete) {
         /* Build before the next event, because each event is one step of the history. */

@@ -19,7 +19,7 @@ struct hm_dns_composed {
 struct hm_dns_committed_zone {
     struct hm_dns_committed_hosts *hosts;
     char *name;
-    struct hm_dns_synthesis composer;
+    struct hm_dns_synthesis synthesis;
     struct hm_dns_composed *composed; /* the zone first, then its reverse zones */
     size_t composed_count;
     struct hm_dns_slice *slice;

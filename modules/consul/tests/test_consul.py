@@ -131,7 +131,7 @@ def test_reads():
         assert api.get("/v1/status/leader") == f"127.0.0.1:{node.port}"
 
 
-def test_what_is_not_there():
+def test_unsupported_routes():
     with Cluster() as cluster:
         _, api = start(cluster)
         for method, path in (("GET", "/v1"), ("GET", "/v1?pretty"), ("GET", "/v1/"), ("PUT", "/v1/acl/token"), ("GET", "/v1/connect/ca/roots")):

@@ -122,7 +122,7 @@ def test_proofs_of_an_nginx_leave_room_for_gips():
         until("it ends with the revocation", lambda: "later" not in run_ok(other, "dns list", "home.arpa"))
 
 
-def test_records_that_nobody_reads_leave_room_for_offers():
+def test_unused_records_leave_room_for_offers():
     with Secure() as cluster, Secure() as elsewhere:
         other = found_dc(cluster)
         one = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")

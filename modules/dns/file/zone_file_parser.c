@@ -340,7 +340,7 @@ static const char *read_head(struct reading *reading, struct file *file, char **
 
 /* Returns true for RRSIG, NSEC, NSEC3 and NSEC3PARAM. Their bulky RDATA is not parsed, because
  * Hivemind signs the zone itself. */
-static bool is_proof(uint16_t type)
+static bool is_generated_by_signing(uint16_t type)
 {
     return type == HM_DNS_RRSIG || type == HM_DNS_NSEC || type == HM_DNS_NSEC3 ||
            type == HM_DNS_NSEC3PARAM;
@@ -351,12 +351,12 @@ static bool read_data(struct reading *reading, struct file *file, const char *ty
 {
     HM_LOCAL(hm_buf, error);
     record->type = hm_dns_type_read(type);
-    bool is_valid = is_proof(record->type) ||
+    bool is_valid = is_generated_by_signing(record->type) ||
                     hm_dns_parse_data(record->type, &file->origin, false, text, rdata);
     bool is_generic = text[0] == '\\';
-    bool is_cheap = is_proof(record->type) || is_generic ||
-                    hm_dns_type_is_fully_described(hm_dns_type_find(record->type));
-    if (!is_valid || !is_cheap) {
+    bool is_fast_to_parse = is_generated_by_signing(record->type) || is_generic ||
+                            hm_dns_type_is_fully_described(hm_dns_type_find(record->type));
+    if (!is_valid || !is_fast_to_parse) {
         /* Compound fields, such as SVCB parameters, and errors take much longer than other data. */
         reading->records += 10 + (uint32_t)(strlen(text) / (is_generic ? 8 : 16));
     }
@@ -364,7 +364,7 @@ static bool read_data(struct reading *reading, struct file *file, const char *ty
         is_valid = hm_dns_text_read_strict(&file->origin, type, text, &record->type, rdata,
                                            &error) == HM_OK;
     }
-    is_valid = is_valid && (is_proof(record->type) ||
+    is_valid = is_valid && (is_generated_by_signing(record->type) ||
                             hm_dns_static_check(record->type, rdata->data, rdata->size));
     if (!is_valid) {
         hm_buf_append_text(&error, error.size ? "" : "this record type is not allowed in a zone");

@@ -150,7 +150,7 @@ static void serve_zone(struct hm_dns *dns, const struct zone *zone)
         hm_dns_zones_find(&dns->zones, hm_bytes_of_text(zone->name));
     struct hm_dns_name apex = apex_of(zone);
     if (configured) {
-        hm_dns_build_image(dns->composer.build, (size_t)(configured - dns->zones.items),
+        hm_dns_build_image(dns->synthesis.build, (size_t)(configured - dns->zones.items),
                            served_image(zone));
     }
     hm_dns_committed_receive(dns, zone->name, &apex, served_image(zone));

@@ -3,7 +3,7 @@
 
 static int run_transfer(struct hm_cli *cli)
 {
-    return hm_dns_command_trigger(cli, HM_DNS_REQUEST_TRANSFER, "");
+    return hm_dns_command_run_zone_operation(cli, HM_DNS_REQUEST_TRANSFER, "");
 }
 
 const struct hm_cli_command hm_dns_command_transfer = {

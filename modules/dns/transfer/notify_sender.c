@@ -21,10 +21,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define EACH_MS 1000u /* shortest interval between notifications of a zone */
+#define MIN_INTERVAL_MS 1000u /* shortest interval between notifications of a zone */
 /* A NOTIFY is repeated once after it is acknowledged, because BIND may ignore a NOTIFY that
  * arrives while it is processing the previous one. */
-#define AGAIN_MS 3000u
+#define REPEAT_AFTER_ACK_MS 3000u
 /* Attempts at intervals of 1, 2, 4, ... seconds. After a minute, secondaries poll anyway. */
 #define TRIES_MAX 6u
 /* A secondary that is unresponsive for this long is reported, even if its zone keeps changing. */
@@ -124,7 +124,7 @@ static void handle_reply(void *user, int)
         if (!target->again) {
             target->again = true;
             target->tries = 0;
-            target->at = hm_module_now(target->dns->ctx) + AGAIN_MS;
+            target->at = hm_module_now(target->dns->ctx) + REPEAT_AFTER_ACK_MS;
         }
     } else if (secondaries && target->key + 1 < secondaries->key_count) {
         target->key++; /* the secondary may have only one of the keys */
@@ -241,7 +241,7 @@ static void try_target(struct target *target, hm_ms now)
         target->silent_since = target->silent_since ? target->silent_since : now;
         send_notification(target, key_of(target, secondaries), image);
         target->sent_at = now;
-        target->at = now + ((hm_ms)EACH_MS << target->tries++);
+        target->at = now + ((hm_ms)MIN_INTERVAL_MS << target->tries++);
     }
     hm_dns_image_release(image);
 }
@@ -289,7 +289,7 @@ static void notify_change(struct hm_dns *dns, const char *, const struct hm_dns_
         target->again = false;
         target->changed_at = target->sent_at ? now : 0;
         target->answered_at = 0;
-        target->at = target->sent_at ? hm_max(now, target->sent_at + EACH_MS) : now;
+        target->at = target->sent_at ? hm_max(now, target->sent_at + MIN_INTERVAL_MS) : now;
     }
 }
 

@@ -109,7 +109,7 @@ TEST(announces_with_reasons)
 }
 
 /* A host at its service limit can still replace each of its services. */
-TEST(replaces_one_of_the_most)
+TEST(replaces_a_service_at_the_limit)
 {
     struct hm_module_ctx ctx;
     start(&ctx, NEEDED);

@@ -348,7 +348,7 @@ def test_a_list_that_breaks_off_is_json():
         assert 0 < len(json.loads(text)) < 560
 
 
-def test_nobody_has_the_role():
+def test_no_node_has_the_role():
     with Cluster() as cluster:
         nodes = begin(cluster, 1, with_names=0)
         for node in nodes:

@@ -219,7 +219,7 @@ bool hm_vip_is_own_mac(const uint8_t mac[6])
     return mac[0] == world.current->mac;
 }
 
-bool hm_vip_open(int fds[2], bool receives)
+bool hm_vip_open_neighbor_sockets(int fds[2], bool receives)
 {
     (void)fds, (void)receives;
     return true;
@@ -647,7 +647,7 @@ TEST(test_a_node_can_assign_a_vip_only_to_itself)
     assert_true(rules->is_owned(&writer, &change, NULL));
 }
 
-TEST(test_a_plain_host_gives_it_to_nobody)
+TEST(test_a_plain_host_cannot_assign_the_address)
 {
     set_up();
     send_request(&world.machines[4], HM_VIP_ACQUIRE, "host");

@@ -558,7 +558,7 @@ def test_a_holder_that_has_paused_leaves_the_provider_alone():
         assert output.read_text().count(VIP) == 1
 
 
-def test_nobody_is_left():
+def test_last_host_loses_the_role():
     """The last host with the role loses it: no role vip is there to tell, so a control node does."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, control, (host,) = begin(cluster, stack, 1)

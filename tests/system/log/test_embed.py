@@ -127,7 +127,7 @@ def throw_garbage(port):
             datagram.sendto(data[:1400], ("127.0.0.1", port))
 
 
-def test_what_is_installed_is_whole():
+def test_installation_is_complete():
     with tempfile.TemporaryDirectory() as directory:
         stage = Stage(directory)
         header = "".join((stage.include / "hivemind" / file).read_text()

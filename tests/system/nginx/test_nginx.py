@@ -269,7 +269,7 @@ def test_router(nginx, ports):
     until("it is avoided", lambda: nginx.get(slow, place=locations[0]) == (200, str(ports[1])))
 
 
-def test_failures_on_kept_connections(nginx, ports):
+def test_failures_on_keepalive_connections(nginx, ports):
     for how, bad in zip(["busy", "silent"], ports):
         expect(nginx.feed(endpoint(bad)), "ok")
         for _ in range(10):

@@ -56,7 +56,7 @@ def accepts_connections(address, port):
         return client.connect_ex((address, port)) == 0
 
 
-def test_closed_port_beside_many_udp_sockets():
+def test_closed_port_with_many_udp_sockets():
     enter_new_network()
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))

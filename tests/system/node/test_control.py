@@ -216,7 +216,7 @@ def test_exit_codes_while_a_dns_server_is_down():
         assert done.returncode == 1 and "shop.home.arpa" in done.stderr, done
 
 
-def test_before_there_is_a_cluster():
+def test_status_before_bootstrap():
     """Who looks at the first node in its first seconds is told what it waits for."""
     with Cluster() as cluster:
         ports = free_ports(3)

@@ -58,7 +58,7 @@ def test_answers_of_a_store():
         assert admit_api(cluster)("/store/news", Accept="text/event-stream")[0] == 410, "a follower begins anew once"
 
 
-def test_sites_of_an_nginx_are_shown_as_a_list():
+def test_sites_of_an_nginx_are_printed_as_a_list():
     with Secure() as cluster:
         control = cluster.found()
         cluster.admit("forger", "nginx", f"modules: [{build_intruder(cluster, 'response_forger', '-DNGINX', name='nginx')}]\n")

@@ -32,7 +32,7 @@ static struct hm_addr addr_of(uint8_t last)
     return (struct hm_addr){.family = 4, .ip = {10, 0, 0, last}, .port = 80};
 }
 
-TEST(services_are_shown)
+TEST(services_are_printed)
 {
     struct hm_label tags[] = {{hm_name_of("canary")}, {hm_name_of("v2")}};
     struct hm_domain vhost = {hm_bytes_of_text("a.test")};
@@ -113,7 +113,7 @@ TEST(what_is_not_known_is_no_number)
                 "\"voters\":null,\"learners\":null,\"keep_entries\":1,\"keep_bytes\":2}]");
 }
 
-TEST(other_messages_are_not_shown)
+TEST(other_messages_are_not_printed)
 {
     struct hm_message ping = {.kind = HM_MSG_ping};
     assert_null(hm_show_json(&ping));
@@ -156,7 +156,7 @@ TEST(what_a_host_served_before_may_be_unknown)
     hm_event_hosts_fini(&hosts);
 }
 
-TEST(records_that_changed_together_are_shown)
+TEST(records_that_changed_together_are_printed)
 {
     struct hm_event_hosts hosts = {0};
     struct hm_change changes[10];

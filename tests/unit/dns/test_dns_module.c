@@ -317,7 +317,7 @@ TEST(test_a_service_costs_its_own_virtual_hosts)
 static uint64_t count_orders(struct running *running)
 {
     static uint64_t before;
-    uint64_t last = hm_dns_writer_last(((struct hm_dns *)running->ctx.state)->composer.writer);
+    uint64_t last = hm_dns_writer_last(((struct hm_dns *)running->ctx.state)->synthesis.writer);
     uint64_t count = last - before;
     before = last;
     return count;

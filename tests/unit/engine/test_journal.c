@@ -584,7 +584,7 @@ static void move_entries(struct hm_journal *journal)
 
 /* A crash at any point in a move loses no entry. The old segments are removed afterward, even if
  * the crash interrupted their removal. */
-TEST(test_what_is_moved_is_always_whole)
+TEST(test_crash_during_a_move_loses_no_entry)
 {
     bool all = false;
     size_t stop = 0;

@@ -513,7 +513,7 @@ static void assert_calm(const struct world *world)
 
 /* ---- what is expected ---- */
 
-TEST(test_all_are_kept_and_go)
+TEST(test_all_clients_get_leases_and_leave)
 {
     for (uint64_t seed = 1; seed <= 5; seed++) {
         struct world *world = found(seed, 0);

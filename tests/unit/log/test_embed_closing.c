@@ -347,7 +347,7 @@ TEST(test_forgotten_state_is_not_retained)
 
 /* Repeatedly closes the log with disk writes in flight. Acknowledged entries must survive, and
  * no entry may be duplicated. */
-TEST(test_what_is_closed_is_kept)
+TEST(test_closing_preserves_acknowledged_entries)
 {
     struct host host = {0};
     char error[256];

@@ -11,7 +11,7 @@
 struct fixture {
     struct hm_view view;
     struct hm_catalog *catalog;
-    struct hm_route_builder follow;
+    struct hm_route_builder builder;
     struct hm_table table;
     struct hm_writer writer;
 };
@@ -19,7 +19,7 @@ struct fixture {
 static void on_change(void *context, const struct hm_change_note *note)
 {
     struct fixture *fixture = context;
-    hm_route_builder_note(&fixture->follow, note);
+    hm_route_builder_mark_outdated(&fixture->builder, note);
 }
 
 static int set_up(void **state)
@@ -37,7 +37,7 @@ static int tear_down(void **state)
     struct fixture *fixture = *state;
     hm_catalog_free(fixture->catalog);
     hm_view_fini(&fixture->view);
-    hm_route_builder_fini(&fixture->follow);
+    hm_route_builder_fini(&fixture->builder);
     hm_writer_close(&fixture->writer);
     hm_table_close(&fixture->table);
     hm_free(fixture);
@@ -99,12 +99,12 @@ static void add_vhost(struct fixture *fixture, const char *name, const char *ser
 }
 
 /* Updates the table, and returns the route of the virtual host's service. */
-static struct hm_route follow(struct fixture *fixture, const char *vhost)
+static struct hm_route builder(struct fixture *fixture, const char *vhost)
 {
     struct hm_route route, service = {0};
-    hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
-                          NULL, 0);
-    assert_int_equal(fixture->follow.count, 0);
+    hm_route_builder_publish(&fixture->builder, &fixture->writer, fixture->catalog, &fixture->view,
+                             NULL, 0);
+    assert_int_equal(fixture->builder.count, 0);
     assert_true(find_route(&fixture->table, HM_ROUTE_VHOST, vhost, &route));
     struct hm_name name = hm_route_service(&route);
     (void)!find_route(&fixture->table, HM_ROUTE_SERVICE, name.text, &service);
@@ -127,7 +127,7 @@ TEST(states_follow_checks_and_drains, set_up, tear_down)
     web.draining = true;
     add_host(fixture, 5, "draining", &web);
     add_vhost(fixture, "shop.example", "web");
-    struct hm_route service = follow(fixture, "shop.example");
+    struct hm_route service = builder(fixture, "shop.example");
     assert_true(hm_bytes_equal(hm_route_name(&service), hm_bytes_of_text("web")));
     assert_int_equal(service.counts[HM_TABLE_PASSING], 2);
     assert_int_equal(service.weights[HM_TABLE_PASSING], 20);
@@ -143,7 +143,7 @@ TEST(states_follow_checks_and_drains, set_up, tear_down)
     web.draining = false;
     web.health = HM_HEALTH_CLOSED;
     add_host(fixture, 6, "closed", &web);
-    service = follow(fixture, "shop.example");
+    service = builder(fixture, "shop.example");
     for (uint32_t i = 0; hm_route_endpoint(&service, i, &endpoint); i++) {
         assert_int_equal(endpoint.failing, endpoint.addr.ip[3] >= 3 && endpoint.addr.ip[3] != 5);
         assert_int_equal(endpoint.weight, 10);
@@ -161,9 +161,9 @@ TEST(only_the_local_host_routes_to_a_local_network, set_up, tear_down)
     struct hm_label nginx[] = {{hm_name_of("own-address=10.0.0.9")}};
     struct hm_service web = {
         .name = hm_name_of("web"), .port = 80, .weight = 10, .tags = container, .tags_count = 1};
-    fixture->follow.own = (struct hm_addr){.family = 4, .ip = {10, 0, 0, 9}};
-    fixture->follow.links = &docker;
-    fixture->follow.link_count = 1;
+    fixture->builder.own = (struct hm_addr){.family = 4, .ip = {10, 0, 0, 9}};
+    fixture->builder.links = &docker;
+    fixture->builder.link_count = 1;
     add_vhost(fixture, "shop.example", "web");
     add_host(fixture, 1, "other", &web);
     web.tags = cloud;
@@ -172,17 +172,17 @@ TEST(only_the_local_host_routes_to_a_local_network, set_up, tear_down)
     add_host(fixture, 4, "translating", &web);
     web.tags = nginx; /* behind its firewall */
     add_host(fixture, 3, "neighbour", &web);
-    assert_int_equal(follow(fixture, "shop.example").endpoint_count, 0);
-    assert_true(hm_route_builder_refused(&fixture->follow, fixture->catalog).size);
+    assert_int_equal(builder(fixture, "shop.example").endpoint_count, 0);
+    assert_true(hm_route_builder_refused(&fixture->builder, fixture->catalog).size);
     web.tags = container;
     add_host(fixture, 9, "own", &web);
-    assert_int_equal(follow(fixture, "shop.example").endpoint_count, 1);
+    assert_int_equal(builder(fixture, "shop.example").endpoint_count, 1);
     web.tags = cloud; /* from a host that only claims the address of this machine */
-    fixture->follow.own.ip[3] = 10;
+    fixture->builder.own.ip[3] = 10;
     web.name = hm_name_of("metadata");
     add_vhost(fixture, "evil.example", "metadata");
     add_host(fixture, 10, "liar", &web);
-    assert_int_equal(follow(fixture, "evil.example").endpoint_count, 0);
+    assert_int_equal(builder(fixture, "evil.example").endpoint_count, 0);
 }
 
 /* Returns the hosts that receive requests for a virtual host, as a bit mask of host numbers. */
@@ -192,7 +192,7 @@ static unsigned hosts_of(struct fixture *fixture, const char *vhost)
     struct hm_balance *balance = hm_alloc(1, sizeof *balance);
     struct hm_balance_target target = {.max_fails = 1, .fail_timeout = 1000};
     unsigned hosts = 0;
-    (void)follow(fixture, vhost);
+    (void)builder(fixture, vhost);
     hm_balance_init(balance, known, 1);
     assert_int_equal(hm_balance_find_vhost(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text(vhost),
                                            &target.service, &target.site),
@@ -249,9 +249,9 @@ TEST(a_suspected_host_comes_last, set_up, tear_down)
     add_host(fixture, 2, "b", &web);
     add_vhost(fixture, "shop.example", "web");
     hm_catalog_suspect(fixture->catalog, &id, 1000);
-    assert_int_equal(follow(fixture, "shop.example").counts[HM_TABLE_SUSPECT], 1);
+    assert_int_equal(builder(fixture, "shop.example").counts[HM_TABLE_SUSPECT], 1);
     hm_catalog_suspect(fixture->catalog, &id, 0);
-    assert_int_equal(follow(fixture, "shop.example").counts[HM_TABLE_PASSING], 2);
+    assert_int_equal(builder(fixture, "shop.example").counts[HM_TABLE_PASSING], 2);
 }
 
 /* Fails the host, with the removal brake keeping its instances. */
@@ -286,7 +286,7 @@ TEST(the_brake_keeps_what_was_removed, set_up, tear_down)
     add_vhost(fixture, "shop.example", "web");
     hm_catalog_suspect(fixture->catalog, &id, 1000);
     for (int removed = 0; removed < 2; removed++) {
-        struct hm_route route = follow(fixture, "shop.example");
+        struct hm_route route = builder(fixture, "shop.example");
         assert_int_equal(route.counts[HM_TABLE_SUSPECT], 1);
         assert_true(hm_route_endpoint(&route, 0, &endpoint));
         assert_int_equal(endpoint.removed, removed);
@@ -306,9 +306,9 @@ TEST(a_virtual_host_outlives_its_instances, set_up, tear_down)
     add_host(fixture, 1, "a", &gone);
     add_vhost(fixture, "a.example", "gone");
     add_vhost(fixture, "b.example", "gone");
-    assert_int_equal(follow(fixture, "B.example").counts[HM_TABLE_PASSING], 1);
+    assert_int_equal(builder(fixture, "B.example").counts[HM_TABLE_PASSING], 1);
     assert_int_equal(hm_catalog_push(fixture->catalog, &empty), HM_OK);
-    assert_int_equal(follow(fixture, "B.example").counts[HM_TABLE_PASSING], 0);
+    assert_int_equal(builder(fixture, "B.example").counts[HM_TABLE_PASSING], 0);
     hm_buf_fini(&bytes);
 }
 
@@ -320,7 +320,7 @@ TEST(the_location_is_a_tag, set_up, tear_down)
     struct hm_table_endpoint endpoint;
     add_host(fixture, 1, "a", &web);
     add_vhost(fixture, "shop.example", "web");
-    struct hm_route route = follow(fixture, "shop.example");
+    struct hm_route route = builder(fixture, "shop.example");
     assert_true(hm_route_endpoint(&route, 0, &endpoint) && !endpoint.is_located);
     for (uint8_t i = 1; i < 3; i++) {
         struct hm_label tags[] = {{hm_name_of("rack=7")}, {hm_name_of("location=0,18.5")}};
@@ -333,7 +333,7 @@ TEST(the_location_is_a_tag, set_up, tear_down)
         struct hm_host_state located = {
             .host = {{1}}, .version = {1, 1 + i}, .config = hm_buf_view(&bytes)};
         assert_int_equal(hm_catalog_push(fixture->catalog, &located), HM_OK);
-        route = follow(fixture, "shop.example");
+        route = builder(fixture, "shop.example");
         assert_true(hm_route_endpoint(&route, 0, &endpoint) && endpoint.is_located);
         assert_true(endpoint.location.latitude == i && endpoint.location.longitude == 18.5);
         hm_buf_fini(&bytes);
@@ -352,9 +352,9 @@ TEST(all_may_have_changed, set_up, tear_down)
     put_vhost(&fixture->writer, "old.example", "old");
     add_host(fixture, 1, "a", &web);
     add_vhost(fixture, "shop.example", "web");
-    hm_route_builder_fini(&fixture->follow);
-    fixture->follow.all = true;
-    assert_int_equal(follow(fixture, "shop.example").counts[HM_TABLE_PASSING], 1);
+    hm_route_builder_fini(&fixture->builder);
+    fixture->builder.all = true;
+    assert_int_equal(builder(fixture, "shop.example").counts[HM_TABLE_PASSING], 1);
     assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "old", &route));
     assert_false(find_route(&fixture->table, HM_ROUTE_VHOST, "old.example", &route));
 }
@@ -379,7 +379,7 @@ static void add_intra(struct fixture *fixture, uint8_t number, const char *tag)
 static bool allows_colleague(struct fixture *fixture)
 {
     struct hm_site site = {0};
-    (void)follow(fixture, "intra.example");
+    (void)builder(fixture, "intra.example");
     hm_site_find(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text("intra.example"), &site);
     return hm_site_allows(&site, &(struct hm_addr){.family = 4, .ip = {10, 1, 1, 1}}, false);
 }
@@ -388,7 +388,7 @@ static bool is_routed(struct fixture *fixture, const char *path)
 {
     struct hm_site site = {0};
     struct hm_name service;
-    (void)follow(fixture, "intra.example");
+    (void)builder(fixture, "intra.example");
     hm_site_find(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text("intra.example"), &site);
     return hm_site_route_path(&site, hm_bytes_of_text(path), &service);
 }
@@ -455,9 +455,9 @@ TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down
                                                        true, hm_bytes_of_text("private")}));
     add_intra(fixture, 1, "other");
     for (int is_reserved = 0; is_reserved < 2; is_reserved++) {
-        fixture->follow.all = true;
-        hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
-                              NULL, 0);
+        fixture->builder.all = true;
+        hm_route_builder_publish(&fixture->builder, &fixture->writer, fixture->catalog,
+                                 &fixture->view, NULL, 0);
         assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
         assert_int_equal(hm_route_rules(&route).size == 0, is_reserved);
         evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of(HM_SCOPE_RESERVED), site,
@@ -477,10 +477,10 @@ TEST(clients_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
     for (hm_ms now = 1000; now < 100000; now += 60000) {
         struct hm_balance_tries tries = {0};
         add_vhost(fixture, "shop.example", "blue");
-        (void)follow(fixture, "shop.example");
+        (void)builder(fixture, "shop.example");
         add_vhost(fixture, "shop.example", "green");
-        hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
-                              &known, now);
+        hm_route_builder_publish(&fixture->builder, &fixture->writer, fixture->catalog,
+                                 &fixture->view, &known, now);
         assert_int_equal(
             hm_balance_choose(&balance, &fixture->table, &target, &tries, now, &endpoint),
             HM_NOT_FOUND);
@@ -538,8 +538,8 @@ TEST(a_full_table_drops_a_site_whose_rules_find_no_space, set_up, tear_down)
     add_intra(
         fixture, 2,
         "allow=private,2001:db8:1:1::/64,2001:db8:1:2::/64,2001:db8:1:3::/64,2001:db8:1:4::/64");
-    hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
-                          NULL, 0);
+    hm_route_builder_publish(&fixture->builder, &fixture->writer, fixture->catalog, &fixture->view,
+                             NULL, 0);
     assert_false(find_route(&fixture->table, HM_ROUTE_VHOST, "intra.example", &route));
     assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
     assert_false(hm_table_details(&fixture->table).has_rules);

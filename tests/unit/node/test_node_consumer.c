@@ -538,7 +538,7 @@ TEST(test_a_recovery_skips_nothing)
 
 /* The control plane is recovered while a new consumer waits for its records. The consumer must
  * not serve an empty state. */
-TEST(test_a_recovery_makes_nothing_whole)
+TEST(test_recovery_does_not_complete_the_initial_sync)
 {
     struct world world;
     struct hm_message raised = {

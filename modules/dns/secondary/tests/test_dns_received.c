@@ -161,7 +161,7 @@ TEST(test_wrong_changes)
 }
 
 /* A full transfer drops out-of-zone records and duplicates. */
-TEST(test_whole)
+TEST(test_full_transfer)
 {
     struct hm_dns_image *plain = take(NULL, SOA(1) ZONE "b.a. 30 IN A 10.0.0.2\n" SOA(1), 0);
     struct hm_dns_image *image = take(
