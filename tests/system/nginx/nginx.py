@@ -108,7 +108,7 @@ class TlsServer(BackendServer):
         path.write_text(CERTIFICATE)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(path)
-        context.sni_callback = lambda connection, name, _: setattr(connection, "asked_name", name)
+        context.sni_callback = lambda connection, name, _: setattr(connection, "requested_name", name)
         self.socket = context.wrap_socket(self.socket, server_side=True)
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
