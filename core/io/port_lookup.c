@@ -302,9 +302,11 @@ static int find_holder(const struct hm_addr *addr, bool tcp, uint64_t cpu_limit_
  * all calls share one budget. */
 bool hm_module_port_holder(const struct hm_addr *addr, bool tcp, struct hm_buf *out)
 {
-    static _Thread_local hm_ms period_end;
-    static _Thread_local uint64_t budget_us;
+    static pthread_mutex_t budget_lock = PTHREAD_MUTEX_INITIALIZER;
+    static hm_ms period_end;
+    static uint64_t budget_us;
     char name[HM_PROGRAM_NAME_BYTES];
+    pthread_mutex_lock(&budget_lock);
     if (hm_now_ms() >= period_end) {
         period_end = hm_now_ms() + HOLDER_PERIOD_MS;
         budget_us = HOLDER_BUDGET_US;
@@ -313,7 +315,9 @@ bool hm_module_port_holder(const struct hm_addr *addr, bool tcp, struct hm_buf *
     int pid = budget_us ? find_holder(addr, tcp, start_us + budget_us) : 0;
     uint64_t used_us = hm_thread_cpu_us() - start_us;
     budget_us -= hm_min(budget_us, used_us);
-    if (pid == 0 && budget_us == 0) {
+    bool is_exhausted = budget_us == 0;
+    pthread_mutex_unlock(&budget_lock);
+    if (pid == 0 && is_exhausted) {
         hm_buf_printf(out, "another process (see `ss -tuanp sport = %u`)", addr->port);
         return true;
     }
