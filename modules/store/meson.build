@@ -2,6 +2,7 @@ sqlite = dependency('sqlite3')
 module = {
   'sources': files(
     'admin.c',
+    'clock_file.c',
     'commands.c',
     'control_side.c',
     'http_routes.c',

@@ -1,4 +1,5 @@
 /* Manages datasets and the placement of their replicas. Each dataset has a committed record. */
+#include "modules/store/clock_file.h"
 #include "modules/store/store.h"
 
 #include <hivemind/base.h>
@@ -168,7 +169,7 @@ static void print_path(const struct hm_store *store, const struct hm_name *name,
 /* Removes a dataset's files. Runs in the writer thread, after the files were closed. */
 static void run_remove(struct hm_store_job *job)
 {
-    static const char *const suffixes[] = {"", "-wal", "-shm"};
+    static const char *const suffixes[] = {"", "-wal", "-shm", HM_STORE_CLOCK_SUFFIX};
     struct hm_buf *path = &job->body;
     size_t size = path->size;
     for (size_t i = 0; i < HM_COUNT(suffixes); i++) {

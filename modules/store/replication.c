@@ -1,5 +1,6 @@
 /* Replication. Changes are pushed to the other replicas while they are committed locally. Once a
  * second, each replica also pulls missed changes from another replica (anti-entropy). */
+#include "modules/store/clock_file.h"
 #include "modules/store/row_merge.h"
 #include "modules/store/store.h"
 
@@ -148,6 +149,9 @@ static void record_commit(struct hm_module_ctx *ctx, struct hm_store_job *job);
 static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
                          struct hm_store_files *files)
 {
+    if (files->replica.other_count) { /* before any timestamp of this batch reaches a peer */
+        hm_store_save_clock(files->path, files->replica.last);
+    }
     struct hm_store_job *push = hm_store_job_new(first->dataset, NULL, send_push);
     uint64_t time = push->time = hm_store_replica_push(&files->replica, &push->body);
     if (time) {

@@ -1,7 +1,9 @@
 """Role store: the writes through one node keep their order when the node fails over to another replica."""
 
 import json
+import os
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
@@ -9,6 +11,7 @@ from test_store import CLOCK_LIBRARY, TOKEN, http_request, own_rows
 
 
 def start(node, clock_offset_s=0):
+    assert os.path.exists(CLOCK_LIBRARY), f"build {CLOCK_LIBRARY}: without it, the clocks do not differ"
     (node.dir / "clock").write_text(str(clock_offset_s))
     node.start({"LD_PRELOAD": str(CLOCK_LIBRARY), "HIVEMIND_CLOCK": str(node.dir / "clock"),
                 "HIVEMIND_SYNC": str(node.dir / "sync"), "ASAN_OPTIONS": "verify_asan_link_order=0"})
@@ -69,7 +72,10 @@ def check_failover_to_a_slower_clock(role):
         if role != "store":
             write(front, unrelated_patch)
         expected = {key: {"v": 2} for key in ("patched", "put", "replaced")}
-        until("the later writes win", lambda: own_rows(fast) == own_rows(slow) == expected)
+        try:
+            until("the later writes win", lambda: own_rows(fast) == own_rows(slow) == expected)
+        finally:
+            print("rows of the replicas:", own_rows(fast), own_rows(slow))
 
 
 def test_failover_to_a_slower_clock():
@@ -94,6 +100,22 @@ def test_failover_of_an_http_node():
         start(fast)
         until("the replicas agree", lambda: "marker" in own_rows(slow) and own_rows(fast) == own_rows(slow))
         assert own_rows(slow) == {"patched": {"v": 2}, "marker": {}}, own_rows(slow)
+
+
+def test_a_restart_with_a_slower_clock_is_not_a_rollback():
+    """An idle replica reports timestamps without committing them. Its next writer must start after them."""
+    with Cluster() as cluster:
+        front, fast, slow = create_dataset(cluster, "host")
+        time.sleep(3)  # the replicas exchange version vectors every second, which has no visible effect
+        slow.kill()
+        write(front, {"put": "row", "row": {"v": 1}}, {"put": "marker", "row": {}})
+        fast.kill()
+        start(slow, -120)
+        write(front, {"put": "row", "row": {"v": 2}})
+        start(fast)
+        until("the replicas agree", lambda: "marker" in own_rows(slow) and own_rows(fast) == own_rows(slow))
+        discarded = [file.read_text() for file in slow.data.glob("store/*.aside")]
+        assert own_rows(slow)["row"] == {"v": 2} and not discarded, (own_rows(slow), discarded)
 
 
 def check_abandoned_attempt(role):
