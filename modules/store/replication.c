@@ -286,7 +286,13 @@ static void send_push(struct hm_module_ctx *ctx, struct hm_store_job *push)
 {
     struct hm_store_dataset *dataset = push->dataset;
     for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
-        if (i != dataset->own && !dataset->peers[i].is_offline) {
+        struct hm_store_peer *peer = &dataset->peers[i];
+        /* A resync has set the timestamps back, so earlier responses do not cover this push. */
+        if (peer->answered >= push->time) {
+            peer->answered = 0;
+            peer->saved = 0;
+        }
+        if (i != dataset->own && !peer->is_offline) {
             struct hm_store_job *job = hm_store_job_new(dataset, NULL, NULL);
             job->peer = i;
             job->time = push->time;

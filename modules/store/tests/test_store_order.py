@@ -158,3 +158,6 @@ def test_a_discarded_write_does_not_block_its_row():
         until("the write is discarded", lambda: "row" not in own_rows(node))
         write(node, {"patch": "row", "row": {"v": 2}})
         until("the next write is replicated", lambda: own_rows(other).get("row") == {"v": 2})
+        # The response to the rejected push, whose timestamp is later, must not end the wait for acknowledgments.
+        until("ten consecutive writes wait for the other replica", lambda: all(
+            "on 2 of 2" in node.cli("store set", "blog", "row", "v:=3").stdout for _ in range(10)))
