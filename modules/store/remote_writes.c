@@ -1,6 +1,6 @@
 /* Writes from nodes without the store role. Such a node stores the conditions for its next write
  * as marks. The scope of a mark is a dataset id, and its key is the writer of a base or KEY_AFTER.
- */
+ * A mark of scope 0 applies to all datasets. */
 #include "modules/store/store.h"
 
 #include <hivemind/base.h>
@@ -51,9 +51,12 @@ void hm_store_require_marks(struct hm_store_job *job, hm_ms now)
         hm_ms age_ms = job->remote.sent_at - mark->recorded_at;
         job->preceded_at = hm_max(job->preceded_at, now - hm_min(now, age_ms));
         job->order.after = hm_max(job->order.after, mark->time);
-        if (has_patch && !mark->scope) {
+        if (!has_patch || mark->key == KEY_AFTER) {
+            continue;
+        }
+        if (!mark->scope) {
             job->order.bases.ended = hm_max(job->order.bases.ended, mark->time);
-        } else if (has_patch && mark->key != KEY_AFTER) {
+        } else {
             hm_write_bases_add(&job->order.bases, mark->key, mark->time);
         }
     }
@@ -89,10 +92,12 @@ void hm_store_wrap_remote_reply(struct hm_module_ctx *ctx, struct hm_store_job *
                                      .node = hm_module_node_id(ctx),
                                      .limit = clock + HM_STORE_TIME(LEASE_MS),
                                      .body = hm_buf_view(&job->answer)};
-    if (job->status == HM_STALE) {
-        reply.limit += HM_STORE_TIME(job->remote.body_size / LEASE_BYTES);
+    if (job->status == HM_STALE || job->may_be_made) {
         /* The limit bounds every timestamp that this attempt may have received. */
         reply.after = hm_min(job->order.after, job->remote.limit);
+    }
+    if (job->status == HM_STALE) {
+        reply.limit += HM_STORE_TIME(job->remote.body_size / LEASE_BYTES);
         if (job->may_be_made) { /* the next attempt must use the same generated keys */
             reply.body = hm_buf_view(&job->body);
         }

@@ -62,6 +62,7 @@ void hm_store_supersede_attempt(struct hm_module_ctx *ctx, struct hm_store_job *
 {
     if (time > job->order.after) {
         job->order.after = time;
+        job->may_be_made = true;
         job->preceded_at = hm_max(hm_module_now(ctx), job->ends_at);
         job->dataset->seen = hm_max(job->dataset->seen, time);
     }

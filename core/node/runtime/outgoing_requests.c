@@ -508,6 +508,10 @@ static void tick_calls(struct hm_node *node)
             continue;
         }
         uint64_t id = call->id;
+        if (may_be_ordered(call)) { /* later calls must supersede the pending attempt */
+            struct hm_answer timeout = {.status = HM_TIMEOUT};
+            hm_request_order_accept(&node->outgoing_requests->order, node->now, call, &timeout);
+        }
         if (hooks_of(node, call)->expired) {
             hooks_of(node, call)->expired(node, call);
         }

@@ -12,6 +12,9 @@
 #define ATTEMPTS_MAX 32u
 /* Replaces the limit in a call whose receiver runs release 1.0, and needs the plain request. */
 #define NO_ENVELOPE UINT64_MAX
+/* The keys of the marks of scope 0, which apply to all data. */
+#define KEY_FAILED  0u         /* bounds the timestamps of the attempts of failed calls */
+#define KEY_EVICTED UINT64_MAX /* stands for all evicted marks */
 
 /* ---- marks ---- */
 
@@ -41,7 +44,8 @@ static void evict_mark(struct hm_request_order *order)
             oldest = mark;
         }
     }
-    struct hm_order_mark merged = {.time = oldest->time, .recorded_at = oldest->recorded_at};
+    struct hm_order_mark merged = {
+        .key = KEY_EVICTED, .time = oldest->time, .recorded_at = oldest->recorded_at};
     *oldest = order->marks[--order->mark_count];
     raise_mark(order, merged);
 }
@@ -58,6 +62,19 @@ static void update_marks(struct hm_request_order *order, hm_ms now,
             raise_mark(order, (struct hm_order_mark){mark->scope, mark->key, mark->time, now});
         }
     }
+    while (order->mark_count >= HM_ORDER_MARKS_MAX) {
+        evict_mark(order);
+    }
+}
+
+/* Orders later calls after a failed call, which may have been applied with a timestamp up to `time`
+ * (0: it was not applied). */
+static void record_failure(struct hm_request_order *order, hm_ms now, uint64_t time)
+{
+    if (time == 0) {
+        return;
+    }
+    raise_mark(order, (struct hm_order_mark){.key = KEY_FAILED, .time = time, .recorded_at = now});
     while (order->mark_count >= HM_ORDER_MARKS_MAX) {
         evict_mark(order);
     }
@@ -163,19 +180,29 @@ enum hm_order_action hm_request_order_accept(struct hm_request_order *order, hm_
     }
     if (!has_envelope) {
         bool has_lost_receiver = request.limit && answer->status == HM_UNREACHABLE;
-        return has_lost_receiver && may_repeat ? HM_ORDER_REPEAT : HM_ORDER_DELIVER;
+        if (has_lost_receiver && may_repeat) {
+            return HM_ORDER_REPEAT;
+        }
+        bool is_refusal = answer->status == HM_BUSY || answer->status == HM_DENIED;
+        record_failure(order, now, hm_max(request.after, is_refusal ? 0 : request.limit));
+        return HM_ORDER_DELIVER;
     }
     if (answer->status == HM_OK || answer->status == HM_STALE) {
         order->lease_node = reply.node;
         order->lease_limit = reply.limit;
         order->lease_until = now + LEASE_MS;
     }
+    request.after = hm_max(request.after, reply.after);
     if (answer->status != HM_STALE) {
         update_marks(order, now, &reply);
+        if (answer->status != HM_OK) {
+            record_failure(order, now, request.after);
+        }
         answer->data = reply.body;
         return HM_ORDER_DELIVER;
     }
     if (!may_repeat || reply.body.size > HM_ROLE_REQUEST_BYTES_MAX) {
+        record_failure(order, now, request.after);
         answer->status = HM_NOT_READY;
         answer->data = (struct hm_bytes){0};
         answer->reason = hm_bytes_of_text(
@@ -184,7 +211,6 @@ enum hm_order_action hm_request_order_accept(struct hm_request_order *order, hm_
         return HM_ORDER_DELIVER;
     }
     request.limit = 0;
-    request.after = hm_max(request.after, reply.after);
     request.body = reply.body.size ? reply.body : request.body;
     encode_call(header, &request, &call->message);
     return HM_ORDER_REPEAT;

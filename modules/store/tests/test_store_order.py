@@ -106,7 +106,9 @@ def test_a_restart_with_a_slower_clock_is_not_a_rollback():
     """An idle replica reports timestamps without committing them. Its next writer must start after them."""
     with Cluster() as cluster:
         front, fast, slow = create_dataset(cluster, "host")
-        time.sleep(3)  # the replicas exchange version vectors every second, which has no visible effect
+        idle_ms = time.time() * 1000 + 2000
+        until("the idle replicas have exchanged version vectors", lambda: all(
+            replica["last_contact_ms"] > idle_ms for replica in fast.json("store status", "blog")[0]["replicas"]))
         slow.kill()
         write(front, {"put": "row", "row": {"v": 1}}, {"put": "marker", "row": {}})
         fast.kill()
@@ -118,18 +120,22 @@ def test_a_restart_with_a_slower_clock_is_not_a_rollback():
         assert own_rows(slow)["row"] == {"v": 2} and not discarded, (own_rows(slow), discarded)
 
 
-def check_abandoned_attempt(role):
-    """A replica applies a write but does not respond, so the node repeats the write on the other replica."""
+def check_abandoned_attempt(role, fails=False):
+    """A replica applies a write but does not respond, so the node repeats the write on the other replica.
+    With `fails`, the other replica starts only after the write has failed."""
     with Cluster() as cluster, ThreadPoolExecutor() as pool:
         front, fast, slow = create_dataset(cluster, role)
         slow.kill()
         write(front, {"put": "row", "row": {"v": 0}})
         (fast.dir / "sync").write_text("60")
-        first = pool.submit(write, front, {"put": "row", "row": {"v": "first-value"}}, {"put": "other", "row": {}})
+        first = pool.submit(try_write if fails else write, front,
+                            {"put": "row", "row": {"v": "first-value"}}, {"put": "other", "row": {}})
         log, = (fast.data / "store").glob("*.db-wal")
         until("the replica waits for its disk", lambda: b"first-value" in log.read_bytes())
         fast.kill()
         (fast.dir / "sync").unlink()
+        if fails:
+            assert first.result().returncode != 0
         start(slow, -120)
         first.result()
         write(front, {"put": "row", "row": {"v": 2}})
@@ -145,6 +151,10 @@ def test_an_abandoned_attempt_does_not_undo_later_writes():
 
 def test_an_abandoned_attempt_of_a_plain_host():
     check_abandoned_attempt("host")
+
+
+def test_a_failed_write_of_a_plain_host_does_not_undo_later_writes():
+    check_abandoned_attempt("host", fails=True)
 
 
 def test_a_discarded_write_does_not_block_its_row():

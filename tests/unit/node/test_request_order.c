@@ -75,6 +75,32 @@ TEST(test_a_retry_supersedes_an_abandoned_attempt)
     free_sender(&sender);
 }
 
+TEST(test_the_next_call_supersedes_the_attempts_of_a_failed_call)
+{
+    enum { TIMED_OUT, RETRY_FAILED, FORWARDING_FAILED, FAILURES };
+    for (int failure = 0; failure < FAILURES; failure++) {
+        struct sender sender = {0};
+        begin_write(&sender);
+        respond(&sender, HM_STALE, (struct hm_ordered_reply){0});
+        send_attempt(&sender);
+        if (failure == RETRY_FAILED) {
+            send_attempt(&sender);
+        }
+        if (failure == FORWARDING_FAILED) {
+            respond(&sender, HM_NOT_READY, (struct hm_ordered_reply){.after = 5000});
+        } else {
+            struct hm_answer timeout = {.status = HM_TIMEOUT};
+            hm_request_order_accept(&sender.order, 1, &sender.call, &timeout);
+        }
+        begin_write(&sender);
+        respond(&sender, HM_STALE, (struct hm_ordered_reply){0});
+        send_attempt(&sender);
+        assert_non_null(HM_FIND(sender.request.marks, sender.request.marks_count, mark,
+                                mark->scope == 0 && mark->key == 0 && mark->time == 5000));
+        free_sender(&sender);
+    }
+}
+
 TEST(test_release_1_0_receives_the_plain_request)
 {
     struct sender sender = {0};
