@@ -217,7 +217,10 @@ void hm_outgoing_stream_lost(struct hm_node *node, const struct hm_addr *addr)
 {
     for (size_t i = 0; i < node->calls.count; i++) {
         struct hm_call *call = hm_calls_at(&node->calls, i);
-        if (call->message.size && (!addr || hm_addr_equal(&call->peer.addr, addr))) {
+        /* A request to this node uses no stream, and a repetition would be executed twice. */
+        bool is_local = hm_id_equal(&hm_call_recipient(call)->node, &node->id) &&
+                        hm_addr_is_none(&hm_call_recipient(call)->cluster);
+        if (call->message.size && !is_local && (!addr || hm_addr_equal(&call->peer.addr, addr))) {
             retry_sooner(node, call, (hm_ms)REFUSED_MS * call->attempt);
         }
     }

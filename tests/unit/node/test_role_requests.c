@@ -1,6 +1,7 @@
 /* Tests role requests between nodes, including requests that get no reply. */
 #include "core/base/memory.h"
 #include "core/node/request_table.h"
+#include "core/node/runtime/outgoing_requests.h"
 #include "core/wire/feature.h"
 #include "core/wire/message.h"
 #include "modules/modules.h"
@@ -18,6 +19,7 @@ struct relay {
     uint64_t request_id;
     uint64_t token;
     size_t answered;
+    size_t ignored; /* number of SILENCE requests */
 };
 
 static struct hm_id target; /* the target of RELAY_TO */
@@ -28,6 +30,7 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
     struct hm_name role = {0};
     assert_string_equal(question->role, "relay");
     if (question->number == SILENCE) {
+        relay->ignored++;
         return;
     }
     if (question->number == LOUD) {
@@ -131,6 +134,23 @@ TEST(test_a_role_queries_another)
     target = (struct hm_id){{77}};
     send_role_request(&cluster, relay, RELAY_TO, "dns");
     expect_answer(&cluster, HM_UNREACHABLE, "role dns is not a member");
+    finish(&cluster);
+}
+
+/* A node that rejoins repeats its pending requests. A local role would execute a write twice. */
+TEST(test_a_request_to_a_local_role_is_not_repeated)
+{
+    struct cluster cluster = {0};
+    start_seven(&cluster);
+    size_t number = start(&cluster, "r1", &relay_module, false);
+    run_for(&cluster, 3000);
+    const struct relay *relay = hm_module_state(&cluster.nodes[number]->modules[0]);
+    send_role_request(&cluster, number, RELAY, "relay");
+    run_for(&cluster, 100);
+    assert_int_equal(relay->ignored, 1);
+    hm_outgoing_stream_lost(cluster.nodes[number], NULL);
+    run_for(&cluster, 1000);
+    assert_int_equal(relay->ignored, 1);
     finish(&cluster);
 }
 
