@@ -46,6 +46,8 @@ if [ "${1:-}" != --report ]; then
     run_tests "$@"
 fi
 find "$build" -name '*.gcda' -empty -delete
+# Copies with planted bugs have the file names of the product, but other line numbers, so gcovr cannot merge them.
+find "$build/tests" -name 'meson-generated_*.gc[dn][ao]' -delete
 mkdir -p "$report"
 gcovr --root . --object-directory "$build" --exclude '(.*/)?tests/' --exclude 'build[^/]*/' --exclude docs/ \
     --gcov-ignore-parse-errors --csv "$report/files.csv" --json "$report/coverage.json" --html-details "$report/index.html" "$build"
