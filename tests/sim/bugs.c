@@ -91,7 +91,7 @@ const struct sim_bug sim_core_bugs[] = {
     {"stays_braked", "brake"},
     {"adopted_lease_counts_as_confirmed", "lite"},
     {"all_shares_move", "lite"},
-    {"expired_lease_may_be_replayed", "lite"},
+    {"expired_lease_may_be_replayed", "first_keepalive_replayed"},
     {"refusal_not_retried", "lease_holder_fails"},
     {"repeated_keepalive_counts", "lite"},
     {"replay_extends_lease", "lite"},

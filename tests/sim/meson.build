@@ -37,7 +37,8 @@ foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500',
 endforeach
 foreach name : ['figure_8', 'unpersisted', 'longer_log', 'full_disk', 'rollback', 'relayed', 'wiped_bootstrap_node',
     'boot_not_persisted', 'node_rollback', 'replaced', 'role_returns', 'role_ends_offline', 'control_revoked',
-    'cluster_not_persisted', 'two_releases', 'recovery', 'restore', 'lease_holder_fails', 'failure_after_restart']
+    'cluster_not_persisted', 'two_releases', 'recovery', 'restore', 'lease_holder_fails', 'failure_after_restart',
+    'first_keepalive_replayed']
   test('sim_' + name, sim, args: ['--scenario', name], suite: 'sim')
 endforeach
 # The attacker tries to rename itself to NAME-nginx before `revoke NAME`.

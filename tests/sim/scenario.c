@@ -438,6 +438,7 @@ const struct sim_kind sim_core_scenarios[] = {
     {"boot_not_persisted", scenario_boot_not_persisted},
     {"failure_after_restart", scenario_failure_after_restart},
     {"node_rollback", scenario_node_rollback},
+    {"first_keepalive_replayed", scenario_first_keepalive_replayed},
     {"control_revoked", scenario_control_revoked},
     {"replaced", scenario_replaced},
     {"role_returns", scenario_role_returns},

@@ -12,6 +12,8 @@ bool scenario_boot_not_persisted(uint64_t seed, bool loud, struct sim_totals *to
 bool scenario_failure_after_restart(uint64_t seed, bool loud, struct sim_totals *totals,
                                     char why[256]);
 bool scenario_control_revoked(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
+bool scenario_first_keepalive_replayed(uint64_t seed, bool loud, struct sim_totals *totals,
+                                       char why[256]);
 bool scenario_two_releases(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
 bool scenario_lease_holder_fails(uint64_t seed, bool loud, struct sim_totals *totals,
                                  char why[256]);

@@ -284,6 +284,34 @@ bool scenario_lease_holder_fails(uint64_t seed, bool loud, struct sim_totals *to
     return finish(why);
 }
 
+/* ---- a replay of the keepalive that obtained a lease ---- */
+
+#define REPLAYS_MS 20000u /* covers the replays and checks after the death of a lite host */
+
+/* An unknown lite host dies as soon as it has a lease, so its last keepalive has the challenge for
+ * unknown hosts. The checks of lite hosts replay that keepalive after the lease has expired. */
+bool scenario_first_keepalive_replayed(uint64_t seed, bool loud, struct sim_totals *totals,
+                                       char why[256])
+{
+    struct sim_world *world = &cluster.world;
+    (void)totals;
+    cluster_init(&cluster, seed, loud);
+    cluster.lite_count = 1;
+    cluster.until = 0;
+    begin_with(1);
+    settle();
+    struct cluster_lite *lite = &cluster.lites[0];
+    lite_kill(lite);
+    cluster_run(&cluster, world->now + cluster.brake_ms + REPLAYS_MS);
+    lite_boot(lite);
+    hm_ms deadline = world->now + RETENTION_MS;
+    while (!lite->lease.is_held && world->now < deadline && sim_step(world)) {
+    }
+    lite_kill(lite);
+    cluster_run(&cluster, world->now + cluster.brake_ms + REPLAYS_MS);
+    return finish(why);
+}
+
 /* ---- two releases ---- */
 
 static void start_with(size_t slot, uint32_t feature)
