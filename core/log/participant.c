@@ -17,6 +17,9 @@
 /* The log is compacted after this much `work` (about 0.2 s), because a restart replays all
  * entries after the snapshot. */
 #define WORK_MAX (1u << 27)
+/* Encoding a state of this size takes milliseconds, and so does storing the snapshot. The two steps
+ * then run in separate turns of the event loop. */
+#define LARGE_STATE_BYTES (1u << 20)
 /* Slots of `by_seq` are queue positions modulo SLOT_MASK + 1. */
 #define SLOT_MASK 0x7fffffffu
 
@@ -455,15 +458,17 @@ static void begin_writing(struct hm_participant *participant, enum purpose purpo
     }
     participant->purpose = purpose;
     participant->applied_bytes = purpose == TO_SERVE ? participant->applied_bytes : 0;
+    participant->write_at = 0;
     if (machine->snapshot_begin) {
         machine->snapshot_begin(participant->config.context, &writing->state);
-        participant->write_at = 0;
         return;
     }
     if (machine->snapshot) {
         machine->snapshot(participant->config.context, &writing->state);
     }
-    end_writing(participant);
+    if (writing->state.size < LARGE_STATE_BYTES) {
+        end_writing(participant);
+    }
 }
 
 void hm_participant_shorten(struct hm_participant *participant)
@@ -496,8 +501,9 @@ void hm_participant_tick(struct hm_participant *participant, hm_ms now)
         return;
     }
     participant->write_at = now + 1;
-    if (!participant->config.machine->snapshot_more(participant->config.context,
-                                                    &participant->writing.state)) {
+    const struct hm_machine *machine = participant->config.machine;
+    if (!machine->snapshot_more ||
+        !machine->snapshot_more(participant->config.context, &participant->writing.state)) {
         end_writing(participant);
     }
 }

@@ -16,6 +16,7 @@ struct list {
     char text[256];
     bool odd_refused;    /* rejects requests of odd size */
     char unwritten[256]; /* the unwritten rest of an incremental snapshot */
+    size_t padding;      /* zero bytes after the text in a snapshot */
 };
 
 static inline void list_apply(void *context, const struct hm_log_entry *entry,
@@ -33,12 +34,15 @@ static inline void list_apply(void *context, const struct hm_log_entry *entry,
 
 static inline void list_snapshot(void *context, struct hm_buf *out)
 {
-    hm_buf_append_text(out, ((struct list *)context)->text);
+    const struct list *list = context;
+    hm_buf_append_text(out, list->text);
+    memset(hm_buf_extend(out, list->padding), 0, list->padding);
 }
 
 static inline enum hm_status list_install(void *context, struct hm_bytes state)
 {
     struct list *list = context;
+    state.size -= list->padding;
     if (state.size >= sizeof list->text) {
         return HM_BAD_BYTES;
     }

@@ -592,3 +592,27 @@ TEST(test_a_snapshot_is_written_in_pieces)
     assert_string_equal(process.lists[1].text, "first later first later ");
     end(&process);
 }
+
+TEST(test_a_large_snapshot_is_stored_in_the_next_tick)
+{
+    struct process process = {.lists[1].padding = 2u << 20};
+    start(&process);
+    struct hm_participant *log = hm_logs_find(process.logs, 1);
+    const struct hm_raft *raft = hm_participant_raft(log);
+    assert_int_equal(propose(&process, 1, 9, 1, "first", 0), HM_OK);
+    pump(&process);
+    uint64_t index = hm_participant_applied(log);
+    hm_participant_shorten(log);
+    assert_int_equal(propose(&process, 1, 9, 2, "later", 0), HM_OK);
+    pump(&process);
+    assert_true(hm_raft_snapshot_index(raft) < index);
+    assert_true(hm_logs_deadline(process.logs) <= process.now);
+    hm_logs_tick(process.logs, process.now);
+    assert_int_equal(hm_raft_snapshot_index(raft), index);
+    pump(&process);
+    stop(&process);
+    process.lists[1].padding = 2u << 20;
+    start(&process);
+    assert_string_equal(process.lists[1].text, "first later ");
+    end(&process);
+}
