@@ -189,9 +189,6 @@ static int run_allow(struct hm_invocation *invocation)
     if (code != EXIT_OK) {
         return code;
     }
-    if (answer.reason.size && (names || command->name.size == 0)) {
-        hm_print_error("warning: %.*s", HM_TEXT(answer.reason));
-    }
     if (names) {
         put_allowed_names(own, answer.data, &text);
     } else if (command->name.size == 0) {

@@ -135,7 +135,7 @@ static bool find_token(const struct hm_state *state, struct hm_bytes public_key,
                                 ? hm_token_read_names(certificate)
                                 : hm_view_names(&state->view, hm_name_list_token_path(id));
     admission->names = hm_arena_copy(&admission->arena, names);
-    if (hm_names_are_restricted(names) && hm_state_refuses_name_list(state, names, out)) {
+    if (hm_names_are_restricted(names) && hm_state_refuses_host_list(state, names, out)) {
         return false;
     }
     return !admission->is_new_token || hm_state_has_room_for_token(state, admission->time_ms, out);

@@ -302,21 +302,6 @@ static void authorize_registered_lites(struct hm_state *state, struct hm_outcome
     hm_state_emit_changes(state, changes, count, out);
 }
 
-/* Every machine has the cluster key, and so can also register as a lite client. Sets the outcome's
- * reason to a warning if that defeats a name list, and otherwise clears the reason. */
-static void warn_of_unrestricted_lites(const struct hm_view *view, struct hm_outcome *out)
-{
-    struct hm_range lists = hm_authorization_range(view, "names");
-    struct hm_bytes names = hm_view_names(view, hm_name_list_path(&(struct hm_name){0}));
-    bool is_bypassed = lists.end > lists.first && hm_authorization_allows_all_lites(view) &&
-                       !hm_names_are_restricted(names);
-    snprintf(out->reason, sizeof out->reason, "%s",
-             is_bypassed ? "a machine can bypass its name list by registering as a lite client. "
-                           "Run `hivemind allow --all lite --names LIST` or `hivemind allow --all "
-                           "--undo lite`"
-                         : "");
-}
-
 /* Gives a name to a lite client. Another lite client that has the name is removed, because
  * consumers accept pushes from every lite client in the log. */
 static void allow_lite(struct hm_state *state, const struct hm_request_allow *request,
@@ -333,7 +318,6 @@ static void allow_lite(struct hm_state *state, const struct hm_request_allow *re
         hm_state_delete_name_list(state, hm_name_list_path(&request->name), out);
     } else if (request->name.size == 0) {
         hm_authorization_put(state, all_lites, &(struct hm_authorization){0}, out);
-        warn_of_unrestricted_lites(&state->view, out);
     } else if (request->undo || !hm_name_is_label(&request->name) ||
                hm_id_is_none(&request->lite.first)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "a lite client needs a DNS label as name, and a key");
@@ -408,8 +392,8 @@ static void invalidate_tokens(struct hm_state *state, const struct hm_request_al
     snprintf(out->reason, sizeof out->reason, "%s", hm_buf_text(&notice));
 }
 
-void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *request,
-                     struct hm_outcome *out)
+static void change_roles(struct hm_state *state, const struct hm_request_allow *request,
+                         struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_authorization machine;
@@ -446,6 +430,21 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
     }
     hm_state_set_result(
         state, &(struct hm_message){.kind = HM_MSG_authorization, .authorization = machine}, out);
+}
+
+static bool admits_all_lites(const struct hm_request_allow *request)
+{
+    return request->name.size == 0 && !request->undo &&
+           hm_roles_have(request->roles, request->roles_count, HM_ROLE_LITE);
+}
+
+void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *request,
+                     struct hm_outcome *out)
+{
+    struct hm_bytes names = hm_view_names(&state->view, hm_name_list_path(&request->name));
+    if (!admits_all_lites(request) || !hm_state_refuses_all_lites(state, names, out)) {
+        change_roles(state, request, out);
+    }
 }
 
 /* ---- name lists ---- */
@@ -499,8 +498,11 @@ static bool refuses_allow_names(const struct hm_state *state,
     } else if (allow->roles_count == 0 && !is_machine && !find_record(&state->view, &lite)) {
         hm_state_refuse(out, HM_NOT_FOUND, "no machine or lite client named %s is authorized",
                         allow->name.text);
+    } else {
+        return admits_all_lites(allow) ? hm_state_refuses_all_lites(state, request->names, out)
+                                       : hm_state_refuses_host_list(state, request->names, out);
     }
-    return out->status != HM_OK;
+    return true;
 }
 
 void hm_decide_allow_names(struct hm_state *state, const struct hm_request_allow_names *request,
@@ -511,7 +513,7 @@ void hm_decide_allow_names(struct hm_state *state, const struct hm_request_allow
     struct hm_message result = HM_MSG(allowed_names);
     struct hm_authorization machine;
     if (!refuses_allow_names(state, request, out) && request->allow.roles_count) {
-        hm_decide_allow(state, &request->allow, out);
+        change_roles(state, &request->allow, out);
     }
     if (out->status != HM_OK) {
         return;
@@ -522,7 +524,6 @@ void hm_decide_allow_names(struct hm_state *state, const struct hm_request_allow
         result.allowed_names.is_lite = true;
         result.allowed_names.withdrawn = hm_state_restrict_lites(state, name, request->names, out);
     }
-    warn_of_unrestricted_lites(&state->view, out);
     out->index = state->view.index;
     hm_state_set_result(state, &result, out);
 }

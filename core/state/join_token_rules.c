@@ -285,7 +285,7 @@ void hm_decide_restricted_token(struct hm_state *state,
     struct hm_token_record known;
     bool is_new = !hm_view_token(&state->view, request->token, &arena, &known);
     const char *fault = hm_token_names_fault(&request->terms, request->names);
-    if (hm_state_refuses_name_list(state, request->names, out)) {
+    if (hm_state_refuses_host_list(state, request->names, out)) {
         return;
     }
     if (fault) {

@@ -1,6 +1,8 @@
 #include "core/state/name_list_rules.h"
 
+#include "core/state/authorization_rules.h"
 #include "core/state/feature_gate.h"
+#include "core/state/join_token_rules.h"
 #include "core/state/state_internal.h"
 #include "core/wire/host_config.h"
 #include "core/wire/service_rules.h"
@@ -41,6 +43,64 @@ bool hm_state_refuses_name_list(const struct hm_state *state, struct hm_bytes na
         hm_state_refuse(out, HM_BAD_ARGUMENT, "%s", hm_buf_text(&why));
     }
     return why.size > 0;
+}
+
+bool hm_state_refuses_host_list(const struct hm_state *state, struct hm_bytes names,
+                                struct hm_outcome *out)
+{
+    const struct hm_view *view = &state->view;
+    if (hm_state_refuses_name_list(state, names, out)) {
+        return true;
+    }
+    if (!hm_names_are_restricted(names) || !hm_authorization_allows_all_lites(view) ||
+        hm_names_are_restricted(hm_view_names(view, hm_name_list_path(&(struct hm_name){0})))) {
+        return false;
+    }
+    hm_state_refuse(out, HM_DENIED,
+                    "cannot enforce a name list while anyone can register as a lite client with "
+                    "any name. On a control node, first run `hivemind allow --all lite --names "
+                    "LIST` or `hivemind allow --all --undo lite`");
+    return true;
+}
+
+/* Appends the name of a host or of a usable token that has a list. Returns false if none has. */
+static bool find_list_holder(const struct hm_state *state, struct hm_buf *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_view *view = &state->view;
+    struct hm_range hosts = hm_authorization_range(view, HM_NAME_LISTS_PREFIX "host");
+    struct hm_tokens_reply all = {0};
+    if (hosts.end > hosts.first) {
+        struct hm_name_list list = hm_name_list_read(view->records.items[hosts.first]->value);
+        hm_buf_append_text(out, list.holder.text);
+        return true;
+    }
+    hm_view_tokens(view, state->time_ms, &arena, &all);
+    HM_EACH(all.tokens, all.tokens_count, one) {
+        struct hm_token_record token;
+        if (hm_names_are_restricted(hm_view_names(view, hm_name_list_token_path(one->token))) &&
+            hm_view_token(view, one->token, &arena, &token) &&
+            !hm_token_end(&token, state->time_ms)) {
+            hm_buf_printf(out, "token %08x", one->token);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hm_state_refuses_all_lites(const struct hm_state *state, struct hm_bytes names,
+                                struct hm_outcome *out)
+{
+    HM_LOCAL(hm_buf, holder);
+    if (hm_names_are_restricted(names) || !find_list_holder(state, &holder)) {
+        return false;
+    }
+    hm_state_refuse(
+        out, HM_DENIED,
+        "cannot allow every name to all lite clients: that would bypass the name list of %s. Run "
+        "`hivemind allow --all lite --names LIST`, or allow each client by its key",
+        hm_buf_text(&holder));
+    return true;
 }
 
 void hm_state_attach_name_list(struct hm_state *state, const struct hm_id *member,

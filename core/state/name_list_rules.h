@@ -20,6 +20,18 @@ bool hm_state_refuses_names(const struct hm_state *state, struct hm_announcer ho
  * name lists. */
 bool hm_state_refuses_name_list(const struct hm_state *state, struct hm_bytes names,
                                 struct hm_outcome *out);
+
+/* Every host has the cluster key, and so can register as an anonymous lite client. No host may
+ * therefore have a list while those clients are admitted without a list. The next two functions
+ * keep that invariant, and return true with the refusal in `out`. */
+
+/* Like hm_state_refuses_name_list(), for the list of a machine, a named lite client or a token. */
+bool hm_state_refuses_host_list(const struct hm_state *state, struct hm_bytes names,
+                                struct hm_outcome *out);
+/* Checks a request to admit all lite clients with the list `names`. */
+bool hm_state_refuses_all_lites(const struct hm_state *state, struct hm_bytes names,
+                                struct hm_outcome *out);
+
 /* If the member has a name list, wraps the outcome's data in a message restricted_outcome, from
  * which the member learns its list. */
 void hm_state_attach_name_list(struct hm_state *state, const struct hm_id *member,

@@ -132,12 +132,16 @@ def test_the_replacement_of_a_revoked_machine_does_not_lose_its_list_silently():
         run_ok(c1, "token create --like wiki-1")
 
 
-def test_allow_warns_while_unrestricted_lite_clients_bypass_the_lists():
+def test_name_lists_and_unrestricted_lite_clients_exclude_each_other():
     with Secure() as cluster:
         c1 = start_cluster(cluster)
         cluster.admit("shop-1", "host")
-        for arguments, warns in (("--all lite", False), ("shop-1 --names shop", True), ("--all --undo lite", False),
-                                 ("--all lite", True), ("--all lite --names cam-*", False), ("shop-1 --names none", False),
-                                 ("--all lite --names *", True), ("shop-1 --names *", False)):
-            result = c1.cli("allow " + arguments)
-            assert (result.returncode, "can bypass its name list" in result.stderr) == (0, warns), result
+        advice = "`hivemind allow --all lite --names LIST`"
+        run_ok(c1, "allow --all lite")
+        for command in "allow shop-1 --names shop", "token create --names shop-*":
+            assert advice in run_refused(c1, command)
+        run_ok(c1, "allow --all --undo lite")
+        run_ok(c1, "allow shop-1 --names shop")
+        for command in "allow --all lite", "allow --all lite --names *":
+            error = run_refused(c1, command)
+            assert advice in error and "shop-1" in error, error

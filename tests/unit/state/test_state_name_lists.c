@@ -464,3 +464,44 @@ TEST(test_narrowing_ends_the_reservations_of_a_lite_client_with_any_id)
     assert_int_equal(apply(&world, &HM_MSG(request_release, .until_ms = UINT64_MAX)), HM_OK);
     assert_false(is_granted(&world, "bank.example", "cam"));
 }
+
+TEST(test_no_list_is_set_while_lite_clients_are_unrestricted)
+{
+    HM_LOCAL(world, world);
+    begin_with_hosts(&world);
+    allow_lite(&world, 5, "door", HM_NAMES_ANY);
+    assert_int_equal(allow(&world, "", HM_ROLE_LITE, false), HM_OK);
+    uint64_t index = view_of(&world)->index;
+    struct hm_token_terms terms = terms_of(&world, 10, "host", 1);
+    struct hm_endorsement token = restricted_offline(&world, terms, "shop*");
+    assert_int_equal(request_names(&world, "shop-1", "dns", "shop").status, HM_DENIED);
+    assert_int_equal(request_names(&world, "door", "", "").status, HM_DENIED);
+    assert_int_equal(create_restricted(&world, terms, "shop*"), HM_DENIED);
+    assert_int_equal(admit(&world, token, 4, "shop-2", "host"), HM_DENIED);
+    assert_int_equal(view_of(&world)->index, index);
+
+    allow_names(&world, "shop-1", HM_NAMES_ANY);
+    allow_names(&world, "", "cam-*");
+    assert_int_equal(admit(&world, token, 4, "shop-2", "host"), HM_OK);
+}
+
+TEST(test_lite_clients_stay_restricted_while_a_list_is_in_use)
+{
+    HM_LOCAL(world, world);
+    begin_with_hosts(&world);
+    assert_int_equal(create_restricted(&world, terms_of(&world, 10, "host", 1), "shop*"), HM_OK);
+    assert_int_equal(allow(&world, "", HM_ROLE_LITE, false), HM_DENIED);
+    assert_int_equal(admit(&world, online(&world, 10), 4, "shop-2", "host"), HM_OK);
+    assert_int_equal(allow(&world, "", HM_ROLE_LITE, false), HM_DENIED);
+    assert_int_equal(keep(&world, 7, "cam-1", "wiki"), HM_DENIED);
+
+    allow_names(&world, "", "cam-*");
+    assert_int_equal(allow(&world, "", HM_ROLE_LITE, false), HM_OK); /* keeps the list */
+    assert_int_equal(request_names(&world, "", HM_ROLE_LITE, HM_NAMES_ANY).status, HM_DENIED);
+    assert_int_equal(keep(&world, 7, "cam-1", "wiki"), HM_NAME_TAKEN);
+
+    /* The list of a token that is used up does not count. */
+    allow_names(&world, "shop-2", HM_NAMES_ANY);
+    allow_names(&world, "", HM_NAMES_ANY);
+    assert_int_equal(keep(&world, 7, "cam-1", "wiki"), HM_OK);
+}
