@@ -331,9 +331,6 @@ static void refuse_write(struct hm_module_ctx *ctx, const struct hm_split_change
                                   ? reply->reason
                                   : hm_bytes_of_text(hm_status_text(reply->status))));
     }
-    if (reply->status == HM_NO_QUORUM || reply->status == HM_SESSION_EXPIRED) {
-        hm_buf_append_text(&why, "The change may still be committed later. ");
-    }
     hm_buf_printf(&why, "Run `hivemind split %s` to see the current split", service);
     refuse_request(ctx, change->token, reply->status, hm_buf_view(&why));
 }
