@@ -504,8 +504,13 @@ static void warn_loop(const struct hm_announce *announce, const struct hm_addr *
 static void note_split(struct hm_invocation *invocation, const struct hm_announce *announce)
 {
     HM_LOCAL(hm_arena, arena);
-    const struct hm_instance_view *instance = find_local_instance(invocation, announce, &arena);
-    if (instance && hm_split_excludes(instance)) {
+    const struct hm_message query = hm_split_query(
+        &announce->service, hm_min(invocation->client.timeout_ms / 2, HINT_MS), &arena);
+    struct hm_message reply;
+    struct hm_split split;
+    if (query_quietly(invocation, &query, HM_MSG_answer, &reply) &&
+        hm_split_read(reply.answer.data, &split, NULL) &&
+        hm_split_excludes(&split, announce->tags, announce->tags_count)) {
         printf("  nginx sends no requests to this instance until `hivemind split %s` lists one of "
                "its tags\n",
                announce->service.text);

@@ -97,16 +97,15 @@ static void put_waiting(const struct hm_node *node, const struct hm_service *ser
 static void put_shares(const struct hm_split *split, const struct hm_service *service,
                        struct hm_buf *out)
 {
-    bool is_listed = false;
     HM_EACH(split->shares, split->count, share) {
         if (hm_split_share_includes(share, service->tags, service->tags_count)) {
             hm_buf_printf(out, "%ssplit: %s gets %u%%", out->size ? ", " : "", share->tag.text,
                           share->percent);
-            is_listed = true;
         }
     }
-    if (split->count && !is_listed) {
-        hm_buf_printf(out, "%s" HM_SPLIT_NOT_LISTED, out->size ? ", " : "");
+    if (hm_split_excludes(split, service->tags, service->tags_count)) {
+        hm_buf_printf(out, "%ssplit: not listed, so nginx sends no requests",
+                      out->size ? ", " : "");
     }
 }
 

@@ -101,11 +101,18 @@ void hm_split_describe(const struct hm_split *split, struct hm_buf *out)
     }
 }
 
-bool hm_split_excludes(const struct hm_instance_view *instance)
+struct hm_message hm_split_query(const struct hm_name *service, uint32_t timeout_ms,
+                                 struct hm_arena *arena)
 {
-    struct hm_bytes reason = instance->reason;
-    return reason.size &&
-           memmem(reason.data, reason.size, HM_SPLIT_NOT_LISTED, strlen(HM_SPLIT_NOT_LISTED));
+    const struct hm_name key = hm_name_lower(service);
+    return HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SPLIT_REQUEST_GET,
+                  .timeout_ms = timeout_ms, .body = hm_arena_copy(arena, hm_name_bytes(&key)));
+}
+
+bool hm_split_excludes(const struct hm_split *split, const struct hm_label *tags, uint32_t count)
+{
+    return split->count && !HM_FIND(split->shares, split->count, share,
+                                    hm_split_share_includes(share, tags, count));
 }
 
 bool hm_split_share_includes(const struct hm_split_share *share, const struct hm_label *tags,

@@ -18,6 +18,8 @@ enum hm_split_request {
      * or WAIT_MS have passed. */
     HM_SPLIT_REQUEST_SET = 1,
     HM_SPLIT_REQUEST_LIST, /* returns the JSON of GET /splits */
+    /* Body: the key of a record. Returns its value, which is empty if there is no split. */
+    HM_SPLIT_REQUEST_GET,
 };
 
 struct hm_split_share {
@@ -46,11 +48,12 @@ void hm_split_write(const struct hm_split *split, struct hm_buf *out);
 /* Appends the shares as the quoted arguments of `hivemind split`, such as "v1=90 v2=10". */
 void hm_split_describe(const struct hm_split *split, struct hm_buf *out);
 
-/* Part of the reason of an instance that has no listed tag. */
-#define HM_SPLIT_NOT_LISTED "split: not listed, so nginx sends no requests"
-/* Returns true if the instance's service has a split that lists none of the instance's tags. */
-bool hm_split_excludes(const struct hm_instance_view *instance);
+/* Returns the request for the split of a service, which points into `arena`. */
+struct hm_message hm_split_query(const struct hm_name *service, uint32_t timeout_ms,
+                                 struct hm_arena *arena);
 
+/* Returns true if the split is not empty, and lists none of an instance's tags. */
+bool hm_split_excludes(const struct hm_split *split, const struct hm_label *tags, uint32_t count);
 /* Returns true if an instance with these tags belongs to the share. Letter case matters. */
 bool hm_split_share_includes(const struct hm_split_share *share, const struct hm_label *tags,
                              uint32_t count);

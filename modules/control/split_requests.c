@@ -53,6 +53,7 @@ const struct hm_request_type hm_split_request_types[] = {
     /* The handler is stricter than HM_ACCESS_COMMAND, which admits every DNS server. */
     {HM_SPLIT_REQUEST_SET, "split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_LIST, "list splits", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
 
@@ -235,6 +236,13 @@ static void list_splits(struct hm_module_ctx *ctx, uint64_t token)
     reply_json(ctx, token, 0, list);
 }
 
+static void get_split(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    const struct hm_module_record *record = hm_role_record(ctx, HM_SCOPE_SPLITS, request->body);
+    hm_module_reply(ctx, request->token,
+                    &(struct hm_reply){.body = record ? record->value : (struct hm_bytes){0}});
+}
+
 /* ---- changes ---- */
 
 static const struct hm_module_record *find_record(const struct hm_module_ctx *ctx,
@@ -306,6 +314,8 @@ void hm_split_requests_on_request(struct hm_module_ctx *ctx, const struct hm_rol
                                         "started: see `hivemind control status`"));
     } else if (is_change) {
         begin_change(ctx, request);
+    } else if (request->number == HM_SPLIT_REQUEST_GET) {
+        get_split(ctx, request);
     } else {
         list_splits(ctx, request->token);
     }

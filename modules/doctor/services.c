@@ -160,6 +160,19 @@ static bool is_drained(const struct hm_instance_view *instance)
     return hm_bytes_has_prefix(instance->reason, hm_bytes_of_text("draining"));
 }
 
+/* Returns an empty split if the service has none, or if no control node responds. */
+static struct hm_split query_split(struct hm_doctor *doctor, const struct hm_name *service)
+{
+    const struct hm_message query =
+        hm_split_query(service, hm_doctor_role_timeout_ms(doctor), &doctor->arena);
+    struct hm_message reply;
+    struct hm_split split = {0};
+    if (doctor->has_control && hm_doctor_query(doctor, &query, HM_MSG_answer, &reply)) {
+        (void)hm_split_read(reply.answer.data, &split, NULL);
+    }
+    return split;
+}
+
 /* The suggested command selects only this instance, because another drained instance may be a
  * faulty version that was rolled back. */
 static void note_drained_instance(struct hm_doctor *doctor, const struct hm_instance_view *drained)
@@ -173,9 +186,11 @@ static void note_drained_instance(struct hm_doctor *doctor, const struct hm_inst
                          HM_MSG_instances_reply, &reply)) {
         all = &doctor->services;
     }
+    const struct hm_split split = query_split(doctor, &drained->service);
     HM_EACH(all->instances, all->instances_count, other) {
         if (hm_name_equal_nocase(&other->service, &drained->service)) {
-            is_service_served |= other->served && !is_drained(other) && !hm_split_excludes(other);
+            is_service_served |= other->served && !is_drained(other) &&
+                                 !hm_split_excludes(&split, other->tags, other->tags_count);
             shares_port |= hm_name_equal(&other->host, &drained->host) &&
                            other->addr.port == drained->addr.port &&
                            !hm_addr_same_ip(&other->addr, &drained->addr);

@@ -335,3 +335,14 @@ def test_deployments():
         check_prefix_removal(sites)
         check_late_nginx(sites)
         check_failed_nginx(sites)
+
+
+def test_a_tag_is_not_mistaken_for_the_state_of_a_split():
+    tag = "split: not listed, so nginx sends no requests"
+    with Sites() as sites:
+        options = "Web", str(start_application("v1")), "--vhost", SHOP, "--tag"
+        announce(sites.hosts[0], *options, tag)
+        assert sites.control.cli("split", "web", f"{tag}=100").returncode == 0
+        for announced, is_unlisted in (tag, False), ("v2", True):
+            done = sites.hosts[0].cli("announce", *options, announced)
+            assert (done.returncode, "no requests to this instance" in done.stdout) == (0, is_unlisted), done
