@@ -245,7 +245,8 @@ static ngx_int_t apply_service_settings(struct request *request, bool *is_sticky
         return NGX_OK;
     }
     const struct hm_site *service = ngx_http_hivemind_find_service(&peer->target.service);
-    bool uses_tls = hm_site_setting(service, HM_BACKEND_HTTPS_TAG).size;
+    bool uses_tls = hm_site_setting(service, HM_BACKEND_HTTPS_TAG).size ||
+                    (peer->target.tag && hm_site_setting(service, HM_RULE_UNLISTED_HTTPS).size);
     sticky = sticky.size ? sticky : hm_site_setting(service, HM_STICKY_TAG);
     ngx_int_t selected = ngx_http_hivemind_select_backend_tls(r, uses_tls);
     if (selected == NGX_ERROR) {

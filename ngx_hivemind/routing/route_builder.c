@@ -300,17 +300,18 @@ static void add_split(struct service *service, const struct hm_route_key *key)
 {
     const struct hm_record *record = hm_records_of(&service->batch->view->records, HM_SCOPE_SPLITS,
                                                    (struct hm_bytes){key->name, key->size});
-    struct hm_split split;
-    if (!record || !hm_split_read(record->value, &split, NULL)) {
+    struct hm_split *split = record ? hm_arena_alloc(&service->arena, 1, sizeof *split) : NULL;
+    if (!record || !hm_split_read(record->value, split, NULL)) {
         return;
     }
-    struct hm_pool_share *shares = hm_arena_alloc(&service->arena, split.count, sizeof *shares);
-    for (uint32_t i = 0; i < split.count; i++) {
-        shares[i] = (struct hm_pool_share){hm_pool_of_tag(hm_name_bytes(&split.shares[i].tag)),
-                                           split.shares[i].percent};
+    service->rules.split = split;
+    struct hm_pool_share *shares = hm_arena_alloc(&service->arena, split->count, sizeof *shares);
+    for (uint32_t i = 0; i < split->count; i++) {
+        shares[i] = (struct hm_pool_share){hm_pool_of_tag(hm_name_bytes(&split->shares[i].tag)),
+                                           split->shares[i].percent};
     }
     service->draft.shares = shares;
-    service->draft.share_count = split.count;
+    service->draft.share_count = split->count;
 }
 
 /* Leaves `out` empty if the service has no endpoint. */

@@ -63,7 +63,10 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     if ((claim || (draft->site.size == 0 && instance->vhosts_count)) && audience == HM_FOR_LISTED) {
         hm_rules_add_networks(&draft->text, hm_buf_view(&list));
     }
-    if (draft->site.size == 0) {
+    if (draft->split && hm_split_excludes(draft->split, instance->tags, instance->tags_count)) {
+        draft->has_unlisted_https |= HM_FIND(instance->tags, instance->tags_count, tag,
+                                             hm_name_is(&tag->name, HM_BACKEND_HTTPS_TAG)) != NULL;
+    } else if (draft->site.size == 0) {
         hm_site_settings_merge(&draft->settings, HM_SETTINGS_OF_SERVICE, instance);
     }
     if (claim == NULL) {
@@ -101,6 +104,9 @@ struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
     }
     HM_EACH(draft->settings.items, draft->settings.count, setting) {
         hm_buf_printf(&draft->text, "\n%s", setting->tag);
+    }
+    if (draft->has_unlisted_https) {
+        hm_buf_append_text(&draft->text, "\n" HM_RULE_UNLISTED_HTTPS);
     }
     if (draft->target.size && !draft->is_served) {
         hm_buf_printf(&draft->text, REDIRECT "%.*s", HM_TEXT(draft->target));

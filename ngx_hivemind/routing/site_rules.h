@@ -10,12 +10,17 @@
 #pragma once
 
 #include "core/wire/site_settings.h"
+#include "core/wire/traffic_split.h"
 #include "ngx_hivemind/routing/request_path.h"
 #include "ngx_hivemind/routing/table.h"
 
 /* Begins a line with an allowlist. This is part of the saved table's format, and so differs from
  * the tag: under another name, the allowlists in a table of release 0.7 would be ignored. */
 #define HM_RULE_ALLOWLIST "\nonly="
+
+/* A line in the rules of a service: an instance that the split excludes has backend-https. Only a
+ * request for a tag can reach that instance, and must not do so in cleartext. */
+#define HM_RULE_UNLISTED_HTTPS "unlisted-https"
 
 /* ---- the node ---- */
 
@@ -30,6 +35,8 @@ struct hm_rules_draft {
     struct hm_bytes target; /* redirect target of the first redirecting instance; borrowed */
     bool target_works;      /* the instance of `target` receives requests, so it takes precedence */
     uint64_t history;       /* hash of the history of the records, which changes at a recovery */
+    const struct hm_split *split; /* of the service, if `site` is empty; may be NULL */
+    bool has_unlisted_https;      /* see HM_RULE_UNLISTED_HTTPS */
     struct hm_site_settings settings;
     struct hm_buf text;
 };
@@ -102,8 +109,9 @@ struct hm_bytes hm_site_stripped_prefix(const struct hm_site *site, struct hm_by
  * Sets `service`, or returns false after the last route. `path` must not have a dot segment. */
 bool hm_site_next_possible_route(const struct hm_site *site, const struct hm_request_path *path,
                                  size_t *cursor, struct hm_name *service);
-/* Returns a service's setting with the name HM_STICKY_TAG or HM_BACKEND_HTTPS_TAG, as a tag that
- * points into `service`. The result is empty if the service does not have the setting. */
+/* Returns a service's setting with the name HM_STICKY_TAG, HM_BACKEND_HTTPS_TAG or
+ * HM_RULE_UNLISTED_HTTPS, as a tag that points into `service`. The result is empty if the service
+ * does not have the setting. */
 struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name);
 
 /* Returns the redirect target, which points into `site`, or empty. The target must be a directly

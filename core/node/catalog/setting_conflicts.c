@@ -23,11 +23,13 @@ static void merge_routes(struct hm_vhost_routes *vhost, const struct hm_site_set
 }
 
 void hm_setting_conflicts_add(struct hm_setting_conflicts *conflicts,
-                              const struct hm_service *instance)
+                              const struct hm_service *instance, bool is_unlisted)
 {
     HM_LOCAL(hm_site_settings, routes);
     size_t earlier_vhost_count = conflicts->vhost_count;
-    hm_site_settings_merge(&conflicts->of_service, HM_SETTINGS_OF_SERVICE, instance);
+    if (!is_unlisted) {
+        hm_site_settings_merge(&conflicts->of_service, HM_SETTINGS_OF_SERVICE, instance);
+    }
     hm_site_settings_merge(&routes, HM_SETTINGS_OF_VHOST, instance);
     HM_EACH(instance->vhosts, routes.count ? instance->vhosts_count : 0, vhost) {
         struct hm_vhost_routes *known = find_vhost(conflicts, vhost->name);

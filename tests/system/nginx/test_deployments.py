@@ -346,3 +346,28 @@ def test_a_tag_is_not_mistaken_for_the_state_of_a_split():
         for announced, is_unlisted in (tag, False), ("v2", True):
             done = sites.hosts[0].cli("announce", *options, announced)
             assert (done.returncode, "no requests to this instance" in done.stdout) == (0, is_unlisted), done
+
+
+def test_the_settings_of_an_unlisted_instance():
+    with Deployment() as sites:
+        host, proxy = sites.hosts[0], sites.proxies[0]
+        announce(host, "web", sites.ports[0]["v1"], "--vhost", SHOP, "--tag", "v1")
+        sites.run("hivemind split web v1=100")
+        options = ("web", start_application("v2", proxy.dir / "tls.pem"), "--vhost", SHOP, "--tag", "v2",
+                   "--backend-https", "--sticky")
+        announce(host, *options)
+        for live in "v1", "v2", "v1":
+            sites.run(f"hivemind split web {live}=100")
+            assert proxy.get(SHOP).startswith(f"200 {live}")
+            with proxy.send(f"GET / HTTP/1.0\r\nHost: {SHOP}\r\n\r\n", source="127.0.0.1") as connection:
+                assert ("hivemind_web=" in connection.makefile().read()) == (live == "v2")
+            assert proxy.get("hashed.example", "/?tag=v2").startswith("200 v2"), "a preview must use TLS"
+        until("no conflict is reported", lambda: "conflicting" not in sites.control.cli("services", "web").stdout)
+
+        # Routes and allowlists restrict access, so they apply whatever the split.
+        announce(host, "admin", start_application("admin"), "--vhost", "admin.corp.internal", "--allow-from=127.0.0.3")
+        announce(host, *options, "--route", "/admin=admin")
+        denied = proxy.get("admin.corp.internal")
+        assert denied.startswith("4") and proxy.get(SHOP, "/admin") == denied
+        announce(host, *options, "--allow-from=127.0.0.3")
+        assert proxy.get(SHOP) == denied
