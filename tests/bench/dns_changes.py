@@ -68,27 +68,26 @@ def of_peer(port):
 
 
 def measure_update_rate(port, secret=None):
-    """Returns the single-record updates per second of a client that keeps many in flight, and repeats lost ones."""
+    """Returns the single-record updates per second of a client that keeps many in flight. The window begins after the
+    latest acknowledged update. Otherwise, each datagram that a server drops would shrink the window permanently."""
     updates = [update(f"many-{i % NAMES}", address(i), secret, i) for i in range(UPDATES)]
     with socket.socket(type=socket.SOCK_DGRAM) as client:
         client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 << 20)
         client.settimeout(2)
         client.connect(("127.0.0.1", port))
-        start, sent, waiting = time.monotonic(), 0, set()
+        start, sent, acknowledged, window_start = time.monotonic(), 0, 0, 0
         while sent < UPDATES and time.monotonic() < start + SECONDS:
-            while sent < UPDATES and len(waiting) < IN_FLIGHT:
+            while sent < min(UPDATES, window_start + IN_FLIGHT):
                 client.send(updates[sent])
-                waiting.add(sent)
                 sent += 1
             try:
                 reply = client.recv(4096)
             except TimeoutError:
-                for number in waiting:
-                    client.send(updates[number])
-                continue
+                break
             assert reply[3] & 15 == 0, f"an UPDATE was refused: {dnsupdate.CODES[reply[3] & 15]}"
-            waiting.discard(struct.unpack("!H", reply[:2])[0])
-        return (sent - len(waiting)) / (time.monotonic() - start)
+            acknowledged += 1
+            window_start = max(window_start, struct.unpack("!H", reply[:2])[0] + 1)
+        return acknowledged / (time.monotonic() - start)
 
 
 @contextlib.contextmanager
