@@ -2,7 +2,7 @@
 
 The other members are phantoms (tests/system/phantoms.py) with 17 instances each, ten of which fail their health check.
 During all measurements, the leader commits 200 changes per second, so no response comes from a cache. Each time is the
-median of three runs, and each listing is checked for completeness. The CPU time is that of the client and both nodes,
+longest of three requests, and each listing is checked for completeness. The CPU time is that of the client and both nodes,
 and is meaningful even on a busy machine.
 """
 
@@ -48,7 +48,7 @@ def peak_mib(node):
 class Bench:
     def __init__(self, cluster, hosts):
         self.cluster, self.hosts, self.instances = cluster, hosts, hosts * SERVICES
-        self.figures = Figures()
+        self.figures = Figures("There is one control node, with `consul: yes`. The hosts are phantoms, which send nothing.")
         self.port, = free_ports(1)
         self.control = cluster.found("control, http", text=f"http: {{listen: '127.0.0.1:{self.port}', consul: yes}}\n")
         cluster.load(hosts, SERVICES, FAILING)
@@ -74,7 +74,7 @@ class Bench:
             seconds.append(time.monotonic() - start)
             cpu.append(self.cpu_seconds() - cpu_before)
             assert is_complete(result), f"{name} is incomplete"
-        self.figures.add(name, statistics.median(seconds), "s", goal)
+        self.figures.add(name, max(seconds), "s", goal)
         self.figures.add(f"{name}, CPU", statistics.median(cpu), "s")
 
     def measure_commands(self):
