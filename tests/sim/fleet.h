@@ -147,7 +147,8 @@ void fleet_views_note_written(struct hm_bytes name);
 /* Reads the services that a turn of `node` has written. Records which changes the node now shows,
  * and counts the regressions. */
 void fleet_views_end_turn(struct crowd_node *node);
-/* Reads every service of every view. Fails the run if a view has changed unnoticed. */
+/* Reads every service of every view. Fails the run if a view has changed unnoticed. The latency of
+ * a change that a view still lacks ends now. */
 void fleet_views_audit(void);
 /* Returns true if the node's views show each instance of the healthy hosts, in at least the version
  * in `least`. */

@@ -166,16 +166,20 @@ static struct usage measure_usage(void (*operation)(uint32_t number), uint32_t c
     return usage;
 }
 
-/* Reports the usage of an operation, less the usage of an idle period of the same length. */
+/* Reports the usage of an operation, less the usage of an idle period of the same length. The CPU
+ * time of that period counts at most at the rate of `quietest`, the quietest period so far (per
+ * second), because work such as closing the streams of the start would hide the operation. */
 static void report_cost(const char *name, void (*operation)(uint32_t number), uint32_t count,
-                        hm_ms gap_ms)
+                        hm_ms gap_ms, struct usage *quietest)
 {
+    double gap_s = (double)gap_ms / 1e3;
     struct usage idle = measure_usage(NULL, count, gap_ms);
     struct usage busy = measure_usage(operation, count, gap_ms);
     for (enum group group = 0; group < GROUPS; group++) {
         char suffix[32];
         snprintf(suffix, sizeof suffix, "_%s_ms", group_names[group]);
-        report(name, suffix, busy.cpu_ms[group] - idle.cpu_ms[group]);
+        quietest->cpu_ms[group] = fmin(quietest->cpu_ms[group], idle.cpu_ms[group] / gap_s);
+        report(name, suffix, busy.cpu_ms[group] - quietest->cpu_ms[group] * gap_s);
     }
     report(name, "_messages", busy.messages - idle.messages);
     settle();
@@ -214,9 +218,9 @@ static void run_costs(void)
         snprintf(name, sizeof name, "idle_%s_ms", group_names[group]);
         report(name, "", idle.cpu_ms[group]);
     }
-    report_cost("small", change_small_service, 100, 50);
-    report_cost("large", change_large_service, 20, 250);
-    report_cost("join", start_spare_host, FLEET_SPARE_HOSTS, 1500);
+    report_cost("small", change_small_service, 100, 50, &idle);
+    report_cost("large", change_large_service, 20, 250, &idle);
+    report_cost("join", start_spare_host, FLEET_SPARE_HOSTS, 1500, &idle);
 }
 
 /* ---- undisturbed operation ---- */
@@ -241,6 +245,10 @@ static void run_steady(void)
 {
     fleet_set_load(true);
     run_for(STEADY_MS);
+    /* Pushed changes are served before their commit, so the latency can hide a backlog. */
+    uint64_t began = fleet.crowd.world.now;
+    settle();
+    report("committed_s", "", seconds_since(began));
 }
 
 static void take_snapshot(struct crowd_node *node)

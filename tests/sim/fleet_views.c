@@ -239,6 +239,19 @@ void fleet_views_end_turn(struct crowd_node *node)
     }
 }
 
+/* A change that a view still lacks has taken at least until now. */
+static void note_missing_changes(const struct fleet_view *view)
+{
+    for (uint32_t instance = 0; instance < fleet.instance_count; instance++) {
+        uint32_t at = fleet.last_change[instance];
+        while (at && fleet.changes[at - 1].version > view->versions[instance] &&
+               fleet_is_healthy(fleet_host(instance / FLEET_SERVICES))) {
+            fleet.changes[at - 1].shown_at = fleet.crowd.world.now;
+            at = fleet.changes[at - 1].earlier;
+        }
+    }
+}
+
 void fleet_views_audit(void)
 {
     HM_AUTO_FREE uint16_t *by_host = new_versions_by_host();
@@ -247,6 +260,9 @@ void fleet_views_audit(void)
             read_all_services(view, by_host)) {
             sim_fail(&fleet.crowd.world, "the benchmark has missed a write on %s",
                      view->node->config.name.text);
+        }
+        if (view->node->runs && view->source != FLEET_A) {
+            note_missing_changes(view);
         }
     }
 }
