@@ -3,6 +3,8 @@ value."""
 
 import json
 
+EXIT_FAULT = 3  # the exit code of a benchmark whose figures are complete, but show a fault of Hivemind
+
 
 class Figures:
     """A table of results. Lower values are better, unless a row is added with `more`."""

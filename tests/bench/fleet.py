@@ -5,7 +5,9 @@ The parts:
              the largest size. The other sizes measure only the costs, for the growth and for the plot.
   memory     real processes that load the catalog of the largest simulated cluster.
   real       real daemons, three control nodes with DNS, and nginx under requests. The same clusters are also simulated,
-             so that the model can be compared with them."""
+             so that the model can be compared with them.
+
+The exit code is 1 if a measurement failed, and 3 if Hivemind had a fault, such as the removal of a healthy node."""
 
 import argparse
 import functools
@@ -21,7 +23,7 @@ import tempfile
 
 import fleet_plot
 from demo import Failed
-from figures import Figures
+from figures import EXIT_FAULT, Figures
 from fleet_processes import measure_cluster, measure_exported_catalog
 from fleet_simulation import SCENARIOS, simulate
 from fleet_systems import SMALL_INSTANCES, Consul, Hivemind
@@ -35,6 +37,10 @@ GROUPS = {"leader": "the leader", "dns": "a DNS server", "nginx": "nginx"}
 FAULTS = {"removals": "healthy nodes removed", "elections": "further elections",
           "regressions": "answers that went back in time", "timeouts": "timeouts and failed commands",
           "failed_requests": "failed requests"}
+REAL_GOALS = {"large_leader_ms": 10, "large_follower_ms": 10, "large_nginx_ms": 10, "join_leader_ms": 10,
+              "latency_p99_ms": 100, "gone_s": 5, "host_mib": 2}
+NO_CHECKS = "The services have no health checks, and nginx has `sites off`."
+MEMORY_SETTING = "For the memory figures, the control nodes have `unresponsive_grace: 10m`, and no host is connected."
 
 MODEL = """
 The simulation:
@@ -46,17 +52,20 @@ The simulation:
 - As in the transport, a turn reads a limited amount of input, and a full socket buffer drops datagrams.
 - A latency begins when the change is due, and ends with the turn in which the last server returns the change. The
   answers are read after every turn that writes them. Every scenario except `start` and `costs` has {rate} changes per second.
+- Servers return a pushed change before its commit, so a latency need not include the commit.
 The simulation omits:
 - the CPU time of hosts (except for a sample of 20), health checks, and the report for which `hivemind announce` waits
 - DNS queries, proxied requests, and other programs that compete for a server's CPU
 - the cost of waking a sleeping process, of writing logs, and of the transport's tables with thousands of streams
 - lost TCP segments, congestion, and the kernel's limits except the socket buffer for datagrams
+- the transport's limits on unauthenticated streams (1,024) and on queued bytes, which a mass start can reach
 - virtual hosts, DNSSEC, zone transfers, lite clients, and the roles other than control, dns, nginx and host"""
 
 REAL = """
 The real processes share {processors} CPUs, which were {busy:.0f}% busy before the run, so their times are upper bounds. Hosts
 start in batches, run at a low priority, and have no health checks. A machine that loses power is a process that
-gets SIGSTOP. The latency is that of one service per host on 20 hosts, and includes the polling."""
+gets SIGSTOP; its backends keep responding, so its failure causes no failed request. The latency is that of 20 services
+with one instance each, and includes the polling. One change is timed at a time, so a stall yields only one sample."""
 
 
 def parse_list(choices):
@@ -168,7 +177,7 @@ def add_faults(table, results):
             table.add(f"{name}, in {len(counts)} scenarios", sum(counts.values()), "", 0)
         for scenario, count in counts.items():
             if count:
-                table.add(f"  in the scenario {scenario}", count, "", 0)
+                table.add(f"  {name}, in the scenario {scenario}", count, "", 0)
 
 
 def add_cost_goals(table, costs, base):
@@ -182,24 +191,31 @@ def add_cost_goals(table, costs, base):
 
 def goals_table(results):
     size = max(results["simulated"])
-    simulated, table = results["simulated"][size], Figures()
+    simulated = results["simulated"][size]
+    table = Figures(NO_CHECKS, MEMORY_SETTING) if results["memory"] else Figures(NO_CHECKS)
 
     def add(scenario, figure, name, unit, goal=None):
         if figure in simulated.get(scenario, {}):
             table.add(name, simulated[scenario][figure], unit, goal)
     add("steady", "latency_p50_ms", "a change reaches the last DNS server and nginx, p50", "ms")
     add("steady", "latency_p99_ms", "a change reaches the last DNS server and nginx, p99", "ms", 100)
+    add("steady", "latency_max_ms", "a change reaches the last DNS server and nginx, max", "ms")
+    add("steady", "committed_s", "the steady changes end: all are committed", "s")
+    if latencies := [figures["latency_p99_ms"] for figures in simulated.values() if "latency_p99_ms" in figures]:
+        table.add("a change reaches the last DNS server and nginx, p99 in the worst scenario", max(latencies), "ms")
     if "costs" in simulated:
         base = results["simulated"].get(BASE_SIZE, {}).get("costs") if size > BASE_SIZE else None
         add_cost_goals(table, simulated["costs"], base)
     for scenario, name in ("steady", "steady changes"), ("snapshot", "steady changes and a snapshot"):
         if scenario in simulated:
             table.add(f"longest turn of an event loop during {name}", longest_turn_ms(simulated[scenario]), "ms", 50)
+    table.add("longest turn of an event loop in any scenario",
+              max(longest_turn_ms(simulated[scenario]) for scenario in SCENARIOS if scenario in simulated), "ms")
     for scenario, name, goal in ("rack", "a rack", 5), ("third", "a third of the machines", 15):
-        add(scenario, "gone_s", f"{name} loses power: out of DNS and nginx", "s", goal)
-        add(scenario, "failed_hosts", "  failed hosts", "")
-        add(scenario, "braked_hosts", "  of these, retained by the removal brake", "")
-        add(scenario, "released_s", "  out, including the retained hosts", "s")
+        add(scenario, "gone_s", f"{name} loses power: removed, or retained by the removal brake", "s", goal)
+        add(scenario, "failed_hosts", f"  {scenario}: failed hosts", "")
+        add(scenario, "braked_hosts", f"  {scenario}: hosts that the removal brake retains", "")
+        add(scenario, "released_s", f"  {scenario}: all are out of DNS and nginx", "s")
     add("start", "served_s", "all machines start within 10 s: all are served", "s", 60)
     add("outage", "elected_s", "the control plane returns after 60 s: a leader is elected", "s")
     add("outage", "committed_s", "  all changes are committed", "s")
@@ -208,9 +224,9 @@ def goals_table(results):
     add("outage", "dns_current_s", "a DNS server restarts during an outage, and has the catalog of its peers", "s")
     add("servers", "nginx_ready_s", "a new nginx is ready", "s", 5)
     for memory in results["memory"].get(size, {}).values():
-        table.add("private memory of a control node (real process, same catalog)", memory["control_mib"], "MiB", 256)
-        table.add("private memory of a DNS server (real process, same catalog)", memory["dns_mib"], "MiB", 256)
-        table.add("private memory of nginx's node (real process, same catalog)", memory["nginx_mib"], "MiB")
+        table.add("private memory of a control node (idle process, same catalog)", memory["control_mib"], "MiB", 256)
+        table.add("private memory of a DNS server (idle process, same catalog)", memory["dns_mib"], "MiB", 256)
+        table.add("private memory of nginx's node (idle process, same catalog)", memory["nginx_mib"], "MiB")
     real_size = max(results["real"], default=None)
     if "steady" in results["real"].get(real_size, {}):
         table.add(f"private memory of a host (the largest of {real_size} real hosts)",
@@ -230,17 +246,19 @@ def comparison_table(own, other, peer):
              ("steady", "changes_per_s", "changes per second that the benchmark achieved", ""),
              ("steady", "latency_p50_ms", "a change reaches the last server, p50", "ms"),
              ("steady", "latency_p99_ms", "a change reaches the last server, p99", "ms"),
+             ("steady", "latency_max_ms", "a change reaches the last server, max", "ms"),
              ("steady", "turn_ms", "longest turn of an event loop since the start", "ms"),
              ("rack", "gone_s", "a rack loses power: out of DNS and nginx", "s"),
              ("steady", "server_mib", "private memory of a control node with DNS", "MiB"),
              ("steady", "nginx_mib", "private memory of nginx's node", "MiB"),
              ("steady", "host_mib", "private memory of a host, max", "MiB"),
              ("steady", "disk_mib", "data directory of a control node", "MiB")]
-    table = Figures()
+    table = Figures(NO_CHECKS)
     for scenario, figure, name, unit in rows:
         if figure in own.get(scenario, {}):
             value = other[scenario].get(figure)
-            table.add(name, own[scenario][figure], unit, peer=None if value is None else peer, peer_value=value)
+            table.add(name, own[scenario][figure], unit, REAL_GOALS.get(figure),
+                      peer=None if value is None else peer, peer_value=value)
     for fault, name in FAULTS.items():
         own_count, other_count = (sum(figures.get(fault, 0) for figures in results.values()) for results in (own, other))
         if fault in own["start"]:
@@ -258,6 +276,13 @@ def make_tables(results):
     for size, consul in results["consul"].items():
         tables[f"{size} real hosts, beside Consul"] = comparison_table(results["real"][size], consul, "consul")
     return tables
+
+
+def list_faults(results):
+    """Describes Hivemind's faults in all clusters, including the sizes that have no table."""
+    return [f"{name}: {figures[fault]} ({part}, {size} hosts, scenario {scenario})"
+            for part in ("simulated", "real", "model") for size, run in results[part].items()
+            for scenario, figures in run.items() for fault, name in FAULTS.items() if figures.get(fault)]
 
 
 def print_method(results, options, busy):
@@ -296,6 +321,9 @@ def main():
         print(f"\n{title}\n\n{table.table()}")
     print_method(results, options, busy)
     write_files(results, tables, options)
+    for fault in list_faults(results):
+        print(f"bench fleet: {fault}", file=sys.stderr)
+        code = code or EXIT_FAULT
     return code
 
 

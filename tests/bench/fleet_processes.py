@@ -233,7 +233,8 @@ class Measurement:
                 latencies.append(self.time_probe(len(latencies) % PROBES, nginx))
                 time.sleep(0.05)
         figures = {"changes_per_s": self.counts["changes"] / (time.monotonic() - began),
-                   "latency_p50_ms": percentile(latencies, 50), "latency_p99_ms": percentile(latencies, 99)}
+                   "latency_p50_ms": percentile(latencies, 50), "latency_p99_ms": percentile(latencies, 99),
+                   "latency_max_ms": max(latencies)}
         if isinstance(self.system, Hivemind):
             figures["turn_ms"] = self.system.longest_turn_ms()
         return figures | self.measure_sizes()
@@ -273,7 +274,7 @@ class Measurement:
         self.counts.clear()
         figures = scenario()
         self.wait_until_served(self.healthy_hosts())
-        removed = self.system.removed() - removed - {f"host{host}" for host in self.failed}
+        removed = (self.system.removed() - removed).keys() - {f"host{host}" for host in self.failed}
         return figures | {"elections": self.system.term() - term, "removals": len(removed),
                           "regressions": self.counts["regressions"], "failed_requests": self.counts["failed_requests"]}
 

@@ -3,6 +3,7 @@
 Hosts run at a low priority, because real hosts do not take CPU time from the servers. They store their files on
 tmpfs, because they do not share a disk. The servers store their files on the disk of the build directory."""
 
+import collections
 import contextlib
 import http.client
 import json
@@ -198,9 +199,9 @@ class Hivemind(System):
         return max(int(self.status(self.SERVER_NAMES[number])["control.term"]) for number in self.servers)
 
     def removed(self):
-        """Returns the names of the nodes that were removed."""
-        return {name for server in self.SERVER_NAMES
-                for name in re.findall(r'msg="member failed" name=(\S+)', self.read_log(server))}
+        """Counts the log entries about removals, by the name of the node."""
+        return collections.Counter(name for server in self.SERVER_NAMES
+                                   for name in re.findall(r'msg="member failed" name=(\S+)', self.read_log(server)))
 
     def longest_turn_ms(self):
         names = [*(self.SERVER_NAMES[number] for number in self.servers), "edge"]
@@ -263,5 +264,5 @@ class Consul(System):
         return int(self.request(SERVERS[0], "GET", "/v1/agent/self")["Stats"]["raft"]["term"])
 
     def removed(self):
-        return {name for number in self.servers
-                for name in re.findall(r"EventMemberFailed: (\S+)", self.read_log(f"server{number}"))}
+        return collections.Counter(name for number in self.servers
+                                   for name in re.findall(r"EventMemberFailed: (\S+)", self.read_log(f"server{number}")))

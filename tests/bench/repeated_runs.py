@@ -1,5 +1,6 @@
 """Runs a benchmark several times, and prints the median and the range of each figure. `./build.sh bench NAME --runs N`
-calls this script. The benchmark must write the rows of figures.py to the file that its option --json names."""
+calls this script. The benchmark must write the rows of figures.py to the file that its option --json names, either as
+a list or as {"tables": {title: rows}}."""
 
 import argparse
 import json
@@ -9,7 +10,7 @@ import subprocess
 import sys
 import tempfile
 
-from figures import align, text
+from figures import EXIT_FAULT, align, text
 
 NUMBERS = ("value", "peer_value", "ratio")
 
@@ -48,6 +49,19 @@ def format_table(rows):
     return align([head, *cells], numbers=(1, 3, 6, 7))
 
 
+def print_summary(runs):
+    """Prints the combined figures, and returns them in the shape of a single run."""
+    if isinstance(runs[0], list):
+        rows = summarize(runs)
+        print(format_table(rows))
+        return rows
+    tables = {}
+    for title in dict.fromkeys(title for run in runs for title in run["tables"]):
+        print(f"\n{title}\n")
+        tables[title] = print_summary([run["tables"].get(title, []) for run in runs])
+    return {"tables": tables}
+
+
 def main():
     parser = argparse.ArgumentParser(prog="./build.sh bench NAME", description=__doc__, allow_abbrev=False)
     parser.add_argument("--runs", type=int, required=True)
@@ -56,21 +70,24 @@ def main():
     options, arguments = parser.parse_known_args(arguments)
     if options.runs < 1:
         parser.error("--runs must be at least 1")
-    runs = []
+    runs, exit_code = [], 0
     with tempfile.TemporaryDirectory(prefix="hm-runs-") as directory:
         for number in range(1, options.runs + 1):
             print(f"== run {number} of {options.runs}", flush=True)
             file = pathlib.Path(directory, f"{number}.json")
-            if code := subprocess.run([script, *arguments, "--json", file], check=False).returncode:
+            code = subprocess.run([script, *arguments, "--json", file], check=False).returncode
+            exit_code = exit_code or code
+            if code not in (0, EXIT_FAULT):
                 sys.exit(f"bench: run {number} failed with exit code {code}, so there is no summary")
             if not file.exists():
                 sys.exit("bench: cannot repeat this benchmark, because it has no option --json; run it without --runs")
             runs.append(json.loads(file.read_text()))
-    rows = summarize(runs)
-    print(f"== all {options.runs} runs\n{format_table(rows)}")
+    print(f"== all {options.runs} runs")
+    summary = print_summary(runs)
     if options.json:
-        pathlib.Path(options.json).write_text(json.dumps(rows, indent=2) + "\n")
+        pathlib.Path(options.json).write_text(json.dumps(summary, indent=2) + "\n")
+    return exit_code
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -17,6 +17,16 @@ print(figures.table())
 figures.write(sys.argv[3])' "$0.count" "$@"
 """
 
+FLEET = """#!/bin/sh
+exec {root}/tests/python.sh -c '
+import sys
+import fleet
+figures = dict(removals=1, elections=1, failed_hosts=4, turn_control_ms=1, turn_dns_ms=1, turn_nginx_ms=1)
+fleet.simulate = lambda *_, **__: dict(calibration=dict(), rack=figures, third=figures)
+fleet.busy_percent = lambda: 0
+sys.exit(fleet.main())' --parts simulated --sizes 40 "$@"
+"""
+
 
 def test_runs_are_summarized(tmp_path):
     script, result = tmp_path / "bench.sh", tmp_path / "result.json"
@@ -28,3 +38,15 @@ def test_runs_are_summarized(tmp_path):
     assert "2.00 (1.00 to 9.00)" in output and "0.25 (0.10 to 0.90)" in output
     row, = json.loads(result.read_text())
     assert (row["runs"], row["met"], row["peer_value_range"]) == (3, False, [4, 20])
+
+
+def test_faults_of_the_fleet_reach_the_summary_and_the_exit_code(tmp_path):
+    script, result = tmp_path / "bench.sh", tmp_path / "result.json"
+    script.write_text(FLEET.format(root=ROOT))
+    script.chmod(0o755)
+    done = subprocess.run([ROOT / "tests/python.sh", ROOT / "tests/bench/repeated_runs.py", script, "--runs", "2",
+                           "--json", result], capture_output=True, text=True, check=False)
+    assert done.returncode == 3, done.stderr
+    rows, = json.loads(result.read_text())["tables"].values()
+    assert {row["runs"] for row in rows} == {2}, "rows with the same name were merged"
+    assert [row["met"] for row in rows if row["name"].startswith("healthy nodes removed")] == [False]
