@@ -453,6 +453,9 @@ static enum hm_status handle_versions(struct hm_reconcile *reconcile, const stru
                                       const struct hm_reconcile_versions *versions)
 {
     HM_LOCAL(comparison, ours);
+    if (!versions->answer && hm_id_equal(&from->id, &reconcile->awaited)) {
+        reconcile->awaited = (struct hm_id){0};
+    }
     collect_hosts(reconcile, &ours);
     send_deltas(reconcile, from, &ours, versions);
     if (!versions->answer && lacks_any(reconcile, versions)) {
@@ -480,8 +483,11 @@ static enum hm_status handle_deltas(struct hm_reconcile *reconcile, hm_ms now,
         status = hm_reconcile_offer(reconcile, now, &deltas->deltas[i]);
         progress |= status == HM_OK;
     }
-    if (progress && may_be_truncated(deltas)) {
+    /* Query one peer at a time. An exchange can end with a large message in each direction, so
+     * the exchanges would otherwise multiply during a burst of changes. */
+    if (progress && may_be_truncated(deltas) && hm_id_is_none(&reconcile->awaited)) {
         HM_LOCAL(comparison, ours);
+        reconcile->awaited = from->id;
         collect_hosts(reconcile, &ours);
         send_summary(reconcile, from, &ours);
     }
@@ -560,6 +566,7 @@ void hm_reconcile_tick(struct hm_reconcile *reconcile, hm_ms now)
     }
     if (now >= reconcile->round_at) {
         reconcile->round_at = HM_NEVER;
+        reconcile->awaited = (struct hm_id){0};
         expire_held(reconcile, now);
         summarize_to_next(reconcile);
         if (reconcile->tracked_count || reconcile->held_count || reconcile->pulls_left) {

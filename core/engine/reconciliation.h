@@ -68,6 +68,9 @@ struct hm_reconcile {
     uint32_t pulls_left; /* rounds in which even an empty summary is sent */
     hm_ms round_at;      /* when the next summary is sent; HM_NEVER: there is nothing to compare */
     hm_ms forward_at;    /* when the fresh configs are forwarded; HM_NEVER: there are none */
+    /* The peer that was queried for further configs in this round, until it responds; none: there
+     * is no such peer. */
+    struct hm_id awaited;
 };
 
 /* `hosts` is copied. */

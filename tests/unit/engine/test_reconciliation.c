@@ -531,6 +531,39 @@ TEST(test_removed_host_is_forgotten_everywhere)
     end(world);
 }
 
+/* Delivers a new config that is large enough to suggest further configs. Returns true if the
+ * consumer responds with a summary. */
+static bool queries_for_more(struct consumer *consumer, hm_ms now, size_t sender)
+{
+    static uint8_t bytes[200000];
+    struct hm_peer peer = net_peer(sender);
+    struct hm_id host = net_peer(20).id;
+    struct hm_host_state state = state_of(20, seq_of(consumer, &host) + 1, sizeof bytes, bytes);
+    struct hm_message deltas = HM_MSG(reconcile_deltas, .deltas = &state, .deltas_count = 1);
+    struct hm_effect effect;
+    while (hm_outbox_pop(&consumer->reconcile.outbox, &effect)) {
+    }
+    add_host(consumer, now, &host);
+    assert_int_equal(hm_reconcile_input(&consumer->reconcile, now, &peer, &deltas), HM_OK);
+    return hm_outbox_pop(&consumer->reconcile.outbox, &effect);
+}
+
+TEST(test_one_peer_is_queried_at_a_time)
+{
+    struct consumer consumer = {0};
+    struct hm_peer first = net_peer(1);
+    open_consumer(&consumer, 1);
+    assert_true(queries_for_more(&consumer, 1, 1));
+    assert_false(queries_for_more(&consumer, 1, 2));
+    assert_false(queries_for_more(&consumer, 1, 1));
+    assert_int_equal(
+        hm_reconcile_input(&consumer.reconcile, 1, &first, &HM_MSG(reconcile_versions)), HM_OK);
+    assert_true(queries_for_more(&consumer, 1, 2));
+    hm_reconcile_tick(&consumer.reconcile, 2000); /* the second peer has not responded */
+    assert_true(queries_for_more(&consumer, 2000, 3));
+    close_consumer(&consumer);
+}
+
 TEST(test_odd_input)
 {
     struct consumer consumer = {0};
