@@ -19,6 +19,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <time.h>
 
@@ -217,10 +218,25 @@ static void print_failure(const struct hm_buf *error, const struct timespec *sta
     }
 }
 
+/* Returns the process ID of the nginx node, or 0 if it is unknown. */
+static int find_node_pid(const struct hm_setup_plan *plan)
+{
+    HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_buf, ignored);
+    struct hm_control_client client;
+    struct ucred peer = {0};
+    hm_control_path(hm_setup_name_nginx(plan).text, &path);
+    if (hm_control_connect(hm_buf_text(&path), &client, &ignored) == HM_OK) {
+        (void)getsockopt(client.fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer});
+        hm_control_close(&client);
+    }
+    return peer.pid;
+}
+
 /* Starts nginx, or reloads it, which loses no requests. Also reloads if nginx is older than the
  * files, or if its node is not running or has left the cluster, because an earlier run may have
- * been interrupted. */
-static int start_nginx(struct hm_setup_steps *steps, bool changed)
+ * been interrupted. Sets `old_node_pid` to the node that the reload replaces, or to 0. */
+static int start_nginx(struct hm_setup_steps *steps, bool changed, int *old_node_pid)
 {
     const struct hm_nginx_install *nginx = &steps->plan->nginx;
     const char *const files[] = {nginx->files.node,
@@ -240,6 +256,7 @@ static int start_nginx(struct hm_setup_steps *steps, bool changed)
     enum hm_status node = hm_setup_query_nginx(steps->plan, NULL);
     changed = changed || node == HM_REMOVED || node == HM_UNREACHABLE ||
               hm_process_is_older(master, true, files);
+    *old_node_pid = master && changed && node != HM_UNREACHABLE ? find_node_pid(steps->plan) : 0;
     if (!active && master) { /* nginx was started by hand, or by a unit with another name */
         if (changed && kill(master, SIGHUP) == 0) {
             hm_setup_print(steps, "reloaded nginx");
@@ -358,8 +375,11 @@ static int activate_files(struct hm_setup_steps *steps, const struct generated_f
     }
     HM_LOCAL(hm_buf, earlier);
     find_last_emergency(&plan->nginx, &earlier);
-    code = start_nginx(steps, has_changes(files));
-    if (code == EXIT_OK && !hm_setup_await_nginx(plan, is_edited, READY_MS)) {
+    int old_node_pid;
+    code = start_nginx(steps, has_changes(files), &old_node_pid);
+    /* A reload is asynchronous. The old node reports that it is ready until the reload succeeds. */
+    if (code == EXIT_OK &&
+        (!hm_setup_await_end(old_node_pid) || !hm_setup_await_nginx(plan, is_edited, READY_MS))) {
         report_unready(plan, &earlier);
         return EXIT_FAILED;
     }

@@ -32,11 +32,14 @@ static void pause_step(void)
 
 /* ---- the node ---- */
 
-void hm_setup_await_end(int pid)
+bool hm_setup_await_end(int pid)
 {
-    for (hm_ms end = hm_now_ms() + END_MS; pid > 0 && kill(pid, 0) == 0 && hm_now_ms() < end;) {
-        pause_step();
+    for (hm_ms end = hm_now_ms() + END_MS; pid > 0 && kill(pid, 0) == 0; pause_step()) {
+        if (hm_now_ms() >= end) {
+            return false;
+        }
     }
+    return true;
 }
 
 bool hm_setup_node_runs(const struct hm_setup_plan *plan)

@@ -5,8 +5,8 @@
 
 /* True if a node answers on the daemon's control socket. */
 bool hm_setup_node_runs(const struct hm_setup_plan *plan);
-/* Waits up to 30 s for the process `pid` to exit. */
-void hm_setup_await_end(int pid);
+/* Waits up to 30 s for the process `pid` to exit. Returns false on timeout. */
+bool hm_setup_await_end(int pid);
 /* Waits until the node is healthy. Returns false on timeout, with the node's summary in `why`. */
 bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, struct hm_buf *why);
 /* Waits until this DNS server answers for the plan's zones. It may be the node's own, or one that

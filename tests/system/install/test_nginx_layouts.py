@@ -132,6 +132,12 @@ def test_failed_reload():
         check_sites()
         assert fetch("web.home.arpa") == 404
 
+        # The node of the previous configuration keeps running, which must not count as a successful reload.
+        one.write("/etc/nginx/conf.d/taken.conf", "server { listen 9610; }\n")
+        done = one.run("sed -i s/home.arpa/new.test/ /etc/hivemind/hivemind.yaml; hivemind init", check=False, timeout=120)
+        assert done.returncode == 1 and "nginx failed to reload: bind() to 0.0.0.0:9610 " in done.stderr, done
+        check_sites()
+
 
 @pytest.mark.full
 @pytest.mark.exclusive
