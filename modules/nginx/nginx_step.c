@@ -369,12 +369,17 @@ static int activate_files(struct hm_setup_steps *steps, const struct generated_f
     if (code != EXIT_OK) {
         return code;
     }
-    if (!plan->systemd) {
-        steps->waits = steps->waits || has_changes(files) || !hm_setup_await_nginx(plan, true, 0);
-        return EXIT_OK;
-    }
     HM_LOCAL(hm_buf, earlier);
     find_last_emergency(&plan->nginx, &earlier);
+    if (!plan->systemd) {
+        steps->waits = steps->waits || has_changes(files) || !hm_setup_await_nginx(plan, true, 0);
+        bool has_node = !steps->waits && hm_setup_query_nginx(plan, NULL) != HM_UNREACHABLE;
+        if (has_node && !hm_setup_await_nginx(plan, is_edited, READY_MS)) {
+            report_unready(plan, &earlier);
+            return EXIT_FAILED;
+        }
+        return EXIT_OK;
+    }
     int old_node_pid;
     code = start_nginx(steps, has_changes(files), &old_node_pid);
     /* A reload is asynchronous. The old node reports that it is ready until the reload succeeds. */
