@@ -134,6 +134,8 @@ def test_install_tutorial():
         assert one.run("dpkg-query -W -f '${Version}' hivemind").stdout in output.splitlines()[-1], output
         one.run("hivemind init")
         assert "one-nginx" in one.run("hivemind members --all").stdout
+        for _ in range(2):  # these commands need the source tree; see test_build_script.py
+            assert recipe.next("sh").startswith("./build.sh nginx")
 
 
 def test_life_of_a_package():
