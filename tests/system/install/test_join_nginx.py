@@ -9,7 +9,7 @@ import machine
 from cluster import until
 from dnsquery import A, lookup
 from installed import install
-from test_init import WEB, fetch
+from test_init import WEB, fetch, find_nginx_processes
 from test_join import new_token, read
 
 pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
@@ -82,7 +82,12 @@ def test_no_vip_for_an_nginx_that_waits():
         second.run("hivemind join --role host " + first.run("hivemind token create").stdout)
         first.run("hivemind allow m2 vip")
         second.run("hivemind role add vip")
-        assert "hivemind allow m2 nginx" in second.run("hivemind init --roles nginx", check=False, timeout=30).stderr
+        # A failed setup restores nginx's previous files, so only an interrupted setup leaves a waiting nginx node.
+        setup = second.run("hivemind init --roles nginx >/dev/null 2>&1 & echo $!").stdout
+        until("the nginx node runs", lambda: find_nginx_processes(second, "hivemind node"))
+        second.run(f"kill -KILL {setup}")
+        until("the nginx node waits for authorization", lambda: "hivemind allow m2 nginx" in second.run(
+            "hivemind status --socket /run/hivemind/m2-nginx.sock 2>&1", check=False).stdout)
         until("it passes its check", lambda: re.search("m2 .*passing", first.run("hivemind services nginx-sites").stdout))
         output = first.run("hivemind vip move 10.9.0.100 m2", check=False).stderr
         assert "nginx on that host is not a cluster member" in output, output
