@@ -577,6 +577,8 @@ def test_nginx_container():
     assert package, "`./build.sh deb` makes the module's package"
     with contextlib.ExitStack() as stack:
         recipe = stack.enter_context(Recipe("nginx-in-a-container"))
+        for command in "docker build", "docker compose up":  # these blocks need the official image from a registry
+            assert command in recipe.next("console")
         one = stack.enter_context(machine.Machine("m1", "10.9.0.1"))
         two = stack.enter_context(machine.Machine("m2", "10.9.0.2"))
         install(one, "nginx")
