@@ -140,6 +140,9 @@ def timed(what, done):
 def test_crowd(stream_count):
     """Slow clients and idle event streams, and the node works as if they were not there."""
     allow_descriptors()
+    needed = 3 * stream_count  # connections may use half of the descriptors, and streams three quarters of the connections
+    if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < needed:
+        pytest.skip(f"needs a hard limit of {needed} open files")
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         first, node, port = start_two(cluster)
         slow = b"POST /services HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n{"
