@@ -13,7 +13,7 @@
 #define STRICT_MS 3600000u
 /* Interval in strict mode, where the checks are the only source of events. */
 #define AGAIN_MS  1000u
-#define AHEAD     4u    /* responses tolerated from a control node that lags behind this node */
+#define AHEAD     4u    /* checks in which the control nodes may lag behind this node */
 #define BACK      64u   /* number of verified events that a check reads again */
 #define SILENT    8u    /* after this many unanswered checks, the control plane may have moved */
 #define SILENT_MS 5000u /* interval between checks after SILENT unanswered checks */
@@ -22,7 +22,8 @@ struct hm_feed_checks {
     struct feed_check {
         struct hm_feed_position verified; /* events up to this position are verified */
         struct hm_feed_position known;    /* this node's position at the time of the check */
-        unsigned ahead;                   /* consecutive responses that were behind `known` */
+        unsigned ahead;                   /* consecutive checks that found the log behind `known` */
+        bool is_counted;                  /* `ahead` includes the latest check */
     } items[HM_FEED_COUNT];
     hm_ms check_at;
     unsigned silent; /* consecutive unanswered checks */
@@ -111,6 +112,7 @@ static void tick_checks(struct hm_node *node)
         hm_view_refresh_renew_soon(node);
     }
     for (uint8_t i = 0; i < HM_FEED_COUNT && hm_trust_pick_control(node, &control); i++) {
+        checks->items[i].is_counted = false;
         if (checks->items[i].ahead == 0) {
             checks->items[i].known = node->feeds[i].cursor;
         }
@@ -128,6 +130,19 @@ static hm_ms checks_deadline(const struct hm_node *node)
     return is_checked(node, HM_FEED_MEMBERS) ? check_at : HM_NEVER;
 }
 
+/* Counts at most one response per check, because repeated checks can wait for a busy control node.
+ * Only a response without events confirms a lag. The other responses belong to pulls from earlier
+ * positions, which a control node also serves without a quorum. */
+static void count_lag(struct feed_check *check, const struct hm_feed_range *range)
+{
+    if (!hm_feed_is_ahead(check->known, range->latest)) {
+        check->ahead = 0;
+    } else if (check->ahead == 0 || (!check->is_counted && range->events_count == 0)) {
+        check->ahead++;
+        check->is_counted = true;
+    }
+}
+
 void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_feed_range *range)
 {
@@ -138,7 +153,7 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
     }
     node->feed_checks->silent = 0;
     node->feed_checks->repeat_at = 0;
-    check->ahead = hm_feed_is_ahead(check->known, range->latest) ? check->ahead + 1 : 0;
+    count_lag(check, range);
     if (check->ahead == AHEAD || !hm_feed_agrees(feed, range)) {
         hm_io_queue_log(
             node, HM_LOG_WARN, "invalid events",
@@ -149,7 +164,7 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
         return;
     }
     if (check->ahead) {
-        node->feed_checks->check_at = node->now + AGAIN_MS;
+        node->feed_checks->check_at = hm_min(node->feed_checks->check_at, node->now + AGAIN_MS);
     }
     struct hm_feed_position end =
         hm_feed_position_at(feed, range->after.position + range->events_count);
