@@ -687,9 +687,12 @@ static enum hm_status handle_range(struct hm_feed *feed, hm_ms now, const struct
     return feed->cursor.position > before ? HM_OK : HM_STALE;
 }
 
-static enum hm_status handle_behind(struct hm_feed *feed, hm_ms now, const struct hm_peer *from)
+static enum hm_status handle_behind(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
+                                    struct hm_feed_position oldest)
 {
     if (!pull_is_answered(feed, from)) {
+        /* The response to a pull of the caller may be the only sign that this node is behind. */
+        hm_feed_note_peer_position(feed, now, from, oldest);
         return HM_STALE;
     }
     struct hm_feed_link *link = hm_feed_link_for(feed, from);
@@ -760,7 +763,7 @@ static enum hm_status handle_message(struct hm_feed *feed, hm_ms now, const stru
         }
         return HM_OK;
     default:
-        return handle_behind(feed, now, from);
+        return handle_behind(feed, now, from, message->feed_behind.oldest);
     }
 }
 

@@ -812,3 +812,57 @@ TEST(test_the_same_members_again_reload_nothing)
     }
     finish(&world);
 }
+
+/* Responds to a pull as a control node whose feed ends at `latest`, with at most one old event. */
+static void answer_check(struct world *world, uint64_t latest, uint32_t events_count)
+{
+    struct hm_event old = {.epoch = 1, .index = latest, .state_position = latest};
+    say(world, CONTROL_1,
+        &HM_MSG(feed_range, .feed = STATE, .after = {1, latest - events_count}, .events = &old,
+                .events_count = events_count, .latest = {1, latest}));
+}
+
+/* After an outage, a control node responds to all the checks that have waited for it, before it has
+ * a quorum and learns the last commits. */
+TEST(test_late_responses_to_checks_do_not_prove_invalid_events)
+{
+    struct world world;
+    start_serving(&world);
+    pass_time(&world, 70000);
+    for (int i = 0; i < 10; i++) {
+        answer_check(&world, 9, 0);
+    }
+    assert_int_equal(world.node->strict_until, 0);
+    for (int i = 0; i < 10; i++) {
+        pass_time(&world, 1100);
+        answer_check(&world, 9, 1);
+    }
+    assert_int_equal(world.node->strict_until, 0);
+    for (int i = 0; i < 3; i++) { /* the control node has a quorum, and still lacks the events */
+        pass_time(&world, 1100);
+        answer_check(&world, 9, 0);
+    }
+    assert_true(world.node->strict_until > world.now);
+    finish(&world);
+}
+
+TEST(test_a_strict_consumer_that_is_too_far_behind_reloads)
+{
+    struct world world;
+    struct hm_message behind = HM_MSG(feed_behind, .feed = STATE, .oldest = {1, 9000});
+    start_serving(&world);
+    world.node->strict_until = HM_NEVER;
+    world.pull_call = world.fed_by = 0;
+    for (int pulls = 0; !world.pull_call; pulls++) {
+        assert_true(pulls < 10);
+        PASS_UNTIL(&world, world.fed_by || world.pull_call);
+        uint8_t control = world.fed_by;
+        world.fed_by = 0;
+        if (control) {
+            say(&world, control, &behind);
+        }
+    }
+    answer_pull(&world, world.pulled_of, 13000, 2, 8);
+    assert_int_equal(served(&world, HOST_1), 8);
+    finish(&world);
+}
