@@ -327,8 +327,9 @@ def measure_exported_catalog(directory, hosts):
         dns = system.start_node("new-dns")
         until("the DNS server has the catalog", lambda: system.status("new-dns").get("dns.complete") == "yes", TIMEOUT_S)
         system.start_nginx(NEW_NGINX)
-        table = until("nginx has the catalog", lambda: system.routing_table(NEW_NGINX), TIMEOUT_S)[0]
+        until("nginx has the first routes", lambda: system.routing_table(NEW_NGINX), TIMEOUT_S)
         time.sleep(15)
+        table = system.routing_table(NEW_NGINX)
         instances, names = sum(map(len, table.values())), int(system.status("new-dns")["dns.names"])
         if instances != hosts * SERVICES or names < hosts + 2 * len(table):
             raise Failed(f"the exported catalog is incomplete: {instances} instances in nginx, {names} names in DNS")
