@@ -200,8 +200,9 @@ def main():
     system.HIVEMIND = pathlib.Path(options.build).resolve() / "bin" / "hivemind"
     allow_descriptors()
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-    if limit < 2 * options.streams:
-        print(f"bench http: cannot open {options.streams} streams: each needs two file descriptors, and the limit is {limit}. "
+    needed = 3 * options.streams  # connections may use half of the descriptors, and streams three quarters of the connections
+    if limit < needed:
+        print(f"bench http: cannot open {options.streams} streams: they need {needed} file descriptors, and the limit is {limit}. "
               "Raise the limit (ulimit -Hn), or lower --streams.", file=sys.stderr)
         return 2
     figures, busy = Figures("nginx has one process, no access log and no limit on requests per connection."), busy_percent()
