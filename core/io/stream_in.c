@@ -24,7 +24,7 @@
 #define CROWDED_TURN_US 250u
 /* A follower forwards the requests of a third of the hosts, on the stream that carries Raft. */
 #define CONTROL_TURN_US 25000u
-#define ACCEPTS_A_TURN  64
+#define ACCEPTS_A_TURN  64u
 #define KEEP_BYTES      (256u << 10)
 #define ACCEPT_PAUSE_MS 100
 #define UNPROVED_BYTES  PROOF_BYTES
@@ -502,10 +502,14 @@ static void add_link(struct hm_transport *transport, int fd, const struct hm_add
     transport->timing_changed = true;
 }
 
+/* Accepts more connections per iteration when many handshakes wait, so that an excess is evicted
+ * promptly. In the kernel's queue, the excess would delay every connection until its peer has timed
+ * out, and all handshakes would be wasted. */
 static void on_accept(void *user, int)
 {
     struct hm_transport *transport = user;
-    for (int i = 0; i < ACCEPTS_A_TURN; i++) {
+    size_t budget = hm_max(transport->in[HM_IN_UNPROVED].count / 2, ACCEPTS_A_TURN);
+    for (size_t i = 0; i < budget; i++) {
         struct sockaddr_storage name;
         socklen_t size = sizeof name;
         int fd = accept4(transport->sockets.tcp, (struct sockaddr *)&name, &size,

@@ -58,7 +58,7 @@ The simulation omits:
 - DNS queries, proxied requests, and other programs that compete for a server's CPU
 - the cost of waking a sleeping process, of writing logs, and of the transport's tables with thousands of streams
 - lost TCP segments, congestion, and the kernel's limits except the socket buffer for datagrams
-- the transport's limits on unauthenticated streams (1,024) and on queued bytes, which a mass start can reach
+- the transport's limit on queued bytes, which a mass start can reach
 - virtual hosts, DNSSEC, zone transfers, lite clients, and the roles other than control, dns, nginx and host"""
 
 REAL = """

@@ -15,6 +15,8 @@
 #define COMMAND_CONNECTION 1u
 /* A socket buffer of Linux's default maximum size (net.core.rmem_max) holds this many datagrams. */
 #define SOCKET_DATAGRAMS_MAX 512u
+/* The transport's default limit on connections that wait for their handshake. */
+#define UNAUTHENTICATED_MAX 1024u
 /* A disk syncs in 0.5 to 4 ms, and writes 200 MB per second. */
 #define SYNC_MIN_US       500u
 #define SYNC_MAX_US       4000u
@@ -267,13 +269,41 @@ static enum crowd_inbox choose_handshake_inbox(const struct crowd_node *node,
                                                 : CROWD_INBOX_HANDSHAKES;
 }
 
+static size_t count_unauthenticated(const struct crowd_queue *handshakes)
+{
+    size_t count = 0;
+    for (const struct crowd_input *input = handshakes->first; input; input = input->next) {
+        count += input->kind == CROWD_ACCEPT;
+    }
+    return count;
+}
+
+/* Closes the oldest connections that exceed the limit, as the transport does. */
+static void limit_unauthenticated(struct crowd_queue *handshakes)
+{
+    size_t accepted = count_unauthenticated(handshakes);
+    for (size_t left = handshakes->count; left > 0; left--) {
+        struct crowd_input *input = crowd_queue_take(handshakes);
+        if (input->kind == CROWD_ACCEPT && accepted > UNAUTHENTICATED_MAX) {
+            accepted--;
+            crowd_net_reject(input);
+            hm_free(input);
+        } else {
+            crowd_queue_add(handshakes, input);
+        }
+    }
+}
+
 static void accept_connections(struct crowd_node *node)
 {
     struct crowd_queue *backlog = &node->inboxes[CROWD_INBOX_BACKLOG];
-    for (uint32_t i = 0; i < TURN_ACCEPTS && backlog->count; i++) {
+    struct crowd_queue *handshakes = &node->inboxes[CROWD_INBOX_HANDSHAKES];
+    size_t budget = hm_max(count_unauthenticated(handshakes) / 2, TURN_ACCEPTS);
+    for (size_t i = 0; i < budget && backlog->count; i++) {
         struct crowd_input *input = crowd_queue_take(backlog);
         crowd_queue_add(&node->inboxes[choose_handshake_inbox(node, input)], input);
     }
+    limit_unauthenticated(handshakes);
 }
 
 static void read_inboxes(struct crowd_node *node)

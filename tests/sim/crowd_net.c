@@ -295,6 +295,15 @@ void crowd_net_accept(struct crowd_node *node, const struct crowd_input *input)
     crowd_queue_add(&crowd->outgoing, reply);
 }
 
+void crowd_net_reject(const struct crowd_input *input)
+{
+    struct crowd_link *link = input->link;
+    if (is_current(link, input->number)) {
+        link->to->crowd->counters.evictions++;
+        set_timer(link, latency_of(link), close_reset);
+    }
+}
+
 bool crowd_net_open(struct crowd_node *node, const struct crowd_input *input)
 {
     struct crowd_link *link = input->link;

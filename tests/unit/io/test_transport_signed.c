@@ -319,17 +319,43 @@ static uint64_t cpu_us(void)
     return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_nsec / 1000;
 }
 
-/* The first frames of all connections arrive at the same time. */
-TEST(test_a_flood_of_handshakes_takes_many_turns)
+static void allow_flood_descriptors(void)
 {
-    static struct call calls[FLOOD];
-    struct world world;
     struct rlimit files;
     getrlimit(RLIMIT_NOFILE, &files);
     files.rlim_cur = files.rlim_max;
     if (files.rlim_max < 8 * FLOOD || setrlimit(RLIMIT_NOFILE, &files) != 0) {
         skip();
     }
+}
+
+/* At 64 connections per turn, the last connection would wait in the kernel for 16 turns. */
+TEST(test_waiting_handshakes_do_not_leave_connections_in_the_accept_queue)
+{
+    static struct call calls[FLOOD];
+    struct world world;
+    allow_flood_descriptors();
+    begin(&world,
+          &(struct hm_transport_limits){.unproved_per_host_max = FLOOD, .handshake_ms = GUARD_MS});
+    HM_EACH(calls, FLOOD, call) {
+        dial(&world, call);
+    }
+    for (int turn = 0; turn < 10; turn++) {
+        uv_run(&world.loop, UV_RUN_NOWAIT);
+    }
+    assert_int_equal(world.b.transport->in[HM_IN_UNPROVED].count, FLOOD);
+    HM_EACH(calls, FLOOD, call) {
+        close(call->fd);
+    }
+    world_fini(&world);
+}
+
+/* The first frames of all connections arrive at the same time. */
+TEST(test_a_flood_of_handshakes_takes_many_turns)
+{
+    static struct call calls[FLOOD];
+    struct world world;
+    allow_flood_descriptors();
     begin(&world,
           &(struct hm_transport_limits){.unproved_per_host_max = FLOOD, .handshake_ms = GUARD_MS});
     HM_EACH(calls, FLOOD, call) {
