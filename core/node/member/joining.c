@@ -29,10 +29,11 @@
 
 #define BACKOFF_FIRST_MS 100u
 #define BACKOFF_MAX_MS   2000u
-#define SILENT_MS        3000u /* after this time without a response, the likely cause is logged */
-#define ANSWER_MS        1000u /* an address that has not responded by then is skipped */
-#define APPLY_MS         10u   /* interval for checking whether the log is applied */
-#define PROVED_MS        5000u /* how long a trusted control node's reason takes precedence */
+#define QUEUED_MAX_MS    16000u /* maximum backoff while a join waits at a busy leader */
+#define SILENT_MS        3000u  /* after this time without a response, the likely cause is logged */
+#define ANSWER_MS        1000u  /* an address that has not responded by then is skipped */
+#define APPLY_MS         10u    /* interval for checking whether the log is applied */
+#define PROVED_MS        5000u  /* how long a trusted control node's reason takes precedence */
 #define WANTED_MAX       32u
 
 struct hm_joining {
@@ -51,6 +52,11 @@ struct hm_joining {
      * was sent yet. */
     uint64_t calls_before;
     uint64_t last_call;
+    /* The last join that another node has requested directly, and that node's address. */
+    uint64_t direct_call;
+    struct hm_peer direct_peer;
+    /* The request arrived on a stream, so only load can delay the response to that join. */
+    bool is_queued;
     /* A member that may have been removed sends one join, and remains a member meanwhile. */
     bool joins_once;
     hm_ms began_at;       /* when this node started joining */
@@ -89,6 +95,7 @@ void hm_joining_begin(struct hm_node *node)
     joining->skips_backoff = joining->by_datagram = joining->by_stream = joining->connects = false;
     joining->obstacle = NULL;
     joining->is_revoked = false;
+    joining->is_queued = false;
     hm_buf_clear(&joining->why);
 }
 
@@ -183,9 +190,24 @@ static void schedule_next_join(struct hm_node *node)
     }
 }
 
+/* Returns to the normal backoff, because no join waits at the leader any longer. */
+static void end_queued_backoff(struct hm_node *node)
+{
+    struct hm_joining *joining = node->joining;
+    if (joining->is_queued && joining->backoff_ms > BACKOFF_MAX_MS) {
+        hm_ms wait = BACKOFF_MAX_MS + hm_random_below(&node->random, BACKOFF_MAX_MS);
+        joining->backoff_ms = BACKOFF_MAX_MS;
+        joining->request_at = hm_min(joining->request_at, node->now + wait);
+    }
+    joining->is_queued = false;
+}
+
 static void try_another_address(struct hm_node *node, const struct hm_addr *addr,
                                 const struct hm_member *)
 {
+    if (hm_addr_equal(addr, &node->joining->direct_peer.addr)) {
+        end_queued_backoff(node);
+    }
     if (node->phase == HM_PHASE_JOINING && hm_addr_equal(addr, &node->joining->requested)) {
         schedule_next_join(node);
     }
@@ -427,6 +449,22 @@ void hm_joining_on_reach(struct hm_node *node, const struct hm_sender *sender,
     hm_io_queue_send(node, &sender->peer, &HM_MSG(reached, .call = call, .stream = stream));
 }
 
+/* Repeats the forwarded join `call` to the node that requests it, because a leader accepts a
+ * member's roles only from that member. One direct join replaces all earlier joins. Otherwise, the
+ * retries of thousands of nodes would arrive faster than the leader can read them. */
+static void send_direct_join(struct hm_node *node, const struct hm_sender *sender, uint64_t call)
+{
+    struct hm_joining *joining = node->joining;
+    bool is_replaced = call < joining->direct_call &&
+                       hm_id_equal(&sender->peer.id, &joining->direct_peer.id) &&
+                       hm_addr_equal(&sender->peer.addr, &joining->direct_peer.addr);
+    if (!is_replaced) {
+        joining->direct_peer = sender->peer;
+        joining->direct_call = hm_joining_send(node, &sender->peer);
+    }
+    joining->is_queued = joining->is_queued || hm_sender_is_signed(sender);
+}
+
 void hm_joining_on_moved_query(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message)
 {
@@ -436,8 +474,8 @@ void hm_joining_on_moved_query(struct hm_node *node, const struct hm_sender *sen
         return;
     }
     hm_io_queue_send(node, &sender->peer, &HM_MSG(moved_reply, .call = call, .same = same));
-    if (same) { /* a leader accepts a member's roles only from that member */
-        (void)hm_joining_send(node, &sender->peer);
+    if (same) {
+        send_direct_join(node, sender, call);
     }
 }
 
@@ -526,7 +564,8 @@ static void tick_joining(struct hm_node *node)
     }
     hm_ms wait = joining->backoff_ms + hm_random_below(&node->random, joining->backoff_ms);
     joining->request_at = node->now + wait;
-    joining->backoff_ms = hm_min(2 * joining->backoff_ms, BACKOFF_MAX_MS);
+    joining->backoff_ms =
+        hm_min(2 * joining->backoff_ms, joining->is_queued ? QUEUED_MAX_MS : BACKOFF_MAX_MS);
     /* Until every address under `join` has been tried once, wait at most 1 s, regardless of the
      * backoff. */
     if (joining->request_at > node->now + ANSWER_MS && joining->next < node->config.join_count) {
@@ -741,6 +780,7 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
     node->joining->by_datagram = false;
     node->joining->by_stream = false;
     node->joining->connects = false;
+    end_queued_backoff(node);
     bool is_admission = digest->status == HM_OK && digest->cluster == node->cluster;
     if (digest->status == HM_NOT_READY || is_of_before(node, digest) ||
         (is_admission && hm_known_members_is_digest_stale(node, digest))) {

@@ -369,3 +369,54 @@ TEST(test_an_enrollment_needs_the_signatures_of_token_and_machine)
     assert_int_equal(entries(&cluster), before);
     finish(&cluster);
 }
+
+/* Sends a join that no node receives, and returns its call ID. Each join increments the ID. */
+static uint64_t send_lost_join(struct cluster *cluster, size_t joiner)
+{
+    return hm_joining_send(cluster->nodes[joiner], &(struct hm_peer){.addr = addr_of(OUTSIDE)});
+}
+
+static uint64_t count_joins(struct cluster *cluster, size_t joiner, hm_ms duration)
+{
+    uint64_t before = send_lost_join(cluster, joiner);
+    run_for(cluster, duration);
+    return send_lost_join(cluster, joiner) - before - 1;
+}
+
+/* Starts a host that receives no responses, as if its joins waited at an overloaded leader. */
+static size_t start_unanswered_host(struct cluster *cluster)
+{
+    cluster->no_streams[cluster->count] = cluster->no_datagrams[cluster->count] = true;
+    size_t joiner = start(cluster, "late", &host_module, false);
+    run_for(cluster, 1000);
+    return joiner;
+}
+
+TEST(test_one_direct_join_replaces_the_earlier_joins)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t joiner = start_unanswered_host(&cluster);
+    uint64_t call = send_lost_join(&cluster, joiner);
+    /* The attacker's request must not suppress the join to the leader. */
+    say(&cluster, joiner, voice_of(&cluster, HOST), &HM_MSG(moved_query, .call = call));
+    for (uint64_t earlier = call - 2; earlier <= call; earlier++) {
+        say(&cluster, joiner, voice_of(&cluster, 0), &HM_MSG(moved_query, .call = earlier));
+    }
+    assert_int_equal(send_lost_join(&cluster, joiner) - call - 1, 2);
+    finish(&cluster);
+}
+
+TEST(test_a_join_that_waits_at_the_leader_is_rarely_repeated)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t joiner = start_unanswered_host(&cluster);
+    uint64_t call = send_lost_join(&cluster, joiner);
+    say(&cluster, joiner, voice_of(&cluster, 0), &HM_MSG(moved_query, .call = call));
+    assert_in_range(count_joins(&cluster, joiner, 60000), 4, 8);
+    struct hm_addr leader = addr_of(0);
+    hm_node_stream_down(cluster.nodes[joiner], cluster.now, &leader, HM_IO);
+    assert_in_range(count_joins(&cluster, joiner, 12000), 3, 6);
+    finish(&cluster);
+}
