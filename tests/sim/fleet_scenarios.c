@@ -210,8 +210,21 @@ static void start_spare_host(uint32_t number)
     crowd_boot(fleet_host(fleet.options.hosts + number));
 }
 
+static bool has_input(const struct crowd_node *node)
+{
+    return HM_FIND(node->inboxes, CROWD_INBOXES, inbox, inbox->count) != NULL;
+}
+
+static bool has_no_backlog(void)
+{
+    return ALL_SERVERS(node, !has_input(node));
+}
+
 static void run_costs(void)
 {
+    /* The retries of a mass start can occupy the leader long after all hosts have joined. */
+    report("backlog_s", "", run_until(has_no_backlog, "the servers have read all input"));
+    run_for(WATCH_MS);
     struct usage idle = measure_usage(NULL, 5, 1000);
     for (enum group group = 0; group < GROUPS; group++) {
         char name[32];
