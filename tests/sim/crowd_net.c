@@ -14,7 +14,8 @@
 #define BACKOFF_MAX_US (1000 * CROWD_MS)
 
 #define SYN_AGAIN_US (1000 * CROWD_MS)
-#define BYTES_PER_US 1250u /* 10 Gbit/s */
+#define RTO_MIN_US   (200 * CROWD_MS) /* the first retransmission timeout of Linux */
+#define BYTES_PER_US 1250u            /* 10 Gbit/s */
 
 enum link_state {
     CLOSED,
@@ -350,16 +351,33 @@ static bool may_receive(const struct crowd_link *link, const struct crowd_input 
                                       (struct hm_bytes){input->bytes, input->size}) == HM_OK;
 }
 
+/* A segment of a broken stream has reached the receiver's machine, which resets the stream if the
+ * machine has power. */
+static void receive_stale_segment(void *context, uint64_t generation, struct hm_bytes)
+{
+    struct crowd_link *link = context;
+    if (is_current(link, generation) && (link->to->runs || !link->to->silent)) {
+        set_timer(link, latency_of(link), close_reset);
+    }
+}
+
+/* Sends to a process that has ended. TCP retransmits with exponential backoff until the timeout. */
+static void break_link(struct crowd_link *link)
+{
+    set_state(link, BROKEN);
+    for (uint64_t at_us = 0; at_us < HANDSHAKE_US; at_us = 2 * at_us + RTO_MIN_US) {
+        set_timer(link, at_us + latency_of(link), receive_stale_segment);
+    }
+    set_timer(link, HANDSHAKE_US, close_unreachable);
+}
+
 static void send_message(struct crowd_link *link, struct crowd_input *input)
 {
     struct crowd_node *node = link->from;
     const struct crowd_costs *costs = &node->crowd->costs;
     link->used_at = world_of(link)->now;
     if (link->state == OPEN && link->to_starts != link->to->starts) {
-        bool times_out = !link->to->runs && link->to->silent;
-        set_state(link, BROKEN);
-        set_timer(link, times_out ? HANDSHAKE_US : 2 * latency_of(link),
-                  times_out ? close_unreachable : close_reset);
+        break_link(link);
     } else if (link->state == CLOSED) {
         connect_link(link, departure_us(node, 0));
     }
