@@ -3,6 +3,7 @@
 #include "core/node/failure_handling/failure_handling.h"
 
 #include "core/base/hash.h"
+#include "core/node/runtime/generation.h"
 #include "core/node/runtime/peers.h"
 
 #define SPARED_MS         15000u /* initial grace period; a working member follows much sooner */
@@ -80,7 +81,8 @@ static void begin_sweep(struct hm_node *node)
 }
 
 /* Pings a member. Every live member responds, and the response contains its generation (see
- * handle_other_generation in dispatch.c). */
+ * handle_other_generation in dispatch.c). Also announces the new generation, because the reactions
+ * to those responses are limited to a few hundred per second. */
 static void call_member(struct hm_node *node, struct hm_roll_entry *entry)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, &entry->id);
@@ -90,6 +92,7 @@ static void call_member(struct hm_node *node, struct hm_roll_entry *entry)
     }
     struct hm_peer peer = {member->id, member->addr};
     hm_swim_greet(&node->swim, node->now, &peer);
+    hm_generation_send(node, &peer);
 }
 
 /* Pings the members in steps, to avoid thousands of simultaneous responses. */

@@ -66,10 +66,15 @@ void hm_generation_refuse_peer(struct hm_node *node, const struct hm_peer *peer,
 void hm_generation_notify(struct hm_node *node, const struct hm_peer *peer)
 {
     if (hm_generation_may_notify(node, &peer->id, HM_MSG_generation)) {
-        hm_io_queue_send(
-            node, peer,
-            &HM_MSG(generation, .cluster = node->cluster, .generation = node->generation_durable));
+        hm_generation_send(node, peer);
     }
+}
+
+void hm_generation_send(struct hm_node *node, const struct hm_peer *peer)
+{
+    hm_io_queue_send(
+        node, peer,
+        &HM_MSG(generation, .cluster = node->cluster, .generation = node->generation_durable));
 }
 
 void hm_generation_send_refusal(struct hm_node *node, const struct hm_peer *peer,

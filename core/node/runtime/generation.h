@@ -34,6 +34,8 @@ void hm_generation_send_refusal(struct hm_node *node, const struct hm_peer *peer
  * refusals. The response is no larger than the peer's message, whose source address may be
  * spoofed. */
 void hm_generation_notify(struct hm_node *node, const struct hm_peer *peer);
+/* Like hm_generation_notify, but the caller limits the rate. */
+void hm_generation_send(struct hm_node *node, const struct hm_peer *peer);
 /* Returns true if this control node has a quorum and has applied all committed entries. Only
  * then is its state authoritative: without a quorum, a missing record may simply not have been
  * replicated yet. */
