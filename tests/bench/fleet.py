@@ -181,6 +181,8 @@ def add_faults(table, results):
 
 
 def add_cost_goals(table, costs, base):
+    # A cost is a difference from an idle period. A negative cost is noise, and must not meet a goal.
+    costs = {name: None if name.endswith("_ms") and value <= 0 else value for name, value in costs.items()}
     for group, name in GROUPS.items():
         table.add(f"CPU of a change to a service of 20, on {name}", costs[f"small_{group}_ms"], "ms", times=3 if base else None,
                   peer=base and f"{BASE_SIZE} machines", peer_value=base and base[f"small_{group}_ms"])
