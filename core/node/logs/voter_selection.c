@@ -115,10 +115,11 @@ static const struct hm_voter *failed_before(const struct hm_node *node,
  * change. */
 static bool add_newcomer(struct hm_node *node, const struct hm_maintenance *maintenance)
 {
-    for (size_t i = 0; i < node->view->members.count; i++) {
-        const struct hm_member *member = node->view->members.items[i];
+    struct hm_members_walk walk = {0};
+    const struct hm_member *member;
+    while ((member = hm_members_next(&node->view->members, "control", &walk))) {
         const struct hm_voter *voter = hm_raft_voter(maintenance->raft, &member->id);
-        if (!hm_member_has_role(member, "control") || is_unwanted(node, maintenance, &member->id) ||
+        if (is_unwanted(node, maintenance, &member->id) ||
             (voter ? hm_addr_equal(&voter->addr, &member->addr)
                    : member->feeds & HM_MEMBER_GIVES_UP)) {
             continue;
