@@ -24,6 +24,7 @@ from browser import Browser
 from cluster import free_ports
 from figures import Figures
 from phantoms import PhantomCluster
+from processes import process_cpu_seconds
 
 SERVICES = 17
 FAILING = 10
@@ -37,8 +38,7 @@ PAGE_WATCH_S = 20
 
 
 def cpu_seconds(node):
-    tasks = pathlib.Path(f"/proc/{node.process.pid}/task").glob("*/schedstat")
-    return sum(int(task.read_text().split()[0]) for task in tasks) / 1e9
+    return process_cpu_seconds(node.process.pid)
 
 
 def peak_mib(node):

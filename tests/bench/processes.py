@@ -1,7 +1,11 @@
 """Reads the resource usage of processes from the kernel's counters."""
 
-import os
+import contextlib
+import ctypes
+import pathlib
 import time
+
+LIBC = ctypes.CDLL(None)
 
 
 def memory_kib(pid):
@@ -17,19 +21,24 @@ def worst_mib(pids):
     return [max(one[i] for one in sizes) / 1024 for i in (0, 1)]
 
 
+def process_cpu_seconds(pid):
+    """Returns the CPU time of a process, including the threads that have exited."""
+    clock = ctypes.c_int()
+    if error := LIBC.clock_getcpuclockid(int(pid), ctypes.byref(clock)):
+        raise OSError(error, f"cannot read the CPU time of process {pid}")
+    return time.clock_gettime(clock.value)
+
+
 def cpu_seconds(pids, thread=None):
-    """Returns the total CPU time of the processes, or of their threads with the name `thread`. Reads the scheduler's
-    nanosecond counters, because the ticks in /proc/PID/stat lose up to 20 ms per process. Threads that have exited are
-    not counted; the measured programs do not stop their threads."""
+    """Returns the total CPU time of these processes, or only of their running threads with the name `thread`."""
+    if not thread:
+        return sum(map(process_cpu_seconds, pids))
     spent = 0
     for pid in pids:
-        for task in os.listdir(f"/proc/{pid}/task"):
-            if thread:
-                with open(f"/proc/{pid}/task/{task}/comm", encoding="ascii") as file:
-                    if file.read().strip() != thread:
-                        continue
-            with open(f"/proc/{pid}/task/{task}/schedstat", encoding="ascii") as file:
-                spent += int(file.read().split()[0])
+        for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has exited
+                if (task / "comm").read_text().strip() == thread:
+                    spent += int((task / "schedstat").read_text().split()[0])
     return spent / 1e9
 
 
