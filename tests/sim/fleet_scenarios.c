@@ -66,20 +66,13 @@ static bool is_all_served(void)
     return ALL_SERVERS(node, node->is_ready && fleet_views_show(node, fleet.versions));
 }
 
-/* The index cannot be compared, because a node that reloads the records sees no event. */
-static bool has_same_positions(const struct hm_view *view, const struct hm_view *other)
-{
-    return view->members_position == other->members_position &&
-           view->state_position == other->state_position;
-}
-
-/* Returns true if every healthy node is a member with a committed config, and all servers have
- * applied the same events. */
+/* Returns true if every healthy node is a member with a committed config, and the control nodes
+ * have applied the same events. */
 static bool is_all_committed(void)
 {
     const struct crowd_node *leader = fleet_leader();
     const struct hm_view *view = leader ? hm_node_view(leader->node) : NULL;
-    return leader && ALL_SERVERS(node, has_same_positions(hm_node_view(node->node), view)) &&
+    return leader && ALL_SERVERS(node, hm_node_view(node->node)->index == view->index) &&
            !HM_FIND(fleet.crowd.nodes, fleet.crowd.count, node,
                     fleet_is_healthy(node) && (!hm_members_find(&view->members, &node->id) ||
                                                !hm_local_services_is_committed(node->node)));
