@@ -19,9 +19,9 @@ void crowd_net_hold(struct crowd_node *node, const struct hm_addr *to, bool hold
 /* Handle the inputs CROWD_ACCEPT and CROWD_GREETING. The latter returns true if the stream is
  * now open. */
 void crowd_net_accept(struct crowd_node *node, const struct crowd_input *input);
+bool crowd_net_open(struct crowd_node *node, const struct crowd_input *input);
 /* Closes the connection of a CROWD_ACCEPT without a handshake. */
 void crowd_net_reject(const struct crowd_input *input);
-bool crowd_net_open(struct crowd_node *node, const struct crowd_input *input);
 /* Closes the streams to a node whose process has ended. */
 void crowd_net_kill(struct crowd_node *node);
 void crowd_net_fini(struct crowd *crowd);
