@@ -371,9 +371,21 @@ static void handle_first_page(struct hm_node *node, const struct hm_records_page
     hm_feed_set_history(&node->feeds[HM_FEED_STATE], &node->own_view.history);
 }
 
+/* Raises the view's index to that of its newest record, because the node will not see the events
+ * that the loaded records contain. */
+static void raise_index(struct hm_view *view)
+{
+    HM_EACH(view->records.items, view->records.count, record) {
+        view->index = hm_max(view->index, (*record)->index);
+    }
+}
+
 static void handle_last_page(struct hm_node *node)
 {
     swap_records(node);
+    if (node->provenance.records == HM_STATE_FROM_CONTROL) {
+        raise_index(&node->own_view);
+    }
     hm_view_fini(&node->initial_sync->loaded);
     node->initial_sync->loads = false;
 }

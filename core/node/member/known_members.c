@@ -151,6 +151,18 @@ static void forget_absent(struct hm_node *node, const struct hm_id *before, size
     }
 }
 
+/* Returns the index of the view with the members of this digest. The view keeps its records, which
+ * can be newer than the digest. After invalid events, the view's own index is meaningless. */
+static uint64_t choose_index(const struct hm_node *node, const struct hm_joined *digest)
+{
+    const struct hm_view *view = &node->own_view;
+    bool has_newer_records = node->now >= node->strict_until &&
+                             node->provenance.records == HM_STATE_FROM_CONTROL &&
+                             view->state_epoch == digest->state_feed_position.epoch &&
+                             view->state_position > digest->state_feed_position.position;
+    return has_newer_records ? hm_max(view->index, digest->index) : digest->index;
+}
+
 void hm_known_members_apply_digest(struct hm_node *node, const struct hm_joined *digest)
 {
     struct hm_view *view = &node->own_view;
@@ -169,6 +181,7 @@ void hm_known_members_apply_digest(struct hm_node *node, const struct hm_joined 
     for (size_t i = 0; i < before_count; i++) {
         before[i] = view->members.items[i]->id;
     }
+    uint64_t index = choose_index(node, digest);
     uint64_t state_position = view->state_position;
     uint64_t state_epoch = view->state_epoch;
     view->records = (struct hm_records){0};
@@ -176,7 +189,7 @@ void hm_known_members_apply_digest(struct hm_node *node, const struct hm_joined 
     *view = (struct hm_view){.cluster = digest->cluster,
                              .epoch = digest->members_feed_position.epoch,
                              .history = digest->history,
-                             .index = digest->index,
+                             .index = index,
                              .members_position = digest->members_feed_position.position,
                              .state_position = state_position,
                              .state_epoch = state_epoch,

@@ -866,3 +866,28 @@ TEST(test_a_strict_consumer_that_is_too_far_behind_reloads)
     assert_int_equal(served(&world, HOST_1), 8);
     finish(&world);
 }
+
+TEST(test_the_index_covers_the_loaded_records)
+{
+    struct world world;
+    start(&world);
+    let_in(&world, CONTROL_1, HOST_2, 10);
+    PASS_UNTIL(&world, world.pull_call);
+    answer_pull(&world, world.pulled_of, 15, 2, 3);
+    assert_int_equal(served(&world, HOST_1), 3);
+    assert_int_equal(world.node->view->index, 15);
+    finish(&world);
+}
+
+TEST(test_a_digest_that_lags_behind_the_records_does_not_lower_the_index)
+{
+    struct world world;
+    start_serving(&world);
+    event(&world, STATE, 11, 20, &HM_MSG(host_removed, .host = peer_id(HOST_2)));
+    assert_int_equal(world.node->view->index, 20);
+    send_out(&world);
+    let_in(&world, CONTROL_2, HOST_2, 12);
+    assert_int_equal(world.node->view->members_position, 12);
+    assert_int_equal(world.node->view->index, 20);
+    finish(&world);
+}
