@@ -3,6 +3,7 @@
 #include "tests/unit/io/transport_world.h"
 
 #include <netinet/in.h>
+#include <stdlib.h>
 #include <time.h>
 
 #define FLOOD   1000u
@@ -374,7 +375,9 @@ TEST(test_a_flood_of_handshakes_takes_many_turns)
     }
     print_message("the longest turn took %llu us\n", (unsigned long long)longest_us);
     assert_false(world.late);
-    assert_true(longest_us < TURN_US);
+    /* Under an emulator, the CPU time is mostly the emulator's. The count above still applies. */
+    bool is_emulated = getenv("MESON_EXE_WRAPPER") != NULL;
+    assert_true(is_emulated || longest_us < TURN_US);
     HM_EACH(calls, FLOOD, call) {
         close(call->fd);
     }
