@@ -62,7 +62,7 @@ scale_sources = files('scale.c', 'scale_check.c', 'scale_main.c', 'scale_events.
 scale = executable('scale', scale_sources, dependencies: [state, engine])
 quick_tests += [sim, scale]
 foreach experiment, nodes : {'churn': '200', 'stalls': '200', 'cycles': '200', 'flips': '300', 'law': '1000', 'far': '300',
-    'events': '100', 'bootstrap': '2000'}
+    'events': '100', 'bootstrap': '2000', 'kill90': '1000'}
   test('scale_' + experiment, scale, args: [experiment, nodes], suite: 'sim', timeout: 240)
 endforeach
 

@@ -559,6 +559,18 @@ static bool member(void *context, const struct hm_id *id, struct hm_peer *out)
     return found != NULL;
 }
 
+/* Models hm_member_removal_propose(): the first request lists all members, and each further batch
+ * has a separate request. */
+static void propose_removals(struct scale *scale, struct hm_node_ref *gone, uint32_t count)
+{
+    for (uint32_t done = 0; done < count;) {
+        uint32_t batch = hm_view_count_removals(view_of(scale), gone + done, count - done);
+        propose(scale,
+                &HM_MSG(request_fail, .nodes = gone + done, .nodes_count = done ? batch : count));
+        done += batch;
+    }
+}
+
 static void tick_control(struct scale *scale)
 {
     struct hm_node_ref gone[BATCH_MAX];
@@ -566,11 +578,7 @@ static void tick_control(struct scale *scale)
     pump_verdict(scale);
     if (scale->now >= hm_failure_decision_deadline(&scale->verdict)) {
         uint32_t count = (uint32_t)hm_failure_decision_gone(&scale->verdict, scale->now, gone);
-        if (count) {
-            propose(scale,
-                    &(struct hm_message){.kind = HM_MSG_request_fail,
-                                         .request_fail = {.nodes = gone, .nodes_count = count}});
-        }
+        propose_removals(scale, gone, count);
     }
     if (scale->now >= scale->flush_at) {
         let_in(scale);
