@@ -7,7 +7,6 @@
 #include "tests/authorized_joins.h"
 #include "tests/sim/plant.h"
 
-#include <malloc.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -89,11 +88,6 @@ bool scale_is_member(const struct scale *scale, uint32_t node)
 {
     struct hm_id id = id_of(node);
     return hm_members_find(&view_of(scale)->members, &id) != NULL;
-}
-
-size_t scale_heap_bytes(void)
-{
-    return mallinfo2().uordblks + mallinfo2().hblkhd;
 }
 
 /* ---- events ---- */

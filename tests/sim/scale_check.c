@@ -1,5 +1,7 @@
-/* Checks the invariants of all partial views. */
+/* Checks the invariants of all partial views, and measures the memory of the simulation. */
 #include "tests/sim/scale.h"
+
+#include <malloc.h>
 
 bool scale_views_seem_complete(const struct scale *scale)
 {
@@ -35,4 +37,9 @@ int scale_check(const struct scale *scale, uint32_t node)
         }
     }
     return hm_partial_view_is_complete(slice) ? 2 : 1;
+}
+
+size_t scale_heap_bytes(void)
+{
+    return mallinfo2().uordblks + mallinfo2().hblkhd;
 }
