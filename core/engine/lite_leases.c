@@ -26,6 +26,8 @@
 #define CHECKS_MAX         400u /* signature checks per period; about 25 ms of CPU time */
 #define CHECKS_ANYBODY_MAX 100u /* checks per period after which only priority checks are made */
 #define CHECK_AGAIN_MS     300u /* interval between a recorded client's priority checks */
+/* Period of the challenge for a client without an entry. A challenge is valid for two periods. */
+#define FIRST_ROUND_MS 2000u
 
 void hm_lite_leases_init(struct hm_lite_leases *leases, const struct hm_id *self, uint64_t seed,
                          hm_lite_leases_version *version_of, void *context)
@@ -92,13 +94,14 @@ static uint32_t *forgotten_of(struct hm_lite_leases *leases, const struct hm_id 
 
 /* Returns the challenge that a keepalive from this address must echo. It is sent only to that
  * address. It changes when an entry is deleted, and once per lease period, because a rogue lease
- * holder could make a client sign keepalives in advance. `age` is 0 (current) or 1 (previous). */
+ * holder could make a client sign keepalives in advance. Without an entry, the challenge changes
+ * every FIRST_ROUND_MS. `age` is 0 (current) or 1 (previous). */
 static uint64_t challenge_of(struct hm_lite_leases *leases, const struct hm_id *id,
                              const struct hm_addr *at, uint32_t age)
 {
     const struct hm_lite_leases_entry *entry = find_entry(leases, id);
     uint32_t forgotten = entry ? entry->forgotten : *forgotten_of(leases, id);
-    uint64_t round = (entry ? entry->round : 0) - age;
+    uint64_t round = (entry ? entry->round : leases->first_round) - age;
     return hm_hash(hm_hash_id(leases->seed + (round << 32) + forgotten, id),
                    (struct hm_bytes){at->ip, sizeof at->ip});
 }
@@ -110,7 +113,13 @@ static bool has_challenge(struct hm_lite_leases *leases, const struct hm_id *id,
            alive->challenge == challenge_of(leases, id, at, 1);
 }
 
-static struct hm_lite_leases_entry *find_or_add(struct hm_lite_leases *leases,
+static uint32_t first_round_at(hm_ms now)
+{
+    return (uint32_t)(now / FIRST_ROUND_MS);
+}
+
+/* A new entry accepts the challenges that its client has received without an entry. */
+static struct hm_lite_leases_entry *find_or_add(struct hm_lite_leases *leases, hm_ms now,
                                                 const struct hm_id *id)
 {
     struct hm_lite_leases_entry *entry = find_entry(leases, id);
@@ -119,7 +128,10 @@ static struct hm_lite_leases_entry *find_or_add(struct hm_lite_leases *leases,
     }
     hm_index_add(&leases->by_id, hm_hash_id(0, id), (uint32_t)leases->count);
     entry = &HM_APPEND(leases->entries, leases->count);
-    *entry = (struct hm_lite_leases_entry){.id = *id, .forgotten = *forgotten_of(leases, id)};
+    *entry = (struct hm_lite_leases_entry){.id = *id,
+                                           .forgotten = *forgotten_of(leases, id),
+                                           .round = first_round_at(now),
+                                           .round_until = now + FIRST_ROUND_MS};
     return entry;
 }
 
@@ -469,7 +481,7 @@ static enum hm_status keep_lite_host(struct hm_lite_leases *leases, hm_ms now,
                                      const struct hm_keepalive *alive, struct hm_bytes config)
 {
     struct hm_lite_leases_entry *entry = leases->count - leases->records < UNRECORDED_MAX
-                                             ? find_or_add(leases, &from->id)
+                                             ? find_or_add(leases, now, &from->id)
                                              : find_entry(leases, &from->id);
     struct keepalive_outcome reported = {.call = alive->call, .status = HM_FULL};
     if (!entry) {
@@ -565,6 +577,7 @@ enum hm_status hm_lite_leases_input(struct hm_lite_leases *leases, hm_ms now,
     if (message->kind != HM_MSG_keepalive) {
         return HM_BAD_ARGUMENT;
     }
+    leases->first_round = first_round_at(now);
     const struct hm_keepalive *alive = &message->keepalive;
     struct keepalive_outcome reported = {.call = alive->call, .status = HM_OK};
     HM_LOCAL(hm_buf, config);
@@ -622,7 +635,7 @@ enum hm_status hm_lite_leases_input(struct hm_lite_leases *leases, hm_ms now,
 void hm_lite_leases_recorded(struct hm_lite_leases *leases, hm_ms now, const struct hm_lite *lite,
                              const struct hm_version *version)
 {
-    struct hm_lite_leases_entry *entry = find_or_add(leases, &lite->id);
+    struct hm_lite_leases_entry *entry = find_or_add(leases, now, &lite->id);
     if (!entry) {
         return;
     }

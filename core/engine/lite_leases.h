@@ -89,6 +89,7 @@ struct hm_lite_leases {
     void *context;
     uint64_t seed; /* secret seed of the challenges */
     uint32_t forgotten[HM_LITE_LEASES_CROWDS];
+    uint32_t first_round; /* the `round` of clients without an entry, as of the last keepalive */
     uint64_t cluster;
     struct hm_outbox outbox;
     struct hm_lite_leases_candidate *candidates;

@@ -64,6 +64,41 @@ TEST(test_a_challenge_ends)
     hm_lite_leases_fini(&leases);
 }
 
+/* A client stops before its first keepalive with a challenge arrives. That keepalive must not
+ * register the client long afterwards. */
+TEST(test_the_challenge_of_a_new_client_expires)
+{
+    for (hm_ms issued = 1; issued < 5000; issued += 333) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_lite_leases leases;
+        begin(&leases);
+        struct hm_keepalive_reply reply = send_keepalive(&leases, issued, 0, &arena);
+        reply = send_keepalive(&leases, issued + 4000, reply.challenge, &arena);
+        assert_int_equal(reply.status, HM_REPLAYED);
+        assert_int_equal(leases.lease_count, 0);
+        /* The new challenge outlasts a slow round trip and a retransmission. */
+        for (hm_ms now = issued + 6000; now <= issued + 6400; now += 400) {
+            assert_int_equal(send_keepalive(&leases, now, reply.challenge, &arena).status, HM_OK);
+        }
+        hm_lite_leases_fini(&leases);
+    }
+}
+
+/* The lease ends before its first challenge has expired. */
+TEST(test_the_end_of_a_lease_invalidates_its_challenge)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_lite_leases leases;
+    struct hm_peer device = net_peer(DEVICE);
+    begin(&leases);
+    uint64_t challenge = send_keepalive(&leases, 1, 0, &arena).challenge;
+    assert_int_equal(send_keepalive(&leases, 2, challenge, &arena).status, HM_OK);
+    hm_lite_leases_submitted(&leases, 3, &device.id, &(struct hm_version){1, 2}, HM_DENIED,
+                             (struct hm_bytes){0});
+    assert_int_equal(send_keepalive(&leases, 4, challenge, &arena).status, HM_REPLAYED);
+    hm_lite_leases_fini(&leases);
+}
+
 /* Only the recorded lease holder accepts the client at a new address, regardless of that lease
  * holder's rank. */
 TEST(test_a_lite_client_that_is_not_kept_learns_its_recorded_lease_holder)
