@@ -38,7 +38,7 @@ endforeach
 foreach name : ['figure_8', 'unpersisted', 'longer_log', 'full_disk', 'rollback', 'relayed', 'wiped_bootstrap_node',
     'boot_not_persisted', 'node_rollback', 'replaced', 'role_returns', 'role_ends_offline', 'control_revoked',
     'cluster_not_persisted', 'two_releases', 'recovery', 'restore', 'lease_holder_fails', 'failure_after_restart',
-    'first_keepalive_replayed']
+    'first_keepalive_replayed', 'votes_redirected']
   test('sim_' + name, sim, args: ['--scenario', name], suite: 'sim')
 endforeach
 # The attacker tries to rename itself to NAME-nginx before `revoke NAME`.
@@ -92,7 +92,7 @@ test('sim_planted', sim_planted, suite: 'plain_simulations', timeout: 240,
     'feed_takes_stale_epoch', 'admitted_before_commit', 'one_report_is_enough', 'all_shares_move',
     'stale_keepalive_counts', 'expired_lease_may_be_replayed', 'replay_extends_lease',
     'refusal_not_retried', 'withdrawal_not_logged', 'failures_never_expire',
-    'first_failed_not_restored', 'stays_braked', 'accepts_frames_for_other_peers',
+    'first_failed_not_restored', 'stays_braked', 'accepts_frames_for_other_peers', 'opens_frames_for_other_nodes',
     'any_certificate', 'any_root_admits', 'many_ids_per_key', 'revocation_keeps_key', 'revocation_keeps_secret',
     'revoked_member_is_trusted', 'secret_for_any_role', 'sends_to_any_peer', 'allows_impersonation', 'accepts_any_role',
     'writes_records_of_any_role', 'token_list_is_lost', 'commit_ignores_names', 'claims_ignore_names', 'routes_ignore_names',

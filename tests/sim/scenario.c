@@ -445,6 +445,7 @@ const struct sim_kind sim_core_scenarios[] = {
     {"role_ends_offline", scenario_role_ends_offline},
     {"cluster_not_persisted", scenario_cluster_not_persisted},
     {"two_releases", scenario_two_releases},
+    {"votes_redirected", scenario_votes_redirected},
     {"lease_holder_fails", scenario_lease_holder_fails},
     {"recovery", scenario_recovery},
     {"restore", scenario_restore},

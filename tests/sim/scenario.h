@@ -15,6 +15,7 @@ bool scenario_control_revoked(uint64_t seed, bool loud, struct sim_totals *total
 bool scenario_first_keepalive_replayed(uint64_t seed, bool loud, struct sim_totals *totals,
                                        char why[256]);
 bool scenario_two_releases(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
+bool scenario_votes_redirected(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
 bool scenario_lease_holder_fails(uint64_t seed, bool loud, struct sim_totals *totals,
                                  char why[256]);
 bool scenario_recovery(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);

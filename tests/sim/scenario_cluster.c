@@ -312,6 +312,49 @@ bool scenario_first_keepalive_replayed(uint64_t seed, bool loud, struct sim_tota
     return finish(why);
 }
 
+/* ---- votes that reach the wrong candidate ---- */
+
+#define REDIRECTIONS 3u
+#define ELECTION_MS  5000u
+
+/* The leader commits an event that one follower lacks, and restarts. An attacker without keys then
+ * redirects the former leader's messages for the current follower to the lagging follower. */
+static void redirect_votes(void)
+{
+    size_t former = leader();
+    size_t current = (former + 1) % cluster.control_count;
+    size_t lagging = (former + 2) % cluster.control_count;
+    uint64_t index;
+    cluster.net.cut[former][lagging] = true;
+    if (!run_command(&cluster.nodes[former], &HM_MSG(emit, .name = hm_bytes_of_text("committed")),
+                     &index)) {
+        sim_fail(&cluster.world, "two of three control nodes did not commit an event");
+    }
+    cluster_crash(&cluster, former, false);
+    sim_net_died(&cluster.net, former, false);
+    cluster.net.cut[current][former] = cluster.net.cut[current][lagging] = true;
+    cluster.net.cut[lagging][former] = true;
+    sim_net_lead(&cluster.net, former, current, lagging);
+    cluster_boot(&cluster, former);
+    cluster_run(&cluster, cluster.world.now + ELECTION_MS); /* all three nodes campaign */
+    cluster.net.cut[current][former] = cluster.net.cut[current][lagging] = false;
+    cluster_run(&cluster, cluster.world.now + ELECTION_MS);
+    sim_net_heal(&cluster.net);
+    settle();
+}
+
+/* Like the scenario `relayed`, but with whole nodes. Votes for one node must not elect another. */
+bool scenario_votes_redirected(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+{
+    (void)totals;
+    begin(seed, loud);
+    settle();
+    for (size_t i = 0; i < REDIRECTIONS && !cluster.world.failed; i++) {
+        redirect_votes();
+    }
+    return finish(why);
+}
+
 /* ---- two releases ---- */
 
 static void start_with(size_t slot, uint32_t feature)

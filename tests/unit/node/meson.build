@@ -48,9 +48,10 @@ if get_option('b_sanitize') == 'none'
   test('policy_planted', test_policy_planted, suite: 'plain_simulations', timeout: 120)
   plain_tests += test_policy_planted
 
-  # Past security fixes, reverted one at a time (sim/planted.txt). The regression test of each fix must pass with the
+  # Past fixes, reverted one at a time (sim/planted.txt). The regression test of each fix must pass with the
   # fix, and fail without it.
   reverted_fixes = static_library('reverted_fixes', 'reverted_fix.c', planted.process(files(
+    '../../../core/node/consumer/initial_sync.c',
     '../../../core/node/control/member_removal.c',
     '../../../core/node/control/proposals.c',
     '../../../core/node/failure_handling/moved_voters.c',
@@ -61,6 +62,9 @@ if get_option('b_sanitize') == 'none'
     '../../../core/state/revoke_rules.c',
   )), c_args: '-DHM_PLANTED', dependencies: [node, cmocka], build_by_default: false)
   foreach source, bugs : {
+    'test_node_consumer.c': {
+      'records_lag_behind': 'test_a_served_copy_matches_its_log_position',
+    },
     'test_secure_admission.c': {
       'enrollment_needs_no_signature': 'test_an_enrollment_needs_the_signatures_of_token_and_machine',
       'unknown_key_writes_to_log': 'test_the_cluster_key_alone_writes_nothing_into_the_log',
@@ -86,7 +90,8 @@ if get_option('b_sanitize') == 'none'
       'lite_is_known_by_id': 'test_a_lite_client_needs_its_key_and_a_free_name',
     },
   }
-    program = executable(source.split('/')[-1].replace('.c', '_reverted'), source, link_whole: reverted_fixes,
+    fixtures = source == 'test_node_consumer.c' ? ['consumer_world.c'] : []
+    program = executable(source.split('/')[-1].replace('.c', '_reverted'), source, fixtures, link_whole: reverted_fixes,
       dependencies: [node_cluster, unit_test])
     plain_tests += program
     foreach bug, name : bugs
