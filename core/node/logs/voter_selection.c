@@ -11,7 +11,8 @@
 #include "core/node/runtime/peers.h"
 #include "core/state/authorization.h"
 
-#define CHECK_INTERVAL_MS 100u
+#define CHECK_INTERVAL_MS  100u
+#define GROWTH_INTERVAL_MS 5u /* while a promotion waits for a learner or for a commit */
 
 static bool is_among(const struct hm_id *ids, size_t count, const struct hm_id *id)
 {
@@ -50,6 +51,7 @@ bool hm_voter_selection_may_vote(const struct hm_node *node, const struct hm_raf
 }
 
 struct tally {
+    size_t replicas; /* voters and learners */
     size_t voting;
     size_t dead; /* voters that are no longer members, or no longer have role control */
     const struct hm_voter *first_dead; /* prefers a failed voter to one that gives up the role */
@@ -62,9 +64,8 @@ struct tally {
 static struct tally count_candidates(struct hm_node *node, const struct hm_maintenance *maintenance)
 {
     struct tally tally = {0};
-    size_t count;
-    const struct hm_voter *voters = hm_raft_voters(maintenance->raft, &count);
-    HM_EACH(voters, count, voter) {
+    const struct hm_voter *voters = hm_raft_voters(maintenance->raft, &tally.replicas);
+    HM_EACH(voters, tally.replicas, voter) {
         bool unwanted = is_unwanted(node, maintenance, &voter->id);
         bool member = hm_peers_stays_control(node, &voter->id) && !unwanted;
         /* A node that is giving up the role and has left the event log receives no more events. */
@@ -139,11 +140,15 @@ void hm_voter_selection_tick(struct hm_node *node, struct hm_maintenance *mainte
     if (node->now < maintenance->next_check_at) {
         return;
     }
-    maintenance->next_check_at = node->now + CHECK_INTERVAL_MS;
-    if (!maintenance->alone && add_newcomer(node, maintenance)) {
+    bool has_added = !maintenance->alone && add_newcomer(node, maintenance);
+    struct tally tally = count_candidates(node, maintenance);
+    /* A learner reports that it is ready when it has caught up, so its promotion must not lag. */
+    bool will_grow =
+        tally.voting < node->config.voters_target && tally.replicas >= node->config.voters_target;
+    maintenance->next_check_at = node->now + (will_grow ? GROWTH_INTERVAL_MS : CHECK_INTERVAL_MS);
+    if (has_added) {
         return;
     }
-    struct tally tally = count_candidates(node, maintenance);
     struct hm_peer peer = {{{0}}, {0}};
     enum hm_status status = HM_NOT_FOUND;
     /* A log grows from one voter to three in immediate succession, because two voters tolerate

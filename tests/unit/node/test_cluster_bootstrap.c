@@ -76,6 +76,35 @@ TEST(test_one_file_for_all)
     finish(&cluster);
 }
 
+static size_t count_voters(const struct hm_node *node)
+{
+    size_t count;
+    size_t voting = 0;
+    const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
+    HM_EACH(voters, count, voter) {
+        voting += voter->voting;
+    }
+    return voting;
+}
+
+/* An operator expects three ready control nodes to tolerate a failure. */
+TEST(test_ready_control_nodes_are_promoted_promptly)
+{
+    struct cluster cluster = {0};
+    start(&cluster, "c1", &control_module, true);
+    run_for(&cluster, 3000);
+    start(&cluster, "c2", &control_module, false);
+    start(&cluster, "c3", &control_module, false);
+    hm_ms deadline = cluster.now + 5000;
+    while (!hm_node_is_ready(cluster.nodes[1]) || !hm_node_is_ready(cluster.nodes[2])) {
+        assert_true(cluster.now < deadline);
+        step(&cluster);
+    }
+    run_for(&cluster, 20);
+    assert_int_equal(count_voters(cluster.nodes[0]), 3);
+    finish(&cluster);
+}
+
 /* Starts all nodes simultaneously, many times, with different random ids each time. */
 TEST(test_all_at_once)
 {
