@@ -290,6 +290,10 @@ static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit
         out->status = HM_BUSY;
     }
     removal->passed = out->status == HM_OK ? voter->id : removal->passed;
+    if (revokes && out->status == HM_OK) {
+        node->control.revoking = voter->id;
+        node->control.revoking_until = node->now + REMOVAL_RETENTION_MS;
+    }
     return out->status != HM_OK;
 }
 

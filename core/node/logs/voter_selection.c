@@ -1,7 +1,7 @@
 /* Voter selection. Control nodes are added as learners, and the leader promotes them until there
  * are `voters_target` voters, which is an odd number. A failure never reduces the number of
  * voters. A voter is removed only in these cases:
- * - The voter leaves.
+ * - The voter leaves or is revoked.
  * - The voter has failed or is giving up role control, and a learner that has caught up replaces
  *   it.
  * - A voter returns while it is being replaced, which leaves one voter too many. */
@@ -135,9 +135,35 @@ static bool add_newcomer(struct hm_node *node, const struct hm_maintenance *main
     return false;
 }
 
+/* Removes the second of two voters when its revocation is applied. Returns true if that voter is
+ * revoked or about to be revoked, so that no other change may begin. Such a change would never
+ * receive the voter's acknowledgement, and would block the voter's removal. */
+static bool remove_revoked_partner(struct hm_node *node, const struct hm_maintenance *maintenance)
+{
+    struct tally tally = count_candidates(node, maintenance);
+    if (tally.voting != 2) {
+        return false;
+    }
+    struct hm_peer partner = {tally.follower->id, tally.follower->addr};
+    if (!hm_authorization_is_revoked(node->view, &partner.id)) {
+        return node->now < node->control.revoking_until &&
+               hm_id_equal(&node->control.revoking, &partner.id);
+    }
+    if (hm_raft_remove(maintenance->raft, node->now, &partner) == HM_OK) {
+        hm_io_queue_log(node, HM_LOG_INFO, "changing voters",
+                        "log=%s voting=%zu caught_up_learners=%zu", maintenance->log, tally.voting,
+                        tally.caught_up);
+    }
+    return true;
+}
+
 void hm_voter_selection_tick(struct hm_node *node, struct hm_maintenance *maintenance)
 {
     if (node->now < maintenance->next_check_at) {
+        return;
+    }
+    if (remove_revoked_partner(node, maintenance)) {
+        maintenance->next_check_at = node->now + CHECK_INTERVAL_MS;
         return;
     }
     bool has_added = !maintenance->alone && add_newcomer(node, maintenance);

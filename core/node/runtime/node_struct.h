@@ -49,6 +49,8 @@ struct hm_control {
     struct hm_participant *log; /* the event log, log 0 */
     struct hm_raft *raft;       /* Raft instance of the event log */
     struct hm_state *state;     /* state machine of the event log */
+    struct hm_id revoking;      /* the last voter whose revocation this node has proposed */
+    hm_ms revoking_until;       /* when that proposal counts as lost */
 };
 
 struct hm_node {

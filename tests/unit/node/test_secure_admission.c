@@ -2,6 +2,7 @@
  * authorized, and the forwarding of enrollments from any member to the leader. */
 #include "core/node/control/member_removal.h"
 #include "core/node/control/member_removal_internal.h"
+#include "core/node/logs/named_logs.h"
 #include "core/wire/enroll_frames.h"
 #include "tests/test_keys.h"
 #include "tests/unit/secure_world.h"
@@ -419,4 +420,30 @@ TEST(test_a_join_that_waits_at_the_leader_is_rarely_repeated)
     hm_node_stream_down(cluster.nodes[joiner], cluster.now, &leader, HM_IO);
     assert_in_range(count_joins(&cluster, joiner, 12000), 3, 6);
     finish(&cluster);
+}
+
+/* The second of two voters is revoked just before the leader would add a learner. Depending on
+ * `lead_ms`, the revocation is then still uncommitted, or already applied. */
+TEST(test_a_joining_control_node_does_not_block_the_removal_of_a_revoked_voter)
+{
+    for (hm_ms lead_ms = 1; lead_ms <= 6; lead_ms++) {
+        struct cluster cluster = {.as_owner = true};
+        start(&cluster, "c1", &control_module, true);
+        start(&cluster, "c2", &control_module, false);
+        start(&cluster, "c3", &control_module, false);
+        run_for(&cluster, 3000);
+        revoke_node(&cluster, 2);
+        cluster.dead[2] = true;
+        run_for(&cluster, 1000);
+        struct hm_maintenance *events = &hm_named_logs_event_log(cluster.nodes[0])->maintenance;
+        events->next_check_at = HM_NEVER;
+        size_t joiner = start(&cluster, "c4", &control_module, false);
+        run_for(&cluster, 300);
+        assert_int_equal(members(&cluster, 0), 3);
+        events->next_check_at = cluster.now + lead_ms;
+        revoke_node(&cluster, 1);
+        run_for(&cluster, 3000);
+        do_on(&cluster, joiner, &HM_MSG(emit, .name = hm_bytes_of_text("on"), .timeout_ms = 1000));
+        finish(&cluster);
+    }
 }
