@@ -341,6 +341,7 @@ def test_control_nodes_that_return_together_are_fenced():
             node.stop()
         assert hivemind("control", "restore", backup, "-c", c1.file, "--yes", "--replace").returncode == 0
         until("it is restored", lambda started=c1.start(): started.facts().get("control.voters") == "1")
+        until("the restored node has started", c1.is_healthy)
         run_ok(c1, "control recover", "--yes")
         fenced = c1.facts().get("control.fenced", "")
         assert "c2" in fenced and "c1" not in fenced, fenced
