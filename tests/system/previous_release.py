@@ -11,9 +11,9 @@ from cluster import BUILD
 from paths import ROOT
 from requirements import require, skip
 
-VERSION = "1.0.0"
-COMMIT = "7cbde16f1a4a89d0c7ccb7b677d8ed5b6490b038"
-FEATURE_LEVEL = 7
+VERSION = "1.1.0"
+COMMIT = "56aadb64011a67e00515b682d14da02d78df3c2b"
+FEATURE_LEVEL = 8
 
 
 def read_build_option(name):
