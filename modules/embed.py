@@ -8,10 +8,16 @@ import re
 import sys
 
 
+def expand_includes(path):
+    """Returns the text of a file, in which each line `/* include NAME */` is replaced with that file of the same directory."""
+    return re.sub(r"^/\* include (\S+) \*/$", lambda match: path.with_name(match[1]).read_text(encoding="utf-8"),
+                  path.read_text(encoding="utf-8"), flags=re.M)
+
+
 def read_page(file):
     """The page with the hashes of its script and its style in its policy: a browser runs nothing else. The file has
     SCRIPT and STYLE in their place, so that a change of the page cannot leave old hashes."""
-    text = pathlib.Path(file).read_text(encoding="utf-8")
+    text = expand_includes(pathlib.Path(file))
     for tag in ("script", "style"):
         bodies = re.findall(f"<{tag}>(.*?)</{tag}>", text, re.S)
         place = f"{tag}-src 'sha256-{tag.upper()}'"

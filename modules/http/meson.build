@@ -1,6 +1,19 @@
 microhttpd = dependency('libmicrohttpd', version: '>=0.9.72')
+page_parts = files(
+  'page/api.js',
+  'page/elements.js',
+  'page/history.js',
+  'page/limits.js',
+  'page/lists.js',
+  'page/machines.js',
+  'page/navigation.js',
+  'page/search.js',
+  'page/style.css',
+  'page/summary.js',
+  'page/view.js',
+)
 page_bytes = custom_target('page_bytes', input: 'page/index.html', output: 'page_bytes.h', capture: true,
-  command: [embed_file, '@INPUT@'])
+  command: [embed_file, '@INPUT@'], depend_files: page_parts)
 module = {
   'sources': files(
     'all_routes.c',

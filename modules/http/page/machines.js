@@ -1,0 +1,222 @@
+/* The map of machines, and the details of one machine. */
+
+const GROUPS = {
+    role: member => member.roles.join(" + ") || "no role",
+    network: member => member.addr.startsWith("[") ? member.addr.slice(1).split(":").slice(0, 4).join(":") + "::/64" : member.addr.replace(/\.\d+:\d+$/, ".0/24") || "unknown",
+    service: member => [...new Set(instancesOn(member.name).map(one => one.service))].sort().join(" + ") || member.serves?.join(" + ") || "none",
+};
+let grouping = "role";
+let cells = [];      // {member, x, y}: centres, in order
+let cellSize = 12;
+let active = -1;     // the cell that has the ring
+
+$("groups").append(make("span", {class: "soft"}, "by"));
+for (const group of Object.keys(GROUPS)) {
+    $("groups").append(make("label", {}, make("input", {type: "radio", name: "group", value: group, ...(group === grouping ? {checked: ""} : {}),
+        onchange: () => { grouping = group; showMap(); }}), group));
+}
+
+/* Blocks of one group each, on shelves from left to right: {blocks, height}. */
+function arrange(groups, width, pitch, named, measure) {
+    const blocks = [];
+    const head = 20;
+    const gap = named ? 18 : 14;
+    let x = 0, y = 0, shelf = 0;
+    for (const [label, members] of groups) {
+        const cellWidth = named ? named : pitch;
+        const row = named ? 23 : pitch * .87;
+        const most = Math.max(1, Math.floor((width - (named ? 0 : pitch / 2)) / cellWidth));
+        const columns = Math.min(most, named ? members.length : Math.max(Math.ceil(Math.sqrt(members.length * 1.7)), Math.ceil(Math.min(measure(label), width) / pitch)));
+        const least = Math.min(measure(label), width);
+        const size = named ? Math.max(columns, Math.ceil(least / named)) * named : Math.max(columns * cellWidth + pitch / 2, least);
+        if (x > 0 && x + size > width) {
+            x = 0;
+            y += shelf + gap;
+            shelf = 0;
+        }
+        blocks.push({label, members, x, y, columns, cellWidth, row, head});
+        shelf = Math.max(shelf, head + Math.ceil(members.length / columns) * row + (named ? 0 : pitch * .13));
+        x += size + (named ? 0 : gap + 6);
+    }
+    return {blocks, height: Math.ceil(y + shelf) + 4};
+}
+
+/* Returns [label, members] for the largest groups, and one more group with the remaining members. */
+function groupMembers() {
+    const groups = new Map();
+    for (const member of view.members) addTo(groups, GROUPS[grouping](member), member);
+    if (groups.size <= GROUPS_MAX || view.members.length <= NAMED_MAX) return [...groups];
+    const bySize = [...groups].sort((a, b) => b[1].length - a[1].length);
+    const rest = bySize.slice(GROUPS_MAX - 1);
+    return [...bySize.slice(0, GROUPS_MAX - 1), [`${rest.length.toLocaleString("en")} other groups:`, rest.flatMap(([, members]) => members)]];
+}
+
+let drawn = {};
+
+/* Draws the map only if something that it shows has changed. */
+function updateMap() {
+    const signature = `${asked.join(" ")} ${asked.length || grouping === "service" ? catalog.version : ""}`;
+    if (drawn.members !== view.members || drawn.signature !== signature) showMap();
+    drawn = {members: view.members, signature};
+}
+
+function showMap() {
+    const canvas = $("map").firstElementChild;
+    const width = $("map").clientWidth;
+    const pen = canvas.getContext("2d");
+    const style = getComputedStyle(document.documentElement);
+    const colour = key => style.getPropertyValue(`--${key}`).trim();
+    const font = `13px ${colour("text")}`;
+    pen.font = font;
+    const measure = text => pen.measureText(text).width + 4;
+    const ordered = sorted(groupMembers(), ([label, members]) => grouping === "network" ? label : `${label.includes("control") ? 0 : members.length} ${label}`);
+    const title = member => member.name + (member.words.includes("leader") ? " · leader" : "");
+    const named = view.members.length <= NAMED_MAX ? Math.min(width, Math.ceil(Math.max(0, ...view.members.map(one => measure(title(one)))) + 30)) : 0;
+    const limit = Math.max(380, Math.min(620, innerHeight * .68));
+    let pitch = 18;
+    let plan = arrange(ordered, width, pitch, named, measure);
+    while (!named && plan.height > limit && pitch > 6) plan = arrange(ordered, width, pitch -= .5, named, measure);
+
+    const scale = devicePixelRatio || 1;
+    canvas.width = width * scale;
+    canvas.height = plan.height * scale;
+    canvas.style.height = `${plan.height}px`;
+    pen.scale(scale, scale);
+    pen.font = font;
+    pen.textBaseline = "middle";
+    cellSize = named ? 14 : pitch;
+    cells = [];
+    /* Among thousands the few that are not well are larger, and drawn last; the others are pale. */
+    const radiusOf = state => named ? 6 : /bad|doubt/.test(state) ? Math.max(5.5, pitch * .5) : pitch * .5 - (pitch > 9 ? .8 : .35);
+    const later = [];
+    /* Each shape is drawn once, and copied to its cells: one path of 10,000 shapes takes seconds to fill. */
+    const stamps = Object.fromEntries(WORST.map(state => {
+        const radius = radiusOf(state);
+        const side = Math.ceil(radius * scale + 1) * 2;
+        const stamp = make("canvas", {width: side, height: side});
+        const ink = stamp.getContext("2d");
+        ink.fillStyle = colour(state);
+        for (const ring of SHAPES[state]) {
+            ring.forEach(([x, y], i) => ink[i ? "lineTo" : "moveTo"](side / 2 + x * radius * scale, side / 2 + y * radius * scale));
+            ink.closePath();
+        }
+        ink.fill("evenodd");
+        return [state, stamp];
+    }));
+    const [ink, soft] = [colour("ink"), colour("soft")];
+    const draw = ({member, x, y}) => {
+        const stamp = stamps[member.mark];
+        const size = stamp.width;
+        pen.globalAlpha = asked.length && !matches(memberText(member)) ? .15 : named || member.mark !== "ok" || asked.length ? 1 : .6;
+        pen.drawImage(stamp, Math.round(x * scale - size / 2) / scale, Math.round(y * scale - size / 2) / scale, size / scale, size / scale);
+        if (named) {
+            pen.fillStyle = member.mark === "ok" ? ink : colour(member.mark);
+            pen.fillText(title(member), x + 13, y + 1, named - 20);
+        }
+    };
+    for (const block of plan.blocks) {
+        pen.globalAlpha = 1;
+        pen.fillStyle = soft;
+        pen.fillText(`${block.label} ${named ? "" : block.members.length.toLocaleString("en")}`.trim(), block.x, block.y + 8, width);
+        block.members.forEach((member, i) => {
+            const column = i % block.columns;
+            const row = Math.floor(i / block.columns);
+            const x = block.x + column * block.cellWidth + (named ? 7 : pitch / 2 + (row % 2) * pitch / 2);
+            const y = block.y + block.head + (row + .5) * block.row + (named ? 0 : pitch * .065);
+            const cell = {member, x, y};
+            cells.push(cell);
+            if (/bad|doubt/.test(member.mark)) later.push(cell);
+            else draw(cell);
+        });
+    }
+    later.forEach(draw);
+    pen.globalAlpha = 1;
+    const listed = matching(view.members, memberText);
+    $("members-count").textContent = told(listed, view.members);
+    const names = {ok: "alive", rest: "stopped or restarting", doubt: "degraded", bad: "failed"};
+    fill($("legend"), ["ok", "rest", "doubt", "bad"].map(state => ({state, n: view.members.filter(one => one.mark === state).length})).filter(one => one.n || one.state === "ok"),
+        one => one.state, () => make("li"), (row, one) => row.replaceChildren(mark(one.state), `${one.n.toLocaleString("en")} ${names[one.state]}`));
+    point(Math.min(active, cells.length - 1), false);
+}
+
+/* Puts the ring and the words at a cell. They are the selected option of the list box that a screen reader sees. */
+function point(index, visible = true) {
+    active = index;
+    const cell = cells[index];
+    $("ring").hidden = !cell || !visible;
+    $("cell").classList.toggle("away", !cell || !visible);
+    $("cell").setAttribute("aria-setsize", cells.length);
+    $("cell").setAttribute("aria-posinset", Math.max(1, index + 1));
+    if (!cell) {
+        $("map").removeAttribute("aria-activedescendant");
+        $("cell").textContent = "No machine";
+        return;
+    }
+    const {member, x, y} = cell;
+    const ill = instancesOn(member.name).filter(one => one.state !== "ok").slice(0, MARKS).map(one => `${one.service}: ${one.reason || one.health}`);
+    $("cell").textContent = [member.name, member.addr, member.roles.join(" + "), member.words.join(", "), ...ill].join(" · ");
+    $("map").setAttribute("aria-activedescendant", "cell");
+    const size = cellSize + 6;
+    Object.assign($("ring").style, {left: `${x - size / 2}px`, top: `${y - size / 2}px`, width: `${size}px`, height: `${size}px`});
+    const left = Math.max(0, Math.min(x - 20, $("map").clientWidth - $("cell").offsetWidth));
+    Object.assign($("cell").style, {left: `${left}px`, top: `${y + size / 2 + 6}px`});
+}
+
+function cellAt(event) {
+    const box = $("map").getBoundingClientRect();
+    const x = event.clientX - box.left, y = event.clientY - box.top;
+    const named = view.members.length <= NAMED_MAX;
+    return cells.findIndex(cell => Math.abs(cell.y - y) <= cellSize * .6 && x >= cell.x - cellSize * .6 && x <= cell.x + (named ? 110 : cellSize * .5));
+}
+
+/* Up and down go to the nearest cell of the nearest row. */
+function moved(key) {
+    const from = cells[active];
+    if (!from || key === "Home") return 0;
+    if (key === "End") return cells.length - 1;
+    if (key === "ArrowLeft") return Math.max(0, active - 1);
+    if (key === "ArrowRight") return Math.min(cells.length - 1, active + 1);
+    const sign = key === "ArrowUp" ? -1 : 1;
+    let best = active, least = Infinity;
+    cells.forEach((cell, i) => {
+        const down = (cell.y - from.y) * sign;
+        const cost = down * 4 + Math.abs(cell.x - from.x);
+        if (down > 1 && cost < least) [best, least] = [i, cost];
+    });
+    return best;
+}
+
+$("map").addEventListener("pointermove", event => point(cellAt(event)));
+$("map").addEventListener("pointerleave", () => point(active, document.activeElement === $("map")));
+$("map").addEventListener("focus", () => { if ($("map").matches(":focus-visible")) point(Math.max(0, active)); });
+$("map").addEventListener("blur", () => point(active, false));
+$("map").addEventListener("click", event => { const cell = cells[cellAt(event)]; if (cell) go("member", cell.member.name); });
+$("map").addEventListener("keydown", event => {
+    if (/^(Arrow|Home|End)/.test(event.key)) {
+        event.preventDefault();
+        point(moved(event.key));
+        $("cell").scrollIntoView({block: "nearest"});
+    } else if (event.key === "Enter" && cells[active]) {
+        go("member", cells[active].member.name);
+    }
+});
+new ResizeObserver(() => showMap()).observe($("map"));
+matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => showMap());
+
+function showMember() {
+    const called = place().get("member");
+    const member = view.members.find(one => one.nodes.some(node => node.name === called));
+    $("member").hidden = !called || !loaded;
+    if (!called || !loaded) return;
+    const facts = member ? {Address: member.addr, Roles: member.roles.join(", "), State: member.words.join(", "), Services: member.gone && member.serves.join(", "),
+        [member.gone?.wasStopped ? "Shut down" : "Failed"]: member.gone && `${clock(member.gone.time)}, ${ago(member.gone.time)} ago`, Uptime: member.boot && ago(member.boot * 1000)} : {};
+    const instances = sorted(instancesOn(member?.name), one => `${rank(one.state)} ${one.service}`);
+    fill($("member"), [{facts, instances}], () => called, () => make("div"), row => row.replaceChildren(
+        make("div", {class: "title"}, make("h3", {id: "member-name"}, name(called)), make("a", {href: `#find=${encodeURIComponent(called)}`}, "Show events"),
+            make("button", {type: "button", onclick: () => go("", "")}, "Close")),
+        member ? make("dl", {}, ...Object.entries(facts).filter(one => one[1]).map(([term, value]) => make("div", {}, make("dt", {}, term), make("dd", {}, name(value)))))
+            : make("p", {class: "soft"}, "Machine not found."),
+        make("ul", {class: "instances"}, ...instances.slice(0, INSTANCES).map(one => instanceRow(one, "service")),
+            instances.length > INSTANCES ? omittedRow(`and ${(instances.length - INSTANCES).toLocaleString("en")} more`) : null),
+        ...(member && member.mark !== "ok" && !member.gone ? [command("hivemind doctor", member.name)] : [])));
+}
