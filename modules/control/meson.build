@@ -7,6 +7,7 @@ module = {
     'control_restore.c',
     'control_role.c',
     'control_settings.c',
+    'nginx_fanout.c',
     'split_command.c',
     'split_requests.c',
   ),

@@ -7,6 +7,7 @@
 #include "core/wire/feature.h"
 #include "core/wire/site_settings.h"
 #include "core/wire/traffic_split.h"
+#include "modules/control/nginx_fanout.h"
 #include "modules/lib/nginx_protocol/requests.h"
 
 #include <hivemind/records.h>
@@ -18,22 +19,14 @@
 #define CHANGES_MAX 64u
 /* The most virtual hosts that a reply lists for one split. */
 #define EXCLUDED_VHOSTS_MAX 8u
-/* The pause before an nginx node is polled again doubles from the first value to the second. */
-#define POLL_FIRST_MS 2u
-#define POLL_MS_MAX   250u
+/* The intervals at which a change reads this node's records, before and after they have the split.
+ */
+#define RECORD_CHECK_FIRST_MS 2u
+#define RECORD_CHECK_MS       250u
 /* An nginx node that restarts, as on a reload, loses the request. */
 #define POLL_TIMEOUT_MS 1000u
 /* The least time for the commit, however short the wait for nginx is. */
 #define COMMIT_MS_MIN 1000u
-
-struct proxy {
-    struct hm_id id;
-    struct hm_name name;
-    uint64_t request; /* the pending poll; 0: none */
-    hm_ms poll_at;
-    uint32_t pause_ms;
-    bool applies;
-};
 
 /* A request to set or end a split that has no reply yet. */
 struct hm_split_change {
@@ -42,11 +35,10 @@ struct hm_split_change {
     struct hm_split split;
     struct hm_split previous;
     hm_ms until;
-    uint64_t write; /* the pending write; 0: the split is committed */
-    uint64_t index; /* of the commit */
-    bool is_seen;   /* this node's records have had the split */
-    struct proxy *proxies;
-    size_t proxy_count;
+    uint64_t write;                /* the pending write; 0: the split is committed */
+    uint64_t index;                /* of the commit */
+    bool is_seen;                  /* this node's records have had the split */
+    struct hm_nginx_fanout fanout; /* a node is done when it applies the split */
 };
 
 const struct hm_request_type hm_split_request_types[] = {
@@ -323,7 +315,7 @@ void hm_split_requests_on_request(struct hm_module_ctx *ctx, const struct hm_rol
 
 static void remove_change(struct hm_split_requests *requests, struct hm_split_change *change)
 {
-    hm_free(change->proxies);
+    hm_nginx_fanout_fini(&change->fanout);
     *change = requests->changes[--requests->count];
 }
 
@@ -361,89 +353,49 @@ void hm_split_requests_on_written(struct hm_module_ctx *ctx, uint64_t write,
     }
     change->write = 0;
     change->index = reply->index;
-    const struct hm_module_member *member;
-    for (size_t cursor = 0; (member = hm_module_next_member(ctx, &cursor));) {
-        if (hm_module_member_has_role(member, HM_NGINX_ROLE)) {
-            HM_APPEND(change->proxies, change->proxy_count) =
-                (struct proxy){.id = member->id, .name = member->name, .pause_ms = POLL_FIRST_MS};
-        }
-    }
+    hm_nginx_fanout_init(&change->fanout, ctx);
     hm_split_requests_tick(ctx, hm_module_now(ctx));
 }
 
 /* ---- waiting for nginx ---- */
-
-static void pause_polling(struct proxy *proxy, hm_ms now)
-{
-    proxy->request = 0;
-    proxy->poll_at = now + proxy->pause_ms;
-    proxy->pause_ms = hm_min(2 * proxy->pause_ms, POLL_MS_MAX);
-}
 
 void hm_split_requests_on_reply(struct hm_module_ctx *ctx, uint64_t id,
                                 const struct hm_reply *reply)
 {
     struct hm_split_requests *requests = hm_module_state(ctx);
     HM_EACH(requests->changes, requests->count, change) {
-        struct proxy *proxy =
-            HM_FIND(change->proxies, change->proxy_count, one, one->request == id);
-        if (proxy) {
-            proxy->applies = reply->status == HM_OK;
-            pause_polling(proxy, hm_module_now(ctx));
+        struct hm_nginx_target *target =
+            hm_nginx_fanout_end_request(&change->fanout, id, hm_module_now(ctx));
+        if (target) {
+            target->is_done = reply->status == HM_OK;
             hm_module_wake(ctx, hm_module_now(ctx));
         }
     }
 }
 
 /* Sends the polls that are due, and returns the time of the next poll. */
-static hm_ms poll_proxies(struct hm_module_ctx *ctx, struct hm_split_change *change, hm_ms now)
+static hm_ms poll_proxies(struct hm_module_ctx *ctx, struct hm_split_change *change)
 {
     HM_LOCAL(hm_buf, body);
-    hm_ms next = HM_NEVER;
     hm_buf_printf(&body, "%s\n", change->service.text);
     hm_split_write(&change->split, &body);
-    HM_EACH(change->proxies, change->proxy_count, proxy) {
-        const struct hm_outgoing_request poll = {HM_NGINX_ROLE, proxy->id, HM_NGINX_REQUEST_SPLIT,
-                                                 hm_buf_view(&body), POLL_TIMEOUT_MS};
-        if (proxy->applies || proxy->request) {
-            continue;
-        }
-        if (now >= proxy->poll_at && hm_module_request(ctx, &poll, &proxy->request) != HM_OK) {
-            pause_polling(proxy, now);
-        }
-        next = proxy->request ? next : hm_min(next, proxy->poll_at);
-    }
-    return next;
-}
-
-/* An nginx that the cluster has removed may only be partitioned, and still serve clients. */
-static json_t *list_failed_proxies(const struct hm_module_ctx *ctx)
-{
-    json_t *names = json_array();
-    const struct hm_module_record *record;
-    for (size_t cursor = 0; (record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &cursor));) {
-        struct hm_addr addr;
-        if (hm_consumer_has_role(record, HM_NGINX_ROLE, &addr) && hm_addr_is_none(&addr)) {
-            json_array_append_new(names,
-                                  json_stringn((const char *)record->key.data, record->key.size));
-        }
-    }
-    return names;
+    return hm_nginx_fanout_send(&change->fanout, ctx, HM_NGINX_REQUEST_SPLIT, hm_buf_view(&body),
+                                POLL_TIMEOUT_MS);
 }
 
 static void report_change(struct hm_module_ctx *ctx, const struct hm_split_change *change)
 {
     json_t *missing = json_array();
-    HM_EACH(change->proxies, change->proxy_count, proxy) {
-        if (!proxy->applies) {
-            json_array_append_new(missing, json_string(proxy->name.text));
+    HM_EACH(change->fanout.targets, change->fanout.count, target) {
+        if (!target->is_done) {
+            json_array_append_new(missing, json_string(target->name.text));
         }
     }
     json_t *report =
         json_pack("{s:s, s:o, s:o, s:I, s:I, s:o, s:o}", "service", change->service.text, "shares",
                   list_shares(&change->split), "previous", list_shares(&change->previous), "index",
-                  (json_int_t)change->index, "total", (json_int_t)change->proxy_count, "missing",
-                  missing, "failed", list_failed_proxies(ctx));
+                  (json_int_t)change->index, "total", (json_int_t)change->fanout.count, "missing",
+                  missing, "failed", hm_nginx_list_failed(ctx));
     describe_exclusions(ctx, &change->service, &change->split, report);
     reply_json(ctx, change->token, change->index, report);
 }
@@ -468,8 +420,7 @@ static bool finish_change(struct hm_module_ctx *ctx, struct hm_split_change *cha
         refuse_write(ctx, change, &(struct hm_reply){.status = HM_CONFLICT});
         return true;
     }
-    if (is_late ||
-        (has_split && !HM_FIND(change->proxies, change->proxy_count, proxy, !proxy->applies))) {
+    if (is_late || (has_split && hm_nginx_fanout_is_done(&change->fanout))) {
         report_change(ctx, change);
         return true;
     }
@@ -489,9 +440,9 @@ void hm_split_requests_tick(struct hm_module_ctx *ctx, hm_ms now)
             remove_change(requests, change);
             continue;
         }
-        next = hm_min(next, hm_min(change->until, poll_proxies(ctx, change, now)));
+        next = hm_min(next, hm_min(change->until, poll_proxies(ctx, change)));
         /* No hook reports when this node applies the record. */
-        next = hm_min(next, now + (change->is_seen ? POLL_MS_MAX : POLL_FIRST_MS));
+        next = hm_min(next, now + (change->is_seen ? RECORD_CHECK_MS : RECORD_CHECK_FIRST_MS));
     }
     hm_module_wake(ctx, next);
 }
@@ -499,5 +450,5 @@ void hm_split_requests_tick(struct hm_module_ctx *ctx, hm_ms now)
 void hm_split_requests_fini(struct hm_module_ctx *ctx)
 {
     struct hm_split_requests *requests = hm_module_state(ctx);
-    HM_FREE_ALL(requests->changes, requests->count, change, hm_free(change->proxies));
+    HM_FREE_ALL(requests->changes, requests->count, change, hm_nginx_fanout_fini(&change->fanout));
 }
