@@ -10,11 +10,11 @@ import sys
 
 # Floors, lowest first: folder -> what it may include besides itself: folders, or a file. The longest
 # match counts.
-CORE = ["core/base", "core/wire", "core/engine", "core/log", "core/state", "core/node"]
+CORE = ["core/base", "core/wire", "core/engine", "core/log", "core/state", "core/service", "core/node"]
 ABI = "core/include"
 NODE = "core/node"
 # What every room of a node may include: what lies below the node, its face, and what its parts share.
-BELOW_NODE = CORE[:5] + [ABI, "core/conf", "core/roles"]
+BELOW_NODE = CORE[:6] + [ABI, "core/conf", "core/roles"]
 ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
 # What a module may include of core/io: functions that are whole in their header, hm_disk_do, and the machine's addresses.
@@ -32,15 +32,16 @@ NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]
 FLOORS = {
     "core/base": [],
     "core/wire": CORE[:1],
+    "core/service": CORE[:2],
     "core/engine": CORE[:2],
     "core/log": CORE[:3],
     "core/name_registry": CORE[:2] + ["core/log"],
     "core/state": CORE[:4],
-    "core/show": ["core/base", "core/wire", "core/state", "core/conf", ABI],
+    "core/show": ["core/base", "core/wire", "core/service", "core/state", "core/conf", ABI],
     "core/conf": ["core/base"],
-    "core/roles": [ABI, "core/base", "core/wire"],
+    "core/roles": [ABI, "core/base", "core/wire", "core/service"],
     ABI: [],  # what a module is written with, and nothing else
-    CATALOG: CORE[:5],
+    CATALOG: CORE[:6],
     "core/node/runtime": BELOW_NODE + ["core/node/node.h"],
     "core/node/host": ROOM + [CATALOG],
     "core/node/consumer": ROOM + [CATALOG],
@@ -55,11 +56,11 @@ FLOORS = {
     "core/machine": ["core/base", "core/wire", "core/io"],
     "core/cli": CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine"],
     "core/lite": ["core/base", "core/wire", "core/io"],
-    "modules": [ABI, "core/base", "core/roles", "core/wire", "core/name_registry", "core/conf", IO[0]],
+    "modules": [ABI, "core/base", "core/roles", "core/wire", "core/service", "core/name_registry", "core/conf", IO[0]],
     "dns_processor": DNS_BELOW,
     "modules/store": [ABI],
     "modules/names": [ABI, "core/name_registry", "core/show", "core/cli", "modules/modules.h"],
-    "modules/http": [ABI, "core/base", "core/wire", "core/conf", "core/show",
+    "modules/http": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/show",
                      "core/cli/module_loader.h", "modules/lib/problems", "modules/lib/dns_protocol/messages.h",
                      "modules/host/container_check.h"] + IO,
     **{floor: NGINX_BELOW + NGINX[:i] for i, floor in enumerate(NGINX)},
@@ -73,7 +74,7 @@ FLOORS = {
     **{"modules/lib/" + name: ADMIN for name in ("admin", "machine", "problems")},
     "modules/host/run_checks.c": ADMIN + ["modules/host/check_run.h"],
     "modules/nginx/control_side.c": [ABI, "core/base", "core/wire/traffic_split.h", "modules/lib/nginx_protocol/local_config.h"],
-    "modules/consul": [ABI, "core/base", "core/wire", "core/conf", "core/show", "core/state", "modules/http"] + IO,
+    "modules/consul": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/show", "core/state", "modules/http"] + IO,
     "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/module_loader.h",
                      "core/io/netlink.h", "core/io/port_lookup.h", "core/io/socket_diag.h"],
     "modules/containers": [ABI, "core/base", "core/wire", "core/cli", "core/io", "core/machine", "modules/host"],

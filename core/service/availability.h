@@ -1,0 +1,160 @@
+/* The definition of availability (docs/explanation/availability.md): which instances nginx sends
+ * new clients to, and whether a service or a site works. The functions use no I/O, clock or
+ * catalog. The values of all enums appear in messages, so they never change. */
+#pragma once
+
+#include "core/base/hash_index.h"
+#include "core/wire/traffic_split.h"
+
+/* ---- one instance ---- */
+
+/* If several conditions apply to an instance, the last one counts. */
+enum hm_instance_condition {
+    HM_CONDITION_HEALTHY,
+    HM_CONDITION_SUSPECT, /* its host may have failed */
+    HM_CONDITION_BRAKED,  /* its host has failed, and the removal brake retains the instance */
+    HM_CONDITION_FAILING, /* its health check fails */
+    HM_CONDITION_CLOSED,  /* its port no longer has a listener */
+    HM_CONDITION_WAITING, /* its health check has not passed yet */
+    HM_CONDITION_DRAINING,
+};
+
+/* Best first. The best rank that has an instance receives the new clients. */
+enum hm_rank {
+    HM_RANK_PRIMARY,
+    HM_RANK_ZERO_SHARE, /* healthy, but the split lists its tags only with 0 */
+    HM_RANK_BACKUP,
+    HM_RANK_LAST_RESORT, /* suspect, braked or failing */
+    HM_RANK_NONE,
+    HM_RANK_UNKNOWN, /* only in a listing from a node of release 1.1 */
+};
+
+/* The lists are borrowed. */
+struct hm_instance_facts {
+    enum hm_instance_condition condition;
+    const struct hm_label *tags;
+    uint32_t tag_count;
+    const struct hm_domain *vhosts; /* none: the instance serves all sites of its service */
+    uint32_t vhost_count;
+};
+
+/* Returns the facts of a host's service, which point into `service`. The flags describe the host.
+ */
+struct hm_instance_facts hm_instance_facts_of(const struct hm_service *service, bool is_suspect,
+                                              bool is_braked);
+/* Returns true if an instance in this condition can make its service available. */
+bool hm_condition_is_working(enum hm_instance_condition condition);
+/* Returns the rank for requests to the site `vhost`, which is in lower case, or for requests to the
+ * service if `vhost` is empty. A service without a split has a zeroed `split`. */
+enum hm_rank hm_instance_rank(const struct hm_instance_facts *facts, const struct hm_split *split,
+                              struct hm_bytes vhost);
+
+/* ---- one service or site ---- */
+
+enum hm_verdict {
+    HM_VERDICT_UNKNOWN, /* only in a listing from a node of release 1.1 */
+    HM_VERDICT_AVAILABLE,
+    HM_VERDICT_FALLBACK, /* works, but a share is empty, or no primary instance is left */
+    HM_VERDICT_UNAVAILABLE,
+};
+
+enum hm_cause {
+    HM_CAUSE_NONE,
+    HM_CAUSE_NO_INSTANCE,
+    HM_CAUSE_DRAINED,
+    HM_CAUSE_WAITING,
+    HM_CAUSE_UNHEALTHY,
+    HM_CAUSE_HOST_FAILED,
+    HM_CAUSE_SPLIT_EXCLUDES, /* only instances without a listed tag work */
+    HM_CAUSE_SITE_UNLISTED,  /* only instances without a listed tag announce the site */
+};
+
+struct hm_availability {
+    enum hm_verdict verdict;
+    enum hm_cause cause; /* HM_CAUSE_NONE unless the verdict is HM_VERDICT_UNAVAILABLE */
+    enum hm_rank best_rank;
+    /* Bit i is set if share i of the split is above 0, but has no primary instance. */
+    uint16_t empty_shares;
+};
+
+/* Evaluates the site `vhost`, or the service if `vhost` is empty, from all instances of the
+ * service. For several sites, use struct hm_service_availability. */
+void hm_availability_of(const struct hm_instance_facts *facts, size_t count,
+                        const struct hm_split *split, struct hm_bytes vhost,
+                        struct hm_availability *out);
+
+/* What a verdict needs to know about some instances, as bit sets. A zeroed struct has no instance.
+ */
+struct hm_instance_set {
+    uint8_t listed;   /* conditions of the instances that the split does not exclude */
+    uint8_t unlisted; /* conditions of the other instances */
+    uint8_t ranks;
+    uint16_t wanted_shares; /* shares above 0 */
+    uint16_t tagged_shares; /* shares whose tag an instance has */
+    uint16_t filled_shares; /* shares whose tag a primary instance has */
+};
+
+/* Adds an instance. Adding an instance again has no effect. */
+void hm_instance_set_add(struct hm_instance_set *set, const struct hm_instance_facts *facts,
+                         const struct hm_split *split);
+/* Evaluates the service that has these instances. */
+struct hm_availability hm_instance_set_evaluate(const struct hm_instance_set *set);
+/* Returns true if the metric and the event `service_down` apply to the service: it is unavailable,
+ * and not merely because the removal brake retains its instances. */
+bool hm_instance_set_is_down(const struct hm_instance_set *set);
+/* Returns true if a site that is unavailable for this cause raises an alert. The other causes are
+ * usual steps of a deployment. */
+bool hm_cause_is_critical(enum hm_cause cause);
+
+/* ---- a service with all its sites ---- */
+
+struct hm_site_instances {
+    struct hm_bytes vhost;            /* owned */
+    struct hm_instance_set announced; /* the instances that announce the site */
+    bool is_redirect;                 /* all of those instances announce the name as a redirect */
+    bool is_granted;                  /* see hm_service_availability_grant */
+};
+
+/* A zeroed struct is a service without instances. The struct borrows nothing. */
+struct hm_service_availability {
+    struct hm_instance_set all;
+    struct hm_instance_set without_vhost;
+    struct hm_site_instances *sites; /* in the order of their first mention */
+    size_t site_count;
+    struct hm_index by_vhost;
+};
+
+/* Adds an instance, at a cost that does not depend on the other instances or sites. `split` must be
+ * the same for all instances. */
+void hm_service_availability_add(struct hm_service_availability *service,
+                                 const struct hm_instance_facts *facts,
+                                 const struct hm_split *split);
+/* Records that the service owns a site. Call this after adding the instances. No instance needs to
+ * announce the site, because a grant outlasts the failure of a host. */
+void hm_service_availability_grant(struct hm_service_availability *service, struct hm_bytes vhost);
+/* Returns the entry of a site, which is valid until the next change, or NULL. */
+const struct hm_site_instances *
+hm_service_availability_find(const struct hm_service_availability *service, struct hm_bytes vhost);
+/* Like hm_availability_of, in constant time. */
+struct hm_availability hm_service_availability_of(const struct hm_service_availability *service,
+                                                  struct hm_bytes vhost);
+void hm_service_availability_fini(struct hm_service_availability *service);
+
+/* ---- the effect of a change ---- */
+
+struct hm_loss {
+    struct hm_bytes vhost; /* empty: the service itself */
+    enum hm_cause cause;
+};
+
+/* A zeroed struct is an empty list. */
+struct hm_losses {
+    struct hm_loss *items;
+    size_t count;
+};
+
+/* Appends what works in `before` and is unavailable in `after`: first the service, and then the
+ * sites that are granted in `before`, except redirects. The names point into `before`. */
+void hm_availability_losses(const struct hm_service_availability *before,
+                            const struct hm_service_availability *after, struct hm_losses *out);
+void hm_losses_fini(struct hm_losses *losses);

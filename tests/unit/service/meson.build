@@ -1,0 +1,3 @@
+unit_tests += [
+  ['availability', files('test_availability.c'), [service]],
+]

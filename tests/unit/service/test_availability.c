@@ -1,0 +1,133 @@
+/* The definition of availability. */
+#include "core/service/availability_text.h"
+#include "core/wire/site_settings.h"
+#include "tests/unit/test.h"
+
+#include <string.h>
+
+#define INSTANCES_MAX 4
+
+struct example {
+    struct hm_instance_facts facts[INSTANCES_MAX];
+    struct hm_label tags[INSTANCES_MAX][HM_TAGS_MAX];
+    struct hm_domain vhosts[INSTANCES_MAX][4];
+    size_t count;
+    struct hm_split split;
+    struct hm_service_availability service;
+};
+
+static void example_fini(struct example *example)
+{
+    hm_service_availability_fini(&example->service);
+}
+
+/* Each line of `instances` has a condition, followed by tags and by virtual hosts with an @. */
+static void read_example(const char *instances, const char *split, struct example *out)
+{
+    assert_true(hm_split_read(hm_bytes_of_text(split), &out->split, NULL));
+    for (struct hm_bytes text = hm_bytes_of_text(instances), line; hm_text_line(&text, &line);) {
+        size_t at = out->count++;
+        struct hm_instance_facts *facts = &out->facts[at];
+        *facts = (struct hm_instance_facts){.tags = out->tags[at], .vhosts = out->vhosts[at]};
+        struct hm_bytes word = hm_text_word(&line);
+        while (!hm_text_is(word, hm_condition_name(facts->condition))) {
+            assert_true(facts->condition++ < HM_CONDITION_DRAINING);
+        }
+        while ((word = hm_text_word(&line)).size) {
+            if (word.data[0] == '@') {
+                out->vhosts[at][facts->vhost_count++].name =
+                    (struct hm_bytes){word.data + 1, word.size - 1};
+            } else {
+                assert_true(hm_name_set(&out->tags[at][facts->tag_count++].name,
+                                        (const char *)word.data, word.size));
+            }
+        }
+        hm_service_availability_add(&out->service, facts, &out->split);
+    }
+}
+
+TEST(verdicts_causes_and_ranks)
+{
+    static const struct {
+        const char *instances, *split, *vhost, *expected;
+    } rows[] = {
+        {"", "", "", "unavailable no_instance none"},
+        {"healthy\nfailing", "", "", "available none primary"},
+        {"suspect\nfailing", "", "", "fallback none last_resort"},
+        {"suspect\nhealthy " HM_BACKUP_TAG, "", "", "fallback none backup"},
+        {"failing\ndraining", "", "", "unavailable unhealthy last_resort"},
+        {"closed\nwaiting", "", "", "unavailable unhealthy none"},
+        {"braked\nwaiting", "", "", "unavailable host_failed last_resort"},
+        {"waiting\ndraining", "", "", "unavailable waiting none"},
+        {"draining", "", "", "unavailable drained none"},
+        {"healthy v1", "v1=100\nv2=0", "", "available none primary"},
+        {"healthy v1", "v1=90\nv2=10", "", "fallback none primary"},
+        {"healthy v2\nhealthy v1 " HM_BACKUP_TAG, "v1=100\nv2=0", "", "fallback none zero_share"},
+        {"healthy v2 " HM_BACKUP_TAG, "v1=100", "", "unavailable split_excludes none"},
+        {"failing v1 @a\nhealthy v2 @a", "v1=100", "a", "unavailable split_excludes last_resort"},
+        {"healthy v1 @a\nhealthy v2 @b", "v1=100", "b", "unavailable site_unlisted none"},
+        {"healthy v1 @a\nfailing v2 @b", "v1=100", "b", "unavailable unhealthy none"},
+        {"failing @a\nhealthy @b", "", "a", "unavailable unhealthy last_resort"},
+        {"failing @a\nhealthy", "", "a", "available none primary"},
+        {"healthy @b", "", "a", "unavailable no_instance none"},
+    };
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        HM_LOCAL(example, example);
+        struct hm_bytes vhost = hm_bytes_of_text(row->vhost);
+        read_example(row->instances, row->split, &example);
+        struct hm_availability results[2] = {hm_service_availability_of(&example.service, vhost)};
+        hm_availability_of(example.facts, example.count, &example.split, vhost, &results[1]);
+        HM_EACH(results, HM_COUNT(results), result) {
+            HM_LOCAL(hm_buf, text);
+            hm_buf_printf(&text, "%s %s %s", hm_verdict_name(result->verdict),
+                          hm_cause_name(result->cause), hm_rank_name(result->best_rank));
+            assert_string_equal(hm_buf_text(&text), row->expected);
+        }
+    }
+}
+
+static bool is_down(const char *instances, const char *split)
+{
+    HM_LOCAL(example, example);
+    read_example(instances, split, &example);
+    return hm_instance_set_is_down(&example.service.all);
+}
+
+TEST(service_down_includes_drains_and_splits_but_not_the_brake)
+{
+    assert_false(is_down("suspect", ""));
+    assert_false(is_down("braked\nfailing", ""));
+    assert_true(is_down("draining", ""));
+    assert_true(is_down("braked v1\nhealthy v2", "v1=100"));
+}
+
+TEST(losses_are_what_worked_before)
+{
+    static const struct {
+        const char *before, *after, *expected;
+    } rows[] = {
+        {"healthy v1 @a", "healthy v2 @a", ":split_excludes a:site_unlisted "},
+        {"healthy v1 @a @foreign", "draining v1 @a @foreign", ":drained a:drained "},
+        {"healthy v1 @a @b redirect=b", "", ":no_instance a:no_instance "},
+        {"healthy v1 @a @b", "healthy v1 @a @b redirect=b", ""},
+        {"failing v1 @a", "", ""},
+        {"healthy v1 @a\nhealthy v1", "healthy v1", "a:no_instance "},
+        {"healthy v1 @a\nhealthy v1", "healthy v1 @a\ndraining v1", "b:drained "},
+    };
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        HM_LOCAL(example, before);
+        HM_LOCAL(example, after);
+        HM_LOCAL(hm_losses, losses);
+        HM_LOCAL(hm_buf, text);
+        read_example(row->before, "v1=100", &before);
+        read_example(row->after, "v1=100", &after);
+        hm_service_availability_grant(&before.service, hm_bytes_of_text("a"));
+        hm_service_availability_grant(&before.service, hm_bytes_of_text("b"));
+        hm_availability_losses(&before.service, &after.service, &losses);
+        HM_EACH(losses.items, losses.count, loss) {
+            hm_buf_append(&text, loss->vhost.data, loss->vhost.size);
+            hm_buf_printf(&text, ":%s ", hm_cause_name(loss->cause));
+        }
+        assert_string_equal(hm_buf_text(&text), row->expected);
+    }
+}
