@@ -122,6 +122,7 @@ static void make_counts(ngx_cycle_t *cycle)
             "reports no counts, and each worker detects failed instances separately");
     } else {
         ngx_hivemind_counts = memory;
+        hm_endpoint_counts_sample(ngx_hivemind_counts, ngx_current_msec);
     }
 }
 

@@ -2,6 +2,7 @@
 #include "core/base/words.h"
 #include "core/io/interface_addresses.h"
 #include "ngx_hivemind/ngx_hivemind.h"
+#include "ngx_hivemind/ngx_http_hivemind_outcome.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
@@ -162,12 +163,12 @@ static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, s
                       "hivemind: invalid path: \"%*s\" has routes, so a path cannot contain the "
                       "segments \".\" and \"..\"",
                       site->name_size, site->name);
-        return NGX_HTTP_BAD_REQUEST;
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
     }
     struct hm_name service;
     for (size_t cursor = 0; hm_site_next_possible_route(site, &path, &cursor, &service);) {
         if (!admits_by_route(r, site, &service)) {
-            return NGX_HTTP_FORBIDDEN;
+            return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
         }
     }
     return NGX_OK;
@@ -191,7 +192,7 @@ static ngx_int_t check_stripped_path(ngx_http_request_t *r, const struct hm_site
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
                       "hivemind: invalid path: after a route has removed its prefix, the path "
                       "cannot begin with two separators");
-        return NGX_HTTP_BAD_REQUEST;
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
     }
     return NGX_OK;
 }
@@ -226,7 +227,7 @@ static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site)
 static inline ngx_int_t check_site(ngx_http_request_t *r, const struct hm_site *site)
 {
     if (!admits_client(r, site)) {
-        return NGX_HTTP_FORBIDDEN;
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_SITE_ALLOWLIST);
     }
     return site->has_routes ? check_routes(r, site) : NGX_OK;
 }
@@ -307,7 +308,7 @@ static ngx_int_t check_host(ngx_http_request_t *r, struct hm_bytes host, size_t 
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
                       "hivemind: invalid request: the forwarding headers name more than %ud hosts",
                       HEADER_HOSTS_MAX);
-        return NGX_HTTP_BAD_REQUEST;
+        return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_TOO_MANY_HOSTS);
     }
     return check_site(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &other));
 }

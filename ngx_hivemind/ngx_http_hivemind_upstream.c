@@ -5,6 +5,7 @@
 #include "ngx_hivemind/ngx_http_hivemind_backend_tls.h"
 #include "ngx_hivemind/ngx_http_hivemind_connection_auth.h"
 #include "ngx_hivemind/ngx_http_hivemind_location.h"
+#include "ngx_hivemind/ngx_http_hivemind_outcome.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_response_headers.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
@@ -56,6 +57,7 @@ struct upstream_conf {
 struct request {
     /* Must be the first field, so that the pointers are interchangeable. */
     struct ngx_hivemind_peer peer;
+    struct ngx_http_hivemind_outcome outcome;
     const struct upstream_conf *conf;
     ngx_http_request_t *r;
     const ngx_http_upstream_t *upstream; /* upstream of `r` */
@@ -101,7 +103,7 @@ static void end_try(struct request *request, enum hm_balance_end end)
     const ngx_http_upstream_state_t *state = request->upstream->state;
     if (ngx_hivemind_counts && end != HM_BALANCE_UNTRIED) {
         ngx_msec_t took = ngx_current_msec - peer->since;
-        struct hm_endpoint_count *slot =
+        struct hm_counter_slot *slot =
             hm_endpoint_counts_find(ngx_hivemind_counts, &peer->target.service, peer->tries.hash,
                                     &peer->tries.tried[peer->tries.count - 1], ngx_current_msec);
         hm_endpoint_counts_add(ngx_hivemind_counts, slot, ngx_current_msec, took,
@@ -294,14 +296,19 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
         if (peer->tries.count == 0) {
             ngx_hivemind_log_no_endpoint(peer, status);
         }
+        request->outcome.reason = request->is_stripped && peer->target.service.size == 0
+                                      ? NGX_HIVEMIND_STRIP_UNSUPPORTED
+                                      : ngx_http_hivemind_explain_no_endpoint(peer, status);
         return NGX_BUSY;
     }
     if (!ngx_http_hivemind_may_reach(request->r, peer)) {
         end_try(request, HM_BALANCE_UNTRIED);
         request->r->upstream->cacheable = 0; /* the 502 applies only to this client */
+        request->outcome.reason = NGX_HIVEMIND_SERVICE_ALLOWLIST;
         pc->name = peer->group;
         return NGX_BUSY;
     }
+    request->outcome.reason = NGX_HIVEMIND_NO_REASON;
     uint64_t value = is_sticky ? hm_endpoint_cookie(&endpoint) : 0;
     if (is_sticky &&
         !HM_FIND(peer->target.cookies, peer->target.cookie_count, sent, *sent == value)) {
@@ -330,7 +337,8 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
 /* Replaces get_peer for a looping request, to make it fail. */
 static ngx_int_t get_no_peer(ngx_peer_connection_t *pc, void *data)
 {
-    const struct request *request = data;
+    struct request *request = data;
+    request->outcome.reason = NGX_HIVEMIND_REQUEST_LOOP;
     pc->name = request->peer.group;
     return NGX_BUSY;
 }
@@ -393,6 +401,8 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
     if (!peer->under_way) {
         return;
     }
+    ngx_http_hivemind_record_attempt(&request->outcome, request->upstream->state,
+                                     state & NGX_PEER_FAILED);
     if (state && request->set_cookie) { /* the client will not get this endpoint's response */
         request->set_cookie->hash = 0;
     }
@@ -528,7 +538,7 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
 {
     struct upstream_conf *upstream = ngx_http_conf_upstream_srv_conf(us, ngx_http_hivemind_module);
     struct request *request = ngx_pcalloc(r->pool, sizeof *request);
-    if (request == NULL) {
+    if (request == NULL || !ngx_http_hivemind_begin_outcome(r, &request->outcome, &request->peer)) {
         return NGX_ERROR;
     }
     request->conf = upstream;
@@ -552,6 +562,7 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
         read_selection(r, upstream, &peer->target) != NGX_OK) {
         return NGX_ERROR;
     }
+    request->outcome.is_preview = peer->target.tag && upstream->tag.lengths;
     disable_ambiguous_caching(r, upstream);
     ngx_int_t loop = may_exist ? ngx_http_hivemind_mark(r, &peer->target.service) : NGX_OK;
     if (loop == NGX_ERROR) {

@@ -3,6 +3,7 @@
 #include "ngx_hivemind/https/certificate.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_certificates.h"
+#include "ngx_hivemind/ngx_http_hivemind_outcome.h"
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 #include "ngx_hivemind/routing/load_balancer.h"
@@ -16,6 +17,11 @@ static ngx_int_t get_vhost(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
 {
     bool has_value = data == 0 && (!hm_table_details(&ngx_hivemind_table).current ||
                                    ngx_hivemind_find_site(r->headers_in.server)->status == HM_OK);
+    /* After the status is decided, as in an access log, the variable cannot have caused that
+     * status. */
+    if (data == 0 && !has_value && r->headers_out.status == 0) {
+        (void)ngx_http_hivemind_refuse(r, NGX_HIVEMIND_UNKNOWN_SITE);
+    }
     *v = (ngx_http_variable_value_t){.len = has_value ? r->headers_in.server.len & 0xfffffff : 0,
                                      .valid = 1,
                                      .data = r->headers_in.server.data};
@@ -103,6 +109,11 @@ ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
         {ngx_string("hivemind_upgrade"), .get_handler = get_upgrade},
         /* Changeable, so that the operator can override this variable with `map`. */
         {ngx_string("hivemind_scheme"), .get_handler = get_scheme,
+         .flags = NGX_HTTP_VAR_CHANGEABLE},
+        /* Changeable, because a configuration for release 1.1 may define these names. */
+        {ngx_string("hivemind_reason"), .get_handler = ngx_http_hivemind_get_reason,
+         .flags = NGX_HTTP_VAR_CHANGEABLE},
+        {ngx_string("hivemind_service"), .get_handler = ngx_http_hivemind_get_service,
          .flags = NGX_HTTP_VAR_CHANGEABLE},
     };
     HM_EACH(variables, HM_COUNT(variables), row) {

@@ -57,7 +57,8 @@ static struct hm_metric_family *family_of(struct hm_metrics *metrics,
 static struct hm_metric_value *add_value(struct hm_metrics *metrics, const struct hm_metric *metric,
                                          const struct hm_metric_label *labels, size_t label_count)
 {
-    bool fits = label_count <= LABELS_MAX && (label_count == 0 || metrics->bytes < BYTES_MAX);
+    bool has_room = metrics->is_unlimited || metrics->bytes < BYTES_MAX;
+    bool fits = label_count <= LABELS_MAX && (label_count == 0 || has_room);
     struct hm_metric_family *family = fits ? family_of(metrics, metric) : NULL;
     if (!family) {
         metrics->left_out++;

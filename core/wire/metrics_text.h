@@ -11,6 +11,7 @@ struct hm_metrics {
     size_t last;       /* index of the most recently used family, which is tried first */
     size_t bytes;      /* approximate size of all values */
     uint64_t left_out; /* values omitted because of a limit */
+    bool is_unlimited; /* the values need not fit into a message */
 };
 
 /* Adds a sample, copying all arguments. Above the limits, only increments `left_out`. */

@@ -3,4 +3,5 @@ nginx_node_lib = static_library('hm_ngx_node',
   'config_comparison.c',
   'node_feeder.c',
   'site_list.c',
+  'traffic_report.c',
   link_with: nginx_https_lib, dependencies: [ngx_table, io, jansson], build_by_default: false)

@@ -11,6 +11,7 @@
 #include "ngx_hivemind/node/config_comparison.h"
 #include "ngx_hivemind/node/feeder.h"
 #include "ngx_hivemind/node/site_list.h"
+#include "ngx_hivemind/node/traffic_report.h"
 #include "ngx_hivemind/routing/route_builder.h"
 
 #include <hivemind/sites.h>
@@ -274,6 +275,11 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
         confirm_split(ctx, request);
         return;
     }
+    if (request->number == HM_NGINX_REQUEST_TRAFFIC) {
+        hm_traffic_report_reply(ctx, request, only->ready ? only->counts : NULL,
+                                uv_now(only->loop));
+        return;
+    }
     hm_https_on_request(&only->https, request);
 }
 
@@ -354,6 +360,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     if (only->counts) {
         publish_router_inputs(ctx);
+        hm_endpoint_counts_sample(only->counts, uv_now(only->loop));
     }
     rescan_networks(only, hm_module_address(ctx));
     if (only->is_awaited) {
@@ -386,6 +393,7 @@ static const struct hm_request_type requests[] = {
     {HM_NGINX_REQUEST_RENEW, "renew", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_SITE_RULES, "list site rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_SPLIT, "confirm split", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_TRAFFIC, "report traffic", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_DIFFERENCES, "list differences", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };

@@ -6,10 +6,7 @@
  * may have recovered. */
 #define HALF_MS 5000u
 
-/* Length of the probe sequence for an endpoint's slot. */
-#define WINDOW   16u
-#define FREE     0u
-#define CHANGING 1u
+#define SAMPLE_MS 10000u
 
 static const uint64_t time_bounds_ms[HM_RESPONSE_TIME_STEPS] = {
     5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 60000};
@@ -19,55 +16,21 @@ static uint64_t load_number(const uint64_t *number)
     return __atomic_load_n(number, __ATOMIC_ACQUIRE);
 }
 
-static void add_number(uint64_t *number, uint64_t more)
+uint64_t hm_endpoint_counts_key(uint64_t hash, const struct hm_addr *addr)
 {
-    (void)__atomic_fetch_add(number, more, __ATOMIC_RELAXED);
+    return hm_counter_key(hash ^ hm_hash_addr(addr));
 }
 
-/* Claims a slot whose key was `had`. Returns false if another worker won the race. If the worker
- * dies in this function, only this slot is lost. */
-static bool claim_slot(struct hm_endpoint_count *slot, uint64_t had, uint64_t key,
-                       const struct hm_name *service, const struct hm_addr *addr, hm_ms now)
+struct hm_counter_slot *hm_endpoint_counts_find(struct hm_endpoint_counts *counts,
+                                                const struct hm_name *service, uint64_t hash,
+                                                const struct hm_addr *addr, hm_ms now)
 {
-    if (!__atomic_compare_exchange_n(&slot->key, &had, CHANGING, false, __ATOMIC_ACQ_REL,
-                                     __ATOMIC_RELAXED)) {
-        return false;
-    }
-    /* A reader that sees any of the following stores must also see that the key has changed. */
-    __atomic_thread_fence(__ATOMIC_RELEASE);
-    slot->service = *service;
-    slot->addr = *addr;
-    slot->used_at = now;
-    slot->requests = slot->errors = slot->time_ms = 0;
-    slot->averaged = slot->response_us = slot->errors_ppm = 0;
-    __atomic_store_n(&slot->key, key, __ATOMIC_RELEASE);
-    return true;
+    uint64_t key = hm_endpoint_counts_key(hash, addr);
+    struct hm_counter_slot *slot = hm_counter_table_find(&counts->endpoints, key);
+    return slot ? slot : hm_counter_table_allocate(&counts->endpoints, key, service, addr, now);
 }
 
-struct hm_endpoint_count *hm_endpoint_counts_find(struct hm_endpoint_counts *counts,
-                                                  const struct hm_name *service, uint64_t hash,
-                                                  const struct hm_addr *addr, hm_ms now)
-{
-    uint64_t both = hash ^ hm_hash_addr(addr), key = both > CHANGING ? both : ~both;
-    for (uint32_t i = 0; i < WINDOW; i++) {
-        struct hm_endpoint_count *slot = &counts->slots[(key + i) % HM_ENDPOINT_SLOTS];
-        if (load_number(&slot->key) == key) {
-            return slot;
-        }
-    }
-    for (uint32_t i = 0; i < WINDOW; i++) {
-        struct hm_endpoint_count *slot = &counts->slots[(key + i) % HM_ENDPOINT_SLOTS];
-        uint64_t had = load_number(&slot->key);
-        bool idle = had > CHANGING && now - load_number(&slot->used_at) > HM_ENDPOINT_IDLE_MS &&
-                    now > load_number(&slot->used_at);
-        if ((had == FREE || idle) && claim_slot(slot, had, key, service, addr, now)) {
-            return slot;
-        }
-    }
-    return &counts->others;
-}
-
-uint32_t hm_endpoint_count_age(const struct hm_endpoint_count *count, hm_ms now)
+uint32_t hm_endpoint_count_age(const struct hm_counter_slot *count, hm_ms now)
 {
     uint64_t used_at = load_number(&count->used_at);
     return now > used_at ? (uint32_t)hm_min((now - used_at) / HALF_MS, 63) : 0;
@@ -85,7 +48,7 @@ static uint64_t moving_average(uint64_t mean, uint64_t value, uint64_t count)
     return mean - mean / count + value / count;
 }
 
-void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoint_count *slot,
+void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_counter_slot *slot,
                             hm_ms now, uint64_t time_ms, uint64_t response_ms, bool failed)
 {
     uint32_t step = 0;
@@ -98,12 +61,42 @@ void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoin
     slot->response_us =
         moving_average(slot->response_us >> age, response_ms * 1000, slot->averaged);
     slot->errors_ppm = moving_average(slot->errors_ppm, failed ? 1000000 : 0, slot->averaged);
-    __atomic_store_n(&slot->used_at, now, __ATOMIC_RELAXED);
-    add_number(&slot->requests, 1);
-    add_number(&slot->errors, failed);
-    add_number(&slot->time_ms, time_ms);
-    add_number(&counts->times[step], 1);
-    add_number(&counts->time_ms, time_ms);
+    const struct hm_traffic_counts attempt = {
+        .requests = 1, .errors = failed, .first_byte_ms = response_ms};
+    hm_counter_slot_add(slot, &attempt, now);
+    hm_counter_add(&slot->time_ms, time_ms);
+    hm_counter_add(&counts->times[step], 1);
+    hm_counter_add(&counts->time_ms, time_ms);
+}
+
+/* ---- the last minute ---- */
+
+void hm_endpoint_counts_sample(struct hm_endpoint_counts *counts, hm_ms now)
+{
+    uint32_t oldest = 0;
+    for (uint32_t i = 0; i < HM_COUNTER_SAMPLES; i++) {
+        if (counts->sampled_at[i] && hm_known_elapsed(counts->sampled_at[i], now) < SAMPLE_MS) {
+            return;
+        }
+        oldest = counts->sampled_at[i] < counts->sampled_at[oldest] ? i : oldest;
+    }
+    hm_counter_table_sample(&counts->endpoints, oldest);
+    hm_counter_table_sample(&counts->services, oldest);
+    counts->sampled_at[oldest] = now;
+}
+
+uint32_t hm_endpoint_counts_find_window(const struct hm_endpoint_counts *counts, hm_ms now,
+                                        uint32_t *sample)
+{
+    hm_ms window_ms = 0;
+    for (uint32_t i = 0; i < HM_COUNTER_SAMPLES; i++) {
+        hm_ms age_ms = counts->sampled_at[i] ? hm_known_elapsed(counts->sampled_at[i], now) : 0;
+        if (age_ms > window_ms && age_ms <= HM_COUNTER_SAMPLES * SAMPLE_MS) {
+            window_ms = age_ms;
+            *sample = i;
+        }
+    }
+    return (uint32_t)window_ms;
 }
 
 /* ---- metrics ---- */
@@ -124,56 +117,62 @@ static const struct hm_metric waits = {
     "hivemind_nginx_waits_total", "Requests that had to wait because no instance was available",
     HM_METRIC_COUNTER, 0};
 
-static void add_metrics(struct hm_metrics *metrics, const struct hm_endpoint_count *count,
-                        const char *service, const char *endpoint)
+static const struct hm_metric service_requests = {"hivemind_nginx_service_requests_total",
+                                                  "Requests for a service, without retries",
+                                                  HM_METRIC_COUNTER, 0};
+static const struct hm_metric service_errors = {
+    "hivemind_nginx_service_errors_total",
+    "Requests for a service that finally got no response or a 5xx status", HM_METRIC_COUNTER, 0};
+static const struct hm_metric service_unserved = {"hivemind_nginx_service_unserved_total",
+                                                  "Errors for which nginx had no instance to try",
+                                                  HM_METRIC_COUNTER, 0};
+static const struct hm_metric service_seconds = {
+    "hivemind_nginx_service_first_byte_seconds_total",
+    "Total time to first byte of a service, without unserved requests", HM_METRIC_COUNTER, 3};
+
+#define OTHER_LABEL "(other)"
+
+static void add_endpoint_metrics(struct hm_metrics *metrics, const struct hm_counter_reading *sum)
 {
-    const struct hm_metric_label labels[] = {{"service", service}, {"endpoint", endpoint}};
-    hm_metrics_add(metrics, &requests, labels, 2, count->requests);
-    hm_metrics_add(metrics, &errors, labels, 2, count->errors);
-    hm_metrics_add(metrics, &seconds, labels, 2, count->time_ms);
+    const char *endpoint = hm_addr_is_none(&sum->addr) ? OTHER_LABEL : HM_ADDR_TEXT(&sum->addr);
+    const struct hm_metric_label labels[] = {{"service", sum->service.text},
+                                             {"endpoint", endpoint}};
+    hm_metrics_add(metrics, &requests, labels, 2, sum->counts.requests);
+    hm_metrics_add(metrics, &errors, labels, 2, sum->counts.errors);
+    hm_metrics_add(metrics, &seconds, labels, 2, sum->time_ms);
 }
 
-/* Sums an endpoint's counters. Racing workers may have claimed several slots for one endpoint;
- * the sum is reported for the first. Returns false for other slots, and for a slot that is being
- * changed. */
-static bool sum_endpoint_counters(const struct hm_endpoint_counts *counts, size_t at,
-                                  struct hm_endpoint_count *sum)
+static void add_service_metrics(struct hm_metrics *metrics, const struct hm_counter_reading *sum)
 {
-    uint64_t key = load_number(&counts->slots[at].key);
-    *sum = counts->slots[at];
-    /* Completes the copy before the key is read again. Pairs with the fence in claim_slot. */
-    __atomic_thread_fence(__ATOMIC_ACQUIRE);
-    if (key <= CHANGING || load_number(&counts->slots[at].key) != key) {
-        return false;
-    }
-    bool seen = false;
-    for (uint32_t i = 0; i < WINDOW; i++) {
-        size_t other = (key + i) % HM_ENDPOINT_SLOTS;
-        if (other == at) {
-            seen = true;
-        } else if (load_number(&counts->slots[other].key) == key) {
-            if (!seen) {
-                return false;
-            }
-            sum->requests += counts->slots[other].requests;
-            sum->errors += counts->slots[other].errors;
-            sum->time_ms += counts->slots[other].time_ms;
+    const struct hm_metric_label label = {"service", sum->service.text};
+    hm_metrics_add(metrics, &service_requests, &label, 1, sum->counts.requests);
+    hm_metrics_add(metrics, &service_errors, &label, 1, sum->counts.errors);
+    hm_metrics_add(metrics, &service_unserved, &label, 1, sum->counts.unserved);
+    hm_metrics_add(metrics, &service_seconds, &label, 1, sum->counts.first_byte_ms);
+}
+
+static void report_table(const struct hm_counter_table *table, struct hm_metrics *metrics,
+                         void (*add_metrics)(struct hm_metrics *,
+                                             const struct hm_counter_reading *))
+{
+    for (uint32_t i = 0; i < hm_counter_table_size(table); i++) {
+        struct hm_counter_reading sum;
+        if (hm_counter_table_read(table, i, HM_COUNTER_LIFETIME, &sum)) {
+            add_metrics(metrics, &sum);
         }
     }
-    return true;
+    if (table->others.counts.requests) {
+        add_metrics(metrics, &(struct hm_counter_reading){.service = hm_name_of(OTHER_LABEL),
+                                                          .counts = table->others.counts,
+                                                          .time_ms = table->others.time_ms});
+    }
 }
 
 void hm_endpoint_counts_report(const struct hm_endpoint_counts *counts, struct hm_metrics *metrics)
 {
-    for (size_t i = 0; i < HM_ENDPOINT_SLOTS; i++) {
-        struct hm_endpoint_count sum;
-        if (sum_endpoint_counters(counts, i, &sum)) {
-            add_metrics(metrics, &sum, sum.service.text, HM_ADDR_TEXT(&sum.addr));
-        }
-    }
-    if (counts->others.requests) {
-        add_metrics(metrics, &counts->others, "(other)", "(other)");
-    }
+    metrics->is_unlimited = true; /* the number of slots is the limit */
+    report_table(&counts->endpoints, metrics, add_endpoint_metrics);
+    report_table(&counts->services, metrics, add_service_metrics);
     hm_metrics_add(metrics, &waits, NULL, 0, counts->waits);
     hm_metrics_add_histogram(metrics, &times, NULL, 0,
                              &(struct hm_metric_histogram){.bounds = time_bounds_ms,

@@ -1,38 +1,20 @@
-/* Per-endpoint request and failure counters, in memory shared by all nginx workers. Updates are
- * lock-free, and the counters remain valid if a worker dies at any point.
- *
- * Slots are found by hash. The slot of an endpoint that has been idle for an hour can be reused, so
- * only active endpoints need slots. */
+/* The request counters of endpoints and services, and the other state that all nginx workers share.
+ */
 #pragma once
 
 #include "core/base/location.h"
 #include "core/wire/metrics_text.h"
+#include "ngx_hivemind/routing/counter_table.h"
 #include "ngx_hivemind/routing/shared_state.h"
 
-#define HM_ENDPOINT_SLOTS      2048u
-#define HM_ENDPOINT_IDLE_MS    3600000u
 #define HM_RESPONSE_TIME_STEPS 12u
 #define HM_DATASET_DELAYS      16384u
 
-struct hm_endpoint_count {
-    /* Hash of service and address; 0: the slot is free; 1: the slot is being changed. */
-    uint64_t key;
-    struct hm_name service;
-    struct hm_addr addr;
-    uint64_t used_at; /* time of the last use, as hm_ms */
-    uint64_t requests;
-    uint64_t errors;
-    uint64_t time_ms; /* response times of all requests, summed up */
-    /* Moving averages over the last 64 requests or so. */
-    uint64_t averaged;
-    uint64_t response_us; /* time to first byte */
-    uint64_t errors_ppm;
-};
-
 /* A zeroed struct is valid and empty. */
 struct hm_endpoint_counts {
-    struct hm_endpoint_count slots[HM_ENDPOINT_SLOTS];
-    struct hm_endpoint_count others; /* total for endpoints without a slot */
+    struct hm_counter_table endpoints;    /* counts attempts */
+    struct hm_counter_table services;     /* counts requests, by their final outcome */
+    hm_ms sampled_at[HM_COUNTER_SAMPLES]; /* the times of the tables' samples; 0: not taken */
     uint64_t times[HM_RESPONSE_TIME_STEPS + 1];
     uint64_t time_ms;
     uint64_t waits; /* requests that had to wait for an endpoint */
@@ -48,15 +30,24 @@ struct hm_endpoint_counts {
     struct hm_balance_known known;
 };
 
+/* Returns the key of an endpoint in `endpoints`. `hash` is the hash of the service name. */
+uint64_t hm_endpoint_counts_key(uint64_t hash, const struct hm_addr *addr);
 /* Finds or allocates the counters of an endpoint. `hash` is the hash of the service name. */
-struct hm_endpoint_count *hm_endpoint_counts_find(struct hm_endpoint_counts *counts,
-                                                  const struct hm_name *service, uint64_t hash,
-                                                  const struct hm_addr *addr, hm_ms now);
+struct hm_counter_slot *hm_endpoint_counts_find(struct hm_endpoint_counts *counts,
+                                                const struct hm_name *service, uint64_t hash,
+                                                const struct hm_addr *addr, hm_ms now);
 /* Records a finished request in `slot`, with its total time and its time to first byte. */
-void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoint_count *slot,
+void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_counter_slot *slot,
                             hm_ms now, uint64_t time_ms, uint64_t response_ms, bool failed);
 /* Returns the number of half-lives by which the averages have decayed since the last request. */
-uint32_t hm_endpoint_count_age(const struct hm_endpoint_count *count, hm_ms now);
+uint32_t hm_endpoint_count_age(const struct hm_counter_slot *count, hm_ms now);
 uint64_t *hm_endpoint_counts_delay(struct hm_endpoint_counts *counts, const char *dataset,
                                    const char *host);
+/* Samples both tables if the last sample is 10 seconds old. Only one process may call this
+ * function. */
+void hm_endpoint_counts_sample(struct hm_endpoint_counts *counts, hm_ms now);
+/* Finds the sample with which the last minute begins, and returns its age in ms. The age is between
+ * 60 and 70 seconds if sampling has run for that long. Returns 0 if there is no recent sample. */
+uint32_t hm_endpoint_counts_find_window(const struct hm_endpoint_counts *counts, hm_ms now,
+                                        uint32_t *sample);
 void hm_endpoint_counts_report(const struct hm_endpoint_counts *counts, struct hm_metrics *metrics);

@@ -1,6 +1,7 @@
 # The routing table and the load balancer, for the node process and the workers.
 ngx_table_lib = static_library('hm_ngx_table',
   'consistent_hash.c',
+  'counter_table.c',
   'endpoint_counts.c',
   'endpoint_index.c',
   'endpoint_index_writer.c',

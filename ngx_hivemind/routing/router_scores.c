@@ -73,7 +73,7 @@ const struct hm_score *hm_scores_set(struct hm_score *scores, size_t count,
     counts->wants_delays |= *router->dataset != 0;
     for (size_t i = 0; i < count; i++) {
         const struct hm_table_endpoint *endpoint = &scores[i].endpoint;
-        const struct hm_endpoint_count *known =
+        const struct hm_counter_slot *known =
             hm_endpoint_counts_find(counts, service, hash, &endpoint->addr, now);
         uint32_t age = hm_endpoint_count_age(known, now);
         double *figures = scores[i].figures;

@@ -21,4 +21,8 @@ enum hm_nginx_request {
     /* Body: a line with a service, followed by the value of its traffic split. Returns HM_OK if the
      * workers apply that split, and otherwise HM_BUSY. */
     HM_NGINX_REQUEST_SPLIT,
+    /* Returns the traffic of the last minute (traffic_rows.h), and requires the privilege to run
+     * commands. Body: empty for all services and their versions, or the name of a service for that
+     * service, its versions and its instances. */
+    HM_NGINX_REQUEST_TRAFFIC,
 };

@@ -710,7 +710,7 @@ static void count_answer(struct fixture *fixture, struct hm_endpoint_counts *cou
 {
     struct hm_addr addr = located(number).addr;
     const struct hm_name *service = &fixture->target.service;
-    struct hm_endpoint_count *slot =
+    struct hm_counter_slot *slot =
         hm_endpoint_counts_find(counts, service, hm_hash_name_nocase(service), &addr, fixture->now);
     hm_endpoint_counts_add(counts, slot, fixture->now, took, took, failed);
 }

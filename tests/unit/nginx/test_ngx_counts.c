@@ -48,12 +48,12 @@ TEST(test_many_endpoints)
 {
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
     uint64_t requests;
-    for (uint32_t i = 0; i < 20000; i++) {
-        count_request(counts, i % 10000, 1000);
+    for (uint32_t i = 0; i < 40000; i++) {
+        count_request(counts, i % 20000, 1000);
     }
     size_t count = reported(counts, &requests);
-    assert_true(count > HM_ENDPOINT_SLOTS / 2 && count <= HM_ENDPOINT_SLOTS + 1);
-    assert_int_equal(requests, 20000); /* no request is lost */
+    assert_true(count > HM_COUNTER_SLOTS / 2 && count <= HM_COUNTER_SLOTS + 1);
+    assert_int_equal(requests, 40000); /* no request is lost */
     hm_free(counts);
 }
 
@@ -62,14 +62,14 @@ TEST(test_slots_are_released)
 {
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
     uint64_t requests;
-    for (uint32_t i = 0; i < 10000; i++) {
+    for (uint32_t i = 0; i < 20000; i++) {
         count_request(counts, i, 1000);
     }
-    uint64_t others = counts->others.requests;
+    uint64_t others = counts->endpoints.others.counts.requests;
     for (uint32_t i = 0; i < 100; i++) {
-        count_request(counts, 20000 + i, 1000 + HM_ENDPOINT_IDLE_MS + 1);
+        count_request(counts, 20000 + i, 1000 + HM_COUNTER_IDLE_MS + 1);
     }
-    assert_int_equal(counts->others.requests, others);
+    assert_int_equal(counts->endpoints.others.counts.requests, others);
     (void)reported(counts, &requests);
     hm_free(counts);
 }
@@ -80,13 +80,55 @@ TEST(test_two_slots)
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
     uint64_t requests;
     count_request(counts, 1, 1000);
-    for (size_t i = 0; i < HM_ENDPOINT_SLOTS; i++) {
-        if (counts->slots[i].key) {
-            counts->slots[(i + 1) % HM_ENDPOINT_SLOTS] = counts->slots[i];
-            break;
-        }
-    }
+    const struct hm_counter_slot *first = &counts->endpoints.slots[0];
+    struct hm_counter_slot *second =
+        hm_counter_table_allocate(&counts->endpoints, first->key, &web, &first->addr, 1000);
+    assert_ptr_not_equal(first, second);
+    hm_endpoint_counts_add(counts, second, 1000, 7, 7, false);
     assert_int_equal(reported(counts, &requests), 1);
     assert_int_equal(requests, 2);
     hm_free(counts);
+}
+
+/* Slots are dense, so that unused slots occupy no memory. */
+TEST(test_half_full_table_does_not_overflow)
+{
+    HM_AUTO_FREE struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
+    for (uint32_t i = 0; i < 8000; i++) {
+        count_request(counts, i, 1000);
+    }
+    assert_int_equal(hm_counter_table_size(&counts->endpoints), 8000);
+    assert_int_equal(counts->endpoints.overflowed_at, 0);
+}
+
+TEST(test_window_covers_the_last_minute)
+{
+    HM_AUTO_FREE struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
+    struct hm_counter_reading reading;
+    uint32_t sample = 0;
+    hm_endpoint_counts_sample(counts, 1000);
+    for (hm_ms now = 2000; now < 200000; now += 1000) {
+        count_request(counts, 1, now);
+        hm_endpoint_counts_sample(counts, now);
+        uint32_t window_ms = hm_endpoint_counts_find_window(counts, now, &sample);
+        assert_true(window_ms >= hm_min(now - 1000, (hm_ms)60000) && window_ms <= 70000);
+        assert_true(hm_counter_table_read(&counts->endpoints, 0, sample, &reading));
+        assert_int_equal(reading.counts.requests, window_ms / 1000);
+    }
+    /* After a long pause of the node, old requests do not count as recent. */
+    assert_int_equal(hm_endpoint_counts_find_window(counts, 900000, &sample), 0);
+}
+
+/* The node reads memory that the workers can write. */
+TEST(test_corrupt_table)
+{
+    HM_AUTO_FREE struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
+    uint64_t requests;
+    count_request(counts, 1, 1000);
+    counts->endpoints.used = UINT32_MAX;
+    counts->endpoints.slots[0].service.size = UINT8_MAX;
+    hm_endpoint_counts_sample(counts, 1000);
+    assert_int_equal(reported(counts, &requests), 0);
+    memset(counts->endpoints.cells, 0xee, sizeof counts->endpoints.cells);
+    assert_int_equal(reported(counts, &requests), 0);
 }

@@ -1,0 +1,221 @@
+#include "ngx_hivemind/ngx_http_hivemind_outcome.h"
+
+#include "core/base/hash.h"
+
+static const struct {
+    const char *code;
+    ngx_int_t status;
+} reasons[] = {
+    [NGX_HIVEMIND_NO_REASON] = {"", NGX_OK},
+    [NGX_HIVEMIND_INVALID_PATH] = {"invalid_path", NGX_HTTP_BAD_REQUEST},
+    [NGX_HIVEMIND_TOO_MANY_HOSTS] = {"too_many_hosts", NGX_HTTP_BAD_REQUEST},
+    [NGX_HIVEMIND_SITE_ALLOWLIST] = {"site_allowlist", NGX_HTTP_FORBIDDEN},
+    [NGX_HIVEMIND_ROUTE_ALLOWLIST] = {"route_allowlist", NGX_HTTP_FORBIDDEN},
+    [NGX_HIVEMIND_UNKNOWN_SITE] = {"unknown_site", NGX_HTTP_NOT_FOUND},
+    [NGX_HIVEMIND_NO_INSTANCE] = {"no_instance", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_SPLIT_EXCLUDES] = {"split_excludes", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_UNKNOWN_TAG] = {"unknown_tag", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_INSTANCES_FAILED] = {"instances_failed", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_SERVICE_ALLOWLIST] = {"service_allowlist", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_REQUEST_LOOP] = {"request_loop", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_STRIP_UNSUPPORTED] = {"strip_unsupported", NGX_HTTP_BAD_GATEWAY},
+    [NGX_HIVEMIND_NOT_READY] = {"not_ready", NGX_HTTP_BAD_GATEWAY},
+};
+
+/* ---- the routing table ---- */
+
+/* What the table has for the service and the virtual host of a target, whatever the tags. */
+struct service_summary {
+    bool exists;
+    bool has_split;
+    bool has_healthy;
+};
+
+static bool has_healthy_endpoint(const struct hm_endpoint_index *index, uint64_t pool_id)
+{
+    struct hm_pool pool = hm_endpoint_index_find(index, pool_id);
+    return hm_pool_run(index, pool, HM_TIER_PASSING).count ||
+           hm_pool_run(index, pool, HM_TIER_BACKUP).count;
+}
+
+static struct service_summary summarize_service(const struct hm_balance_target *target)
+{
+    struct hm_table_reading reading;
+    struct hm_route_key key;
+    if (!hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&target->service))) {
+        return (struct service_summary){0};
+    }
+    for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(&ngx_hivemind_table, &reading); i++) {
+        struct hm_route route;
+        struct hm_endpoint_index index;
+        struct service_summary summary = {.exists = hm_table_find(&reading, &key, &route)};
+        if (summary.exists && hm_route_open_index(&route, &index)) {
+            summary.has_split = index.share_count > 0;
+            summary.has_healthy =
+                has_healthy_endpoint(&index, target->site ? target->site : HM_POOL_ALL) ||
+                has_healthy_endpoint(&index, HM_POOL_ANY_SITE);
+        }
+        if (hm_table_end(&reading)) {
+            return summary;
+        }
+    }
+    return (struct service_summary){0};
+}
+
+enum ngx_hivemind_reason ngx_http_hivemind_explain_no_endpoint(const struct ngx_hivemind_peer *peer,
+                                                               enum hm_status status)
+{
+    if (status == HM_UNREACHABLE) {
+        return NGX_HIVEMIND_INSTANCES_FAILED;
+    }
+    if (status != HM_NOT_FOUND) {
+        return NGX_HIVEMIND_NOT_READY;
+    }
+    struct service_summary service = summarize_service(&peer->target);
+    if (!service.exists && !hm_table_details(&ngx_hivemind_table).current) {
+        return NGX_HIVEMIND_NOT_READY;
+    }
+    if (peer->conf->by_vhost && peer->target.service.size == 0) {
+        return NGX_HIVEMIND_UNKNOWN_SITE;
+    }
+    if (service.has_healthy && peer->target.tag) {
+        return NGX_HIVEMIND_UNKNOWN_TAG;
+    }
+    return service.has_healthy && service.has_split ? NGX_HIVEMIND_SPLIT_EXCLUDES
+                                                    : NGX_HIVEMIND_NO_INSTANCE;
+}
+
+/* ---- counting ---- */
+
+/* Returns true if the name of the service comes from the routing table or from the configuration.
+ * Names that clients invent must not fill the table of counters. */
+static bool is_known_service(const struct ngx_hivemind_peer *peer)
+{
+    ngx_str_t name = peer->conf->name;
+    bool is_literal = !ngx_strlchr(name.data, name.data + name.len, '$');
+    return peer->target.service.size &&
+           (peer->conf->by_vhost || is_literal || summarize_service(&peer->target).exists);
+}
+
+static struct hm_counter_slot *find_service_slot(const struct ngx_hivemind_peer *peer)
+{
+    struct hm_counter_table *table = &ngx_hivemind_counts->services;
+    uint64_t hash =
+        peer->tries.hash ? peer->tries.hash : hm_hash_name_nocase(&peer->target.service);
+    struct hm_counter_slot *slot = hm_counter_table_find(table, hm_counter_key(hash));
+    if (slot) {
+        return slot;
+    }
+    if (!is_known_service(peer)) {
+        return &table->others;
+    }
+    struct hm_name service = hm_name_lower(&peer->target.service);
+    return hm_counter_table_allocate(table, hm_counter_key(hash), &service, &(struct hm_addr){0},
+                                     ngx_current_msec);
+}
+
+/* The cleanup handler. A request that reached no instance counts only if the service is at fault.
+ */
+static void count_outcome(void *data)
+{
+    const struct ngx_http_hivemind_outcome *outcome = data;
+    if (!outcome->peer || !ngx_hivemind_counts ||
+        outcome->reason == NGX_HIVEMIND_SERVICE_ALLOWLIST) {
+        return;
+    }
+    bool is_error = (outcome->reason || outcome->has_error_status) && !outcome->is_preview;
+    if (outcome->was_tried || is_error) {
+        const struct hm_traffic_counts request = {.requests = 1,
+                                                  .errors = is_error,
+                                                  .unserved = !outcome->was_tried,
+                                                  .first_byte_ms = outcome->first_byte_ms};
+        hm_counter_slot_add(find_service_slot(outcome->peer), &request, ngx_current_msec);
+    }
+}
+
+bool ngx_http_hivemind_begin_outcome(ngx_http_request_t *r,
+                                     struct ngx_http_hivemind_outcome *outcome,
+                                     const struct ngx_hivemind_peer *peer)
+{
+    ngx_pool_cleanup_t *cleanup = ngx_pool_cleanup_add(r->pool, 0);
+    if (cleanup == NULL) {
+        return false;
+    }
+    cleanup->handler = count_outcome;
+    cleanup->data = outcome;
+    outcome->r = r;
+    outcome->peer = peer;
+    outcome->started_at = ngx_current_msec;
+    return true;
+}
+
+void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
+                                      const ngx_http_upstream_state_t *state, bool has_failed)
+{
+    ngx_msec_t since = outcome->peer->since;
+    outcome->was_tried = true;
+    outcome->has_error_status = state->status >= NGX_HTTP_INTERNAL_SERVER_ERROR;
+    outcome->reason = has_failed ? NGX_HIVEMIND_INSTANCES_FAILED : NGX_HIVEMIND_NO_REASON;
+    outcome->first_byte_ms =
+        since - outcome->started_at + ngx_min(state->header_time, ngx_current_msec - since);
+}
+
+ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reason reason)
+{
+    struct ngx_http_hivemind_outcome *outcome = ngx_pcalloc(r->pool, sizeof *outcome);
+    if (outcome && ngx_http_hivemind_begin_outcome(r, outcome, NULL)) {
+        outcome->reason = reason;
+    }
+    return reasons[reason].status;
+}
+
+/* ---- variables ---- */
+
+/* The configuration decides whether an empty $hivemind_vhost leads to status 404. */
+static bool has_taken_effect(const struct ngx_http_hivemind_outcome *outcome)
+{
+    const ngx_http_request_t *r = outcome->r;
+    if (outcome->peer || outcome->reason != NGX_HIVEMIND_UNKNOWN_SITE) {
+        return true;
+    }
+    return r->err_status == NGX_HTTP_NOT_FOUND ||
+           (r->headers_out.status == NGX_HTTP_NOT_FOUND && !r->upstream);
+}
+
+/* Returns NULL if the request has no outcome. The pool's list begins with the newest entry. */
+static const struct ngx_http_hivemind_outcome *find_first_outcome(const ngx_http_request_t *r)
+{
+    const struct ngx_http_hivemind_outcome *first = NULL;
+    for (const ngx_pool_cleanup_t *cleanup = r->pool->cleanup; cleanup; cleanup = cleanup->next) {
+        if (cleanup->handler == count_outcome) {
+            const struct ngx_http_hivemind_outcome *outcome = cleanup->data;
+            first = outcome->r == r && has_taken_effect(outcome) ? outcome : first;
+        }
+    }
+    return first;
+}
+
+/* An access log shows an empty value as "-". */
+static ngx_int_t set_value(ngx_http_variable_value_t *v, const char *text)
+{
+    *v = (ngx_http_variable_value_t){.len = strlen(text),
+                                     .valid = 1,
+                                     .no_cacheable = 1,
+                                     .not_found = *text == '\0',
+                                     .data = (u_char *)text};
+    return NGX_OK;
+}
+
+ngx_int_t ngx_http_hivemind_get_reason(ngx_http_request_t *r, ngx_http_variable_value_t *v,
+                                       uintptr_t data)
+{
+    const struct ngx_http_hivemind_outcome *outcome = find_first_outcome(r);
+    return set_value(v, outcome ? reasons[outcome->reason].code : "");
+}
+
+ngx_int_t ngx_http_hivemind_get_service(ngx_http_request_t *r, ngx_http_variable_value_t *v,
+                                        uintptr_t data)
+{
+    const struct ngx_http_hivemind_outcome *outcome = find_first_outcome(r);
+    return set_value(v, outcome && outcome->peer ? outcome->peer->target.service.text : "");
+}

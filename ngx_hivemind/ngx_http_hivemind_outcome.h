@@ -1,0 +1,64 @@
+/* The outcome of a request: what the counters of its service record, and the values of
+ * $hivemind_reason and $hivemind_service. An outcome is a cleanup entry of the request's pool, so
+ * the outcome survives internal redirects, and is counted exactly once, also for a subrequest. */
+#pragma once
+
+#include "ngx_hivemind/ngx_hivemind_upstream.h"
+
+#include <ngx_http.h>
+
+#pragma GCC visibility push(hidden)
+
+/* Why Hivemind itself answers a request. docs/reference/nginx.md describes the codes. */
+enum ngx_hivemind_reason {
+    NGX_HIVEMIND_NO_REASON,
+    NGX_HIVEMIND_INVALID_PATH,
+    NGX_HIVEMIND_TOO_MANY_HOSTS,
+    NGX_HIVEMIND_SITE_ALLOWLIST,
+    NGX_HIVEMIND_ROUTE_ALLOWLIST,
+    NGX_HIVEMIND_UNKNOWN_SITE,
+    NGX_HIVEMIND_NO_INSTANCE,
+    NGX_HIVEMIND_SPLIT_EXCLUDES,
+    NGX_HIVEMIND_UNKNOWN_TAG,
+    NGX_HIVEMIND_INSTANCES_FAILED,
+    NGX_HIVEMIND_SERVICE_ALLOWLIST,
+    NGX_HIVEMIND_REQUEST_LOOP,
+    NGX_HIVEMIND_STRIP_UNSUPPORTED,
+    NGX_HIVEMIND_NOT_READY,
+};
+
+struct ngx_http_hivemind_outcome {
+    const ngx_http_request_t *r;
+    const struct ngx_hivemind_peer *peer; /* NULL: the request was refused before any upstream */
+    enum ngx_hivemind_reason reason;
+    bool is_preview;       /* a variable has selected a tag */
+    bool was_tried;        /* an attempt to reach an instance has ended */
+    bool has_error_status; /* the last attempt returned a 5xx status */
+    ngx_msec_t started_at;
+    ngx_msec_t
+        first_byte_ms; /* from `started_at` to the last attempt's first byte, or to its end */
+};
+
+/* Registers a zeroed outcome. Both `outcome` and `peer` must be in the request's pool. Returns
+ * false if memory is exhausted. */
+bool ngx_http_hivemind_begin_outcome(ngx_http_request_t *r,
+                                     struct ngx_http_hivemind_outcome *outcome,
+                                     const struct ngx_hivemind_peer *peer);
+/* Records the end of an attempt. `has_failed` is true if nginx discards the attempt as a failure.
+ */
+void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
+                                      const ngx_http_upstream_state_t *state, bool has_failed);
+/* Returns the reason for an error of ngx_hivemind_choose. */
+enum ngx_hivemind_reason ngx_http_hivemind_explain_no_endpoint(const struct ngx_hivemind_peer *peer,
+                                                               enum hm_status status);
+/* Records why a request is refused before it reaches an upstream, and returns the HTTP status. */
+ngx_int_t ngx_http_hivemind_refuse(ngx_http_request_t *r, enum ngx_hivemind_reason reason);
+
+/* The handlers of $hivemind_reason and $hivemind_service. If `error_page` has given a request
+ * several outcomes, they describe the first outcome. */
+ngx_int_t ngx_http_hivemind_get_reason(ngx_http_request_t *r, ngx_http_variable_value_t *v,
+                                       uintptr_t data);
+ngx_int_t ngx_http_hivemind_get_service(ngx_http_request_t *r, ngx_http_variable_value_t *v,
+                                        uintptr_t data);
+
+#pragma GCC visibility pop

@@ -1,0 +1,139 @@
+#include "ngx_hivemind/node/traffic_report.h"
+
+#include "core/base/hash.h"
+#include "core/wire/traffic_split.h"
+
+#include <hivemind/records.h>
+
+/* Leaves room for the header and one more row. */
+#define ROWS_BYTES_MAX (HM_MODULE_REQUEST_BYTES_MAX - 1024)
+
+struct report {
+    const struct hm_module_ctx *ctx;
+    struct hm_endpoint_counts *counts;
+    struct hm_name service; /* empty: all services */
+    uint32_t sample;
+    struct hm_traffic_row *rows;
+    size_t row_count;
+    /* For each endpoint slot: whether a version includes it. Several hosts can announce one
+     * address. */
+    bool is_counted[HM_COUNTER_SLOTS];
+};
+
+struct version_sums {
+    struct report *report;
+    uint64_t service_hash;
+    struct hm_split split;
+    struct hm_traffic_counts counts[HM_SPLIT_TAGS_MAX];
+};
+
+static void add_to_versions(void *context, const struct hm_module_instance *instance)
+{
+    struct version_sums *sums = context;
+    struct report *report = sums->report;
+    struct hm_counter_table *table = &report->counts->endpoints;
+    const struct hm_counter_slot *slot =
+        hm_counter_table_find(table, hm_endpoint_counts_key(sums->service_hash, instance->addr));
+    if (!slot) {
+        return;
+    }
+    uint32_t number = (uint32_t)(slot - table->slots);
+    struct hm_counter_reading reading;
+    if (report->is_counted[number] ||
+        !hm_counter_table_read(table, number, report->sample, &reading)) {
+        return;
+    }
+    const struct hm_label *tags = (const struct hm_label *)(const void *)instance->tags;
+    for (uint32_t i = 0; i < sums->split.count; i++) {
+        if (hm_split_share_includes(&sums->split.shares[i], tags, instance->tag_count)) {
+            hm_traffic_counts_add(&sums->counts[i], &reading.counts);
+            report->is_counted[number] = true;
+        }
+    }
+}
+
+static void add_version_rows(struct report *report, const struct hm_name *service)
+{
+    const struct hm_module_record *record =
+        hm_role_record(report->ctx, HM_SCOPE_SPLITS, hm_name_bytes(service));
+    if (!record) {
+        return;
+    }
+    struct version_sums sums = {.report = report, .service_hash = hm_hash_name_nocase(service)};
+    (void)hm_split_read(record->value, &sums.split, NULL);
+    hm_module_instances(report->ctx, service, add_to_versions, &sums);
+    for (uint32_t i = 0; i < sums.split.count; i++) {
+        if (sums.counts[i].requests) {
+            HM_APPEND(report->rows, report->row_count) = (struct hm_traffic_row){
+                .service = *service, .tag = sums.split.shares[i].tag, .counts = sums.counts[i]};
+        }
+    }
+}
+
+static void add_table_rows(struct report *report, const struct hm_counter_table *table)
+{
+    for (uint32_t i = 0; i < hm_counter_table_size(table); i++) {
+        struct hm_counter_reading reading;
+        if (!hm_counter_table_read(table, i, report->sample, &reading) ||
+            reading.counts.requests == 0) {
+            continue;
+        }
+        struct hm_name service = hm_name_lower(&reading.service);
+        bool is_wanted = report->service.size == 0 || hm_name_equal(&service, &report->service);
+        if (!is_wanted || !hm_name_is_service(&service)) {
+            continue;
+        }
+        HM_APPEND(report->rows, report->row_count) = (struct hm_traffic_row){
+            .service = service, .addr = reading.addr, .counts = reading.counts};
+        if (table == &report->counts->services) {
+            add_version_rows(report, &service);
+        }
+    }
+}
+
+/* Appends the rows that have errors, or the other rows, while they fit. Adds them to `written`. */
+static void write_rows(const struct report *report, bool with_errors, size_t *written,
+                       struct hm_buf *out)
+{
+    HM_EACH(report->rows, report->row_count, row) {
+        bool fits = out->size < ROWS_BYTES_MAX && *written < HM_TRAFFIC_REPLY_ROWS_MAX;
+        if (fits && (row->counts.errors > 0) == with_errors) {
+            hm_traffic_row_write(out, row);
+            ++*written;
+        }
+    }
+}
+
+static bool has_overflowed(const struct hm_endpoint_counts *counts, hm_ms since)
+{
+    return counts->services.overflowed_at > since || counts->endpoints.overflowed_at > since;
+}
+
+void hm_traffic_report_reply(struct hm_module_ctx *ctx, const struct hm_role_request *request,
+                             struct hm_endpoint_counts *counts, hm_ms now)
+{
+    struct report report = {.ctx = ctx, .counts = counts};
+    if (!hm_name_set(&report.service, (const char *)request->body.data, request->body.size)) {
+        hm_module_reply(ctx, request->token, &(struct hm_reply){.status = HM_BAD_ARGUMENT});
+        return;
+    }
+    uint32_t window_ms = counts ? hm_endpoint_counts_find_window(counts, now, &report.sample) : 0;
+    if (window_ms == 0) {
+        hm_module_reply(ctx, request->token, &(struct hm_reply){.status = HM_NOT_READY});
+        return;
+    }
+    add_table_rows(&report, &counts->services);
+    if (report.service.size) {
+        add_table_rows(&report, &counts->endpoints);
+    }
+    HM_LOCAL(hm_buf, rows);
+    HM_LOCAL(hm_buf, body);
+    size_t written = 0;
+    write_rows(&report, true, &written, &rows);
+    write_rows(&report, false, &written, &rows);
+    bool is_truncated = written < report.row_count || has_overflowed(counts, now - window_ms);
+    hm_traffic_header_write(&body, (struct hm_traffic_header){window_ms, is_truncated});
+    hm_buf_append(&body, rows.data, rows.size);
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
+    hm_free(report.rows);
+}
