@@ -299,7 +299,8 @@ static void check_control_node(struct hm_doctor *doctor, const struct hm_neighbo
                       "hivemind token create  # then run `hivemind join TOKEN` on the new machine");
         return;
     }
-    if (!neighbour->is_control || neighbour->dial == HM_CONNECTION_OTHER_KEY ||
+    bool has_other_key = neighbour->dial == HM_CONNECTION_OTHER_KEY || neighbour->rejected_key_id;
+    if (!neighbour->is_control || has_other_key ||
         (is_reached ? (seen ? seen->responsive : !hangs) && !is_outside
                     : has_inbound_result(neighbour))) {
         return;

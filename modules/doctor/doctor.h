@@ -57,6 +57,9 @@ struct hm_neighbour {
     bool is_control;
     const char *joined_by; /* the `join` entry that resolves to it; NULL: none */
     enum hm_connection_result dial;
+    struct hm_id id;          /* valid if `dial` is HM_CONNECTION_GREETED */
+    uint32_t rejected_key_id; /* its first cluster key, if the examined node lacks it; else 0 */
+    bool lacks_second_key;    /* it does not accept the examined node's second cluster key */
     enum hm_way outbound[HM_PACKETS_KINDS], inbound[HM_PACKETS_KINDS];
     int64_t clock_ms; /* how far its clock is ahead of this machine's */
     bool has_clock;
@@ -103,6 +106,7 @@ struct hm_doctor {
     size_t neighbour_count;
     bool has_key; /* `key_file` is set */
     struct hm_key key;
+    uint32_t missing_key_id; /* the `rejected_key_id` of a neighbour; 0: there is none */
 
     const char *check; /* the name of the running check */
     struct hm_findings problems;
@@ -130,6 +134,10 @@ void hm_doctor_query_status(struct hm_doctor *doctor);
 void hm_doctor_query_services(struct hm_doctor *doctor);
 /* Tests connections to the nodes in `join` and to the examined node's known peers. */
 void hm_doctor_try_neighbours(struct hm_doctor *doctor);
+/* Determines the cluster keys of the neighbours that have accepted a test connection. */
+void hm_doctor_probe_keys(struct hm_doctor *doctor);
+/* Reports the results of hm_doctor_probe_keys. */
+void hm_doctor_report_rotation(struct hm_doctor *doctor);
 /* Returns the name of a peer's machine or, if the name is unknown, its address. */
 struct hm_name hm_neighbour_name(const struct hm_neighbour *neighbour);
 /* Appends a peer's name and address to a comma-separated list. */

@@ -9,6 +9,7 @@ module = {
     'findings.c',
     'firewall.c',
     'fixes.c',
+    'key_rotation.c',
     'limits.c',
     'local_endpoints.c',
     'neighbor_table.c',

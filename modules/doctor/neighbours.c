@@ -140,10 +140,11 @@ void hm_doctor_try_neighbours(struct hm_doctor *doctor)
     }
     bool is_cut_off = false; /* from a control node; a removed node gets no responses */
     HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        neighbour->dial =
-            hm_connection_probe_run(&neighbour->addr, doctor->has_key ? &doctor->key : NULL);
+        neighbour->dial = hm_connection_probe_identify(
+            &neighbour->addr, doctor->has_key ? &doctor->key : NULL, &neighbour->id);
         is_cut_off |= neighbour->is_control && neighbour->dial >= HM_CONNECTION_SILENT;
     }
+    hm_doctor_probe_keys(doctor);
     struct hm_addr own = hm_doctor_address(doctor);
     /* Other nodes ignore a control plane that was restored at an unknown address. */
     bool is_restored = doctor->has_control && doctor->control.nodes_count == 1 &&

@@ -85,6 +85,9 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, co
     if (doctor->verdict && strstr(doctor->verdict, "the control plane was restored there")) {
         return; /* other nodes ignore a node that is not admitted */
     }
+    if (doctor->missing_key_id) {
+        return; /* packets that the node cannot decrypt appear to be lost */
+    }
     if (from) {
         hm_doctor_problem(doctor, "incoming %s to port %u of this machine do not arrive from %s",
                           what, port, (char *)back.data);
@@ -192,6 +195,10 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
     size_t same = 0;
     size_t others = 0;
     HM_LOCAL(hm_buf, who);
+    hm_doctor_report_rotation(doctor);
+    if (doctor->missing_key_id) {
+        return;
+    }
     HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
         same += neighbour->dial == HM_CONNECTION_GREETED;
         if (neighbour->dial == HM_CONNECTION_OTHER_KEY && is_in && !neighbour->name.size) {

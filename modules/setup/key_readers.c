@@ -8,7 +8,10 @@
 #include "modules/lib/nginx_config/config_tree.h"
 #include "modules/setup/setup.h"
 
+#include <hivemind/system.h>
+
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +21,7 @@
 #define LITE_UNITS "hivemind-lite*.service"
 #define LIST_MS    10000
 #define ANSWER_MS  3000
+#define POLL_MS    100
 
 void hm_key_readers_fini(struct hm_key_readers *readers)
 {
@@ -252,6 +256,30 @@ struct hm_key_reader_status hm_key_reader_query(const struct hm_key_reader *read
                  HM_TEXT(reply.status_reply.verdict));
     }
     return status;
+}
+
+bool hm_key_reader_list_members(const struct hm_key_reader *reader, const struct hm_message *query,
+                                struct hm_arena *arena, struct hm_members_reply *out)
+{
+    struct hm_control_client client;
+    struct hm_message reply;
+    enum hm_status status;
+    if (!connect_to_node(reader, &client)) {
+        return false;
+    }
+    hm_ms deadline = hm_now_ms() + ANSWER_MS;
+    do {
+        status = hm_control_request(&client, query, LIST_MS, HM_MSG_members_reply, arena, &reply);
+        if (status == HM_OK) {
+            status = (enum hm_status)reply.members_reply.status;
+        }
+    } while (status == HM_NOT_READY && hm_now_ms() < deadline && poll(NULL, 0, POLL_MS) == 0);
+    hm_control_close(&client);
+    if (status != HM_OK || reply.members_reply.members_count == 0) {
+        return false;
+    }
+    *out = reply.members_reply;
+    return true;
 }
 
 bool hm_key_reader_restart(const struct hm_key_reader *reader, struct hm_buf *error)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "core/base/bytes.h"
+#include "core/wire/message.h"
 
 #include <limits.h>
 
@@ -23,6 +24,11 @@ struct hm_key_reader {
     char data_dir[PATH_MAX];      /* only for a control node */
     char root_key_file[PATH_MAX]; /* `control.root_key`, absolute and without symbolic links */
 };
+
+static inline bool hm_key_reader_is_control(const struct hm_key_reader *reader)
+{
+    return *reader->data_dir != '\0';
+}
 
 /* In the order of their restart. A zeroed struct is an empty list. */
 struct hm_key_readers {
@@ -55,6 +61,11 @@ struct hm_key_reader_status {
 
 /* Queries a daemon or nginx, for at most a few seconds. Other readers never respond. */
 struct hm_key_reader_status hm_key_reader_query(const struct hm_key_reader *reader);
+/* Sends a members_query to a daemon or nginx, and waits a few seconds for a node that is still
+ * joining. `out` uses the memory of `arena`. Returns false if the node lists no member. */
+HM_MUST_USE bool hm_key_reader_list_members(const struct hm_key_reader *reader,
+                                            const struct hm_message *query, struct hm_arena *arena,
+                                            struct hm_members_reply *out);
 /* Makes systemd restart or reload the reader's unit, and does not wait for a daemon. Returns false
  * with a message in `error` on failure. */
 HM_MUST_USE bool hm_key_reader_restart(const struct hm_key_reader *reader, struct hm_buf *error);

@@ -8,6 +8,7 @@
 #include "modules/lib/machine/process_age.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/rotation_files.h"
+#include "modules/setup/rotation_peers.h"
 
 #include <hivemind/system.h>
 
@@ -23,7 +24,7 @@
 /* A lite client that cannot use its key file exits within this time. */
 #define LITE_START_MS 500
 
-enum { KEY_CONFIG = 'c', KEY_FILE = 'k', KEY_RESUME = 0x200, KEY_TIMEOUT };
+enum { KEY_CONFIG = 'c', KEY_FILE = 'k', KEY_RESUME = 0x200, KEY_TIMEOUT, KEY_FORCE };
 
 static const struct argp_option options[] = {
     {"config", KEY_CONFIG, "FILE", 0,
@@ -33,13 +34,16 @@ static const struct argp_option options[] = {
      "Also edit this cluster key file. You must restart the programs that read the file"},
     {"resume", KEY_RESUME, 0, 0,
      "Succeed without a change if this machine has already begun a later round"},
+    {"force", KEY_FORCE, 0, 0, "Run the round even if it cuts this machine off from other members"},
     {"timeout", KEY_TIMEOUT, "TIME", 0, "How long to wait until a node is healthy (default: 60s)"},
     {0},
 };
 
 /* The name of the round that leads to each stage. */
-static const char *const round_names[] = {
-    [HM_STAGE_ADDED] = "add", [HM_STAGE_USED] = "use", [HM_STAGE_FINISHED] = "finish"};
+static const char *const round_names[] = {[HM_STAGE_OLD] = "undo",
+                                          [HM_STAGE_ADDED] = "add",
+                                          [HM_STAGE_USED] = "use",
+                                          [HM_STAGE_FINISHED] = "finish"};
 
 struct round {
     enum hm_rotation_stage stage; /* the result of the round */
@@ -56,11 +60,6 @@ static void round_fini(struct round *round)
     hm_key_readers_fini(&round->readers);
 }
 
-static bool is_control_node(const struct hm_key_reader *reader)
-{
-    return *reader->data_dir != '\0';
-}
-
 /* Returns the stage of the keys that a node has loaded. */
 static enum hm_rotation_stage get_loaded_stage(const struct round *round,
                                                const struct hm_key_reader_status *status)
@@ -70,6 +69,15 @@ static enum hm_rotation_stage get_loaded_stage(const struct round *round,
         return status->second_key_id ? HM_STAGE_USED : HM_STAGE_FINISHED;
     }
     return status->second_key_id == new_id ? HM_STAGE_ADDED : HM_STAGE_OLD;
+}
+
+/* Returns true if a node runs with the keys that result from the round. */
+static bool has_loaded_result(const struct round *round, const struct hm_key_reader_status *status)
+{
+    if (round->stage == HM_STAGE_OLD) {
+        return status->key_id == hm_key_id(&round->rotation.old_key) && !status->second_key_id;
+    }
+    return get_loaded_stage(round, status) >= round->stage;
 }
 
 /* ---- checks, which change nothing ---- */
@@ -115,7 +123,7 @@ static bool check_root_keys(const struct round *round, struct hm_buf *error)
     const struct hm_key_readers *readers = &round->readers;
     const struct hm_key_reader *waiting =
         HM_FIND(readers->items, readers->count, reader,
-                is_control_node(reader) && !hm_rotation_has_new_root(rotation, reader));
+                hm_key_reader_is_control(reader) && !hm_rotation_has_new_root(rotation, reader));
     if (waiting && !hm_root_key_is_set(&rotation->new_root)) {
         hm_buf_printf(error,
                       "%s is a control node, and needs the new root key. Copy root.key to %s",
@@ -149,6 +157,36 @@ static bool check_loaded_keys(const struct round *round, struct hm_buf *error)
     return true;
 }
 
+static bool needs_restart(const struct round *round, const struct hm_key_reader *reader)
+{
+    struct hm_key_reader_status status = hm_key_reader_query(reader);
+    return status.responds && !has_loaded_result(round, &status);
+}
+
+/* Round `add` cannot cut off a member, and neither can a round that has nothing left to change. */
+static bool check_peers(const struct hm_invocation *invocation, const struct round *round,
+                        bool changes_files, struct hm_buf *error)
+{
+    HM_LOCAL(hm_buf, conflict);
+    const struct hm_key_readers *readers = &round->readers;
+    if (round->stage == HM_STAGE_ADDED) {
+        return true;
+    }
+    bool changes_keys = changes_files || HM_FIND(readers->items, readers->count, reader,
+                                                 needs_restart(round, reader));
+    if (!changes_keys ||
+        hm_rotation_check_peers(&round->rotation, readers, round->stage, &conflict)) {
+        return true;
+    }
+    if (hm_invocation_option(invocation, KEY_FORCE)) {
+        hm_print_error("warning: %s", hm_buf_text(&conflict));
+        return true;
+    }
+    hm_buf_printf(error, "%s. Nothing was changed; --force overrides this check",
+                  hm_buf_text(&conflict));
+    return false;
+}
+
 /* ---- the files ---- */
 
 /* The root key is replaced before the cluster key. A node that has loaded the cluster keys of round
@@ -176,7 +214,8 @@ static bool update_root_key(struct round *round, const struct hm_key_reader *con
 static bool update_files(struct round *round, struct hm_buf *error)
 {
     HM_EACH(round->readers.items, round->readers.count, reader) {
-        if (is_control_node(reader) && !update_root_key(round, reader, error)) {
+        if (round->stage != HM_STAGE_OLD && hm_key_reader_is_control(reader) &&
+            !update_root_key(round, reader, error)) {
             return false;
         }
     }
@@ -212,7 +251,7 @@ static bool await_node(struct round *round, const struct hm_key_reader *reader,
     bool has_keys;
     do {
         status = hm_key_reader_query(reader);
-        has_keys = get_loaded_stage(round, &status) >= round->stage;
+        has_keys = has_loaded_result(round, &status);
     } while (!(has_keys && status.is_healthy) && hm_now_ms() < deadline &&
              poll(NULL, 0, POLL_MS) == 0);
     if (!has_keys) {
@@ -233,7 +272,7 @@ static bool update_node(struct round *round, const struct hm_key_reader *reader,
                         struct hm_buf *error)
 {
     struct hm_key_reader_status status = hm_key_reader_query(reader);
-    if (get_loaded_stage(round, &status) >= round->stage) {
+    if (has_loaded_result(round, &status)) {
         return await_node(round, reader, error);
     }
     if (*reader->unit) {
@@ -299,6 +338,8 @@ static void print_result(const struct round *round)
         printf(
             "When all machines have completed it, revoke the old join tokens. See `hivemind help "
             "cluster-key`.\n");
+    } else if (round->stage == HM_STAGE_OLD) {
+        printf("To add other keys, continue with `hivemind rotate-keys add`.\n");
     } else {
         printf("When all machines have completed it, continue with `hivemind rotate-keys %s`.\n",
                round_names[round->stage + 1]);
@@ -335,9 +376,7 @@ static int check_and_apply_round(const struct hm_invocation *invocation, struct 
     HM_LOCAL(hm_buf, error);
     enum hm_rotation_stage earliest;
     enum hm_rotation_stage latest;
-    if (!hm_rotation_load(&round->rotation, invocation->words[1], &error) ||
-        !find_readers(invocation, &round->readers, &error) ||
-        !read_stages(round, &earliest, &latest, &error)) {
+    if (!read_stages(round, &earliest, &latest, &error)) {
         return refuse_round(round, &error);
     }
     if (earliest + 1 < round->stage) {
@@ -357,17 +396,41 @@ static int check_and_apply_round(const struct hm_invocation *invocation, struct 
         printf("Nothing to do: %s.\n", hm_buf_text(&error));
         return EXIT_OK;
     }
-    if (!check_root_keys(round, &error) || !check_loaded_keys(round, &error)) {
+    if (!check_root_keys(round, &error) || !check_loaded_keys(round, &error) ||
+        !check_peers(invocation, round, earliest < round->stage, &error)) {
         return refuse_round(round, &error);
     }
     return apply_round(round);
 }
 
-static enum hm_rotation_stage find_stage(const char *round_name)
+static int check_and_apply_undo(const struct hm_invocation *invocation, struct round *round)
 {
-    const char *const *found =
-        HM_FIND(round_names, HM_COUNT(round_names), name, *name && strcmp(*name, round_name) == 0);
-    return found ? (enum hm_rotation_stage)(found - round_names) : HM_STAGE_OLD;
+    HM_LOCAL(hm_buf, error);
+    enum hm_rotation_stage earliest;
+    enum hm_rotation_stage latest;
+    if (!hm_rotation_select_added_key(&round->rotation, &round->readers, &error) ||
+        !read_stages(round, &earliest, &latest, &error)) {
+        return refuse_round(round, &error);
+    }
+    if (latest > HM_STAGE_ADDED) {
+        hm_buf_append_text(&error, "this machine has begun round `use`. Complete that round");
+        return refuse_round(round, &error);
+    }
+    if (!check_peers(invocation, round, latest == HM_STAGE_ADDED, &error)) {
+        return refuse_round(round, &error);
+    }
+    return apply_round(round);
+}
+
+static int run_round(const struct hm_invocation *invocation, struct round *round)
+{
+    HM_LOCAL(hm_buf, error);
+    if (!hm_rotation_load(&round->rotation, invocation->words[1], &error) ||
+        !find_readers(invocation, &round->readers, &error)) {
+        return refuse_round(round, &error);
+    }
+    return round->stage == HM_STAGE_OLD ? check_and_apply_undo(invocation, round)
+                                        : check_and_apply_round(invocation, round);
 }
 
 static void check_arguments(struct hm_invocation *invocation, struct argp_state *state)
@@ -376,9 +439,12 @@ static void check_arguments(struct hm_invocation *invocation, struct argp_state 
     const char *timeout = hm_invocation_option(invocation, KEY_TIMEOUT);
     round->timeout_ms =
         timeout ? hm_option_duration(state, timeout, "--timeout") : TIMEOUT_MS_DEFAULT;
-    round->stage = find_stage(invocation->words[0]);
-    if (round->stage == HM_STAGE_OLD) {
-        argp_error(state, "invalid round %s: use add, use or finish",
+    const char *const *found =
+        HM_FIND(round_names, HM_COUNT(round_names), name, strcmp(*name, invocation->words[0]) == 0);
+    if (found) {
+        round->stage = (enum hm_rotation_stage)(found - round_names);
+    } else {
+        argp_error(state, "invalid round %s: use add, use, finish or undo",
                    HM_QUOTED(invocation->words[0]));
     }
 }
@@ -394,7 +460,7 @@ static int run_rotate_keys(struct hm_invocation *invocation)
                        errno == EWOULDBLOCK ? "another round is running" : strerror(errno));
         return EXIT_FAILED;
     }
-    int code = check_and_apply_round(invocation, round);
+    int code = run_round(invocation, round);
     round_fini(round);
     return code;
 }
@@ -408,10 +474,12 @@ const struct hm_command hm_command_rotate_keys = {
            "DIR` has generated. ROUND is add (also accept the new keys), use (encrypt with the new "
            "keys) or finish (remove the old keys). Complete each round on all machines, one at a "
            "time, before you start the next round. DIR needs cluster.key, and on a control node "
-           "also root.key.\vThe command edits the key files, restarts the nodes and lite clients, "
+           "also root.key. The round undo removes the keys that round add has added.\v"
+           "The command edits the key files, restarts the nodes and lite clients, "
            "reloads nginx, and waits until the nodes are healthy. Without systemd, it prints what "
            "to restart. You can repeat a round, for example after an interruption. The exit code "
-           "is 1 if the round is out of order, or if a node does not become healthy.",
+           "is 1 if the round is out of order, if it would cut this machine off from a running "
+           "member, or if a node does not become healthy.",
     .example = "add /root/new-keys",
     .alone = true,
     .options = options,

@@ -39,7 +39,7 @@ static bool load_new_root(struct hm_rotation *rotation, struct hm_buf *error)
     if (!hm_roots_include(&roots, &rotation->new_root)) {
         hm_buf_printf(error,
                       "%s does not belong to the " CLUSTER_KEY_FILE " beside it. Use the files of "
-                      "one `hivemind keygen --cluster DIR` call",
+                      "one `hivemind keygen --cluster DIR` call. Only control nodes need root.key",
                       hm_buf_text(&path));
         return false;
     }
@@ -128,13 +128,40 @@ bool hm_rotation_read_stage(struct hm_rotation *rotation, const char *key_file,
     if (has_second && !is_same_key(&second, &rotation->new_key)) {
         hm_buf_printf(error,
                       "another rotation is in progress: %s has the keys %08x and %08x, but %s has "
-                      "the key %08x. Finish that rotation first, with its directory",
+                      "the key %08x. Finish that rotation with its directory or, if its keys were "
+                      "added by mistake, remove them with `hivemind rotate-keys undo %s`",
                       key_file, hm_key_id(&first), hm_key_id(&second), rotation->directory,
-                      hm_key_id(&rotation->new_key));
+                      hm_key_id(&rotation->new_key), rotation->directory);
         return false;
     }
     *out = has_second ? HM_STAGE_ADDED : HM_STAGE_OLD;
     return record_old_key(rotation, &first, key_file, error);
+}
+
+bool hm_rotation_select_added_key(struct hm_rotation *rotation,
+                                  const struct hm_key_readers *readers, struct hm_buf *error)
+{
+    HM_AUTO(hm_key_wipe) struct hm_key added = rotation->new_key;
+    HM_EACH(readers->items, readers->count, reader) {
+        HM_AUTO(hm_key_wipe) struct hm_key first = {0};
+        HM_AUTO(hm_key_wipe) struct hm_key second = {0};
+        if (!read_key_file(reader->key_file, &first, error)) {
+            return false;
+        }
+        if (is_same_key(&first, &rotation->new_key)) {
+            hm_buf_printf(error,
+                          "%s has already reached round `use` with these keys, and only round "
+                          "`add` can be undone. See `hivemind help cluster-key`",
+                          reader->key_file);
+            return false;
+        }
+        if (hm_key_second(&first, &second) && !is_same_key(&first, &second)) {
+            added = second;
+        }
+    }
+    rotation->new_key = added;
+    hm_root_key_fini(&rotation->new_root);
+    return true;
 }
 
 /* Replaces the existing file at an absolute path. */
@@ -156,7 +183,7 @@ bool hm_rotation_write_stage(struct hm_rotation *rotation, const char *key_file,
     if (!hm_rotation_read_stage(rotation, key_file, &current, error)) {
         return false;
     }
-    *has_changed = current < stage;
+    *has_changed = !hm_rotation_has_reached(current, stage);
     if (!*has_changed) {
         return true;
     }
@@ -164,7 +191,7 @@ bool hm_rotation_write_stage(struct hm_rotation *rotation, const char *key_file,
     char text[2 * HM_KEY_TEXT_BYTES];
     bool is_new_first = stage >= HM_STAGE_USED;
     hm_key_format(is_new_first ? &rotation->new_key : &rotation->old_key, text);
-    if (stage != HM_STAGE_FINISHED) {
+    if (stage == HM_STAGE_ADDED || stage == HM_STAGE_USED) {
         hm_key_format(is_new_first ? &rotation->old_key : &rotation->new_key, text + strlen(text));
     }
     bool is_written = replace_file(key_file, text, error);

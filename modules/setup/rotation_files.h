@@ -15,6 +15,14 @@ enum hm_rotation_stage {
     HM_STAGE_FINISHED, /* new */
 };
 
+/* Returns true if keys at `stage` need no change in the round that leads to `goal`. The round
+ * `undo` leads back to HM_STAGE_OLD, and all other rounds lead forward. */
+static inline bool hm_rotation_has_reached(enum hm_rotation_stage stage,
+                                           enum hm_rotation_stage goal)
+{
+    return goal == HM_STAGE_OLD ? stage == goal : stage >= goal;
+}
+
 /* A zeroed struct is valid for hm_rotation_fini. */
 struct hm_rotation {
     const char *directory; /* the directory with the new keys; borrowed */
@@ -34,7 +42,14 @@ void hm_rotation_fini(struct hm_rotation *rotation);
  * another old key than the files that were read before. */
 HM_MUST_USE bool hm_rotation_read_stage(struct hm_rotation *rotation, const char *key_file,
                                         enum hm_rotation_stage *out, struct hm_buf *error);
-/* Advances a cluster key file to `stage`. Sets `*has_changed` unless the file was at that stage. */
+/* Prepares the return to HM_STAGE_OLD. The directory may no longer have the keys that were added,
+ * so the second key in the readers' files becomes the rotation's new key. Fails if a file begins
+ * with the directory's key, because the second key is then the old key. */
+HM_MUST_USE bool hm_rotation_select_added_key(struct hm_rotation *rotation,
+                                              const struct hm_key_readers *readers,
+                                              struct hm_buf *error);
+/* Brings a cluster key file to `stage`. Sets `*has_changed` unless the file had reached that stage.
+ */
 HM_MUST_USE bool hm_rotation_write_stage(struct hm_rotation *rotation, const char *key_file,
                                          enum hm_rotation_stage stage, bool *has_changed,
                                          struct hm_buf *error);

@@ -77,12 +77,11 @@ static size_t receive_bytes(int fd, uint8_t *out, size_t size, bool *ended)
 
 /* Exchanges preambles. On HM_CONNECTION_GREETED `seal` can seal frames for the peer. */
 static enum hm_connection_result exchange_preambles(int fd, const struct hm_key *key,
-                                                    struct hm_stream_seal *seal)
+                                                    struct hm_id *peer, struct hm_stream_seal *seal)
 {
     uint8_t ours[HM_PREAMBLE_BYTES];
     uint8_t theirs[HM_GREETING_BYTES];
     struct hm_key random;
-    struct hm_id peer;
     bool ended;
     hm_key_generate_random(&random);
     hm_preamble_make(key, 0, random.bytes, ours);
@@ -90,7 +89,7 @@ static enum hm_connection_result exchange_preambles(int fd, const struct hm_key 
         return HM_CONNECTION_OTHER_KEY;
     }
     size_t got = receive_bytes(fd, theirs, sizeof theirs, &ended);
-    if (got == sizeof theirs && hm_greeting_read(key, ours, theirs, &peer, seal) == HM_OK) {
+    if (got == sizeof theirs && hm_greeting_read(key, ours, theirs, peer, seal) == HM_OK) {
         return HM_CONNECTION_GREETED;
     }
     return got == 0 && ended ? HM_CONNECTION_OTHER_KEY : HM_CONNECTION_ACCEPTED;
@@ -99,6 +98,13 @@ static enum hm_connection_result exchange_preambles(int fd, const struct hm_key 
 enum hm_connection_result hm_connection_probe_run(const struct hm_addr *addr,
                                                   const struct hm_key *key)
 {
+    struct hm_id peer;
+    return hm_connection_probe_identify(addr, key, &peer);
+}
+
+enum hm_connection_result hm_connection_probe_identify(const struct hm_addr *addr,
+                                                       const struct hm_key *key, struct hm_id *peer)
+{
     HM_LOCAL(hm_stream_seal, seal);
     enum hm_connection_result result = HM_CONNECTION_ACCEPTED;
     HM_AUTO_CLOSE int fd = connect_to_node(addr, 0, &result);
@@ -106,7 +112,7 @@ enum hm_connection_result hm_connection_probe_run(const struct hm_addr *addr,
         return result;
     }
     if (key) {
-        result = exchange_preambles(fd, key, &seal);
+        result = exchange_preambles(fd, key, peer, &seal);
     }
     return result;
 }
@@ -147,6 +153,7 @@ bool hm_connection_probe_packet_size(const struct hm_addr *addr, const struct hm
 {
     HM_LOCAL(hm_stream_seal, seal);
     enum hm_connection_result why;
+    struct hm_id peer;
     int segment = 0;
     socklen_t size = sizeof segment;
     bool passes = true;
@@ -154,7 +161,7 @@ bool hm_connection_probe_packet_size(const struct hm_addr *addr, const struct hm
     if (fd < 0) {
         return true;
     }
-    if (exchange_preambles(fd, key, &seal) == HM_CONNECTION_GREETED &&
+    if (exchange_preambles(fd, key, &peer, &seal) == HM_CONNECTION_GREETED &&
         getsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &segment, &size) == 0) {
         HM_LOCAL(hm_buf, frames);
         size_t fill = 2 * (size_t)segment;

@@ -16,6 +16,11 @@ enum hm_connection_result {
 /* Connects to a node. With a key it also exchanges preambles; `key` may be NULL. */
 enum hm_connection_result hm_connection_probe_run(const struct hm_addr *addr,
                                                   const struct hm_key *key);
+/* Like hm_connection_probe_run. On HM_CONNECTION_GREETED, also sets `peer` to the ID that the node
+ * claims. */
+enum hm_connection_result hm_connection_probe_identify(const struct hm_addr *addr,
+                                                       const struct hm_key *key,
+                                                       struct hm_id *peer);
 
 /* Returns true if a node with this key receives packets of `mtu` bytes (0: this machine's
  * default size), or if that cannot be determined. */

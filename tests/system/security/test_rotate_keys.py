@@ -3,6 +3,7 @@
 import fcntl
 import os
 import shutil
+import signal
 
 import pytest
 
@@ -49,10 +50,15 @@ def test_rounds_of_a_key_file():
         for _ in range(2):
             expect("add", old_line + new_line)
         expect("add", old_line + new_line, "another rotation is in progress", directory=other)
+        for directory in new, other:
+            for _ in range(2):
+                expect("undo", old_line, directory=directory)
+            expect("add", old_line + new_line)
         expect("finish", old_line + new_line, "has not completed round `use`")
         for _ in range(2):
             expect("use", new_line + old_line)
         expect("add", new_line + old_line, "has already reached round `use`")
+        expect("undo", new_line + old_line, "only round `add` can be undone")
         expect("add", new_line + old_line, None, "--resume")
         config.write_text(config.read_text() + "unknown: 1\n")
         expect("finish", new_line + old_line, "could not restart")
@@ -110,6 +116,63 @@ def test_rounds_of_running_nodes():
             restart(host)
             run_round(host, round_name, 0, "node h1 is healthy")
         assert host.facts()["cluster_key"] == facts["cluster_key"]
+
+
+def complete_round(node, round_name, directory, *options):
+    """Runs a round, restarts the node, and returns the warnings."""
+    result = hivemind("rotate-keys", round_name, directory, "--config", node.file, *options, timeout=90)
+    assert result.returncode == 0, result
+    node.stop()
+    until(f"{node.name} is healthy", node.start().is_healthy, 60)
+    return result.stderr
+
+
+def expect_refusal(node, round_name, directory, phrase):
+    before = node.key.read_text()
+    result = hivemind("rotate-keys", round_name, directory, "--config", node.file, timeout=90)
+    assert result.returncode == 1 and phrase in result.stderr and node.key.read_text() == before, result
+
+
+def run_doctor(node):
+    return " ".join(hivemind("doctor", "--config", node.file, timeout=90).stdout.split())
+
+
+def test_rounds_refuse_to_cut_off_a_member():
+    with Machines() as cluster:
+        control = cluster.init()
+        host = cluster.join("h1", "host", control)
+        new, wrong = generate(cluster.dir / "new"), generate(cluster.dir / "wrong")
+        complete_round(control, "add", new)
+        complete_round(host, "add", wrong)
+        expect_refusal(control, "use", new, ": h1. Complete round `add`")
+        expect_refusal(host, "use", wrong, ": c1. Complete round `add`")
+        assert "is not accepted by c1" in run_doctor(host)
+        expect_refusal(host, "add", new, f"hivemind rotate-keys undo {new}")
+        complete_round(host, "undo", new)
+        complete_round(host, "add", new)
+        assert "warning" not in complete_round(control, "use", new)
+        expect_refusal(control, "finish", new, ": h1. Complete round `use`")
+        expect_refusal(host, "undo", new, ": c1. Complete the rotation")
+
+        control.process.send_signal(signal.SIGSTOP)
+        result = hivemind("rotate-keys", "use", new, "--config", host.file, timeout=90)
+        control.process.send_signal(signal.SIGCONT)
+        assert result.returncode == 0 and "do not respond: c1" in result.stderr, result
+
+
+def test_doctor_names_the_key_after_a_forced_round():
+    with Machines() as cluster:
+        control = cluster.init()
+        host = cluster.join("h1", "host", control)
+        new = generate(cluster.dir / "new")
+        complete_round(control, "add", new)
+        assert ": h1." in complete_round(control, "use", new, "--force")
+        for _ in "as a member", "after a restart":
+            report = run_doctor(host)
+            assert f"lacks the cluster key {control.facts()['cluster_key']}" in report and "do not arrive" not in report, report
+            host.stop()
+            until("the host responds", host.start().facts)
+        complete_round(host, "add", new)
 
 
 def test_root_key_in_a_hostile_data_directory():
