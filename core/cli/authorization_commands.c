@@ -2,6 +2,7 @@
  * all advice is composed here. */
 #include "core/cli/cli.h"
 #include "core/cli/join_token.h"
+#include "core/cli/log_votes.h"
 #include "core/cli/module_loader.h"
 #include "core/cli/name_lists.h"
 #include "core/conf/similar_words.h"
@@ -381,7 +382,9 @@ static void put_revocation(const struct hm_key_command *command, const struct hm
     put_rotations(result, text);
 }
 
-static int send_revocation(struct hm_invocation *invocation, struct hm_key_command command)
+/* `dependent_logs` lists the named logs that may lose their quorum, and may be empty. */
+static int send_revocation(struct hm_invocation *invocation, struct hm_key_command command,
+                           const char *dependent_logs)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, text);
@@ -398,12 +401,20 @@ static int send_revocation(struct hm_invocation *invocation, struct hm_key_comma
         hm_buf_append_text(&text, "The revocation is committed. For what to rotate, see `hivemind "
                                   "help cluster-key`.\n");
     }
+    if (*dependent_logs) {
+        hm_buf_printf(
+            &text,
+            "Named logs that may have lost their quorum: %s. If `hivemind log members LOG` fails, "
+            "stop all control nodes except one that has a replica of the log, and run `hivemind "
+            "control recover` on that node (`hivemind help recovery`).\n",
+            dependent_logs);
+    }
     return print_result(invocation, answer.index, &text);
 }
 
 int hm_revoke_members_of(struct hm_invocation *invocation, uint32_t token)
 {
-    return send_revocation(invocation, (struct hm_key_command){.token = token});
+    return send_revocation(invocation, (struct hm_key_command){.token = token}, "");
 }
 
 /* Asks for confirmation if NAME is a control node that is running. Fails without asking if the
@@ -441,8 +452,24 @@ static int confirm_control_node(struct hm_invocation *invocation, const struct h
 static int run_revoke(struct hm_invocation *invocation)
 {
     const struct hm_key_command *command = &((struct arguments *)invocation->own)->command;
-    int code = command->name.size ? confirm_control_node(invocation, &command->name) : EXIT_OK;
-    return code == EXIT_OK ? send_revocation(invocation, *command) : code;
+    bool is_forced = hm_invocation_option(invocation, KEY_FORCE) != NULL;
+    HM_LOCAL(hm_buf, logs);
+    if (command->name.size) {
+        int code = confirm_control_node(invocation, &command->name);
+        if (code != EXIT_OK) {
+            return code;
+        }
+        hm_log_votes_find_dependent_logs(&invocation->client, &command->name, !is_forced, &logs);
+    }
+    if (logs.size && !is_forced) {
+        hm_print_error("cannot revoke %s: these named logs would have no quorum without its vote: "
+                       "%s. Start their offline voters, or add a replica with `hivemind log add "
+                       "LOG NODE`; the log of a role needs another control node with that role. If "
+                       "the node is compromised or lost, use --force",
+                       command->name.text, hm_buf_text(&logs));
+        return EXIT_FAILED;
+    }
+    return send_revocation(invocation, *command, hm_buf_text(&logs));
 }
 
 static void parse_revoke_arguments(struct hm_invocation *invocation, struct argp_state *state)
@@ -465,11 +492,15 @@ const struct hm_command hm_command_revoke = {
     .doc = "Revoke machine NAME, its nginx instance, and the token that admitted it. Its services "
            "are withdrawn, and the secrets of its roles are rotated. NAME may also be a lite "
            "client. Run this command on a control node.\vRevocation is final: the machine can "
-           "return only with a new key and a new token. The command prints what you must rotate.",
+           "return only with a new key and a new token. The command prints what you must rotate. "
+           "If a named log depends on the vote of NAME, the command first moves that vote to other "
+           "control nodes, and refuses if that is impossible.",
     .example = "web-7",
     .options =
         (const struct argp_option[]){
             {"yes", 'y', NULL, 0, "Do not ask for confirmation if NAME is a running control node"},
+            {"force", KEY_FORCE, NULL, 0,
+             "Revoke immediately, even if a named log loses its quorum"},
             {"secrets", KEY_SECRETS, NULL, 0,
              "Only rotate the secrets of all roles, for example for a machine that a "
              "restored backup lacks"},

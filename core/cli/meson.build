@@ -28,6 +28,7 @@ cli_files = files(
   'log_append.c',
   'log_list.c',
   'log_read.c',
+  'log_votes.c',
   'machine_daemons.c',
   'main.c',
   'markdown.c',
