@@ -38,6 +38,9 @@ struct hm_address_monitor {
     int lock;                  /* lock on the data directory, held between daemons too; -1: none */
     int control_fd;            /* the control socket, kept open between daemons too; -1: none */
     struct hm_addr last;       /* address of the last run, or the one that the node moves to */
+    /* The address whose loss made the node move; none: there was no such move. The node returns to
+     * this address, even as a member, when the route to the nodes in `join` uses it again. */
+    struct hm_addr abandoned;
     struct hm_join_routes *routes;
     hm_ms routes_at; /* time of the last lookup */
     int watch_fd;
@@ -72,6 +75,11 @@ static bool has_other_members(const struct hm_address_monitor *monitor)
 {
     const struct hm_node *node = hm_address_monitor_node(monitor);
     return node && monitor->ready && hm_node_view(node)->total > 1;
+}
+
+static bool is_abandoned_address_back(const struct hm_address_monitor *monitor)
+{
+    return !hm_addr_is_none(&monitor->abandoned) && hm_route_is_own(&monitor->abandoned);
 }
 
 struct knowledge {
@@ -180,6 +188,16 @@ static enum hm_status open_sockets(struct hm_address_monitor *monitor, const str
     return status;
 }
 
+/* Updates `abandoned` before the node starts at the address `next`. */
+static void record_move(struct hm_address_monitor *monitor, const struct hm_addr *next)
+{
+    const struct hm_addr *previous =
+        monitor->own.kind == HM_ADDRESS_SOURCE_NONE ? &monitor->last : &monitor->own.addr;
+    if (!hm_addr_is_none(previous) && !hm_addr_same_ip(previous, next)) {
+        monitor->abandoned = hm_route_is_own(previous) ? (struct hm_addr){0} : *previous;
+    }
+}
+
 /* Starts a daemon at this address. Descriptors that must outlive the daemon are passed as
  * copies. */
 static enum hm_status start_daemon(struct hm_address_monitor *monitor,
@@ -207,6 +225,7 @@ static enum hm_status start_daemon(struct hm_address_monitor *monitor,
     hm_standby_free(monitor->standby);
     monitor->standby = NULL;
     daemon.control_fd = copy_of(monitor->control_fd);
+    record_move(monitor, &own->addr);
     monitor->own = *own;
     monitor->ready = monitor->moving = false;
     monitor->lost_at = 0;
@@ -262,8 +281,9 @@ static void wait_for_address(struct hm_address_monitor *monitor,
 static void schedule_check(struct hm_address_monitor *monitor)
 {
     bool found = monitor->own.kind != HM_ADDRESS_SOURCE_CONFIGURED;
-    bool uses_long_interval =
-        !monitor->watch || (found && monitor->own.kind <= HM_ADDRESS_SOURCE_OTHER);
+    bool awaits_route =
+        monitor->own.kind <= HM_ADDRESS_SOURCE_OTHER || is_abandoned_address_back(monitor);
+    bool uses_long_interval = !monitor->watch || (found && awaits_route);
     hm_timer_set(monitor->check_timer, *monitor->why              ? POLL_INTERVAL_MS
                                        : found && !monitor->ready ? JOINING_MS
                                        : uses_long_interval       ? SELDOM_MS
@@ -313,7 +333,8 @@ static void check_for_better_address(struct hm_address_monitor *monitor)
         (monitor->adopted.udp > 0 && monitor->own.kind == HM_ADDRESS_SOURCE_CONFIGURED) ||
         hm_route_is_own(&monitor->own.addr);
     report_lost(monitor, is_assigned);
-    if (is_assigned && has_other_members(monitor) && monitor->own.kind > HM_ADDRESS_SOURCE_SPARE) {
+    if (is_assigned && has_other_members(monitor) && monitor->own.kind > HM_ADDRESS_SOURCE_SPARE &&
+        !is_abandoned_address_back(monitor)) {
         return; /* the node keeps its address in any case, and listing the interfaces is slow */
     }
     gather_interfaces(monitor, is_assigned, &known);
@@ -325,8 +346,11 @@ static void check_for_better_address(struct hm_address_monitor *monitor)
         wait_for_address(monitor, &known.details);
     }
     bool is_recently_lost = !is_assigned && uv_now(monitor->loop) - monitor->lost_at < LOST_MS;
+    bool is_return =
+        best.kind >= HM_ADDRESS_SOURCE_PEERS && hm_addr_same_ip(&best.addr, &monitor->abandoned);
+    bool is_settled = has_other_members(monitor) && !is_return;
     if (!is_recently_lost &&
-        hm_address_selection_moves(&monitor->own, is_assigned, has_other_members(monitor), &best)) {
+        hm_address_selection_moves(&monitor->own, is_assigned, is_settled, &best)) {
         log_line(monitor, HM_LOG_WARN,
                  "msg=\"address changed\" before=%s now=%s next=\"restarting\"",
                  HM_IP_TEXT(&monitor->own.addr), HM_IP_TEXT(&best.addr));

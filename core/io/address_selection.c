@@ -139,8 +139,10 @@ bool hm_address_selection_moves(const struct hm_selected_address *now, bool is_a
     if (best->kind == HM_ADDRESS_SOURCE_NONE || hm_addr_same_ip(&now->addr, &best->addr)) {
         return false;
     }
-    return !is_assigned ||
-           (best->kind > now->kind && (!has_peers || now->kind <= HM_ADDRESS_SOURCE_SPARE));
+    /* The current address wins a tie. If another address is the best route to the nodes in `join`,
+     * the routes have therefore changed since `now` was selected. */
+    bool is_better = best->kind > now->kind || best->kind >= HM_ADDRESS_SOURCE_PEERS;
+    return !is_assigned || (is_better && (!has_peers || now->kind <= HM_ADDRESS_SOURCE_SPARE));
 }
 
 void hm_address_selection_explain(const struct hm_address_inputs *details, struct hm_buf *out)

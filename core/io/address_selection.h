@@ -56,9 +56,9 @@ struct hm_selected_address {
 struct hm_selected_address hm_address_selection_choose(const struct hm_address_inputs *details);
 
 /* Returns true if a node at `now` must restart at `best`, because the machine has lost the
- * current address (`is_assigned` is false) or `best` has a better kind. If the cluster has other
- * members (`has_peers`), the node keeps a working address unless its kind is
- * HM_ADDRESS_SOURCE_SPARE or lower. */
+ * current address (`is_assigned` is false), `best` has a better kind, or the route to the nodes in
+ * `join` has moved to `best`. If the cluster has other members (`has_peers`), the node keeps a
+ * working address unless its kind is HM_ADDRESS_SOURCE_SPARE or lower. */
 bool hm_address_selection_moves(const struct hm_selected_address *now, bool is_assigned,
                                 bool has_peers, const struct hm_selected_address *best);
 

@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import re
 import socket
+import subprocess
 import time
 
 import pytest
@@ -157,6 +158,37 @@ def test_an_address_that_changes():
         until("it has its host again", lambda: at() == [(number, f"10.9.0.77:{PORT}")])
         until("they are well", lambda: control.is_healthy() and host.is_healthy())
         assert not control.logged("address changed")
+
+
+@pytest.mark.parametrize("joins_outside", [False, True])
+def test_a_node_returns_to_its_tunnel(joins_outside):
+    """A second network stands for the tunnel. While the tunnel is down, the default route provides another address."""
+    with Cluster() as cluster, contextlib.closing(namespaces.Net(2)) as net:
+        one, other = net.namespaces
+
+        def run_ip(netns, command):
+            subprocess.run([*netns.inside, "ip", *command.split()], check=True)
+
+        def is_member_at(address):
+            return host.is_healthy() and any(member["addr"] == f"{address}:{PORT}" for member in control.json("members")["members"])
+
+        other.move(other.address)
+        run_ip(one, "address add 10.8.0.1/24 dev eth0")
+        run_ip(other, "address add 10.8.0.5/24 dev eth0")
+        if not joins_outside:
+            run_ip(one, f"route add blackhole {other.address}")
+        control = cluster.add("c1", PORT, "control", "control: {bootstrap: true}\n", host="10.8.0.1")
+        host = cluster.add("h1", PORT, "host", "join: [10.8.0.1]\n")
+        host.file.write_text(re.sub("(?m)^advertise:.*\n", "", host.text))
+        for node, netns in (control, one), (host, other):
+            node.inside = netns.inside
+            until(f"{node.name} is ready", node.start().is_healthy)
+        run_ip(other, "address del 10.8.0.5/24 dev eth0")
+        until("the host has left the tunnel", lambda: host.facts().get("addr") == f"{other.address}:{PORT}")
+        if joins_outside:
+            until("the host has joined outside the tunnel", lambda: is_member_at(other.address))
+        run_ip(other, "address add 10.8.0.5/24 dev eth0")
+        until("the host is back in the tunnel", lambda: is_member_at("10.8.0.5"))
 
 
 def hold(address):

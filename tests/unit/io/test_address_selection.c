@@ -279,4 +279,8 @@ TEST(test_moves)
     assert_true(hm_address_selection_moves(&peers, false, true, &route));
     assert_false(hm_address_selection_moves(&peers, false, true, &none));
     assert_false(hm_address_selection_moves(&last, true, false, &peers)); /* the same one */
+    /* A node that has not joined follows the route to its peers. */
+    const struct hm_selected_address tunnel = {HM_ADDRESS_SOURCE_PEERS, addr_of("10.8.0.5")};
+    assert_true(hm_address_selection_moves(&peers, true, false, &tunnel));
+    assert_false(hm_address_selection_moves(&peers, true, true, &tunnel));
 }
