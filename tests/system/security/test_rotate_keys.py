@@ -160,6 +160,7 @@ def test_rounds_refuse_to_cut_off_a_member():
         assert result.returncode == 0 and "do not respond: c1" in result.stderr, result
 
 
+@pytest.mark.full
 def test_doctor_names_the_key_after_a_forced_round():
     with Machines() as cluster:
         control = cluster.init()
