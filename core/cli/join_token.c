@@ -11,7 +11,7 @@
 #include "core/io/token_file.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/wire/check_tag.h"
+#include "core/wire/lost_check.h"
 #include "core/wire/message.h"
 #include "core/wire/node_key.h"
 
@@ -366,38 +366,26 @@ static int find_names(struct hm_invocation *invocation, const char *name,
     return code;
 }
 
-/* Appends the command that announces a service. Root will run it, and another host wrote the
- * service, so all values are quoted. A check stays a tag, because `--check` would treat a
- * program's path as a command. */
+/* Appends a line with the command that announces a service, if the operator must run it. */
 static void put_announce(const struct hm_service *service, struct hm_buf *lines)
 {
     HM_LOCAL(hm_buf, line);
     char text[HM_TAG_BYTES_MAX + 1];
-    bool lacks_check = service->checked;
+    bool lacks_check = hm_service_has_unreplicated_check(service);
     if (!hm_name_is_service(&service->name) || hm_name_is(&service->name, HM_SITES_SERVICE)) {
         return; /* `hivemind join` configures the nginx service */
     }
-    hm_buf_printf(&line, "  hivemind announce %s %u", service->name.text, service->port);
-    if (service->weight / HM_SHOW_WEIGHT_UNIT > 1) {
-        hm_buf_printf(&line, " --weight=%u", service->weight / HM_SHOW_WEIGHT_UNIT);
-    }
-    HM_EACH(service->vhosts, service->vhosts_count, vhost) {
-        (void)hm_text_copy(vhost->name, text, sizeof text);
-        hm_buf_append_text(&line, " --vhost=");
-        hm_text_put_word(&line, text);
-    }
     for (uint32_t at = 0; hm_tags_next(service->tags, service->tags_count, &at, text);) {
-        if (hm_bytes_has_prefix(hm_bytes_of_text(text), hm_bytes_of_text(HM_CHECK_TAG "told"))) {
+        if (!lacks_check &&
+            hm_bytes_has_prefix(hm_bytes_of_text(text), hm_bytes_of_text(HM_CHECK_TAG "told"))) {
             return; /* announced by a container or by the application itself */
         }
-        lacks_check &= !hm_check_tag_has_prefix(text);
-        hm_buf_append_text(&line, " --tag=");
-        hm_text_put_word(&line, text);
     }
-    hm_utf8_make_plain(line.data, line.size);
+    hm_buf_append_text(&line, "  ");
+    hm_service_write_announce_command(service, &line);
     struct hm_addr address = hm_tags_address(service->tags, service->tags_count);
     hm_buf_printf(&line, "%s%s%s\n",
-                  lacks_check ? "  # its check stood in a file: add --check" : "",
+                  lacks_check ? "  # replace CHECK with the check from its configuration file" : "",
                   hm_addr_is_none(&address) ? "" : "  # is own-address still right?",
                   service->draining ? "  # it was drained, or not ready" : "");
     /* Skip duplicates: a service has one instance for each address. */

@@ -1,6 +1,7 @@
 #include "core/wire/dropped_settings.h"
 
 #include "core/base/words.h"
+#include "core/wire/lost_check.h"
 #include "core/wire/site_settings.h"
 #include "core/wire/tags.h"
 
@@ -134,8 +135,8 @@ static void list_dropped_options(const struct hm_announce *previous, const struc
     }
     for (uint32_t at = 0; hm_tags_next(previous->tags, previous->tags_count, &at, text);) {
         /* --public is an action that need not be repeated, and a route lists its own option. */
-        bool is_listed =
-            strcmp(text, HM_ALLOW_TAG HM_ALLOW_ANY) != 0 && !has_prefix(text, HM_STRIP_PREFIX_TAG);
+        bool is_listed = strcmp(text, HM_ALLOW_TAG HM_ALLOW_ANY) != 0 &&
+                         !has_prefix(text, HM_STRIP_PREFIX_TAG) && !hm_lost_check_is_marker(text);
         if (hm_path_route_service(text) && strchr(text + strlen(HM_PATH_ROUTE_TAG), '=')) {
             add_dropped_route(list, previous, next, text);
         } else if (is_listed && !specifies_setting(next, text)) {

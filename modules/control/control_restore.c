@@ -10,9 +10,12 @@
 #include "core/node/control/restore.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/state/authorization.h"
+#include "core/wire/lost_check.h"
 #include "modules/control/backup_reader.h"
 #include "modules/control/commands.h"
 #include "modules/lib/common/connection_probe.h"
+
+#include <hivemind/sites.h>
 
 #include <errno.h>
 #include <fcntl.h>
@@ -327,6 +330,28 @@ static enum hm_status clear_directory(struct restore *restore)
     return status;
 }
 
+static void note_lost_checks(const struct restore *restore, const struct hm_backup_check *check)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_node_announcements list =
+        hm_restore_list_services(&restore->config, check->state, &arena);
+    HM_EACH(list.services, list.services_count, service) {
+        bool is_generated = hm_name_is(&service->name, HM_SITES_SERVICE); /* by the setup */
+        if (is_generated || !hm_name_is_service(&service->name) ||
+            !hm_service_has_unreplicated_check(service)) {
+            continue;
+        }
+        hm_buf_printf(restore->notes,
+                      "  - The backup does not contain the health check of %s:%u, so the instance "
+                      "receives no traffic. Restore its configuration file and reload the node, or "
+                      "run this command with the check in place of CHECK:\n"
+                      "      ",
+                      service->name.text, service->port);
+        hm_service_write_announce_command(service, restore->notes);
+        hm_put_u8(restore->notes, '\n');
+    }
+}
+
 /* The node always gets a new key: the machine that made the backup may still have the old key. */
 static enum hm_status write_all(struct restore *restore, struct hm_backup_check *check,
                                 struct hm_buf *error)
@@ -365,6 +390,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
                            "--take-over that you ran after the backup.\n"
                            "  - If a control node was stolen or compromised, rotate both keys: see "
                            "`hivemind help compromised-control-node`.\n");
+        note_lost_checks(restore, check);
     } else {
         hm_buf_printf(error, "cannot write to %s: %s. Fix the problem and run the command again",
                       target->directory, hm_status_text(status));

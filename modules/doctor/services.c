@@ -4,6 +4,7 @@
 
 #include "core/io/interface_addresses.h"
 #include "core/machine/systemd.h"
+#include "core/wire/lost_check.h"
 #include "core/wire/role_request.h"
 #include "core/wire/traffic_split.h"
 #include "modules/lib/problems/problem_query.h"
@@ -141,6 +142,12 @@ static void try_instances(struct hm_doctor *doctor)
     }
 }
 
+static bool has_lost_check(const struct hm_instance_view *instance)
+{
+    return hm_service_has_lost_check(
+        &(struct hm_service){.tags = instance->tags, .tags_count = instance->tags_count});
+}
+
 /* Waits briefly for the first health check of newly announced services, as after `hivemind
  * init`. */
 static void await_first_checks(struct hm_doctor *doctor, const char *host)
@@ -148,7 +155,7 @@ static void await_first_checks(struct hm_doctor *doctor, const char *host)
     for (hm_ms end = hm_now_ms() + FIRST_CHECK_MS;
          hm_now_ms() < end &&
          HM_FIND(doctor->services.instances, doctor->services.instances_count, one,
-                 one->health == HM_HEALTH_UNKNOWN && !one->passing &&
+                 one->health == HM_HEALTH_UNKNOWN && !one->passing && !has_lost_check(one) &&
                      strcmp(one->host.text, host) == 0);) {
         nanosleep(&(struct timespec){.tv_nsec = 200000000}, NULL);
         hm_doctor_query_services(doctor);
@@ -234,6 +241,8 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
             } else {
                 hm_doctor_fix(doctor, "hivemind withdraw %s %u", service, instance->addr.port);
             }
+        } else if (is_own && has_lost_check(instance)) {
+            json_object_set_new(faulty, service, json_true()); /* the host role reports the fix */
         } else if (is_own && is_drained(instance)) {
             if (!hm_doctor_has_problem(
                     doctor, "membership")) { /* otherwise its checks may not have started */

@@ -2,6 +2,7 @@
 #include "core/base/assert.h"
 #include "core/base/words.h"
 #include "core/roles/host_calls.h"
+#include "core/wire/lost_check.h"
 #include "core/wire/name_list.h"
 #include "core/wire/tags.h"
 #include "modules/host/extension.h"
@@ -52,6 +53,10 @@ static struct hm_service describe_service(const struct hm_host_service *own)
     if (hm_check_is_closed(own->check)) {
         service.checked = true;
         service.health = HM_HEALTH_CLOSED;
+    }
+    /* The failure of a remaining check must not make the instance a last resort. */
+    if (service.health == HM_HEALTH_FAILING && hm_service_has_lost_check(&service)) {
+        service.health = HM_HEALTH_UNKNOWN;
     }
     service.draining = own->service.draining || hm_check_waits(own->check);
     return service;
@@ -188,6 +193,9 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
 void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
                         struct hm_host_service *after)
 {
+    if (before && hm_service_has_lost_check(&before->service)) {
+        before = NULL; /* the remaining checks do not show whether the instance is healthy */
+    }
     enum hm_health health =
         before && before->check ? hm_check_health(before->check) : HM_HEALTH_UNKNOWN;
     if (before && !before->service.checked && !after->plan.listens && health == HM_HEALTH_UNKNOWN) {
@@ -393,6 +401,26 @@ static void report_renamed_tags(const struct hm_host *host)
     }
 }
 
+static void report_lost_checks(const struct hm_host *host)
+{
+    HM_EACH(host->settings.services.items, host->settings.services.count, own) {
+        if (!hm_service_has_lost_check(&(*own)->service)) {
+            continue;
+        }
+        HM_LOCAL(hm_buf, instance);
+        HM_LOCAL(hm_buf, key);
+        HM_LOCAL(hm_buf, command);
+        hm_host_service_list(*own, &instance);
+        hm_buf_printf(&key, HM_STATUS_FIELD_FAILING "check of %s", hm_buf_text(&instance));
+        hm_service_write_announce_command(&(*own)->service, &command);
+        hm_module_status_field(host->ctx, hm_buf_text(&key),
+                               "the health check was lost in a restore, so the instance receives "
+                               "no traffic. Restore the service's configuration file and reload, "
+                               "or run this command with the check in place of CHECK; # %s",
+                               hm_buf_text(&command));
+    }
+}
+
 /* Reports the machine's name list, and the services that are omitted because of the list. */
 static void report_name_list(const struct hm_host *host)
 {
@@ -446,6 +474,7 @@ static void report_status(struct hm_module_ctx *ctx)
         host->extension->status(host);
     }
     report_renamed_tags(host);
+    report_lost_checks(host);
     hm_host_report_withheld(host);
     report_name_list(host);
     report_refusals(host);

@@ -1,5 +1,6 @@
 #include "modules/host/settings.h"
 
+#include "core/wire/lost_check.h"
 #include "core/wire/site_settings.h"
 
 #include <stdio.h>
@@ -159,6 +160,11 @@ static void read_service(const struct hm_conf_node *node, struct hm_host_service
     }
     read_tags(node, tags, &service.tags_count, errors);
     read_site_settings(node, &service, errors);
+    bool has_configured_check = plan.every_ms && !plan.listens;
+    if (has_configured_check && hm_service_has_tag_check(&service) &&
+        service.tags_count < HM_TAGS_MAX) {
+        tags[service.tags_count++].name = hm_name_of(HM_CONFIGURED_CHECK_TAG);
+    }
     read_vhosts(node, vhosts, HM_COUNT(vhosts), &service.vhosts_count, errors);
     const struct hm_host_service *other = hm_host_services_find(services, &service);
     if (other) {

@@ -5,6 +5,7 @@
 #include "core/node/runtime/data_format.h"
 #include "core/state/authorization.h"
 #include "core/wire/format_file.h"
+#include "core/wire/lost_check.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -272,41 +273,70 @@ static bool is_declared(const struct hm_name *declared, size_t count, const stru
     return HM_FIND(declared, count, one, hm_name_equal_nocase(one, name)) != NULL;
 }
 
-/* Writes the services that the node with this name had announced. No other node has them, and
- * without this file the node would commit an empty host config. Services that the configuration
- * declares are skipped. */
-static enum hm_status restore_announcements(const struct restoring *restoring,
-                                            const struct hm_state *known)
+struct hm_node_announcements hm_restore_list_services(const struct hm_restore_config *config,
+                                                      const struct hm_state *known,
+                                                      struct hm_arena *arena)
 {
     const struct hm_view *view = hm_state_view(known);
-    const struct hm_restore_config *config = restoring->config;
     const struct hm_member *was = hm_members_find_name(&view->members, &config->self.name);
-    HM_LOCAL(hm_arena, arena);
     struct hm_host_state state;
     struct hm_message served;
-    enum hm_status status = HM_OK;
+    struct hm_node_announcements list = {0};
     bool needs_announcements =
         !config->has_announcements && hm_member_has_role(&config->self, HM_ROLE_HOST);
     bool has_host_state =
-        needs_announcements && ((was && hm_view_host(view, &was->id, &arena, &state)) ||
-                                hm_state_past_host(known, &config->self.name, &arena, &state));
-    if (has_host_state &&
-        hm_message_decode_only(state.config, HM_MSG_host_config, &arena, &served) == HM_OK) {
-        struct hm_message message = HM_MSG(node_announcements);
-        struct hm_node_announcements *saved = &message.node_announcements;
-        HM_LOCAL(hm_buf, bytes);
-        saved->services =
-            hm_arena_alloc(&arena, served.host_config.services_count + 1, sizeof *saved->services);
-        HM_EACH(served.host_config.services, served.host_config.services_count, service) {
-            if (!is_declared(config->declared, config->declared_count, &service->name)) {
-                saved->services[saved->services_count] = *service;
-                saved->services[saved->services_count++].draining = false;
-            }
-        }
-        hm_message_encode(&bytes, &message);
-        status = write_file(restoring, HM_RESTORE_ANNOUNCEMENTS, &bytes);
+        needs_announcements && ((was && hm_view_host(view, &was->id, arena, &state)) ||
+                                hm_state_past_host(known, &config->self.name, arena, &state));
+    if (!has_host_state ||
+        hm_message_decode_only(state.config, HM_MSG_host_config, arena, &served) != HM_OK) {
+        return list;
     }
-    return status;
+    list.services =
+        hm_arena_alloc(arena, served.host_config.services_count + 1, sizeof *list.services);
+    HM_EACH(served.host_config.services, served.host_config.services_count, service) {
+        if (!is_declared(config->declared, config->declared_count, &service->name)) {
+            list.services[list.services_count] = *service;
+            list.services[list.services_count++].draining = false;
+        }
+    }
+    return list;
+}
+
+/* Adds HM_LOST_CHECK_TAG if the service needs the tag. Returns false if the tag does not fit. */
+static bool mark_lost_check(struct hm_service *service, struct hm_arena *arena)
+{
+    if (!hm_service_has_unreplicated_check(service) || hm_service_has_lost_check(service)) {
+        return true;
+    }
+    struct hm_label *tags = hm_arena_alloc(arena, HM_TAGS_MAX, sizeof *tags);
+    for (uint32_t i = 0; i < service->tags_count; i++) {
+        tags[i] = service->tags[i];
+    }
+    service->tags = tags;
+    return hm_tags_add(tags, &service->tags_count, HM_LOST_CHECK_TAG);
+}
+
+/* Without this file, the node would commit an empty host config. A service whose lost check cannot
+ * be marked is omitted, because the service would otherwise receive traffic. */
+static enum hm_status restore_announcements(const struct restoring *restoring,
+                                            const struct hm_state *known)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, bytes);
+    struct hm_node_announcements list = hm_restore_list_services(restoring->config, known, &arena);
+    uint32_t count = 0;
+    if (list.services_count == 0) {
+        return HM_OK;
+    }
+    for (uint32_t i = 0; i < list.services_count; i++) {
+        struct hm_service service = list.services[i];
+        if (mark_lost_check(&service, &arena)) {
+            list.services[count++] = service;
+        }
+    }
+    hm_message_encode(
+        &bytes, &HM_MSG(node_announcements, .services = list.services, .services_count = count));
+    return write_file(restoring, HM_RESTORE_ANNOUNCEMENTS, &bytes);
 }
 
 /* Writes the identity under its temporary name. The identity of a waiting node is removed before

@@ -71,6 +71,13 @@ typedef enum hm_status hm_restore_write(void *context, const struct hm_disk_op *
 HM_MUST_USE enum hm_status hm_restore_clean(const struct hm_disk_file *files, size_t count,
                                             hm_restore_write *to_disk, void *context);
 
+/* Returns the services that a restore takes from the backup's state `known`: the services of the
+ * node with this name, except those that the configuration declares. The list is in `arena`, and
+ * borrows from `known`. The list is empty if the node keeps its own announcements. */
+struct hm_node_announcements hm_restore_list_services(const struct hm_restore_config *config,
+                                                      const struct hm_state *known,
+                                                      struct hm_arena *arena);
+
 #define HM_RESTORE_ANNOUNCEMENTS "host-announcements"
 /* Restores a verified backup, and frees the states in `check`. Writes the journal with all logs,
  * then the services that the node with this name had announced, and finally renames the identity

@@ -7,6 +7,7 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import stat
 import subprocess
 import time
@@ -379,6 +380,50 @@ def test_a_node_that_does_all_has_its_services_back():
             until(f"it serves {served}", lambda served=served: served == sorted(
                 one["service"] for one in node.json("services") or []))
             node.kill()
+
+
+def test_an_instance_whose_check_is_lost_is_not_served():
+    with Cluster() as cluster, socket.create_server(("127.0.0.1", 0), backlog=4096) as listener:
+        port = listener.getsockname()[1]
+        services = f"""services:
+          - {{name: db, port: {port}, tags: [replica], check: {{command: "test -n secret-argument"}}}}
+          - {{name: both, port: {port}, tags: [check=tcp], check: {{command: "true"}}}}
+          - {{name: plain, port: {port}}}
+"""
+        node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n" + services).start()
+        file = cluster.dir / "backup"
+
+        def await_served(*names):
+            expected = {name: name in names for name in ("db", "both", "plain", "web")}
+            until(f"only {names} are served", lambda: {one["service"]: one["served"] for one in node.json("services") or []} == expected)
+
+        until("the node is ready", node.is_healthy)
+        run_ok(node, "announce", "web", port, "--check", "tcp")
+        await_served("db", "both", "plain", "web")
+        command = f"hivemind announce db {port} --check CHECK --tag=replica\n"
+        for _ in range(2):  # the second backup contains the instances without their checks
+            run_ok(node, "control backup", file)
+            assert b"secret-argument" not in file.read_bytes()
+            node.kill()
+            shutil.rmtree(node.data)
+            node.file.write_text(node.text.replace(services, ""))
+            done = restore(node, file, "--yes")
+            assert command in done.stdout and done.stdout.count("--check CHECK") == 2, done
+            until("the node is ready", node.start().is_healthy)
+            await_served("plain", "web")
+            run_ok(node, "announce", "web", port, "--check", "tcp")  # rewrites the saved announcements
+
+        assert node.stop() == 0
+        until("the node is ready", node.start().is_healthy)
+        await_served("plain", "web")
+        report = hivemind("doctor", "-c", node.file)
+        assert report.returncode == 1 and command in report.stdout, report
+        done = node.cli("announce", "both", port, "--check", "tcp", "--wait-healthy")
+        assert done.returncode == 0 and "drops settings" not in done.stderr, done
+        await_served("both", "plain", "web")
+        node.file.write_text(node.text)
+        node.signal(signal.SIGHUP)
+        await_served("db", "both", "plain", "web")
 
 
 def test_an_offline_machine_regains_its_services():

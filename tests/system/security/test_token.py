@@ -293,7 +293,7 @@ def test_like_copies_the_services():
         done = control.cli("token create", "--like", "h1")
         assert done.returncode == 0 and done.stdout.count("\n") == 1, done
         lines = [line.strip() for line in done.stderr.splitlines() if line.startswith("  hivemind ")]
-        assert len(lines) == 2 and lines[0].startswith("hivemind announce db 5432  # its check"), done.stderr
+        assert len(lines) == 2 and lines[0].startswith("hivemind announce db 5432 --check CHECK  # replace CHECK"), done.stderr
         words = subprocess.run(["sh", "-c", "printf '%s\\n' " + lines[1]], capture_output=True, text=True, check=True).stdout.splitlines()
         tags[-1] = "turned ??? round"
         assert words == ["hivemind", "announce", "shop", "8080", "--weight=3", "--vhost=*.shop.example", *(f"--tag={tag}" for tag in tags)], words
