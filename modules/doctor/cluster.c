@@ -19,8 +19,7 @@
 static const char *choose_upgrade_command(void)
 {
     return hm_package_is_installed("hivemind")
-               ? "apt-get install --only-upgrade '*hivemind*'; hivemind doctor  # reports what to "
-                 "restart"
+               ? HM_PACKAGE_UPGRADE_COMMAND "; hivemind doctor  # reports what to restart"
                : "hivemind help upgrade  # describes how to install the new release";
 }
 

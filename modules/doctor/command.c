@@ -40,6 +40,7 @@ static const struct hm_doctor_check checks[] = {
     {"descriptors", hm_check_descriptors},
     {"streams", hm_check_streams},
     {"neighbor-table", hm_check_neighbor_table},
+    {"packages", hm_check_packages},
     {"releases", hm_check_releases},
     {"services", hm_check_services},
     {"backups", hm_check_backups},

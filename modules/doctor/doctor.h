@@ -197,8 +197,8 @@ static inline bool hm_doctor_is_near_limit(uint64_t used, uint64_t limit)
 typedef void hm_doctor_run(struct hm_doctor *doctor);
 hm_doctor_run hm_check_configuration, hm_check_key_file, hm_check_data_directory,
     hm_check_disk_space, hm_check_disk_writable, hm_check_address, hm_check_port, hm_check_running,
-    hm_check_restart, hm_check_join_names, hm_check_cluster_key, hm_check_udp, hm_check_tcp,
-    hm_check_mtu, hm_check_fenced, hm_check_voters, hm_check_rivals, hm_check_joined,
+    hm_check_packages, hm_check_restart, hm_check_join_names, hm_check_cluster_key, hm_check_udp,
+    hm_check_tcp, hm_check_mtu, hm_check_fenced, hm_check_voters, hm_check_rivals, hm_check_joined,
     hm_check_pauses, hm_check_disk_latency, hm_check_enabled, hm_check_clock, hm_check_reload,
     hm_check_descriptors, hm_check_streams, hm_check_neighbor_table, hm_check_releases,
     hm_check_services, hm_check_backups;

@@ -159,7 +159,18 @@ void hm_check_reload(struct hm_doctor *doctor)
     }
 }
 
-/* ---- restart after an upgrade ---- */
+/* ---- incomplete upgrades ---- */
+
+void hm_check_packages(struct hm_doctor *doctor)
+{
+    HM_LOCAL(hm_buf, packages);
+    if (hm_package_find_mixed_releases(&packages)) {
+        hm_doctor_problem(doctor, "this machine has packages of different releases: %s",
+                          hm_buf_text(&packages));
+        hm_doctor_fix(doctor,
+                      HM_PACKAGE_UPGRADE_COMMAND "  # for a rollback, see `hivemind help upgrade`");
+    }
+}
 
 void hm_check_restart(struct hm_doctor *doctor)
 {
