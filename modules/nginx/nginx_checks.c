@@ -169,16 +169,17 @@ static void check_nginx_node(struct hm_doctor *doctor, const struct hm_nginx_ins
     }
 }
 
-/* A failed setup restores the files of nginx, but the daemon keeps its service for nginx. */
+/* A failed setup restores the files of nginx, but the daemon keeps its file for nginx. */
 static bool is_setup_unfinished(const struct hm_doctor *doctor,
                                 const struct hm_nginx_install *nginx)
 {
     HM_LOCAL(hm_buf, services);
-    bool is_registered = strcmp(doctor->file, HM_SETUP_FILE) == 0 &&
-                         hm_text_read(HM_SETUP_NGINX_SERVICE, &services) &&
+    bool is_registered = hm_text_read(HM_SETUP_NGINX_SERVICE, &services) &&
                          strstr(hm_buf_text(&services), HM_SITES_SERVICE);
-    return is_registered && !doctor->nginx_fault && !nginx->is_member &&
-           !hm_control_find_nginx(NULL);
+    bool is_generated =
+        hm_made_file_check(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) == HM_MADE_STALE;
+    bool has_begun = strcmp(doctor->file, HM_SETUP_FILE) == 0 && (is_registered || is_generated);
+    return has_begun && !doctor->nginx_fault && !nginx->is_member && !hm_control_find_nginx(NULL);
 }
 
 void hm_check_nginx_running(struct hm_doctor *doctor)
@@ -187,7 +188,7 @@ void hm_check_nginx_running(struct hm_doctor *doctor)
     bool has_module = find_nginx(&nginx);
     check_nginx_node(doctor, &nginx);
     if (geteuid() == 0 && has_module && is_setup_unfinished(doctor, &nginx)) {
-        hm_doctor_problem(doctor, "the service " HM_SITES_SERVICE " is registered, but nginx has "
+        hm_doctor_problem(doctor, "the setup of nginx did not finish: nginx has "
                                   "no `hivemind` block, so it is not a cluster member");
         hm_doctor_fix(doctor, "hivemind init --roles nginx  # finishes the setup of nginx");
     }
@@ -314,6 +315,7 @@ void hm_check_nginx_files(struct hm_doctor *doctor)
 
 static const char compare_certificates_script[] = {
 #include "compare_certificates.h"
+#include "core/machine/generated_file.h"
     0};
 
 /* Tests the certificates of some virtual hosts on all nginx instances in parallel, as a client. */

@@ -32,6 +32,9 @@
 #define JOURNAL_MS  5000
 #define ALIVE_CODE  204
 #define RELOADED_MS 3000
+/* Time in which a reload normally succeeds or fails. nginx retries a bind() for 2.5 seconds. */
+#define RELOAD_RESULT_MS 5000
+#define POLL_MS          100
 
 #define BIND_SUMMARY "still could not bind()"
 
@@ -300,7 +303,7 @@ static bool has_local_address(const struct hm_setup_plan *plan)
                                  &reply) != HM_OK) {
             return true;
         }
-    } while (reply.code != ALIVE_CODE && hm_now_ms() < until && poll(NULL, 0, 100) == 0);
+    } while (reply.code != ALIVE_CODE && hm_now_ms() < until && poll(NULL, 0, POLL_MS) == 0);
     if (reply.code != ALIVE_CODE) {
         hm_addr_format(&own, text);
         hm_print_error("the cluster's virtual hosts are not served at %s, because another nginx "
@@ -329,6 +332,28 @@ static void find_last_emergency(const struct hm_nginx_install *nginx, struct hm_
     hm_buf_append(out, last.data, last.size);
 }
 
+/* Like find_last_emergency, but returns true only if the error differs from `earlier`. */
+static bool find_new_emergency(const struct hm_nginx_install *nginx, const struct hm_buf *earlier,
+                               struct hm_buf *out)
+{
+    find_last_emergency(nginx, out);
+    return out->size && !hm_bytes_equal(hm_buf_view(out), hm_buf_view(earlier));
+}
+
+/* Returns true if nginx logs a fatal error instead of starting a new node. */
+static bool has_reload_failed(const struct hm_setup_plan *plan, int old_node_pid,
+                              const struct hm_buf *earlier)
+{
+    HM_LOCAL(hm_buf, emergency);
+    for (hm_ms end = hm_now_ms() + RELOAD_RESULT_MS; hm_now_ms() < end; poll(NULL, 0, POLL_MS)) {
+        int node_pid = find_node_pid(plan);
+        if (node_pid && node_pid != old_node_pid) {
+            return false;
+        }
+    }
+    return find_new_emergency(&plan->nginx, earlier, &emergency);
+}
+
 /* Prints why nginx is not ready. `earlier` is the result of find_last_emergency before the reload,
  * whose failure nginx reports only in its log. */
 static void report_unready(const struct hm_setup_plan *plan, const struct hm_buf *earlier)
@@ -336,8 +361,7 @@ static void report_unready(const struct hm_setup_plan *plan, const struct hm_buf
     HM_LOCAL(hm_buf, why);
     HM_LOCAL(hm_buf, emergency);
     enum hm_status status = hm_setup_query_nginx(plan, &why);
-    find_last_emergency(&plan->nginx, &emergency);
-    if (emergency.size && !hm_bytes_equal(hm_buf_view(&emergency), hm_buf_view(earlier))) {
+    if (find_new_emergency(&plan->nginx, earlier, &emergency)) {
         bool is_port_taken = strstr(hm_buf_text(&emergency), "bind()");
         hm_print_error("nginx failed to reload: %.*s%s", HM_TEXT(hm_nginx_find_reason(&emergency)),
                        is_port_taken ? ". If nginx itself listens on that port at a specific "
@@ -359,6 +383,38 @@ static void report_unready(const struct hm_setup_plan *plan, const struct hm_buf
     }
 }
 
+/* Waits for a reload that the user may just have started. Returns true if nginx runs a node, and
+ * has loaded the generated files. */
+static bool await_manual_reload(const struct hm_nginx_install *nginx)
+{
+    const char *const files[] = {nginx->files.node, nginx->files.sites, nginx->files.snippet, NULL};
+    for (hm_ms end = hm_now_ms() + RELOAD_RESULT_MS; hm_now_ms() < end; poll(NULL, 0, POLL_MS)) {
+        if (hm_control_find_nginx(NULL) &&
+            !hm_process_is_older(hm_nginx_find_master(nginx), true, files)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Verifies a running nginx on a machine without systemd, where the user starts and reloads nginx.
+ */
+static int verify_manual_start(const struct hm_setup_plan *plan, bool is_edited,
+                               const struct hm_buf *earlier)
+{
+    if (!await_manual_reload(&plan->nginx)) {
+        hm_print_error("nginx is running, but has not loaded Hivemind's configuration. If you have "
+                       "already reloaded nginx, check its error log. Otherwise, run:\n"
+                       "  nginx -s reload");
+        return EXIT_FAILED;
+    }
+    if (!hm_setup_await_nginx(plan, is_edited, READY_MS)) {
+        report_unready(plan, earlier);
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
 /* Makes nginx use the files, and waits until its node has the service catalog. */
 static int activate_files(struct hm_setup_steps *steps, const struct generated_files *files)
 {
@@ -373,18 +429,14 @@ static int activate_files(struct hm_setup_steps *steps, const struct generated_f
     find_last_emergency(&plan->nginx, &earlier);
     if (!plan->systemd) {
         steps->waits = steps->waits || has_changes(files) || !hm_setup_await_nginx(plan, true, 0);
-        bool has_node = !steps->waits && hm_setup_query_nginx(plan, NULL) != HM_UNREACHABLE;
-        if (has_node && !hm_setup_await_nginx(plan, is_edited, READY_MS)) {
-            report_unready(plan, &earlier);
-            return EXIT_FAILED;
-        }
-        return EXIT_OK;
+        return steps->waits ? EXIT_OK : verify_manual_start(plan, is_edited, &earlier);
     }
     int old_node_pid;
     code = start_nginx(steps, has_changes(files), &old_node_pid);
     /* A reload is asynchronous. The old node reports that it is ready until the reload succeeds. */
     if (code == EXIT_OK &&
-        (!hm_setup_await_end(old_node_pid) || !hm_setup_await_nginx(plan, is_edited, READY_MS))) {
+        (has_reload_failed(plan, old_node_pid, &earlier) || !hm_setup_await_end(old_node_pid) ||
+         !hm_setup_await_nginx(plan, is_edited, READY_MS))) {
         report_unready(plan, &earlier);
         return EXIT_FAILED;
     }

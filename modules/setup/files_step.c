@@ -301,6 +301,23 @@ int hm_setup_step_service(struct hm_setup_steps *steps)
     return text.size ? hm_setup_put(steps, HM_SETUP_NGINX_SERVICE, &text, &file) : EXIT_OK;
 }
 
+void hm_setup_withdraw_service(struct hm_setup_steps *steps)
+{
+    const struct hm_nginx_install *nginx = &steps->plan->nginx;
+    HM_LOCAL(hm_buf, text);
+    HM_LOCAL(hm_setup_file, file);
+    bool has_node = nginx->is_member || access(nginx->files.node, F_OK) == 0;
+    if (has_node ||
+        hm_made_file_check(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) != HM_MADE_STALE) {
+        return;
+    }
+    /* The file remains, so that the next run and `hivemind doctor` find the unfinished setup. */
+    hm_buf_append_text(&text, "# The setup of nginx did not finish.\nservices: []\n");
+    if (hm_setup_put(steps, HM_SETUP_NGINX_SERVICE, &text, &file) == EXIT_OK) {
+        hm_setup_reload_node(steps->plan);
+    }
+}
+
 /* ---- capabilities ---- */
 
 int hm_setup_step_permissions(struct hm_setup_steps *steps)

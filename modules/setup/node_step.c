@@ -1,13 +1,17 @@
 /* Step that starts the node, and waits until it answers. */
+#include "core/base/words.h"
 #include "core/cli/cli.h"
 #include "core/io/daemon.h"
+#include "core/machine/program.h"
 #include "core/machine/systemd.h"
 #include "modules/lib/machine/process_age.h"
 #include "modules/setup/service_readiness.h"
 #include "modules/setup/steps.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #define READY_MS 30000 /* allows for a busy machine or cluster */
 #define LOST_MS  2000  /* a node that has lost its data reports that immediately */
@@ -54,6 +58,60 @@ int hm_setup_step_port(struct hm_setup_steps *steps)
         }
     }
     return check_dns_port(plan);
+}
+
+bool hm_setup_find_custom_prefix(struct hm_buf *out)
+{
+    char prefix[PATH_MAX];
+    HM_LOCAL(hm_buf, unit);
+    char *last_slash = hm_program_directory(prefix) ? strrchr(prefix, '/') : NULL;
+    if (!last_slash) {
+        return false;
+    }
+    *last_slash = '\0';
+    hm_buf_printf(&unit, "%s/lib/systemd/system/" HM_SETUP_UNIT, prefix);
+    bool is_standard = strcmp(prefix, "/usr") == 0 || strcmp(prefix, "/usr/local") == 0;
+    if (is_standard || access(hm_buf_text(&unit), F_OK) != 0) {
+        return false;
+    }
+    hm_text_put_word(out, prefix);
+    return true;
+}
+
+int hm_setup_step_prefix(struct hm_setup_steps *steps)
+{
+    HM_LOCAL(hm_buf, prefix);
+    struct hm_unit unit;
+    if (!steps->plan->systemd || !hm_setup_has_daemon(steps->plan) ||
+        !hm_setup_find_custom_prefix(&prefix)) {
+        return EXIT_OK;
+    }
+    hm_unit_query(HM_SETUP_UNIT, &unit);
+    if (unit.known) {
+        return EXIT_OK;
+    }
+    hm_print_error(
+        "cannot set up the node: Hivemind is installed in %s, where systemd does not find its "
+        "units. To copy the files to /usr/local, run:\n"
+        "  (cd %s && cp -R --preserve=mode bin lib share /usr/local) && systemctl daemon-reload",
+        hm_buf_text(&prefix), hm_buf_text(&prefix));
+    return EXIT_FAILED;
+}
+
+void hm_setup_reload_node(const struct hm_setup_plan *plan)
+{
+    struct hm_buf error = {0};
+    struct hm_port_owner owner;
+    if (!hm_setup_node_runs(plan)) {
+        return;
+    }
+    if (plan->systemd) {
+        (void)hm_succeeded_or_report(hm_unit_run_verb("reload", NULL, HM_SETUP_UNIT, &error),
+                                     &error);
+    } else if (hm_port_owners(HM_DAEMON_PORT, &owner, 1) == 1 && owner.pid > 0 &&
+               strcmp(owner.program, "hivemind") == 0) {
+        (void)kill(owner.pid, SIGHUP);
+    }
 }
 
 /* True if the node was started before its configuration or key was changed. */

@@ -188,10 +188,10 @@ static int run_preflight(struct hm_setup_steps *steps)
 static int run_steps(struct hm_setup_plan *plan)
 {
     static int (*const first[])(struct hm_setup_steps * steps) = {
-        hm_setup_step_port,          run_preflight,          hm_setup_step_user,
-        hm_setup_step_restore,       hm_setup_step_node_key, hm_setup_step_key,
-        hm_setup_step_configuration, hm_setup_step_service,  hm_setup_step_permissions,
-        hm_setup_step_node,
+        hm_setup_step_port,        hm_setup_step_prefix,        run_preflight,
+        hm_setup_step_user,        hm_setup_step_restore,       hm_setup_step_node_key,
+        hm_setup_step_key,         hm_setup_step_configuration, hm_setup_step_service,
+        hm_setup_step_permissions, hm_setup_step_node,
     };
     HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
     struct hm_setup_steps steps = {.plan = plan, .modules = &modules};
@@ -202,6 +202,9 @@ static int run_steps(struct hm_setup_plan *plan)
     if (code == EXIT_OK) {         /* neither stage depends on the other */
         fetch_cluster_zones(plan); /* needs the running node */
         int servers = hm_setup_run_stage(&steps, HM_SETUP_STAGE_SERVERS);
+        if (servers != EXIT_OK) {
+            hm_setup_withdraw_service(&steps);
+        }
         int clients = hm_setup_run_stage(&steps, HM_SETUP_STAGE_CLIENTS);
         code = servers != EXIT_OK ? servers : clients;
     }

@@ -127,6 +127,10 @@ static void print_start(const struct hm_setup_plan *plan)
     printf("systemd is not running. Start the following manually, then run `%s` again to verify "
            "the setup:\n",
            plan->request->again);
+    HM_LOCAL(hm_buf, prefix);
+    if (hm_setup_find_custom_prefix(&prefix)) {
+        printf("  export PATH=%s/bin:\"$PATH\"\n", hm_buf_text(&prefix));
+    }
     if (hm_setup_has_daemon(plan)) {
         printf("  hivemind run -c " HM_SETUP_FILE "\n");
     }

@@ -669,6 +669,42 @@ def test_without_systemd():
         assert is_answered("one.host.home.arpa") and fetch(SITE)[0] == 404
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
+def test_without_systemd_nginx_must_be_reloaded():
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        one.write("/root/try", """
+            mount -t tmpfs none /run/systemd
+            hivemind init
+            setsid hivemind run -c /etc/hivemind/hivemind.yaml >/dev/null 2>&1 &
+            until hivemind status; do sleep 0.1; done
+            if hivemind init; then exit 1; fi
+            nginx -s reload
+            exec hivemind init
+        """)
+        done = one.run("unshare --mount sh -e /root/try")
+        assert "has not loaded Hivemind's configuration" in done.stderr and done.stdout.count("nginx are running") == 1, done
+
+
+@pytest.mark.full
+@pytest.mark.exclusive
+def test_installation_outside_usr_local():
+    with machine.Machine("one", ADDRESS) as one:
+        install(one)
+        one.run("""set -e
+            cd "$(dirname "$(command -v hivemind)")/.."
+            sed -i -E 's#/usr/(bin|lib)/hivemind#/usr/local/\\1/hivemind#g' lib/systemd/system/hivemind*
+            mkdir -p '/opt/hive mind/share'
+            tar -c --remove-files bin/hivemind lib/hivemind lib/systemd/system/hivemind* | tar -x -C '/opt/hive mind'
+            systemctl daemon-reload""")
+        done = one.run("'/opt/hive mind/bin/hivemind' init", check=False)
+        assert done.returncode == 1 and "installed in '/opt/hive mind'" in done.stderr, done
+        for command in re.findall("^  (.*)", done.stderr, re.M):
+            one.run(command)
+        assert is_answered("one.host.home.arpa")
+
+
 if __name__ == "__main__":
     machine.enter()
     with machine.Machine("one", ADDRESS) as founder:

@@ -7,6 +7,7 @@ import urllib.request
 import pytest
 
 import machine
+from cluster import until
 from installed import install
 from paths import ROOT
 
@@ -46,9 +47,9 @@ def start_nginx_org(host, files):
     host.run("systemctl start nginx")
 
 
-def run_failing_init(host):
+def run_failing_init(host, timeout=120):
     """Returns the error output, after checking that no generated file of nginx remains."""
-    done = host.run("hivemind init", check=False, timeout=120)
+    done = host.run("hivemind init", check=False, timeout=timeout)
     assert done.returncode == 1, done
     assert not [path for path in (host.root / "etc/nginx").rglob("*hivemind*") if path.is_file()], done.stderr
     check_sites()
@@ -125,7 +126,8 @@ def test_failed_reload():
     with machine.Machine("one", ADDRESS) as one:
         start_nginx_org(one, files)
         insert_line(one, 1, "include modules-enabled/*hivemind*.conf;")
-        output = run_failing_init(one)
+        output = run_failing_init(one, timeout=35)  # less than the time that a successful reload may take
+        until("nginx is deregistered", lambda: "nginx-sites" not in one.run("hivemind services").stdout)
         assert "nginx failed to reload: bind() to 0.0.0.0:80 " in output and "previous configuration" in output, output
         assert "nginx has no `hivemind` block" in one.run("hivemind doctor", check=False).stdout
         one.run("systemctl stop nginx; hivemind init")
