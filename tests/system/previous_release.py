@@ -1,6 +1,7 @@
 """Builds the previous release from the git history, for the tests of the compatibility promise. The build is in a
 folder of the build directory, and is made only once. Run this file to make the build before the tests need it."""
 
+import contextlib
 import fcntl
 import json
 import os
@@ -32,25 +33,46 @@ def unpack_sources(tree):
     subprocess.run(["tar", "-x", "-C", tree], input=archive.stdout, check=True)
 
 
-def compile_sources(tree):
-    """Optimization would double the compile time, and changes no format or protocol."""
-    setup = ["meson", "setup", "build", "-Dtests=false", "-Dbuildtype=plain", f"-Dnginx_src={read_build_option('nginx_src')}"]
-    for command in setup, ["ninja", "-C", "build", "demo"]:
-        result = subprocess.run(command, cwd=tree, env={"CC": "gcc", **os.environ}, stdout=subprocess.PIPE,
-                                stderr=subprocess.STDOUT, text=True, check=False)
-        assert result.returncode == 0, f"cannot build release {VERSION}:\n{result.stdout[-4000:]}"
+def run_build_command(tree, *command, **variables):
+    result = subprocess.run(command, cwd=tree, env={"CC": "gcc", **os.environ, **variables}, stdin=subprocess.DEVNULL,
+                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    assert result.returncode == 0, f"cannot build release {VERSION}:\n{result.stdout[-4000:]}"
+
+
+@contextlib.contextmanager
+def lock_tree():
+    with (BUILD / f"release-{VERSION}.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield (BUILD / f"release-{VERSION}").resolve()
 
 
 def build():
     """Returns the build directory of the previous release. Skips the calling test if the git history lacks the release."""
-    tree = BUILD / f"release-{VERSION}"
-    with (BUILD / f"release-{VERSION}.lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with lock_tree() as tree:
         if not (tree / "complete").exists():
             unpack_sources(tree)
-            compile_sources(tree)
+            # Optimization would double the compile time, and changes no format or protocol.
+            run_build_command(tree, "meson", "setup", "build", "-Dtests=false", "-Dbuildtype=plain",
+                              f"-Dnginx_src={read_build_option('nginx_src')}")
+            run_build_command(tree, "ninja", "-C", "build", "product")
             (tree / "complete").touch()
     return tree / "build"
+
+
+def build_packages():
+    """Returns a directory with the Debian packages of the previous release, which are made by that release's own rules."""
+    directory = build()
+    packages, incomplete = directory / "deb", directory / "deb.new"
+    with lock_tree() as tree:
+        if not packages.exists():
+            incomplete.mkdir(exist_ok=True)
+            run_build_command(tree, "meson", "configure", "build", "-Dprefix=/usr", f"-Dlibdir={read_build_option('libdir')}")
+            run_build_command(tree, "ninja", "-C", "build", "product")
+            for target in "clean", "binary":
+                run_build_command(tree, "debian/rules", target, HIVEMIND_BUILD=str(directory), HIVEMIND_DEBS=str(incomplete),
+                                  DEB_BUILD_OPTIONS="noautodbgsym")
+            incomplete.rename(packages)
+    return packages
 
 
 if __name__ == "__main__":
