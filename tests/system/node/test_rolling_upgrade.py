@@ -12,7 +12,7 @@ import pytest
 
 import dnsquery
 import previous_release
-from cluster import BUILD, DEADLINE_S, hivemind, until, write_token
+from cluster import BUILD, DEADLINE_S, hivemind, until
 from secure import run_ok
 from upgrade_cluster import API_TOKEN, SITE, ZONE, UpgradeCluster
 
@@ -164,33 +164,16 @@ def check_announcements(cluster, service):
             for proxy in cluster.proxies))
 
 
-def check_feature_gate(host, older):
-    """A setting that the node `older` would ignore is refused, as a command and in a reloaded file."""
-    def is_refused_for_one_node():
-        result = host.cli("announce", "spare", 9, "--tag", "hivemind.backup")
-        assert result.returncode == 1, result
-        return f"but {older.name} runs an older release" in result.stderr
-    until("the error names the only older node", is_refused_for_one_node)
-
-    original = host.file.read_text()
-    host.file.write_text(original.replace("services: [", "services: [{name: spare, port: 9, tags: [hivemind.backup]}, {name: other, port: 9}, "))
-    result = hivemind("check-config", host.file, "--reload", host.process.pid)
-    assert result.returncode == 1 and f"but {older.name} runs an older release" in result.stderr, result
-    until("the node skips the reload", lambda: host.logged("reload skipped"))
-    assert host.cli("withdraw", "other").stderr.count("is not registered") == 1
-    host.file.write_text(original)
-
-
-def check_name_list_gate(cluster, older):
-    """Name lists are refused, tokens can still be listed, and the previous release refuses a token with a list."""
-    control = cluster.controls[0]
-    for command in "token create --names shop", f"allow {cluster.hosts[0].name} --names web":
-        result = control.cli(command)
-        assert result.returncode == 1 and f"but {older.name} runs an older release" in result.stderr, result
-    assert {token["names"] for token in cluster.hosts[0].json("token list")} == {None}
-    token = write_token(cluster.dir / "shop.token", cluster.root, "--roles", "host", "--names", "shop*")
-    node = cluster.add_machine("shop-1", "host", f"token_file: {token}").start()
-    assert node.wait() != 0 and node.logged("cannot use the token file")
+def check_previous_features(cluster):
+    """The features of the previous release do not wait for the new feature level."""
+    control, host = cluster.controls[0], cluster.hosts[0]
+    run_ok(host, "announce", "spare", cluster.backend_port, "--backup")
+    await_addresses(cluster, f"spare.{ZONE}", [host])
+    run_ok(host, "announce", "canary", cluster.backend_port, "--tag", "v1")
+    run_ok(control, "split", "canary", "v1=100")
+    run_ok(control, "split", "canary", "--clear")
+    run_ok(control, "token create", "--roles", "host", "--names", "shop")
+    assert any(token["names"] for token in host.json("token list"))
 
 
 def upgrade_all_nodes(cluster, clients):
@@ -199,30 +182,24 @@ def upgrade_all_nodes(cluster, clients):
     for node in first_of_each_kind:
         install(cluster, clients, node, BUILD)
     check_announcements(cluster, "mixed")
+    check_previous_features(cluster)
 
     # With only one node left on the previous release, the leader runs this release. A rollback must still work.
     *others, last = (node for nodes in kinds for node in nodes[1:])
     for node in others:
         install(cluster, clients, node, BUILD)
-    run_ok(cluster.hosts[0], "announce", "rpc", cluster.backend_port, "--check", "grpc")  # the backend fails this check
-    await_addresses(cluster, f"rpc.{ZONE}", [])
     for node in first_of_each_kind:
         install(cluster, clients, node, cluster.old_build)
-    await_addresses(cluster, f"rpc.{ZONE}", cluster.hosts[:1])  # the previous release uses the default check instead
-    run_ok(cluster.hosts[0], "withdraw", "rpc")
     check_announcements(cluster, "rollback")
     for node in first_of_each_kind:
         install(cluster, clients, node, BUILD)
     assert cluster.read_feature_levels() == {previous_release.FEATURE_LEVEL}
-    check_feature_gate(cluster.hosts[0], last)
-    refused = cluster.controls[0].cli("split", "web", "v1=100")
-    assert refused.returncode != 0 and f"requires release 1.1 on all members, but {last.name} " in refused.stderr, refused
-    check_name_list_gate(cluster, last)
+    until("the status names the only older node", lambda: cluster.controls[0].facts()["control.older"] == last.name)
+    check_previous_features(cluster)
 
     install(cluster, clients, last, BUILD)
     until("the new feature level is committed", lambda: cluster.read_feature_levels() == {previous_release.FEATURE_LEVEL + 1})
     check_announcements(cluster, "upgraded")
-    run_ok(cluster.hosts[0], "announce", "spare", 9, "--tag", "hivemind.backup")
     await_progress(clients)
 
 

@@ -1,4 +1,5 @@
 /* Tests that every node refuses a feature during an upgrade, and names the older members. */
+#include "core/base/release.h"
 #include "core/node/member/feature_level.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
@@ -91,4 +92,15 @@ TEST(test_a_host_names_a_control_node_of_release_1_0)
     run_for(&cluster, 2 * PROMPTLY_MS);
     expect_refusal(&cluster, HOST, "but c1 runs an older release; upgrade that node first");
     finish(&cluster);
+}
+
+TEST(test_a_refusal_for_the_highest_level_names_this_release)
+{
+    HM_LOCAL(hm_buf, why);
+    HM_LOCAL(hm_buf, expected);
+    const char *version = HM_VERSION;
+    hm_older_list_explain(&(struct hm_older_list){0}, HM_FEATURE_LEVEL, "a rule", &why);
+    hm_buf_printf(&expected, "requires release %.*s on", (int)(strrchr(version, '.') - version),
+                  version);
+    assert_non_null(strstr(hm_buf_text(&why), hm_buf_text(&expected)));
 }
