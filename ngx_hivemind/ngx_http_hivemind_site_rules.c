@@ -2,6 +2,7 @@
 #include "core/base/words.h"
 #include "core/io/interface_addresses.h"
 #include "ngx_hivemind/ngx_hivemind.h"
+#include "ngx_hivemind/ngx_http_hivemind_cache.h"
 #include "ngx_hivemind/ngx_http_hivemind_outcome.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
@@ -53,7 +54,8 @@ static bool allows_client(const ngx_connection_t *c, const struct hm_site *site,
     ngx_log_error(NGX_LOG_ERR, c->log, 0,
                   "hivemind: the IP allowlist of \"%*s\" denies access to %s%s. To allow more "
                   "clients, use `hivemind announce --allow-from=NETWORK`. The allowlist applies "
-                  "even after the service is withdrawn, until the name is announced with --public",
+                  "even after the service is withdrawn, until the name is announced with --public. "
+                  "`hivemind doctor` lists the allowlists of failed hosts",
                   site->name_size, site->name,
                   is_addr ? HM_IP_TEXT(&addr) : "a client whose address is hidden by a proxy",
                   is_gateway(&addr)
@@ -129,7 +131,8 @@ static bool admits_client(ngx_http_request_t *r, const struct hm_site *site)
 
 /* Returns true if the target of one of the site's routes allows the client. The table has no
  * allowlist for a service without instances. A request that nginx routes to that service is checked
- * when an instance appears; any other request would bypass the allowlist. */
+ * when an instance appears, and so must not get a cached response. Any other request would bypass
+ * the allowlist. */
 static bool admits_by_route(ngx_http_request_t *r, const struct hm_site *site,
                             const struct hm_name *service)
 {
@@ -140,6 +143,7 @@ static bool admits_by_route(ngx_http_request_t *r, const struct hm_site *site,
     struct hm_name selected;
     if (hm_site_route_path(site, (struct hm_bytes){r->uri.data, r->uri.len}, &selected) &&
         hm_name_equal_nocase(&selected, service)) {
+        ngx_http_hivemind_bypass_cache(r);
         return true;
     }
     ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,

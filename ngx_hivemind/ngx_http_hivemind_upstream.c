@@ -3,6 +3,7 @@
 #include "core/conf/value.h"
 #include "ngx_hivemind/ngx_hivemind_upstream.h"
 #include "ngx_hivemind/ngx_http_hivemind_backend_tls.h"
+#include "ngx_hivemind/ngx_http_hivemind_cache.h"
 #include "ngx_hivemind/ngx_http_hivemind_connection_auth.h"
 #include "ngx_hivemind/ngx_http_hivemind_location.h"
 #include "ngx_hivemind/ngx_http_hivemind_outcome.h"
@@ -855,6 +856,7 @@ static ngx_http_module_t context = {
     .postconfiguration = finish_configuration,
     .create_srv_conf = create_srv_conf,
     .create_loc_conf = create_loc_conf,
+    .merge_loc_conf = ngx_http_hivemind_add_cache_condition,
 };
 
 ngx_module_t ngx_http_hivemind_module = {

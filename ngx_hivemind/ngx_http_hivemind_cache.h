@@ -1,0 +1,14 @@
+/* Lets single requests bypass the caches of nginx, through an implicit `proxy_cache_bypass` in each
+ * location that has a cache. */
+#pragma once
+
+#include <ngx_config.h>
+#include <ngx_core.h>
+#include <ngx_http.h>
+
+/* The module's merge_loc_conf hook. Adds the condition to the location that is being merged.
+ * Returns NGX_CONF_ERROR if memory is exhausted. */
+char *ngx_http_hivemind_add_cache_condition(ngx_conf_t *cf, void *parent, void *child);
+
+/* Prevents cached responses for the request, its internal redirects and its subrequests. */
+void ngx_http_hivemind_bypass_cache(ngx_http_request_t *r);
