@@ -4,6 +4,7 @@
 #include "core/state/authorization.h"
 #include "core/state/members.h"
 #include "core/state/name_lists.h"
+#include "core/state/retained_rules.h"
 
 #define PRINTED_RECORDS_MAX 8u /* maximum number of records shown per event */
 #define ID_DIGITS           8  /* enough to distinguish hosts; --format json has the complete id */
@@ -110,6 +111,15 @@ static void put_value(const struct hm_event_hosts *hosts, struct hm_buf *out, st
         hm_buf_printf(out, " is %.*s", HM_TEXT(value));
     } else if (value.size) {
         hm_buf_printf(out, " has %zu bytes", value.size);
+    }
+}
+
+static void put_retained_rules(struct hm_buf *out, struct hm_bytes rules)
+{
+    const char *separator = " has ";
+    for (struct hm_bytes rule; hm_text_line(&rules, &rule) && hm_utf8_is_plain(rule);) {
+        hm_buf_printf(out, "%s%.*s", separator, HM_TEXT(rule));
+        separator = ", ";
     }
 }
 
@@ -229,6 +239,8 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
         hm_buf_printf(out, " belongs to service %.*s", HM_TEXT(change->value));
     } else if (hm_name_is(&change->scope, HM_SCOPE_RESERVED)) {
         put_reserved(out, change->value);
+    } else if (hm_name_is(&change->scope, HM_SCOPE_RETAINED_RULES)) {
+        put_retained_rules(out, change->value);
     } else {
         put_value(hosts, out, change->value);
     }

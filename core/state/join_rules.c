@@ -1,6 +1,7 @@
 /* Membership rules: the requests to bootstrap or recover a cluster, to join and to leave. A refusal
  * has a status and states a fact. The node that made the request adds the advice. */
 #include "core/state/authorization_rules.h"
+#include "core/state/rule_retention.h"
 #include "core/state/scopes.h"
 #include "core/state/state_internal.h"
 
@@ -229,6 +230,9 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
     hm_state_emit(state, &body, out);
     if (!is_held && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &gone)) {
         hm_state_keep_rules(state, &gone, out);
+        if (how != HM_GOING_LEFT) {
+            hm_retention_begin(state, &gone, &name, out);
+        }
         hm_state_emit(state, &HM_MSG(host_removed, .host = gone), out);
     }
     hm_state_displace_consumer(state, &name, how != HM_GOING_LEFT, out);
@@ -286,6 +290,7 @@ void hm_decide_leave(struct hm_state *state, const struct hm_request_leave *requ
             refuse_leave(state, role->name.text, out);
             return;
         }
+        hm_retention_end_host(state, &member->name, out);
     }
     hm_state_remove_member(state, &request->id, HM_GOING_LEFT, false, out);
 }

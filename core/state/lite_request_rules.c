@@ -2,6 +2,7 @@
  * its lease. */
 #include "core/state/authorization.h"
 #include "core/state/name_list_rules.h"
+#include "core/state/rule_retention.h"
 #include "core/state/state_internal.h"
 
 #include "core/wire/host_config.h"
@@ -140,6 +141,7 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
                                                          .claims = claims,
                                                          .count = count},
                                out);
+        hm_retention_apply_config(state, &requester->id, &requester->name, before, out);
         hm_state_forget_recent_failure(state, &requester->id);
         hm_state_unbrake_lite(state, &requester->id, out);
         out->index = index;
@@ -174,6 +176,8 @@ void hm_decide_lapse(struct hm_state *state, const struct hm_request_lapse *requ
                hm_version_is_newer(&committed.version, &request->version)) {
         hm_state_refuse(out, HM_STALE, "%s has announced itself again", known.name.text);
     } else if (!request->expired || !hm_state_brake_lapse(state, &known, request->brake_ms, out)) {
+        /* A lite client withdraws whenever it stops, even for a restart. */
+        hm_retention_begin(state, &known.id, &known.name, out);
         hm_state_remove_lite(state, &known, request->expired, out);
     }
 }

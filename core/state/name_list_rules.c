@@ -3,6 +3,7 @@
 #include "core/state/authorization_rules.h"
 #include "core/state/feature_gate.h"
 #include "core/state/join_token_rules.h"
+#include "core/state/rule_retention.h"
 #include "core/state/state_internal.h"
 #include "core/wire/host_config.h"
 #include "core/wire/service_rules.h"
@@ -271,6 +272,7 @@ uint32_t hm_state_restrict_machine(struct hm_state *state, const struct hm_autho
     if (hm_names_are_restricted(list.names)) {
         withdrawn = withdraw_machine_services(state, machine, &list, &part);
         disown_reservations(state, machine, &list, &part);
+        hm_retention_apply_name_list(state, &list, &part);
     }
     hm_state_put_name_list(state, hm_name_list_path(&machine->name), list, &part);
     if (hm_members_find_name(&state->view.members, &machine->name)) {
@@ -335,6 +337,7 @@ uint32_t hm_state_restrict_lites(struct hm_state *state, const struct hm_name *n
         }
     }
     disown_reservations(state, &authorization, &list, &part);
+    hm_retention_apply_name_list(state, &list, &part);
     add_events(out, &part);
     return removed;
 }

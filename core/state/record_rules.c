@@ -2,6 +2,8 @@
 #include "core/base/memory.h"
 #include "core/base/words.h"
 #include "core/state/name_list_rules.h"
+#include "core/state/retained_rules.h"
+#include "core/state/rule_retention.h"
 #include "core/state/scopes.h"
 #include "core/state/state_internal.h"
 #include "core/wire/host_config.h"
@@ -104,6 +106,7 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
                                                          .claims = claims,
                                                          .count = count},
                                out);
+        hm_retention_apply_config(state, &member->id, &member->name, before, out);
         out->index = index;
     }
     hm_state_attach_name_list(state, &request->state.host, out);
@@ -126,8 +129,11 @@ static bool conditions_hold(const struct hm_state *state, const struct hm_reques
     return true;
 }
 
-static bool is_core_scope(const struct hm_name *scope)
+static bool is_core_scope(const struct hm_state *state, const struct hm_name *scope)
 {
+    if (hm_name_is(scope, HM_SCOPE_RETAINED_RULES)) {
+        return hm_state_feature(state) >= HM_FEATURE_1_2;
+    }
     static const char *const scopes[] = {
         HM_SCOPE_HOST_ADDRESSES, HM_SCOPE_RESERVED, HM_SCOPE_TOKENS,
         HM_SCOPE_HOSTS,          HM_SCOPE_VHOSTS,   HM_SCOPE_CONSUMERS,
@@ -143,7 +149,7 @@ static bool may_write(const struct hm_state *state, const struct hm_change *chan
 {
     bool modifies_allowlist = hm_name_is(&change->scope, HM_SCOPE_VHOST_ALLOWLISTS) &&
                               hm_records_find(&state->view.records, &change->scope, change->key);
-    if (is_core_scope(&change->scope) || modifies_allowlist || change->scope.size == 0) {
+    if (is_core_scope(state, &change->scope) || modifies_allowlist || change->scope.size == 0) {
         hm_state_refuse(out, HM_DENIED, "scope '%s' cannot be written directly",
                         change->scope.text);
         return false;
@@ -332,7 +338,9 @@ static bool is_reserved_event(const struct hm_state *state, struct hm_bytes name
 void hm_decide_emit(struct hm_state *state, const struct hm_request_emit *request,
                     struct hm_outcome *out)
 {
-    if (!hm_members_find(&state->view.members, &state->origin)) {
+    const struct hm_member *origin = hm_members_find(&state->view.members, &state->origin);
+    bool forgets = hm_text_is(request->name, HM_FORGET_EVENT);
+    if (!origin) {
         hm_state_refuse(out, HM_REMOVED, "only a cluster member can emit events");
     } else if (request->name.size == 0 || request->name.size > HM_USER_EVENT_NAME_BYTES_MAX) {
         hm_state_refuse(out, HM_BAD_ARGUMENT,
@@ -348,8 +356,11 @@ void hm_decide_emit(struct hm_state *state, const struct hm_request_emit *reques
                         "event data is limited to %u bytes, but this event has %zu; emit a "
                         "reference to the data instead",
                         HM_USER_EVENT_DATA_BYTES_MAX, request->data.size);
-    } else {
+    } else if (!forgets || !hm_retention_refuses_forget(state, origin, request->data, out)) {
         hm_state_emit(state, &HM_MSG(user_event, .name = request->name, .data = request->data),
                       out);
+        if (forgets) {
+            hm_retention_forget(state, request->data, out);
+        }
     }
 }

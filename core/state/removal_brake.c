@@ -9,6 +9,7 @@
 #include "core/base/search.h"
 #include "core/state/authorization.h"
 #include "core/state/name_list_rules.h"
+#include "core/state/rule_retention.h"
 #include "core/state/state_internal.h"
 
 #define WINDOW_MS           10000u
@@ -189,6 +190,9 @@ static void release_host(struct hm_state *state, const struct hm_id *id, const s
         gone = HM_MSG(lite_gone, .id = *id, .name = lite.name, .expired = true);
     }
     hm_state_keep_rules(state, id, out);
+    if (!hm_authorization_is_revoked(&state->view, id)) {
+        hm_retention_begin(state, id, name, out);
+    }
     hm_state_emit(state, &gone, out);
     unmark_braked(state, id, out);
     hm_state_change_claims(state, (struct hm_claims_change){.host = id, .failed = true}, out);
@@ -258,6 +262,7 @@ static void bring_one_back(struct hm_state *state, const struct hm_id *id,
         state,
         (struct hm_claims_change){.host = id, .claims = host->claims, .count = host->claims_count},
         out);
+    hm_retention_apply_config(state, id, &host->name, host->state.config, out);
     /* Do not return virtual host refusals to the node that reported the failure. */
     out->reason[0] = 0;
     out->data = (struct hm_bytes){0};

@@ -251,8 +251,8 @@ void hm_lookups_load(struct hm_state *state);
  */
 void hm_lookups_index(struct hm_state *state, const struct hm_change *change, bool is_added);
 /* Lists the keys of the records whose field has this text, in `arena` and in ascending order, and
- * returns their number. The field is the lower-case name in HM_SCOPE_BRAKED, and the host's ID in
- * HM_SCOPE_RESERVED. */
+ * returns their number. The field is the lower-case name in HM_SCOPE_BRAKED and
+ * HM_SCOPE_RETAINED_RULES, and the host's ID in HM_SCOPE_RESERVED. */
 size_t hm_lookups_find(const struct hm_state *state, const char *scope, const char *field,
                        struct hm_arena *arena, struct hm_bytes **keys);
 

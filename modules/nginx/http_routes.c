@@ -16,14 +16,17 @@ static const struct hm_http_path paths[] = {
          "List the sites (virtual hosts) with the rules that nginx enforces. A client must match "
          "every list in `allowlists`. A route that removes its prefix has `strip`. `omitted` "
          "counts the sites that exceed the response limit of "
-         "1 MiB",
+         "1 MiB. `retained` lists the first 128 KiB of the rules that still apply although their "
+         "host has failed or stopped",
      .example = "$URL/nginx/sites",
-     .response = "{\"sites\": [{\"site\": \"shop.corp.internal\", \"service\": \"shop\", "
-                 "\"redirect\": \"\", "
-                 "\"routes\": [{\"prefix\": \"/api\", \"service\": \"api\", \"strip\": true}], "
-                 "\"allowlists\": "
-                 "[\"10.0.0.0/8\"]}], \"omitted\": 0}",
-     .optional_keys = "strip"},
+     .response =
+         "{\"sites\": [{\"site\": \"shop.corp.internal\", \"service\": \"shop\", "
+         "\"redirect\": \"\", "
+         "\"routes\": [{\"prefix\": \"/api\", \"service\": \"api\", \"strip\": true}], "
+         "\"allowlists\": "
+         "[\"10.0.0.0/8\"]}], \"retained\": [{\"site\": \"shop.corp.internal\", \"service\": "
+         "\"shop\", \"host\": \"web-2\", \"rules\": [\"allow=10.0.0.0/8\"]}], \"omitted\": 0}",
+     .optional_keys = "strip retained"},
     {.method = "GET",
      .path = "/nginx/certificates",
      .number = HM_NGINX_REQUEST_CERTIFICATES,

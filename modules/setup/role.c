@@ -83,9 +83,11 @@ const struct hm_command hm_command_forget = {
     .listed_before = "doctor",
     .words = "NAME",
     .help = "stop reporting a permanently lost machine or service",
-    .doc = "Stop reporting the failed machine NAME and its services as down in the web UI and in "
-           "`hivemind services`. Otherwise, they are reported for a day. NAME can also be a "
-           "service that lost its last host.",
+    .doc =
+        "Stop reporting the failed machine NAME and its services as down in the web UI and in "
+        "`hivemind services`. Otherwise, they are reported for a day. NAME can also be a "
+        "service that lost its last host. The command also ends the IP allowlists and routes that "
+        "the cluster has retained for the machine, or for all failed instances of the service.",
     .alone = true,
     .example = "srv-3",
     .run = run_role,

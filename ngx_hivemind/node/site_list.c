@@ -1,6 +1,7 @@
 #include "ngx_hivemind/node/site_list.h"
 
 #include "core/base/memory.h"
+#include "core/state/rule_sets.h"
 #include "ngx_hivemind/routing/site_rules.h"
 
 #include <hivemind/records.h>
@@ -9,6 +10,8 @@
 
 /* Leaves space for the end of the object. */
 #define SITES_BYTES_MAX (HM_MODULE_REQUEST_BYTES_MAX - 64u)
+/* The share of the retained rules. */
+#define RETAINED_BYTES_MAX (SITES_BYTES_MAX / 8)
 
 /* Finds the next rule that begins with `start`, stores its value and advances `*rules`. Returns
  * false at the end. */
@@ -80,6 +83,41 @@ static void put_site(struct hm_buf *out, const struct hm_table *table, struct hm
     hm_buf_append_text(out, "]}");
 }
 
+/* Appends nothing if no rule of the record has an effect. */
+static void put_retained_record(struct hm_buf *out, const struct hm_record *record,
+                                const char *separator)
+{
+    HM_LOCAL(hm_buf, rules);
+    struct hm_bytes rest = record->value;
+    for (struct hm_bytes rule;
+         rules.size < RETAINED_BYTES_MAX && hm_retained_next_rule(&rest, &rule);) {
+        if (!hm_text_is(rule, HM_RULE_PUBLIC) && rule.size < HM_RULE_SET_BYTES_MAX) {
+            hm_buf_append_text(&rules, rules.size ? "," : "");
+            put_string(&rules, rule);
+        }
+    }
+    if (rules.size == 0) {
+        return;
+    }
+    struct hm_retained_key key = hm_retained_key_parse(record->key);
+    hm_buf_printf(out, "%s{\"site\":", separator);
+    put_string(out, hm_text_is(key.site, HM_RETAINED_NO_SITE) ? hm_bytes_of_text("") : key.site);
+    hm_buf_append_text(out, ",\"service\":");
+    put_string(out, hm_name_bytes(&key.service));
+    hm_buf_append_text(out, ",\"host\":");
+    put_string(out, hm_name_bytes(&key.host));
+    hm_buf_printf(out, ",\"rules\":[%.*s]}", HM_TEXT(rules));
+}
+
+static void put_retained_rules(struct hm_buf *out, const struct hm_records *records)
+{
+    struct hm_range all = hm_records_range(records, HM_SCOPE_RETAINED_RULES);
+    size_t start = out->size;
+    for (size_t i = all.first; i < all.end && out->size - start < RETAINED_BYTES_MAX; i++) {
+        put_retained_record(out, records->items[i], out->size > start ? "," : "");
+    }
+}
+
 void hm_site_list_append(const struct hm_module_ctx *ctx, const struct hm_table *table,
                          struct hm_buf *out)
 {
@@ -89,7 +127,9 @@ void hm_site_list_append(const struct hm_module_ctx *ctx, const struct hm_table 
     struct hm_site site = {0};
     struct hm_site other = {0};
     size_t omitted = 0;
-    hm_buf_append_text(out, "{\"sites\":[");
+    hm_buf_append_text(out, "{\"retained\":[");
+    put_retained_rules(out, records);
+    hm_buf_append_text(out, "],\"sites\":[");
     size_t start = out->size;
     for (size_t at = hm_module_records_after(records, &scope, (struct hm_bytes){0});
          (record = hm_module_record_at(records, &scope, at)); at++) {

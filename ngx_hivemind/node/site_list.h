@@ -10,9 +10,12 @@
  *
  *     {"sites": [{"site": "shop.example", "service": "shop", "redirect": "",
  *                 "routes": [{"prefix": "/api", "service": "api"}], "allowlists": ["private"]}],
+ *      "retained": [{"site": "shop.example", "service": "shop", "host": "web-2",
+ *                    "rules": ["allow=private"]}],
  *      "omitted": 0}
  *
  * A client must match every allowlist, and an empty allowlist denies all clients. `omitted` counts
- * the sites that do not fit into HM_MODULE_REQUEST_BYTES_MAX. */
+ * the sites that do not fit into HM_MODULE_REQUEST_BYTES_MAX. `retained` has the rules of failed
+ * hosts (core/state/retained_rules.h), up to an eighth of that size. */
 void hm_site_list_append(const struct hm_module_ctx *ctx, const struct hm_table *table,
                          struct hm_buf *out);

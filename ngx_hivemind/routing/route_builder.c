@@ -11,6 +11,8 @@
 #define ROUTE_WORK 8u
 /* The time from the start of a batch to the start of the next batch, for each unit of work. */
 #define PAUSE_US_PER_WORK 2u
+/* The pause while hm_retained_sites_must_wait returns true. */
+#define WAIT_PAUSE_MS 5u
 
 /* Marks a route as outdated. Returns its position in `outdated`, or HM_INDEX_END if no route can
  * have the name. */
@@ -27,11 +29,16 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
 {
     if (note->kind == HM_CHANGE_SERVICE) {
         add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&note->name));
-    } else if (note->kind == HM_CHANGE_VHOST ||
+    } else if (note->kind == HM_CHANGE_VHOST || hm_name_is(&note->scope, HM_SCOPE_RESERVED) ||
                hm_name_is(&note->scope, HM_SCOPE_VHOST_ALLOWLISTS)) {
         add_name(builder, HM_ROUTE_VHOST, note->key);
     } else if (hm_name_is(&note->scope, HM_SCOPE_SPLITS)) {
         add_name(builder, HM_ROUTE_SERVICE, note->key);
+    } else if (hm_name_is(&note->scope, HM_SCOPE_RETAINED_RULES)) {
+        struct hm_retained_key key = hm_retained_key_parse(note->key);
+        add_name(builder, HM_ROUTE_VHOST, key.site);
+        add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&key.service));
+        hm_retained_sites_note_change(&builder->retained, &key.host);
     } else if (note->kind == HM_CHANGE_ALL) {
         builder->all = true;
     }
@@ -60,6 +67,11 @@ static void add_all(struct hm_route_builder *builder, const struct hm_table *tab
             add_name(builder, HM_ROUTE_VHOST, view->records.items[i]->key);
         }
     }
+    struct hm_range retained = hm_records_range(&view->records, HM_SCOPE_RETAINED_RULES);
+    for (size_t i = retained.first; i < retained.end; i++) {
+        add_name(builder, HM_ROUTE_VHOST, hm_retained_key_parse(view->records.items[i]->key).site);
+    }
+    hm_retained_sites_note_change(&builder->retained, NULL);
 }
 
 static bool is_here(const struct hm_route_builder *builder, const struct hm_addr *addr)
@@ -295,6 +307,21 @@ static void add_site_rules(struct service *service, const struct hm_service *ins
     }
 }
 
+/* Adds the allowlists that the instances on failed hosts contributed. */
+static void add_retained_allowlists(struct service *service)
+{
+    const struct hm_records *records = &service->batch->view->records;
+    struct hm_retained_sites *sites = &service->batch->builder->retained;
+    struct hm_domain site;
+    size_t cursor = 0;
+    while (hm_retained_sites_next(sites, records, &service->name, &cursor, &site.name)) {
+        const struct hm_service instance = {
+            .name = service->name, .vhosts = &site, .vhosts_count = 1};
+        hm_rules_draft_add_retained_lists(&service->rules, records, site.name, &service->name);
+        add_site_rules(service, &instance);
+    }
+}
+
 /* Ignores an invalid split. */
 static void add_split(struct service *service, const struct hm_route_key *key)
 {
@@ -325,6 +352,7 @@ static void make_service(struct service *service, const struct hm_route_key *key
             add_site_rules(service, variant->config);
         }
     }
+    add_retained_allowlists(service);
     service->draft.rules = hm_rules_draft_end(&service->rules);
     if (service->draft.count) {
         hm_route_put_service(out, &service->name, &service->draft);
@@ -333,8 +361,15 @@ static void make_service(struct service *service, const struct hm_route_key *key
 
 /* ---- the route of a site ---- */
 
-/* Builds a site's route. A site without instances keeps its rules from `before`, which may be
- * newer than the committed rules. An internal-only site keeps a route, without a service, even
+/* Returns true if the last host of a site has failed or stopped, and has not withdrawn the site. */
+static bool has_lost_last_host(const struct hm_records *records, struct hm_bytes site)
+{
+    return hm_records_of(records, HM_SCOPE_VHOSTS, site) &&
+           hm_records_of(records, HM_SCOPE_RESERVED, site);
+}
+
+/* Builds a site's route. A site without instances keeps its rules from `before`, unless the cluster
+ * has retained the rules of its hosts. An internal-only site keeps a route, without a service, even
  * if no service owns the name. A rule that the records lost in a recovery or restore stays in
  * force until it is committed again. */
 static void make_site(const struct batch *batch, struct hm_rules_draft *draft,
@@ -349,6 +384,10 @@ static void make_site(const struct batch *batch, struct hm_rules_draft *draft,
     uint64_t then = draft->history = batch->builder->history;
     struct hm_bytes old = hm_rules_before_recovery(had, &then);
     bool keeps = !draft->is_claimed && owner.size && hm_name_equal(&owner, &service) && !old.data;
+    if (hm_rules_draft_add_retained(draft, &batch->view->records, &service) &&
+        has_lost_last_host(&batch->view->records, site)) {
+        keeps = false;
+    }
     if (closed && !draft->has_audience) {
         hm_rules_add_networks(&draft->text, closed->value);
         keeps = keeps && hm_bytes_has_prefix(had, hm_bytes_of_text(HM_RULE_ALLOWLIST));
@@ -540,6 +579,11 @@ size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writ
                                 struct hm_balance_known *known, hm_ms now)
 {
     struct batch batch = {builder, writer, catalog, view, known, now};
+    if (hm_retained_sites_must_wait(&builder->retained, view, now)) {
+        builder->is_behind = true;
+        builder->pause_until_us = (now + WAIT_PAUSE_MS) * 1000;
+        return 0;
+    }
     add_due_routes(builder, writer->table, catalog, view);
     add_jobs(&batch);
     for (uint32_t i = 0; i < batch.job_count; i++) {
@@ -597,5 +641,6 @@ void hm_route_builder_fini(struct hm_route_builder *builder)
     hm_route_keys_fini(&builder->failed);
     hm_route_keys_fini(&builder->refusing);
     hm_free(builder->refused_hosts);
+    hm_retained_sites_fini(&builder->retained);
     *builder = (struct hm_route_builder){0};
 }

@@ -4,6 +4,7 @@
 #include "core/io/interface_addresses.h"
 #include "core/node/catalog/catalog.h"
 #include "ngx_hivemind/routing/load_balancer.h"
+#include "ngx_hivemind/routing/retained_sites.h"
 #include "ngx_hivemind/routing/table_writer.h"
 
 /* hm_route_builder_publish starts no further service after this much work. The largest service of
@@ -25,6 +26,7 @@ struct hm_route_builder {
     struct hm_addr own;
     const struct hm_link_addr *links; /* addresses of this machine */
     size_t link_count;
+    struct hm_retained_sites retained;
     uint64_t history; /* history hash of the records that the table reflects */
     /* Called with a site's allowlist that is in the table, but that the records lost in a
      * recovery. */

@@ -16,6 +16,7 @@ import cluster as system
 import namespaces
 from cluster import BUILD, DEADLINE_S, Cluster, free_ports, until
 from nginx_program import load_stream_directive, nginx_command, nginx_version
+from paths import ROOT
 
 pytestmark = [
     pytest.mark.plain,
@@ -475,6 +476,64 @@ def test_a_rule_outlasts_its_site():
             until("the site is gone", lambda: own not in proxy.get("any", "/status"), 40)
         sites.answer("200 own", own, source=VISITOR)
         sites.answer("403", INTRA, source=VISITOR)
+
+
+def test_rules_of_a_failed_host_keep_applying():
+    with Sites() as sites:
+        (one, two), second, control, app = sites.hosts, sites.proxies[1], sites.control, start_application("app")
+        wiki = "wiki", app, "--vhost", "wiki.example"
+        restricted = ("wiki.example", "/"), (SHOP, "/admin")
+        announce(two, *wiki, f"--allow-from={OFFICE},{VISITOR}")
+        announce(one, *wiki, f"--allow-from={OFFICE}")
+        for service, *options in ("admin", "--vhost", INTRA, f"--allow-from={OFFICE}"), ("shop", "--vhost", SHOP, "--redirect", WWW, "--route", "/admin=admin"):
+            announce(one, service, app, *options)
+            announce(two, service, app)
+
+        def check_rules():
+            for request in restricted:
+                sites.answer("200 app", *request, source=OFFICE)
+                assert [proxy.get(*request, source=VISITOR) for proxy in sites.proxies] == ["403", "403"], request
+            sites.answer(f"308 http://{SHOP}/", WWW)
+
+        check_rules()
+        one.kill()
+        for proxy in sites.proxies:
+            until("the host is removed", lambda: '"h0"' not in proxy.get("any", "/status"))
+        check_rules()
+        assert "hivemind forget h0" in control.cli("doctor").stdout
+
+        # An instance restarts, and an nginx loses its state.
+        assert two.cli("withdraw", "wiki").returncode == 0
+        announce(two, *wiki, f"--allow-from={OFFICE},{VISITOR}")
+        second.stop()
+        shutil.rmtree(second.dir / "state")
+        second.__enter__()
+        check_rules()
+
+        def forget(name):
+            return subprocess.run(["sh", ROOT / "modules/setup/role.sh", "forget", name], capture_output=True, text=True, check=False,
+                                  env={**os.environ, "HIVEMIND_SOCKET": str(control.socket), "PATH": f"{BUILD}/bin:{os.environ['PATH']}"})
+
+        assert "machine nobody not found" in forget("nobody").stderr
+        assert "no longer apply" in forget("wiki").stdout
+        sites.answer("200 app", *restricted[0], source=VISITOR)
+        sites.answer("403", *restricted[1], source=VISITOR)
+        assert "no longer apply" in forget("h0").stdout
+        sites.answer("200 app", *restricted[1], source=VISITOR)
+        sites.answer("200 app", WWW)
+
+
+def test_a_route_without_instances_bypasses_the_cache():
+    with Sites() as sites:
+        host = sites.hosts[0]
+        announce(host, "admin", start_application("admin"), "--vhost", INTRA, "--internal")
+        announce(host, "shop", start_application("shop"), "--vhost", SHOP, "--route", "/cached=admin")
+        sites.answer("200 admin", SHOP, "/cached")
+        sites.answer("200 admin", INTRA, "/cached")
+        sites.answer("403", SHOP, "/cached", source=VISITOR)
+        assert host.cli("withdraw", "admin").returncode == 0
+        sites.answer("502", SHOP, "/cached", source=VISITOR)
+        sites.answer("200 admin", INTRA, "/cached")  # other requests still use the cache
 
 
 def test_rules_outlast_a_restore():

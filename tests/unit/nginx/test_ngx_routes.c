@@ -1,5 +1,6 @@
 /* Tests how nginx's routing table is built from the catalog: endpoints and their states. */
 #include "core/base/memory.h"
+#include "core/state/authorization.h"
 #include "ngx_hivemind/routing/route_builder.h"
 #include "ngx_hivemind/routing/site_rules.h"
 #include "tests/unit/nginx/ngx_table.h"
@@ -477,6 +478,52 @@ TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down
         evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of(HM_SCOPE_RESERVED), site,
                                                            true, hm_buf_view(&reserved)}));
     }
+}
+
+/* An empty value deletes the record. */
+static void set_retained_rules(struct fixture *fixture, const char *key, const char *rules)
+{
+    struct hm_change change = {hm_name_of(HM_SCOPE_RETAINED_RULES), hm_bytes_of_text(key),
+                               *rules != 0, hm_bytes_of_text(rules)};
+    evolve(fixture, &HM_MSG(record_changed, change));
+    hm_catalog_record(fixture->catalog, &change.scope, change.key, 0);
+}
+
+TEST(retained_rules_apply_until_the_returning_host_is_a_member, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    const struct hm_name host = hm_name_of("returning");
+    const struct hm_authorization_record_path path = hm_authorization_path("node", &host);
+    HM_LOCAL(hm_buf, joined);
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "allow=private");
+    set_retained_rules(fixture, "intra.example intra returning", "allow=192.0.2.1\n");
+    assert_false(allows_colleague(fixture));
+    hm_message_encode(&joined, &HM_MSG(authorization, .name = host));
+    evolve(fixture, &HM_MSG(record_changed,
+                            .change = {hm_name_of(HM_SCOPE_PERMITS), hm_bytes_of_text(path.text),
+                                       true, hm_buf_view(&joined)}));
+    set_retained_rules(fixture, "intra.example intra returning", "");
+    assert_int_equal(hm_route_builder_publish(&fixture->builder, &fixture->writer, fixture->catalog,
+                                              &fixture->view, NULL, 0),
+                     0);
+    add_host(fixture, 2, host.text, &(struct hm_service){hm_name_of("intra"), 80, 1});
+    assert_true(allows_colleague(fixture));
+}
+
+TEST(malformed_retained_rules_are_ignored, set_up, tear_down)
+{
+    static const char *const keys[] = {"", " ", "intra.example ", "intra.example intra",
+                                       "intra.example intra h"};
+    struct fixture *fixture = *test_state;
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "other");
+    HM_EACH(keys, HM_COUNT(keys), key) {
+        set_retained_rules(fixture, *key,
+                           "\nallow\nroute=\nroute=/\1=a\nroute=/a=b,c\nredirect=\nended ");
+        assert_true(allows_colleague(fixture));
+    }
+    assert_false(hm_table_details(&fixture->table).has_rules);
 }
 
 TEST(clients_wait_for_the_service_that_has_got_their_site, set_up, tear_down)

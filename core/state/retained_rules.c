@@ -1,0 +1,64 @@
+#include "core/state/retained_rules.h"
+
+#include "core/wire/site_settings.h"
+
+#include <string.h>
+
+struct hm_retained_key hm_retained_key_parse(struct hm_bytes key)
+{
+    struct hm_retained_key parts = {.site = hm_text_word(&key)};
+    if (!hm_text_name(&key, &parts.service) || !hm_text_name(&key, &parts.host)) {
+        return (struct hm_retained_key){.site = parts.site};
+    }
+    return parts;
+}
+
+struct hm_range hm_retained_records_of(const struct hm_records *records, struct hm_bytes site)
+{
+    const struct hm_name scope = hm_name_of(HM_SCOPE_RETAINED_RULES);
+    HM_LOCAL(hm_buf, bound);
+    hm_buf_set(&bound, site);
+    hm_put_u8(&bound, ' ');
+    size_t first = hm_records_after(records, &scope, hm_buf_view(&bound));
+    bound.data[site.size]++; /* sorts after every key of the site */
+    return (struct hm_range){first, hm_records_after(records, &scope, hm_buf_view(&bound))};
+}
+
+bool hm_retained_next_rule(struct hm_bytes *rest, struct hm_bytes *rule)
+{
+    while (hm_text_line(rest, rule)) {
+        if (!hm_bytes_has_prefix(*rule, hm_bytes_of_text(HM_RETAINED_ENDED))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hm_retained_read_rule(struct hm_bytes rule, const char *prefix, struct hm_bytes *value)
+{
+    if (!hm_bytes_has_prefix(rule, hm_bytes_of_text(prefix))) {
+        return false;
+    }
+    *value = (struct hm_bytes){rule.data + strlen(prefix), rule.size - strlen(prefix)};
+    return true;
+}
+
+static bool add_tag(struct hm_service *instance, struct hm_buf *tag)
+{
+    return hm_tag_is_valid(hm_buf_view(tag)) &&
+           hm_tags_add(instance->tags, &instance->tags_count, hm_buf_text(tag));
+}
+
+void hm_retained_route_to_tags(struct hm_bytes rule, struct hm_service *instance)
+{
+    HM_LOCAL(hm_buf, route_tag);
+    HM_LOCAL(hm_buf, strip_tag);
+    char text[HM_TAG_BYTES_MAX + sizeof HM_STRIP_OPTION];
+    struct hm_bytes route;
+    bool is_valid = hm_retained_read_rule(rule, HM_PATH_ROUTE_TAG, &route) &&
+                    hm_text_copy(route, text, sizeof text) &&
+                    !hm_path_route_make_tags(text, &route_tag, &strip_tag);
+    if (is_valid && add_tag(instance, &route_tag) && strip_tag.size) {
+        (void)add_tag(instance, &strip_tag);
+    }
+}

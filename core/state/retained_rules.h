@@ -1,0 +1,43 @@
+/* The site rules of hosts that have failed or stopped. nginx applies these rules as if the
+ * instances were drained, so that no failure makes a site more open. rule_retention.h maintains the
+ * records.
+ *
+ * A record has the key "SITE SERVICE HOST" in lower case. Each line of its value is one rule:
+ *
+ *     allow=NETWORKS, allow=any      as the tag
+ *     allow                          the instance relied on the stored allowlist of the site
+ *     route=/PREFIX=SERVICE[,strip]  as the option --route
+ *     redirect=TARGET                the site was redirected to this virtual host
+ *     ended RULE                     the rule no longer applies, and is no change if the host
+ *                                    announces the rule again
+ *
+ * The records may be forged, so readers tolerate any key and value. No I/O. */
+#pragma once
+
+#include "core/state/records.h"
+
+#define HM_SCOPE_RETAINED_RULES "vhosts_retained"
+/* Stands for the rejected virtual hosts of a service, whose allowlists restrict only the service.
+ */
+#define HM_RETAINED_NO_SITE          "-"
+#define HM_RETAINED_STORED_ALLOWLIST "allow"
+#define HM_RETAINED_ENDED            "ended "
+
+struct hm_retained_key {
+    struct hm_bytes site; /* points into the record's key */
+    struct hm_name service;
+    struct hm_name host;
+};
+
+/* Splits the key of a record. The missing or invalid parts of a malformed key are empty. */
+struct hm_retained_key hm_retained_key_parse(struct hm_bytes key);
+/* Returns the records of a site, including those in which every rule has ended. */
+struct hm_range hm_retained_records_of(const struct hm_records *records, struct hm_bytes site);
+/* Consumes `rest`, a record's value, up to the next rule that has not ended, and sets `rule` to a
+ * view. Returns false at the end. */
+bool hm_retained_next_rule(struct hm_bytes *rest, struct hm_bytes *rule);
+/* Returns true if `rule` begins with `prefix`, and sets `value` to a view of the remainder. */
+bool hm_retained_read_rule(struct hm_bytes rule, const char *prefix, struct hm_bytes *value);
+/* Appends the tags of a route to instance->tags, which has a capacity of HM_TAGS_MAX. Appends
+ * nothing for an invalid route, or for any other rule. */
+void hm_retained_route_to_tags(struct hm_bytes rule, struct hm_service *instance);

@@ -1,0 +1,299 @@
+/* Tests when the site rules of a failed host are retained, and when they end. */
+#include "core/state/rule_retention.h"
+#include "core/state/rule_sets.h"
+#include "core/wire/host_config.h"
+#include "tests/unit/state/admission_world.h"
+
+enum { FIRST = 2, SECOND, THIRD }; /* the keys of the hosts */
+static const char *const names[] = {[FIRST] = "h1", [SECOND] = "h2", [THIRD] = "h3"};
+
+#define NARROW "allow=10.0.0.1"
+#define WIDE   "allow=private"
+#define OTHER  "allow=10.0.0.2"
+#define ROUTE  "route=/admin=admin"
+
+static struct hm_message request_of(struct world *world, struct hm_id host,
+                                    struct hm_service *services, uint32_t count)
+{
+    HM_LOCAL(hm_buf, bytes);
+    hm_message_encode(&bytes, &HM_MSG(host_config, .services = services, .services_count = count));
+    struct hm_message message =
+        HM_MSG(request_host,
+               {host, {1, 2 * world->now_ms}, hm_arena_copy(&world->arena, hm_buf_view(&bytes))});
+    struct hm_request_host *request = &message.request_host;
+    request->claims_count = hm_host_config_claims(request->state.config, HM_STATE_CLAIMS_MAX,
+                                                  &world->arena, &request->claims);
+    return message;
+}
+
+/* Returns an instance for the site wiki.example. */
+static struct hm_service instance_of(struct world *world, const char *service, const char *tags)
+{
+    static struct hm_domain site;
+    site.name = hm_bytes_of_text("wiki.example");
+    struct hm_service instance = {hm_name_of(service), 80, 1, .vhosts = &site, .vhosts_count = 1};
+    instance.tags = split_roles(world, tags, &instance.tags_count);
+    return instance;
+}
+
+static void commit(struct world *world, uint16_t key, struct hm_service *services, uint32_t count)
+{
+    struct hm_message request = request_of(world, id_of(world, key), services, count);
+    assert_int_equal(apply_as(world, key, &request).status, HM_OK);
+}
+
+static void announce(struct world *world, uint16_t key, const char *tags)
+{
+    struct hm_service instance = instance_of(world, "wiki", tags);
+    commit(world, key, &instance, 1);
+}
+
+static void fail_host(struct world *world, uint16_t key, uint32_t brake_ms)
+{
+    struct hm_node_ref node = {id_of(world, key)};
+    assert_int_equal(apply(world, &HM_MSG(request_fail, &node, 1, .brake_ms = brake_ms)), HM_OK);
+}
+
+static void rejoin(struct world *world, uint16_t key)
+{
+    assert_int_equal(join(world, key, names[key], "host"), HM_OK);
+}
+
+static enum hm_status forget(struct world *world, uint16_t origin, const char *name)
+{
+    struct hm_message request =
+        HM_MSG(request_emit, hm_bytes_of_text(HM_FORGET_EVENT), hm_bytes_of_text(name));
+    return apply_as(world, origin, &request).status;
+}
+
+static void restrict_host(struct world *world, uint16_t key, const char *list)
+{
+    struct hm_message request = HM_MSG(request_allow_names, .allow.name = hm_name_of(names[key]),
+                                       .names = hm_bytes_of_text(list));
+    assert_int_equal(apply(world, &request), HM_OK);
+}
+
+/* Returns the retained rules of a site that apply, separated by spaces. */
+static const char *rules_of(struct world *world, const char *site)
+{
+    static char text[256];
+    HM_LOCAL(hm_buf, all);
+    const struct hm_records *records = &view_of(world)->records;
+    struct hm_range range = hm_retained_records_of(records, hm_bytes_of_text(site));
+    for (size_t i = range.first; i < range.end; i++) {
+        struct hm_bytes rest = records->items[i]->value;
+        for (struct hm_bytes rule; hm_retained_next_rule(&rest, &rule);) {
+            hm_buf_printf(&all, "%s%.*s", all.size ? " " : "", HM_TEXT(rule));
+        }
+    }
+    assert_true(hm_text_copy(hm_bytes_of_text(hm_buf_text(&all)), text, sizeof text));
+    return text;
+}
+#define ASSERT_RULES(expected) assert_string_equal(rules_of(&world, "wiki.example"), expected)
+
+static size_t count_records(struct world *world)
+{
+    struct hm_range all = hm_records_range(&view_of(world)->records, HM_SCOPE_RETAINED_RULES);
+    return all.end - all.first;
+}
+
+static void begin_with_hosts(struct world *world)
+{
+    begin(world);
+    for (uint16_t key = FIRST; key <= THIRD; key++) {
+        assert_int_equal(admit(world, by_root, key, names[key], "host"), HM_OK);
+    }
+}
+
+static void begin_with_failure(struct world *world)
+{
+    begin_with_hosts(world);
+    announce(world, FIRST, NARROW " " ROUTE);
+    announce(world, SECOND, WIDE);
+    fail_host(world, FIRST, 0);
+}
+
+TEST(rules_stay_until_the_service_returns)
+{
+    HM_LOCAL(world, world);
+    begin_with_failure(&world);
+    world.now_ms += 3 * (uint64_t)DAY_MS;
+    assert_int_equal(apply(&world, &HM_MSG(request_release, .until_ms = UINT64_MAX)), HM_OK);
+    rejoin(&world, FIRST);
+    commit(&world, FIRST, NULL, 0);
+    ASSERT_RULES(NARROW " " ROUTE);
+    announce(&world, FIRST, "");
+    assert_int_equal(count_records(&world), 0);
+}
+
+TEST(nothing_is_retained_during_an_upgrade)
+{
+    HM_LOCAL(world, world);
+    world.feature = HM_FEATURE_1_1;
+    begin_with_failure(&world);
+    assert_int_equal(count_records(&world), 0);
+}
+
+TEST(restarts_copies_and_omissions_change_nothing)
+{
+    HM_LOCAL(world, world);
+    begin_with_failure(&world);
+    announce(&world, SECOND, WIDE);
+    commit(&world, SECOND, NULL, 0);
+    announce(&world, SECOND, WIDE);
+    fail_host(&world, SECOND, 0);
+    rejoin(&world, SECOND);
+    announce(&world, SECOND, WIDE);
+    announce(&world, THIRD, WIDE);
+    announce(&world, SECOND, "");
+    ASSERT_RULES(NARROW " " ROUTE);
+}
+
+TEST(a_change_ends_only_its_setting)
+{
+    static const struct {
+        uint16_t host;
+        const char *tags;
+        const char *remaining;
+    } changes[] = {
+        {SECOND, OTHER, ROUTE},
+        {THIRD, OTHER, ROUTE},
+        {THIRD, "allow=any", ROUTE},
+        {SECOND, NARROW, NARROW " " ROUTE},
+        {SECOND, WIDE " route=/admin=wiki", NARROW},
+        {SECOND, WIDE " " ROUTE " hivemind.strip-prefix=/admin", NARROW},
+        {SECOND, WIDE " route=/api=api", NARROW " " ROUTE},
+    };
+    HM_EACH(changes, HM_COUNT(changes), change) {
+        HM_LOCAL(world, world);
+        begin_with_failure(&world);
+        announce(&world, change->host, change->tags);
+        ASSERT_RULES(change->remaining);
+    }
+}
+
+TEST(a_host_that_returns_with_an_outdated_rule_changes_nothing)
+{
+    HM_LOCAL(world, world);
+    begin_with_failure(&world);
+    announce(&world, SECOND, OTHER);
+    fail_host(&world, SECOND, 0);
+    rejoin(&world, FIRST);
+    announce(&world, FIRST, NARROW " " ROUTE);
+    ASSERT_RULES(OTHER);
+}
+
+TEST(a_rejected_claim_does_not_affect_the_site)
+{
+    HM_LOCAL(world, world);
+    begin_with_failure(&world);
+    struct hm_service other = instance_of(&world, "other", OTHER " route=/admin=other");
+    commit(&world, THIRD, &other, 1);
+    fail_host(&world, THIRD, 0);
+    ASSERT_RULES(NARROW " " ROUTE);
+    assert_string_equal(rules_of(&world, HM_RETAINED_NO_SITE), OTHER);
+}
+
+TEST(an_instance_without_a_tag_retains_the_stored_allowlist)
+{
+    HM_LOCAL(world, world);
+    begin_with_hosts(&world);
+    announce(&world, FIRST, NARROW);
+    announce(&world, FIRST, "");
+    fail_host(&world, FIRST, 0);
+    ASSERT_RULES(HM_RETAINED_STORED_ALLOWLIST);
+}
+
+TEST(forget_respects_the_name_list_of_its_sender)
+{
+    HM_LOCAL(world, world);
+    begin_with_failure(&world);
+    restrict_host(&world, THIRD, "shop");
+    assert_int_equal(forget(&world, THIRD, "h1"), HM_DENIED);
+    assert_int_equal(forget(&world, THIRD, "wiki"), HM_DENIED);
+    assert_int_equal(forget(&world, THIRD, "shop"), HM_OK);
+    ASSERT_RULES(NARROW " " ROUTE);
+    assert_int_equal(forget(&world, SECOND, "H1"), HM_OK);
+    ASSERT_RULES("");
+}
+
+TEST(name_lists_and_revocation_end_rules)
+{
+    HM_LOCAL(world, world);
+    begin_with_failure(&world);
+    restrict_host(&world, FIRST, "wiki,wiki.example");
+    ASSERT_RULES(NARROW);
+    revoke_by(&world, "h1", 0);
+    revoke_by(&world, "h2", 0);
+    ASSERT_RULES("");
+}
+
+TEST(rules_outlast_the_removal_brake)
+{
+    HM_LOCAL(world, world);
+    begin_with_hosts(&world);
+    for (uint16_t key = FIRST; key <= THIRD; key++) {
+        announce(&world, key, key == FIRST ? NARROW : WIDE);
+    }
+    for (uint16_t key = FIRST; key <= THIRD; key++) {
+        fail_host(&world, key, 60000);
+    }
+    ASSERT_RULES(""); /* the brake holds the instances themselves */
+    world.now_ms += 120000;
+    assert_int_equal(apply(&world, &HM_MSG(request_release, .until_ms = UINT64_MAX)), HM_OK);
+    ASSERT_RULES(NARROW " " WIDE " " WIDE);
+}
+
+TEST(a_lite_client_retains_its_rules_when_it_stops_or_lapses)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_message open = HM_MSG(request_allow);
+    open.request_allow.roles = split_roles(&world, HM_ROLE_LITE, &open.request_allow.roles_count);
+    assert_int_equal(apply(&world, &open), HM_OK);
+    struct hm_service instance = instance_of(&world, "wiki", NARROW);
+    struct hm_lite lite = {.id = id_of(&world, 9),
+                           .name = hm_name_of("device"),
+                           .addr = member_of(&world, 9, "device", "").addr,
+                           .lease_holder = id_of(&world, LEADER),
+                           .lease_ms = 15000,
+                           .key = hm_lite_key_of(key_of(&world, 9))};
+    for (int expired = 0; expired < 2; expired++) {
+        struct hm_request_host host = request_of(&world, lite.id, &instance, 1).request_host;
+        struct hm_message keep =
+            HM_MSG(request_keep, lite, host.state, host.claims, host.claims_count);
+        struct hm_message lapse =
+            HM_MSG(request_lapse, lite.id, lite.name, host.state.version, expired != 0);
+        assert_int_equal(apply(&world, &keep), HM_OK);
+        ASSERT_RULES("");
+        assert_int_equal(apply(&world, &lapse), HM_OK);
+        ASSERT_RULES(NARROW);
+    }
+}
+
+TEST(a_host_cannot_fill_the_table_or_evict_a_rule)
+{
+    HM_LOCAL(world, world);
+    begin_with_failure(&world);
+    for (unsigned round = 0; round <= HM_RETAINED_RECORDS_PER_HOST_MAX / HM_VHOSTS_MAX; round++) {
+        struct hm_domain sites[HM_VHOSTS_MAX];
+        char text[32];
+        for (unsigned i = 0; i < HM_VHOSTS_MAX; i++) {
+            snprintf(text, sizeof text, "s%u.r%u.example", i, round);
+            sites[i].name = hm_arena_copy(&world.arena, hm_bytes_of_text(text));
+        }
+        snprintf(text, sizeof text, "service%u", round);
+        struct hm_service instance = instance_of(&world, text, ROUTE);
+        instance.vhosts = sites;
+        instance.vhosts_count = HM_VHOSTS_MAX;
+        commit(&world, THIRD, &instance, 1);
+        fail_host(&world, THIRD, 0);
+        rejoin(&world, THIRD);
+    }
+    assert_int_equal(count_records(&world), HM_RETAINED_RECORDS_PER_HOST_MAX + 1);
+    ASSERT_RULES(NARROW " " ROUTE);
+    assert_int_equal(forget(&world, LEADER, "h3"), HM_OK);
+    announce(&world, THIRD, WIDE);
+    fail_host(&world, THIRD, 0);
+    ASSERT_RULES(NARROW " " ROUTE " " WIDE);
+}
