@@ -250,6 +250,7 @@ static bool is_from_signer(struct hm_in_link *link, struct hm_bytes payload)
                     !hm_transport_is_impostor(link->transport, link->handshake);
     if (is_valid) {
         memcpy(link->peer.bytes, payload.data, sizeof link->peer);
+        is_valid = hm_id_fits(&link->peer, &link->peer_key);
     }
     link->transport->signatures++;
     end_handshake(link);

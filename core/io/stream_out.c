@@ -334,11 +334,13 @@ static void on_connected(struct hm_out_link *link)
     hm_watch_set(link->watch, HM_WATCH_READ);
 }
 
-/* Queues the frame that proves possession of the cluster key and, if the greeting is signed, of
- * this node's key. Returns false if the greeting is forged or the peer is an impostor. */
-static bool seal_proof(struct hm_out_link *link, bool is_signed)
+/* Queues the frame that proves possession of the cluster key and, if this end has a node key, of
+ * that key. Returns false if the peer is an impostor, or if the greeting is forged or lacks the
+ * signature, which a relay can remove without any key. */
+static bool seal_proof(struct hm_out_link *link)
 {
     struct hm_transport *transport = link->transport;
+    const bool is_signed = transport->own != NULL;
     struct hm_stream_seal first = link->seal;
     struct hm_handshake handshake;
     HM_LOCAL(hm_buf, proof);
@@ -347,8 +349,10 @@ static bool seal_proof(struct hm_out_link *link, bool is_signed)
     hm_put_u64(&proof, transport->cluster);
     if (is_signed) {
         randombytes_buf(handshake.secret, sizeof handshake.secret);
-        ok = hm_hello_make(&handshake, transport->own, &transport->self, link->ours, link->theirs,
+        ok = link->theirs[0] == HM_SEAL_VERSION_SIGNED &&
+             hm_hello_make(&handshake, transport->own, &transport->self, link->ours, link->theirs,
                            hm_buf_extend(&proof, HM_HELLO_BYTES), &link->seal, &link->key) &&
+             hm_id_fits(&link->peer, &link->key) &&
              !hm_transport_is_impostor(transport, &handshake);
         hm_wipe(&handshake, sizeof handshake);
         transport->signatures += 2;
@@ -390,7 +394,7 @@ static void on_greeting(struct hm_out_link *link)
         close_stream(link, HM_UNSEALED);
         return;
     }
-    if (!seal_proof(link, is_signed)) {
+    if (!seal_proof(link)) {
         transport->counters.forged++;
         close_stream(link, HM_UNSEALED);
         return;

@@ -71,8 +71,8 @@ struct call {
     int fd;
     uint8_t preamble[HM_PREAMBLE_BYTES];
     uint8_t greeting[HM_SIGNED_GREETING_BYTES];
-    uint8_t hello[HM_HELLO_BYTES];
-    struct hm_stream_seal first; /* which every member can compute */
+    uint8_t hello[HM_HELLO_BYTES]; /* begins with the caller's id */
+    struct hm_stream_seal first;   /* which every member can compute */
     struct hm_stream_seal next;
 };
 
@@ -200,7 +200,7 @@ TEST(test_a_stream_carries_no_other_name)
 
 TEST(test_a_hello_is_not_forged_or_repeated)
 {
-    enum { OTHER_KEY, REPEATED, SHORT, EMPTY, WAYS };
+    enum { OTHER_KEY, OTHER_ID, REPEATED, SHORT, EMPTY, WAYS };
     struct world world;
     struct call recorded;
     begin(&world, NULL);
@@ -210,6 +210,8 @@ TEST(test_a_hello_is_not_forged_or_repeated)
         open_call(&world, &call, &intruder);
         if (way == OTHER_KEY) {
             memcpy(call.hello + sizeof alice.id, alice.key.public_key, HM_PUBLIC_KEY_BYTES);
+        } else if (way == OTHER_ID) {
+            make_hello(&call, &(struct party){intruder.key, alice.id});
         } else if (way == REPEATED) {
             memcpy(call.hello, recorded.hello, sizeof call.hello);
         }
@@ -230,7 +232,6 @@ TEST(test_a_greeting_is_not_forged_or_repeated)
     struct world world;
     struct call recorded;
     begin(&world, NULL);
-    world.a.transport->events.authorize_receiver = knows_bob;
     open_call(&world, &recorded, &intruder);
     for (size_t round = 0; round < 2; round++) {
         uint8_t preamble[HM_PREAMBLE_BYTES];
@@ -289,7 +290,6 @@ TEST(test_a_node_that_strips_the_mark_gets_no_signer)
     struct hm_id peer;
     uint8_t marked[HM_PREAMBLE_BYTES];
     begin(&world, NULL);
-    world.a.transport->events.authorize_receiver = knows_bob;
     int fd = lure(&world, marked);
     hm_preamble_make(&ours, 0, marked + HM_PREAMBLE_BYTES - HM_PREAMBLE_RANDOM_BYTES,
                      call.preamble);
@@ -433,13 +433,14 @@ TEST(test_many_streams_get_the_time_of_one)
         UNTIL(&world, world.b.payloads == 1);
         for (uint8_t i = 0; i < HM_COUNT(calls); i++) {
             hm_node_key_init(&intruder.key, (uint8_t[HM_KEY_BYTES]){9, is_unknown_peer ? i : 0});
+            intruder.id = hm_node_key_name(&intruder.key, intruder.id);
             open_call(&world, &calls[i], &intruder);
             say_hello(&calls[i]);
         }
         UNTIL(&world, world.b.transport->in[HM_IN_UNPROVED].count == 0);
         world.b.answer_ms = 6;
         HM_EACH(calls, HM_COUNT(calls), call) {
-            put_frame(call->fd, &call->next, word_of(&intruder));
+            put_frame(call->fd, &call->next, (struct hm_bytes){call->hello, sizeof(struct hm_id)});
         }
         UNTIL(&world, world.b.payloads > 1);
         HM_LOCAL(hm_buf, longer); /* one byte longer than the attacker's payloads */
@@ -473,13 +474,14 @@ TEST(test_a_crowd_of_known_nodes_does_not_delay_a_control_node)
     UNTIL(&world, world.b.payloads == 1);
     for (uint8_t i = 0; i < HM_COUNT(calls); i++) {
         hm_node_key_init(&intruder.key, (uint8_t[HM_KEY_BYTES]){9, i});
+        intruder.id = hm_node_key_name(&intruder.key, intruder.id);
         open_call(&world, &calls[i], &intruder);
         say_hello(&calls[i]);
     }
     UNTIL(&world, world.b.transport->in[HM_IN_UNPROVED].count == 0);
     world.b.answer_ms = 1;
     HM_EACH(calls, HM_COUNT(calls), call) {
-        put_frame(call->fd, &call->next, word_of(&intruder));
+        put_frame(call->fd, &call->next, (struct hm_bytes){call->hello, sizeof(struct hm_id)});
     }
     HM_LOCAL(hm_buf, longer); /* one byte longer than the other payloads */
     hm_buf_set(&longer, word_of(&alice));
