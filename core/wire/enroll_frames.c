@@ -263,7 +263,10 @@ enum hm_status hm_enroll_read(const uint8_t key_hash[HM_TOKEN_HASH_BYTES], struc
         return HM_BAD_BYTES;
     }
     hash_check(key_hash, frame.data, body_size, check);
-    if (sodium_memcmp(check, frame.data + CHECK_AT, sizeof check) != 0) {
+    /* The MAC does not cover the padding, but the leader's signature of the answer does. */
+    size_t padding_at = BODY_AT + body_size;
+    if (sodium_memcmp(check, frame.data + CHECK_AT, sizeof check) != 0 ||
+        !sodium_is_zero(frame.data + padding_at, MACHINE_SIGNATURE_AT - padding_at)) {
         return HM_UNSEALED;
     }
     memcpy(out->check, check, sizeof check);

@@ -65,8 +65,8 @@ static void try_frames(struct hm_bytes input)
     bool has_key;
     hm_enroll_build_request(&token, secret, hm_bytes_of_text(text), question);
     memcpy(changed, question, sizeof question);
-    /* The bytes after the body are only padding. */
-    bool differs = put_over(changed, sizeof changed, 116 + strlen(text), input);
+    /* hm_enroll_read does not verify the machine's signature at the end. */
+    bool differs = put_over(changed, sizeof changed, sizeof changed - HM_SIGNATURE_BYTES, input);
     enum hm_status status =
         hm_enroll_read(token.key_hash, (struct hm_bytes){changed, sizeof changed}, &read, &body);
     HM_ASSERT((status == HM_OK) == !differs);

@@ -15,6 +15,7 @@ import threading
 import pytest
 
 import namespaces
+import previous_release
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 from secure import Secure
 
@@ -23,10 +24,10 @@ RELAY, SILENT = "10.9.0.100", "10.9.0.101"
 
 
 @contextlib.contextmanager
-def network():
+def network(program=None):
     """c1 controls and answers DNS, h1 is a host; in the third place is no node yet."""
     namespaces.enter()
-    with Cluster() as cluster, contextlib.ExitStack() as stack:
+    with Cluster(program) as cluster, contextlib.ExitStack() as stack:
         net = namespaces.Net(3)
         stack.callback(net.close)
         first, second, third = net.namespaces
@@ -107,19 +108,40 @@ def test_any_member_gives_the_key():
         assert cluster.key.read_text()[:64] not in log
 
 
+def enroll_with_program(program, machine, token, *options):
+    """Runs `join --dry-run` on an empty machine, and returns the messages."""
+    script = 'mount -t tmpfs none /etc && mount -t tmpfs none /run && exec "$@"'
+    result = subprocess.run([*machine.inside, "unshare", "--mount", "sh", "-c", script, "sh",
+                             program, "join", "--dry-run", "--name", "db", *options, "-"],
+                            env=ENVIRONMENT, input=token + "\n", capture_output=True, text=True, timeout=60, check=False)
+    assert "received the cluster key" in result.stderr, result
+    return result.stderr
+
+
+@pytest.mark.plain
+@pytest.mark.needs("root", "mounts")
+@pytest.mark.namespaces("net")
+def test_enrollment_with_the_previous_release():
+    """The host and the control node also accept each other's greetings."""
+    old_program = previous_release.build() / "bin" / "hivemind"
+    for upgraded, other_program in ("c1", old_program), ("h1", HIVEMIND):
+        with network(old_program) as (cluster, _, machine):
+            node = cluster.nodes[upgraded]
+            node.kill()
+            node.program = HIVEMIND
+            until(f"{upgraded} is upgraded", node.start().is_healthy)
+            until("the host commits a service", lambda: cluster.nodes["h1"].cli("announce", "web", "80").returncode == 0)
+            enroll_with_program(other_program, machine, create(cluster.nodes["c1"]), "--roles", "host")
+            assert [node.facts().get("net.forged", "0") for node in cluster.nodes.values()] == ["0", "0"]
+
+
 @pytest.mark.needs("root", "mounts")
 @pytest.mark.namespaces("net")
 def test_join_reports_a_replaced_machine():
     """Also covers both spellings of --roles."""
     with network() as (cluster, _, machine):
         def enroll_new_machine(roles_option):
-            script = 'mount -t tmpfs none /etc && mount -t tmpfs none /run && exec "$@"'
-            result = subprocess.run([*machine.inside, "unshare", "--mount", "sh", "-c", script, "sh",
-                                     HIVEMIND, "join", "--dry-run", "--name", "db", roles_option, "host", "-"],
-                                    env=ENVIRONMENT, input=create(cluster.nodes["c1"]) + "\n",
-                                    capture_output=True, text=True, timeout=60, check=False)
-            assert "received the cluster key" in result.stderr, result
-            return result.stderr
+            return enroll_with_program(HIVEMIND, machine, create(cluster.nodes["c1"]), roles_option, "host")
 
         assert "replaced" not in enroll_new_machine("--role")
         warning = f"node db replaced an offline machine of the same name, last seen at {machine.address}"

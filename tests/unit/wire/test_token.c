@@ -336,7 +336,7 @@ TEST(test_modified_datagrams_are_rejected)
     struct hm_bytes body;
     build_request(&exchange, "who I am");
     answer(&exchange, true, "welcome");
-    size_t used = 116 + strlen("who I am"); /* the rest is padding */
+    size_t used = HM_ENROLL_FRAME_BYTES - HM_SIGNATURE_BYTES; /* the rest: see hm_enroll_is_of */
     for (size_t i = 0; i < used; i++) {
         exchange.frame[i] ^= 1;
         assert_int_not_equal(
