@@ -108,7 +108,9 @@ struct hm_dc_peer {
     hm_ms replied_at;      /* time of the last response; 0: never */
     hm_ms back;            /* when the DC became reachable again */
     hm_ms key_rejected_at; /* when the DC last rejected the federation key; 0: never */
-    hm_ms listed_at;       /* time of the last request to the DC as a federation member; 0: never */
+    hm_ms misdirected_at;  /* when another DC last responded, at `wrong_addr`; 0: never */
+    struct hm_addr wrong_addr;
+    hm_ms listed_at; /* time of the last request to the DC as a federation member; 0: never */
     hm_ms trip_ms;
     uint64_t confirmed;   /* hash of our offers that the DC committed last; 0: unknown */
     uint32_t at;          /* index of the address to try first */
@@ -197,6 +199,10 @@ void hm_dc_choose_answers(struct hm_module_ctx *ctx, const struct hm_dc_record *
 
 void hm_dc_reply_to_site(struct hm_module_ctx *ctx, uint64_t token, enum hm_status status,
                          struct hm_bytes reason);
+/* Replies to offers with the result of their write. Offers are the same for all DCs and name no
+ * receiver, so the reason of a successful reply is this DC's name, which the sender compares. */
+void hm_dc_reply_to_offers(struct hm_module_ctx *ctx, uint64_t token,
+                           const struct hm_reply *written);
 /* Handles a dc_request, and replies once its effects are committed. A promise is written even if
  * the local record already has it, because that record may be stale. Likewise, a release is written
  * even if the record has no promise, because the promise may be in flight. */

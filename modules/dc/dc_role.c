@@ -23,7 +23,7 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
         bool is_plan = done.command == HM_DC_ADD || done.command == HM_DC_REMOVE;
         *job = (struct hm_dc_job){0};
         if (done.what == HM_DC_OFFERS) { /* the sender retries offers */
-            hm_dc_reply_to_site(ctx, done.token, reply->status, reply->reason);
+            hm_dc_reply_to_offers(ctx, done.token, reply);
         } else if (reply->status == HM_CONFLICT && !done.command) {
             hm_dc_apply_peer_request(ctx, done.token, hm_buf_view(&done.incoming));
         } else if (reply->status == HM_CONFLICT && (!is_plan || dc->plan.token == done.token)) {
@@ -171,6 +171,14 @@ static void on_status(struct hm_module_ctx *ctx)
                 "or has a different federation key; # compare the `dc.key_file` files "
                 "in both data centers, and restart the node after a change",
                 (unsigned long long)unreachable / 1000);
+        } else if (unreachable && site->misdirected_at &&
+                   hm_module_now(ctx) < site->misdirected_at + HM_DC_HOLD_MS) {
+            hm_module_status_field(
+                ctx, key,
+                "no response for %llu s: another data center responds at %s; # correct the port "
+                "forwarding for that address, or `dc.address` in %s",
+                (unsigned long long)unreachable / 1000, HM_ADDR_TEXT(&site->wrong_addr),
+                name->text);
         } else if (unreachable) {
             hm_module_status_field(
                 ctx, key,

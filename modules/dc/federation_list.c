@@ -108,6 +108,12 @@ static void adopt_list(struct hm_dc_record *own, const struct hm_dc_list *list,
     }
 }
 
+/* Returns the list with which this cluster left a federation, or NULL. */
+static struct hm_dc_list *find_left(const struct hm_dc_record *own, uint64_t federation)
+{
+    return HM_FIND(own->left, own->left_count, one, one->federation == federation);
+}
+
 /* Returns true if `list` is newer than the list with which this cluster left that federation. An
  * older list must not make it a member again. */
 static bool is_new(const struct hm_dc_record *own, const struct hm_dc_list *list)
@@ -116,8 +122,7 @@ static bool is_new(const struct hm_dc_record *own, const struct hm_dc_list *list
     if (own->state == HM_DC_INVITED) {
         return compare_lists(list, &own->plan) > 0;
     }
-    const struct hm_dc_list *left =
-        HM_FIND(own->left, own->left_count, one, one->federation == list->federation);
+    const struct hm_dc_list *left = find_left(own, list->federation);
     return !left || compare_lists(list, left) > 0;
 }
 
@@ -216,11 +221,39 @@ static enum hm_status make_promise(struct hm_dc_record *own, const struct hm_dc_
     return HM_DENIED;
 }
 
+bool hm_dc_is_addressee(const struct hm_dc_record *own, const struct hm_dc_request *request)
+{
+    bool is_invitation =
+        request->what == HM_DC_PROMISE && !list_contains(&request->list, &request->to);
+    if (is_invitation || hm_name_equal(&own->name, &request->to)) {
+        return true;
+    }
+    const struct hm_dc_list *left = find_left(own, request->list.federation);
+    return !own->list.federation && (!left || list_contains(left, &request->to));
+}
+
+/* A former member may be invited under another name, and the member list may arrive after that
+ * invitation has expired. */
+static void remember_invited_name(struct hm_dc_record *own, const struct hm_dc_request *request,
+                                  struct hm_arena *arena)
+{
+    struct hm_dc_list *left = find_left(own, request->list.federation);
+    if (left && own->state == HM_DC_INVITED) {
+        left->sites = hm_arena_alloc(arena, 1, sizeof *left->sites);
+        left->sites[0] = (struct hm_dc_site){.name = request->to};
+        left->sites_count = 1;
+    }
+}
+
 enum hm_status hm_dc_receive(struct hm_dc_record *own, const struct hm_dc_request *request,
                              struct hm_arena *arena, struct hm_buf *why)
 {
     if (request->what == HM_DC_PROMISE) {
-        return make_promise(own, request, why);
+        enum hm_status status = make_promise(own, request, why);
+        if (status == HM_OK) {
+            remember_invited_name(own, request, arena);
+        }
+        return status;
     }
     if (request->what == HM_DC_RELEASE && is_requester(own, request) &&
         request->change == own->change) {

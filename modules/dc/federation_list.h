@@ -45,6 +45,10 @@ bool hm_dc_same_list(const struct hm_dc_list *a, const struct hm_dc_list *b);
 
 /* Aborts the current plan or promise. */
 void hm_dc_release(struct hm_dc_record *own);
+/* Returns false if `request` is meant for another DC. An invitation assigns a name, and a cluster
+ * that was restored from before it joined learns its name from the request, so both are accepted.
+ */
+bool hm_dc_is_addressee(const struct hm_dc_record *own, const struct hm_dc_request *request);
 /* Applies another DC's request to `own`. Returns HM_OK if it is accepted, or else an error with
  * the reason in `why`. `own` may change in both cases, and may then point into `request` and
  * `arena`. */

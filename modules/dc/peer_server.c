@@ -15,6 +15,28 @@ void hm_dc_reply_to_site(struct hm_module_ctx *ctx, uint64_t token, enum hm_stat
     hm_module_reply(ctx, token, &(struct hm_reply){status, reason, 0, hm_buf_view(&body)});
 }
 
+void hm_dc_reply_to_offers(struct hm_module_ctx *ctx, uint64_t token,
+                           const struct hm_reply *written)
+{
+    HM_LOCAL(hm_dc_draft, draft);
+    struct hm_bytes name = hm_name_bytes(&hm_dc_load(ctx, &draft)->name);
+    hm_dc_reply_to_site(ctx, token, written->status,
+                        written->status == HM_OK ? name : written->reason);
+}
+
+/* Returns true after rejecting a request for another DC. The rejection has no dc_reply, so that
+ * release 1.1 does not count it as a response either. */
+static bool refuse_misdirected(struct hm_module_ctx *ctx, uint64_t token,
+                               const struct hm_dc_request *request)
+{
+    HM_LOCAL(hm_dc_draft, draft);
+    if (hm_dc_is_addressee(hm_dc_load(ctx, &draft), request)) {
+        return false;
+    }
+    hm_module_reply(ctx, token, &(struct hm_reply){.status = HM_WRONG_CLUSTER});
+    return true;
+}
+
 void hm_dc_apply_peer_request(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes body)
 {
     HM_LOCAL(hm_dc_draft, draft);
@@ -23,6 +45,10 @@ void hm_dc_apply_peer_request(struct hm_module_ctx *ctx, uint64_t token, struct 
     HM_LOCAL(hm_buf, why);
     enum hm_status status =
         hm_dc_request_decode(body, &draft.arena, &request) ? HM_OK : HM_BAD_BYTES;
+    /* This DC may have joined a federation since the request arrived. */
+    if (status == HM_OK && refuse_misdirected(ctx, token, &request)) {
+        return;
+    }
     if (status == HM_OK) {
         status = hm_dc_receive(own, &request, &draft.arena, &why);
         if (status == HM_OK && request.what == HM_DC_PROMISE) {
@@ -58,6 +84,9 @@ void hm_dc_on_peer_request(struct hm_module_ctx *ctx, const struct hm_role_reque
         return;
     }
     bool is_valid = hm_dc_request_decode(request->body, &arena, &message);
+    if (is_valid && refuse_misdirected(ctx, request->token, &message)) {
+        return;
+    }
     for (size_t i = 0; is_valid && message.what == HM_DC_RELEASE && i < HM_DC_JOBS_MAX; i++) {
         struct hm_dc_job *job = &dc->jobs[i];
         if (job->is_used && job->what == HM_DC_REACH && job->change == message.change) {
@@ -74,6 +103,19 @@ void hm_dc_on_peer_request(struct hm_module_ctx *ctx, const struct hm_role_reque
     }
 }
 
+/* Describes a DC whose reply has this status and no dc_reply. */
+static const char *describe_failure(enum hm_status status)
+{
+    switch ((int)status) {
+    case HM_UNSEALED:
+        return "lacks the dc role or has a different federation key";
+    case HM_WRONG_CLUSTER:
+        return "is not the data center that responds";
+    default:
+        return "does not respond";
+    }
+}
+
 static void apply_peer_reply(struct hm_module_ctx *ctx, const struct hm_dc_job *job,
                              const struct hm_reply *reply, const struct hm_dc_list *list)
 {
@@ -86,10 +128,7 @@ static void apply_peer_reply(struct hm_module_ctx *ctx, const struct hm_dc_job *
              is_remote_failure ? " reports that " : "", HM_TEXT(reply->reason));
     if (!list) {
         snprintf(reason, sizeof reason, "%s %s at %s", job->to.text,
-                 reply->status == HM_UNSEALED
-                     ? "lacks the dc role or has a different federation key"
-                     : "does not respond",
-                 HM_ADDR_TEXT(&job->addrs[job->at]));
+                 describe_failure(reply->status), HM_ADDR_TEXT(&job->addrs[job->at]));
     }
     if (job->what == HM_DC_REACH && list) {
         hm_dc_apply_peer_request(ctx, job->token, hm_buf_view(&job->incoming));
@@ -129,11 +168,23 @@ static void apply_peer_reply(struct hm_module_ctx *ctx, const struct hm_dc_job *
     }
 }
 
+/* Returns true if a DC other than the destination has confirmed offers. Release 1.1 sends no name.
+ */
+static bool is_foreign_confirmation(const struct hm_dc_job *job, const struct hm_reply *reply)
+{
+    return job->what == HM_DC_OFFERS && reply->status == HM_OK && reply->reason.size &&
+           !hm_bytes_equal(reply->reason, hm_name_bytes(&job->to));
+}
+
 void hm_dc_on_peer_reply(struct hm_module_ctx *ctx, uint64_t number, const struct hm_reply *reply)
 {
     struct hm_dc_job *job = hm_dc_find_job(hm_module_state(ctx), false, number);
     HM_LOCAL(hm_arena, arena);
     struct hm_dc_reply decoded;
+    const struct hm_reply misdirected = {.status = HM_WRONG_CLUSTER};
+    if (job && is_foreign_confirmation(job, reply)) {
+        reply = &misdirected;
+    }
     bool has_valid_reply = hm_dc_reply_decode(reply->body, &arena, &decoded);
     if (job && job->what == HM_DC_OFFERS) {
         has_valid_reply = has_valid_reply && reply->status == HM_OK;
@@ -151,6 +202,10 @@ void hm_dc_on_peer_reply(struct hm_module_ctx *ctx, uint64_t number, const struc
         }
         site->key_rejected_at =
             reply->status == HM_UNSEALED ? hm_module_now(ctx) : site->key_rejected_at;
+        if (reply->status == HM_WRONG_CLUSTER) {
+            site->misdirected_at = hm_module_now(ctx);
+            site->wrong_addr = job->addrs[job->at];
+        }
     }
     if (job && !has_valid_reply && ++job->attempts < job->addrs_count) {
         hm_dc_send_job(ctx, job);

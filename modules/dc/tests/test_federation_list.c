@@ -228,3 +228,36 @@ TEST(test_lists_do_not_bring_back)
     assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_OK);
     assert_int_equal(own.state, HM_DC_MEMBER);
 }
+
+TEST(test_a_request_is_bound_to_its_addressee)
+{
+    struct hm_dc_site sites[] = {
+        {.name = hm_name_of("ber")}, {.name = hm_name_of("sto")}, {.name = hm_name_of("par")}};
+    struct hm_dc_list list = {7, 3, sites[0].name, sites, 3};
+    const struct hm_dc_record member = {.name = sites[2].name, .state = HM_DC_MEMBER, .list = list};
+    const struct hm_dc_record restored = {.name = hm_name_of("dc-0")};
+    struct hm_dc_list left = {7, 2, sites[0].name};
+    struct hm_dc_record former = {.name = sites[2].name, .left = &left, .left_count = 1};
+    struct hm_dc_request request = {.from = sites[0].name, .list = list};
+    for (request.what = HM_DC_COMPARE; request.what <= HM_DC_RELEASE; request.what++) {
+        request.to = sites[1].name;
+        assert_false(hm_dc_is_addressee(&member, &request));
+        assert_false(hm_dc_is_addressee(&former, &request));
+        assert_true(hm_dc_is_addressee(&restored, &request));
+        request.to = sites[2].name;
+        assert_true(hm_dc_is_addressee(&member, &request));
+        assert_true(hm_dc_is_addressee(&former, &request));
+    }
+
+    /* A former member is invited under a new name. The list arrives after the invitation expired.
+     */
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, why);
+    request.what = HM_DC_PROMISE;
+    request.to = hm_name_of("paris");
+    assert_true(hm_dc_is_addressee(&former, &request));
+    assert_int_equal(hm_dc_receive(&former, &request, &arena, &why), HM_OK);
+    hm_dc_release(&former);
+    request.what = HM_DC_COMPARE;
+    assert_true(hm_dc_is_addressee(&former, &request));
+}
