@@ -17,6 +17,8 @@ exe_wrapper = files('exe_wrapper.sh')
 #
 # Rows [name, sources, dependencies]; the program is build/tests/unit/test_NAME.
 unit_tests = []
+wire_vectors = declare_dependency(sources: files('unit/wire/vectors.c'), dependencies: sodium,
+  compile_args: '-DSPECIFICATION="' + meson.project_source_root() / 'docs/internals/wire-format.md"')
 # Rows [name, sources, dependencies]; the program is build-fuzz/tests/fuzz/fuzz_NAME, its corpus NAME.tar.
 fuzzers = []
 # Rows [name, sources, dependencies]; the program is build/tests/bench/NAME.

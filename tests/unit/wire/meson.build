@@ -5,10 +5,5 @@ unit_tests += [
   ['seal', files('test_seal.c'), [wire]],
   ['token', files('test_token.c'), [wire]],
   ['wire', files('test_wire.c'), [wire_random]],
+  ['wire_vectors', files('test_wire_vectors.c'), [io, wire_vectors]],
 ]
-
-test_handshake_vectors = executable('test_handshake_vectors', 'test_handshake_vectors.c',
-  c_args: '-DSPECIFICATION="' + meson.project_source_root() / 'docs/internals/wire-format.md"',
-  dependencies: [wire, unit_test])
-test('handshake_vectors', test_handshake_vectors, suite: 'unit')
-quick_tests += test_handshake_vectors

@@ -4,6 +4,7 @@
 #include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"
+#include "tests/unit/wire/vectors.h"
 
 #include <sodium.h>
 #include <string.h>
@@ -108,6 +109,21 @@ static void reply_with_secret(struct running *running, const uint8_t secret[32])
     assert_int_equal(crypto_box_seal(sealed, secret, 32, running->ctx.requested.data), 0);
     hm_module.role_reply(&running->ctx, running->ctx.request_count,
                          &(struct hm_reply){.status = HM_OK, .body = {sealed, sizeof sealed}});
+}
+
+TEST(test_the_vectors_of_the_specification)
+{
+    struct running running = {0};
+    uint8_t plain[HM_DNS_KEY_BYTES_MAX];
+    const struct hm_module_record record = {.key = hm_bytes_of_text("tsig ns2"),
+                                            .value = read_vector("dns_record")};
+    start_node(&running);
+    put_record(&running, HM_DNS_SCOPE_KEYS, "secret", read_vector("dns_fingerprint"));
+    hm_module.tick(&running.ctx, running.ctx.now);
+    reply_with_secret(&running, read_vector("role_secret").data);
+    expect_vector("payload", plain,
+                  hm_dns_keys_open(hm_module_state(&running.ctx), &record, plain));
+    stop(&running);
 }
 
 /* Another node's secret is committed first. This node fetches that secret and discards its own. */
