@@ -51,6 +51,7 @@
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
 #include "core/wire/role_request.h"
+#include "core/wire/secret_requests.h"
 
 #include <hivemind/sites.h>
 
@@ -267,8 +268,10 @@ static struct hm_recipient recipient_of(const struct hm_message *message)
         return (struct hm_recipient){.role = hm_name_of(role ? role : "")};
     }
 
-    return (struct hm_recipient){
-        .role = role_call.role, .node = role_call.node, .wait_ms = role_call.timeout_ms};
+    return (struct hm_recipient){.role = role_call.role,
+                                 .node = role_call.node,
+                                 .wait_ms = role_call.timeout_ms,
+                                 .by_control = hm_role_request_is_secret(&role_call)};
 }
 
 static bool is_known(const struct hm_node *node, const struct hm_recipient *recipient)

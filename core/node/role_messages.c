@@ -8,6 +8,7 @@
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/wire/role_request.h"
+#include "core/wire/secret_requests.h"
 
 #define WAIT_MS 5000u
 
@@ -187,7 +188,7 @@ static enum hm_status send_request(struct hm_module_ctx *ctx, const struct hm_ad
         (hm_id_is_none(&recipient.node) && find_module(node, &wanted.role))) {
         recipient.node = node->id;
     }
-    recipient.by_control = !node->is_control && wanted.source == HM_SOURCE_PEER;
+    recipient.by_control = hm_role_request_is_secret(&wanted);
     ctx->pending_request_count++;
     *number = hm_outgoing_query_recipient(node, HM_CALL_ROLE, (uint64_t)(ctx - node->modules),
                                           &recipient, &message);

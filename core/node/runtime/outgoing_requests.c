@@ -63,6 +63,11 @@ static bool may_send_directly(const struct hm_node *node, const struct hm_id *id
     return node->carries_state || hm_trust_find_id(node, id);
 }
 
+static bool needs_control_node(const struct hm_node *node, const struct hm_recipient *recipient)
+{
+    return recipient->by_control && !node->is_control;
+}
+
 static bool pick_target(struct hm_node *node, const struct hm_recipient *recipient,
                         uint32_t attempt, struct hm_peer *out)
 {
@@ -70,7 +75,7 @@ static bool pick_target(struct hm_node *node, const struct hm_recipient *recipie
         *out = (struct hm_peer){.addr = recipient->cluster};
         return true;
     }
-    if (recipient->by_control) {
+    if (needs_control_node(node, recipient)) {
         return hm_trust_pick_control(node, out);
     }
     if (!hm_id_is_none(&recipient->node)) {
@@ -498,6 +503,15 @@ void hm_outgoing_forward_answered(struct hm_node *node, struct hm_call *call,
 void hm_outgoing_forward_expired(struct hm_node *node, const struct hm_call *call)
 {
     const struct hm_recipient *recipient = hm_call_recipient(call);
+    if (needs_control_node(node, recipient)) {
+        hm_incoming_answer_status(node, call->user, HM_UNREACHABLE,
+                                  "the control plane or the nodes with role %s did not respond "
+                                  "within %g s. A command for keys "
+                                  "needs a control node, which verifies the role of the receiver: "
+                                  "see `hivemind control status`",
+                                  recipient->role.text, wait_of(recipient) / 1e3);
+        return;
+    }
     hm_incoming_answer_status(node, call->user, HM_UNREACHABLE, "%s%s did not respond within %g s",
                               recipient->role.size ? "nodes with role " : "the control plane",
                               recipient->role.text, wait_of(recipient) / 1e3);

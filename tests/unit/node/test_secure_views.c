@@ -15,6 +15,8 @@
 #include "core/state/authorization_rules.h"
 #include "core/state/state_internal.h"
 #include "core/wire/message.h"
+#include "modules/lib/dns_protocol/messages.h"
+#include "modules/lib/nginx_protocol/requests.h"
 #include "tests/unit/secure_world.h"
 
 /* Sends a node the next event of the `members` feed. */
@@ -90,6 +92,39 @@ TEST(test_a_host_queries_no_false_member_of_a_role)
     moved.feeds = 0;
     send_feed_event(&cluster, OTHER, ghost, &HM_MSG(member_changed, moved));
     assert_false(gets_unrestricted_data(cluster.nodes[OTHER], &moved.id, &ghost.key));
+    finish(&cluster);
+}
+
+/* A DNS server claims the role nginx by gossip. The numbers are those of the roles' own headers. */
+TEST(test_only_a_control_node_selects_the_receiver_of_a_secret)
+{
+    static const struct {
+        const char *role;
+        uint32_t number;
+        size_t sender;
+        bool is_secret;
+    } requests[] = {
+        {"nginx", HM_NGINX_REQUEST_CERTIFICATES, DNS, false},
+        {"nginx", HM_NGINX_REQUEST_PUBLIC_KEY, DNS, true},
+        {"nginx", HM_NGINX_REQUEST_ADD, DNS, true},
+        {"nginx", HM_NGINX_REQUEST_SWITCH, DNS, true},
+        {"dns", HM_DNS_REQUEST_KEY, OTHER, true},
+        {"dns", HM_DNSSEC_REQUEST, OTHER, true},
+    };
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice attacker = voice_of(&cluster, OTHER_DNS);
+    struct hm_member forged = *member_with(&cluster, attacker.id);
+    forged.roles = &(struct hm_label){hm_name_of("nginx")};
+    forged.roles_count = 1;
+    send_feed_event(&cluster, DNS, attacker, &HM_MSG(member_changed, forged));
+    HM_EACH(requests, HM_COUNT(requests), request) {
+        send_command(
+            &cluster, request->sender,
+            &HM_MSG(role_call, .role = hm_name_of(request->role), .number = request->number));
+        const struct hm_id *receiver = &last_call(&cluster, request->sender)->peer.id;
+        assert_int_equal(hm_peers_is_control(cluster.nodes[0], receiver), request->is_secret);
+    }
     finish(&cluster);
 }
 
