@@ -62,7 +62,7 @@ FLOORS = {
     "modules/names": [ABI, "core/name_registry", "core/show", "core/cli", "modules/modules.h"],
     "modules/http": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/show",
                      "core/cli/module_loader.h", "modules/lib/problems", "modules/lib/dns_protocol/messages.h",
-                     "modules/host/container_check.h"] + IO,
+                     "core/roles/host_services.h", "modules/host/container_check.h"] + IO,
     **{floor: NGINX_BELOW + NGINX[:i] for i, floor in enumerate(NGINX)},
     "ngx_hivemind": NGINX_BELOW,
     **{floor: ADMIN + RESTORE + ["modules/setup"] for floor in ("modules/setup", "modules/doctor")},

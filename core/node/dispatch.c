@@ -49,6 +49,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/policy.h"
 #include "core/node/runtime/trusted_nodes.h"
+#include "core/roles/host_services.h"
 #include "core/state/authorization.h"
 #include "core/wire/role_request.h"
 #include "core/wire/secret_requests.h"
@@ -638,6 +639,17 @@ void hm_dispatch_mail(struct hm_node *node)
             dispatch_message(node, &self, &message);
         }
         hm_buf_fini(&mail);
+    }
+}
+
+void hm_module_visit_host_services(struct hm_module_ctx *ctx,
+                                   void (*visit)(void *context, const struct hm_service *service),
+                                   void *context)
+{
+    const struct hm_service *service;
+    hm_dispatch_mail(ctx->node);
+    for (size_t i = 0; (service = hm_local_services_at(ctx->node, i)); i++) {
+        visit(context, service);
     }
 }
 

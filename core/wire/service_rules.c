@@ -4,9 +4,6 @@
 #include "core/base/utf8.h"
 #include "core/wire/site_settings.h"
 
-/* Maximum size of all services in one write, whose limit is 1 MiB. */
-#define SERVICES_BYTES_MAX (900u << 10)
-
 #define QUOTED_BYTES_MAX 64u
 /* Upper bounds on encoded sizes. They are constants, so that all platforms decide alike. */
 #define SERVICE_BYTES 200u
@@ -93,7 +90,7 @@ void hm_service_usage_add(struct hm_service_usage *usage, const struct hm_servic
 
 bool hm_service_usage_fits(const struct hm_service_usage *usage, struct hm_buf *why)
 {
-    if (usage->bytes > SERVICES_BYTES_MAX) {
+    if (usage->bytes > HM_HOST_SERVICES_BYTES_MAX) {
         hm_buf_append_text(why, "the tags and virtual hosts of this host's services exceed the "
                                 "total size limit; shorten or remove some");
         return false;

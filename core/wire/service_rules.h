@@ -8,6 +8,9 @@
 
 #include "core/wire/message.h"
 
+#define HM_HOST_SERVICES_MAX 1024u
+/* Maximum size of all services in one write, whose limit is 1 MiB. */
+#define HM_HOST_SERVICES_BYTES_MAX (900u << 10)
 /* Maximum number of virtual hosts of all services together: the most that one request may claim. */
 #define HM_HOST_VHOSTS_MAX 4096u
 

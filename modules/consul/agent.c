@@ -9,14 +9,14 @@
 /* ---- PUT /v1/agent/service/register ---- */
 
 /* Registers a service, replacing the service with the same ID. That may be a different service,
- * so the token must cover both. */
+ * so the token must cover both. A service outside the scope that loses the ID stays registered. */
 static void replace_service(struct hm_http_call *call, const struct hm_message *reply,
                             const struct hm_consul_registration *read)
 {
     struct hm_http_instance before;
     const struct hm_name *name = &read->announce.service;
     bool is_found = hm_http_instances_find(reply, read->id, &before) &&
-                    (!hm_name_is(name, read->id) ||
+                    (!hm_http_wins_id(name->text, before.instance->service.text, read->id) ||
                      hm_http_grant_covers(call->grant, before.instance->service.text));
     /* The permission check is repeated so that a denial is logged. */
     if (is_found && (!hm_http_covers(call, before.instance->service.text) ||
@@ -82,10 +82,11 @@ static void collect_local_services(struct hm_http_call *call, const struct hm_in
         if (!hm_name_equal_nocase(&service.instance->host, &hm_consul_of(call)->names.node)) {
             continue;
         }
+        const char *holder =
+            json_string_value(json_object_get(json_object_get(all, service.id), "Service"));
         if (lists_checks(call)) {
             hm_consul_add_checks(call, &service, all);
-        } else if (!json_object_get(all, service.id) ||
-                   hm_name_is(&service.instance->service, service.id)) {
+        } else if (!holder || hm_http_wins_id(service.instance->service.text, holder, service.id)) {
             json_object_set_new(all, service.id, hm_consul_service_json(&service));
         }
     }

@@ -256,10 +256,17 @@ static bool change_checks(struct hm_http_call *call, const struct hm_http_instan
     if (!fits) {
         hm_http_refuse(call, 400, HM_TOO_MANY_TAGS "; each check also counts as a tag",
                        HM_TAGS_MAX);
-    } else {
-        hm_consul_add_step(call, step);
+        return false;
     }
-    return fits;
+    if (*more) {
+        const struct hm_service changed = {.name = set->service,
+                                           .port = set->port,
+                                           .tags = set->tags,
+                                           .tags_count = set->tags_count};
+        hm_http_limit_registration(call, &changed, true);
+    }
+    hm_consul_add_step(call, step);
+    return true;
 }
 
 /* Adds a check to a service of this host, or replaces the one with its ID. */
@@ -277,7 +284,7 @@ static void add_check(struct hm_http_call *call, const struct hm_http_instance *
     if (!*check.tag.id) {
         snprintf(check.tag.id, sizeof check.tag.id, "%.150s", check.tag.name);
     }
-    struct hm_label tags[HM_TAGS_MAX];
+    struct hm_label *tags = hm_arena_alloc(&call->arena, HM_TAGS_MAX, sizeof *tags);
     struct hm_announce only = {
         .service = instance->service, .port = instance->addr.port, .tags = tags};
     hm_check_tag_write(&check.tag, &text);

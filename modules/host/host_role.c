@@ -2,6 +2,7 @@
 #include "core/base/assert.h"
 #include "core/base/words.h"
 #include "core/roles/host_calls.h"
+#include "core/roles/host_services.h"
 #include "core/wire/lost_check.h"
 #include "core/wire/name_list.h"
 #include "core/wire/tags.h"
@@ -60,6 +61,13 @@ static struct hm_service describe_service(const struct hm_host_service *own)
     }
     service.draining = own->service.draining || hm_check_waits(own->check);
     return service;
+}
+
+static const struct hm_service *read_service(struct hm_module_ctx *ctx, size_t index)
+{
+    const struct hm_host *host = hm_module_state(ctx);
+    const struct hm_host_services *services = &host->settings.services;
+    return index < services->count ? &services->items[index]->service : NULL;
 }
 
 uint64_t hm_host_publish(struct hm_host *host)
@@ -130,6 +138,7 @@ static enum hm_status init_host(struct hm_module_ctx *ctx, const struct hm_conf_
 {
     struct hm_host *host = hm_module_state(ctx);
     hm_module_watch_rejections(ctx, handle_rejections);
+    hm_module_provide_services(ctx, read_service);
     hm_module_validate_reloads(ctx, hm_host_validate_reload);
     host->ctx = ctx;
     host->feature_poll_at = HM_NEVER;

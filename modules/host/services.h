@@ -1,9 +1,9 @@
 /* The services of this host, both configured and announced. */
 #pragma once
 
+#include "core/wire/service_rules.h"
 #include "modules/host/check.h"
 
-#define HM_HOST_SERVICES_MAX   1024u
 #define HM_HOST_WEIGHT_DEFAULT 100u
 
 struct hm_host_service {

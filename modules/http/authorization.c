@@ -8,6 +8,7 @@
 #include "modules/host/container_check.h"
 #include "modules/http/instance_ids.h"
 #include "modules/http/request_target.h"
+#include "modules/http/scope_limits.h"
 
 #include <hivemind/system.h>
 
@@ -167,8 +168,8 @@ bool hm_http_is_local_address(const char *text)
     return hm_addr_is_wildcard(&addr) || hm_route_is_own(&addr);
 }
 
-/* Returns why a scoped token may not use these tags, or NULL. An ID belongs to the first
- * service that uses it, and a check could be abused to probe addresses that only this machine
+/* Returns why a scoped token may not use these tags, or NULL. An ID could divert requests for
+ * another service, and a check could be abused to probe addresses that only this machine
  * reaches. A route could publish another team's service. */
 static const char *find_foreign_tag(const struct hm_http_call *call,
                                     const struct hm_announce *announce)
@@ -210,6 +211,17 @@ static bool has_container_check(const struct hm_announce *announce)
     return false;
 }
 
+void hm_http_limit_registration(struct hm_http_call *call, const struct hm_service *service,
+                                bool keeps_vhosts)
+{
+    if (!hm_http_grant_covers(call->grant, "")) { /* a scope `*` is for all services */
+        struct hm_http_registration *registration =
+            hm_arena_alloc(&call->arena, 1, sizeof *registration);
+        *registration = (struct hm_http_registration){call->grant, *service, keeps_vhosts};
+        call->registration = registration;
+    }
+}
+
 bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce *announce)
 {
     const char *name = announce->service.text;
@@ -228,10 +240,13 @@ bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce
         hm_http_refuse(call, 403, "this token can modify only %s: %s", scope, why);
         return false;
     }
-    if (!hm_http_grant_covers(call->grant, "")) { /* a scope `*` is for all services */
-        call->announces = announce->service;
-        call->port = announce->port;
-    }
+    const struct hm_service service = {.name = announce->service,
+                                       .port = announce->port,
+                                       .tags = announce->tags,
+                                       .tags_count = announce->tags_count,
+                                       .vhosts = announce->vhosts,
+                                       .vhosts_count = announce->vhosts_count};
+    hm_http_limit_registration(call, &service, false);
     for (uint32_t i = 0; i < announce->vhosts_count; i++) {
         char site[HM_HTTP_SCOPE_BYTES_MAX + 1] = "";
         struct hm_bytes vhost = announce->vhosts[i].name;

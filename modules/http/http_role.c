@@ -5,16 +5,13 @@
 #include "modules/http/all_routes.h"
 #include "modules/http/api.h"
 #include "modules/http/listener.h"
+#include "modules/http/scope_limits.h"
 #include "modules/http/settings.h"
 
 #include <hivemind/module.h>
 
 #include <stdlib.h>
 #include <string.h>
-
-/* Maximum services per host for a scoped token: half of the host's limit, to leave space for
- * others. */
-#define HM_HTTP_SCOPED_SERVICES_MAX 512u
 
 #define ROLE "http"
 /* How long a client may still get a response after half-closing its connection. Also the
@@ -164,49 +161,19 @@ static bool are_in_zones(struct hm_module_ctx *ctx, const struct hm_http_node_re
     return true;
 }
 
-struct covered {
-    const struct hm_http_node_request *question;
-    struct hm_name service; /* the last one: an instance comes once for each address */
-    uint16_t port;
-    unsigned count;
-    bool is_announced; /* the service of the question is announced already */
-};
-
-static void count_covered(void *context, const struct hm_module_instance *instance)
+/* Returns true if the query is within the limits of its token's scope. Otherwise rejects the query.
+ */
+static bool is_within_limits(struct hm_module_ctx *ctx, const struct hm_http_node_request *request)
 {
-    struct covered *covered = context;
-    const struct hm_http_node_request *request = covered->question;
-    uint16_t port = instance->addr->port;
-    bool again = covered->port == port && hm_name_equal(&covered->service, instance->service);
-    covered->service = *instance->service;
-    covered->port = port;
-    covered->count += !again && hm_http_grant_covers(request->grant, instance->service->text);
-    covered->is_announced =
-        covered->is_announced ||
-        (port == request->port && hm_name_equal(&request->announces, instance->service));
-}
-
-/* Returns true if the token's quota allows another service on this host. Otherwise rejects the
- * query. */
-static bool has_room(struct hm_module_ctx *ctx, const struct hm_http_node_request *request)
-{
-    struct covered covered = {.question = request};
-    struct hm_id own = hm_module_node_id(ctx);
-    const struct hm_module_member *member = hm_module_find_member(ctx, &own);
-    if (request->grant && member) {
-        hm_module_host_instances(ctx, &member->name, count_covered, &covered);
-    }
-    if (covered.is_announced || covered.count < HM_HTTP_SCOPED_SERVICES_MAX) {
-        return true;
-    }
     HM_LOCAL(hm_buf, why);
-    hm_buf_printf(&why,
-                  "this host has reached the limit of %u services for this token's scope; "
-                  "deregister unused services",
-                  HM_HTTP_SCOPED_SERVICES_MAX);
-    request->deliver(request->user,
-                     &(struct hm_reply){.status = HM_FULL, .reason = hm_buf_view(&why)});
-    return false;
+    enum hm_status status = request->registration
+                                ? hm_http_check_scope_limits(ctx, request->registration, &why)
+                                : HM_OK;
+    if (status != HM_OK) {
+        request->deliver(request->user,
+                         &(struct hm_reply){.status = status, .reason = hm_buf_view(&why)});
+    }
+    return status == HM_OK;
 }
 
 /* ---- called in the node's thread; `ctx` NULL: the node has ended ---- */
@@ -217,7 +184,7 @@ static void query_node(struct hm_module_ctx *ctx, void *argument)
     if (ctx && request->request) {
         wake_by(ctx, hm_module_now(ctx) + LEFT_MS);
     }
-    if (ctx && are_in_zones(ctx, request) && has_room(ctx, request)) {
+    if (ctx && are_in_zones(ctx, request) && is_within_limits(ctx, request)) {
         struct http *http = hm_module_state(ctx);
         struct hm_outgoing_request parameters = {.role = request->role.text,
                                                  .number = request->number,

@@ -49,6 +49,20 @@ bool hm_http_instances_next(struct hm_http_instance_walk *walk, struct hm_http_i
     return false;
 }
 
+static size_t rank_claim(const char *service, const char *id)
+{
+    size_t size = strlen(service);
+    if (strcmp(service, id) == 0) {
+        return SIZE_MAX;
+    }
+    return strncmp(service, id, size) == 0 ? size : SIZE_MAX - 1;
+}
+
+bool hm_http_wins_id(const char *service, const char *holder, const char *id)
+{
+    return rank_claim(service, id) > rank_claim(holder, id);
+}
+
 bool hm_http_instances_find(const struct hm_message *reply, const char *id,
                             struct hm_http_instance *out)
 {
@@ -59,11 +73,10 @@ bool hm_http_instances_find(const struct hm_message *reply, const char *id,
         if (strcmp(service.id, id) != 0) {
             continue;
         }
-        if (hm_name_is(&service.instance->service, id)) {
+        if (!found ||
+            hm_http_wins_id(service.instance->service.text, out->instance->service.text, id)) {
             *out = service;
-            return true;
         }
-        *out = found ? *out : service;
         found = true;
     }
     return found;
@@ -75,6 +88,7 @@ bool hm_http_covers_id(struct hm_http_call *call, const struct hm_message *reply
     char id[HM_HTTP_ID_MAX + 1];
     struct hm_http_instance holder;
     return !hm_http_tagged_id(announce->tags, announce->tags_count, id) ||
-           hm_name_is(&announce->service, id) || !hm_http_instances_find(reply, id, &holder) ||
+           !hm_http_instances_find(reply, id, &holder) ||
+           hm_http_wins_id(announce->service.text, holder.instance->service.text, id) ||
            hm_http_covers(call, holder.instance->service.text);
 }

@@ -24,8 +24,11 @@ bool hm_http_instances_next(struct hm_http_instance_walk *walk, struct hm_http_i
 /* Extracts the ID from tags into `out` (HM_HTTP_ID_MAX + 1 bytes). Returns false if the tags have
  * no ID. */
 bool hm_http_tagged_id(const struct hm_label *tags, uint32_t count, char *out);
-/* Finds the service with this ID in an instances_reply for this host. A service name takes
- * precedence over an ID tag. */
+/* Returns true if the service named `service` takes precedence over `holder` when both use `id`.
+ * The order is: the name that equals the ID; a name with which the ID does not begin, because no
+ * scoped token can assign such an ID; and then the longer name. */
+bool hm_http_wins_id(const char *service, const char *holder, const char *id);
+/* Finds the service that wins this ID in an instances_reply for this host. */
 bool hm_http_instances_find(const struct hm_message *reply, const char *id,
                             struct hm_http_instance *out);
 /* Checks that the token may use the ID in the announcement's tags. Reusing another service's ID

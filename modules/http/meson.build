@@ -43,6 +43,7 @@ module = {
     'route_documentation.c',
     'route_table.c',
     'router.c',
+    'scope_limits.c',
     'server.c',
     'service_changes.c',
     'settings.c',

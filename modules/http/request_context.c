@@ -86,14 +86,11 @@ static struct hm_http_node_request build_request(struct hm_http_call *call)
                                            .user = call,
                                            .request = must_finish ? NULL : call->request,
                                            .sites = call->sites,
-                                           .grant = call->port ? call->grant : NULL,
-                                           .announces = call->announces,
-                                           .port = call->port,
+                                           .registration = call->registration,
                                            .spared_eighths = is_probe(call->route)    ? 0
                                                              : is_change(call->route) ? 1
                                                                                       : 2};
     call->sites = (struct hm_buf){0};
-    call->port = 0;
     return request;
 }
 
@@ -197,6 +194,7 @@ static void shrink_call(struct hm_http_call *call)
     call->conf = NULL;
     call->values = NULL;
     call->grant = NULL;
+    call->registration = NULL;
     hm_arena_fini(&call->arena);
     hm_buf_fini(&call->reason);
 }

@@ -37,11 +37,9 @@ struct hm_http_node_request {
     /* A sequence of NUL-terminated names. Unless all have the form SERVICE.ZONE for a zone of
      * the cluster, the reply is HM_DENIED. */
     struct hm_buf sites;
-    /* If set, enforces the token's service quota on this host for the service `announces` at
-     * `port`. The reply is HM_FULL if the quota is exceeded. */
-    const struct hm_http_grant *grant;
-    struct hm_name announces;
-    uint16_t port;
+    /* If set, the query is rejected unless this registration is within the limits of
+     * scope_limits.h. Borrowed from the call. */
+    const struct hm_http_registration *registration;
     /* If set, `deliver` is called early when this request's client disconnects. */
     const struct hm_http_request *request;
     /* The share of the concurrent query limit, in eighths, that this query must leave free, so
@@ -89,9 +87,8 @@ struct hm_http_call {
     const char *allow;     /* the header Allow of the answer; NULL: none */
     const char *challenge; /* the header WWW-Authenticate; NULL: none */
     const char *subject; /* the service or name that is changed, in `arena`; NULL: no single one */
-    struct hm_buf sites; /* `sites`, `announces` and `port` are for the next query */
-    struct hm_name announces;
-    uint16_t port;
+    struct hm_buf sites; /* for the next query */
+    const struct hm_http_registration *registration; /* for all further queries; in `arena` */
     bool by_cookie;
     bool versioned;                        /* the client asked for HM_HTTP_MEDIA_TYPE */
     bool begins_again;                     /* a blocking query has woken, and restarts */
@@ -198,6 +195,10 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
 const char *hm_http_find_untrusted(struct hm_http_api *api, const struct hm_http_request *request);
 /* Checks that the client has the permission `right`. Returns false after rejecting the request. */
 bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_permission right);
+/* Makes the call's further queries depend on the limits of scope_limits.h for `service`, whose
+ * lists must stay valid until the call ends. Has no effect if the token covers all services. */
+void hm_http_limit_registration(struct hm_http_call *call, const struct hm_service *service,
+                                bool keeps_vhosts);
 /* Returns true if the token's scope includes the service or name that the request changes. */
 bool hm_http_is_in_scope(struct hm_http_call *call);
 

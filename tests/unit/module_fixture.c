@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/roles/host_calls.h"
+#include "core/roles/host_services.h"
 #include "core/wire/feature.h"
 #include "modules/host/port_scanner.h"
 #include "tests/conf_parse.h"
@@ -97,6 +98,10 @@ bool hm_module_refuses_feature(const struct hm_module_ctx *ctx, uint32_t level, 
         hm_older_list_explain(&older, level, what, why);
     }
     return refuses;
+}
+
+void hm_module_provide_services(struct hm_module_ctx *, hm_service_reader *)
+{
 }
 
 void hm_module_validate_reloads(struct hm_module_ctx *ctx, hm_reload_validator *validator)

@@ -7,6 +7,7 @@
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/roles/host_calls.h"
+#include "core/roles/host_services.h"
 #include "core/state/name_lists.h"
 #include "core/wire/host_config.h"
 #include "core/wire/service_rules.h"
@@ -37,6 +38,8 @@ struct hm_local_services {
     char refused[256]; /* why the log rejected some virtual hosts; empty: none were rejected */
     /* The reasons for each service, as a `refusals` message; may be empty. */
     struct hm_buf refusals;
+    struct hm_module_ctx *provider; /* the host role; NULL: the node lacks that role */
+    hm_service_reader *read_service;
 };
 
 static struct hm_host_state local_state(const struct hm_node *node)
@@ -44,6 +47,18 @@ static struct hm_host_state local_state(const struct hm_node *node)
     return (struct hm_host_state){.host = node->id,
                                   .version = node->local_services->version,
                                   .config = hm_buf_view(&node->local_services->config)};
+}
+
+void hm_module_provide_services(struct hm_module_ctx *ctx, hm_service_reader *reader)
+{
+    ctx->node->local_services->provider = ctx;
+    ctx->node->local_services->read_service = reader;
+}
+
+const struct hm_service *hm_local_services_at(const struct hm_node *node, size_t index)
+{
+    const struct hm_local_services *own = node->local_services;
+    return own->provider ? own->read_service(own->provider, index) : NULL;
 }
 
 /* ---- the name list ----

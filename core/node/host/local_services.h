@@ -21,6 +21,8 @@ void hm_local_services_on_pushed(struct hm_node *node, const struct hm_sender *s
 void hm_local_services_on_pull(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message);
 
+/* Returns the host role's service at `index`, published or not, or NULL after the last service. */
+const struct hm_service *hm_local_services_at(const struct hm_node *node, size_t index);
 /* Returns true if the log rejects the submits as expired, because the disk was rolled back. */
 bool hm_local_services_is_outdated(const struct hm_node *node);
 /* Return the newest committed version of this node's config, and the index of its event. */

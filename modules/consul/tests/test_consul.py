@@ -460,7 +460,7 @@ def test_tokens():
         assert stranger.send("PUT", "/v1/agent/service/deregister/web2", headers=owner)[0] == 200
         # Neither does it take a check.
         for name, token, status in ("web", web, 200), ("web2", owner, 200), ("db", web, 403):
-            alive = {"Name": name, "ID": f"{name}-c", "Port": 5, "Check": {"CheckID": "alive", "TTL": "30s"}}
+            alive = {"Name": name, "ID": f"{name}-c", "Port": 5 if token is web else 6, "Check": {"CheckID": "alive", "TTL": "30s"}}
             assert stranger.send(*register, alive, token)[0] == status
         for token in web, owner:
             assert stranger.send("PUT", "/v1/agent/check/pass/alive", headers=token)[0] == 200

@@ -272,12 +272,49 @@ def test_a_scope_leaves_space():
         web = Api(port, "web-0123456789abcdefgh")
         with concurrent.futures.ThreadPoolExecutor(20) as pool:
             output = list(pool.map(lambda i: web.send("POST", "/services", {"name": "web", "port": i})[0], range(1, 600)))
-        assert output.count(200) >= 512 and set(output) == {200, 429}, output
+        assert output.count(200) == 512 and set(output) == {200, 429}, output
         assert web.refusal("POST", "/services", {"name": "web", "port": 999}) == (
             429, "this host has reached the limit of 512 services for this token's scope; deregister unused services")
         assert web.send("POST", "/services", {"name": "web", "port": 1})[0] == 200
         for name, token in ("web2", "web2-0123456789abcdefgh"), ("db", ADMIN):
-            assert Api(port, token).send("POST", "/services", {"name": name, "port": 1})[0] == 200
+            assert Api(port, token).send("POST", "/services", {"name": name, "port": 1000})[0] == 200
+        assert web.send("POST", "/services", {"name": "web", "port": 1})[0] == 200, "a renewal beyond the smaller share"
+
+
+def test_a_scope_leaves_space_for_tags_and_virtual_hosts():
+    with Cluster() as cluster:
+        node, port, tokens = start_with_tokens(cluster)
+        tokens.write_text("shop-0123456789abcdefgh announce shop *.test\n")
+        node.signal(signal.SIGHUP)
+        shop = Api(port, "shop-0123456789abcdefgh")
+        until("the token is loaded", lambda: shop.send("GET", "/services")[0] == 200)
+
+        def register(number, **settings):
+            return shop.send("POST", "/services", {"name": "shop", "port": number, **settings})[0]
+
+        def list_vhosts(number):
+            return [f"v{index}-{number}.test" for index in range(64)]
+
+        assert [register(number, vhosts=list_vhosts(number)) for number in range(1, 10)] == 8 * [200] + [429]
+        assert register(9, vhosts=list_vhosts(1)) == 200, "another instance needs no new claims"
+        tags = [f"t{index}" for index in range(32)]
+        with concurrent.futures.ThreadPoolExecutor(20) as pool:
+            assert set(pool.map(lambda number: register(number, tags=tags), range(10, 230))) == {200, 429}
+        assert register(1, vhosts=list_vhosts(1), tags=tags) == 429, "an existing instance cannot grow either"
+        assert node.cli("announce", "pay", "8080", "--vhost", "pay.test").returncode == 0
+
+
+def test_a_scope_cannot_publish_the_port_of_another_service():
+    with Cluster() as cluster:
+        node, port, _ = start_with_tokens(cluster)
+        web = Api(port, "web-0123456789abcdefgh")
+        assert web.send("POST", "/services", {"name": "web", "port": 1})[0] == 200
+        for arguments in ["1"], ["2"], ["3", "--tag", "own-address=198.51.100.1"]:
+            assert node.cli("announce", "wiki", *arguments).returncode == 0
+        status, error = web.refusal("POST", "/services", {"name": "web", "port": 2})
+        assert status == 403 and "service wiki" in error, error
+        assert web.send("POST", "/services", {"name": "web", "port": 1})[0] == 200, "a renewal"
+        assert web.send("POST", "/services", {"name": "web", "port": 3})[0] == 200, "the port of another machine"
 
 
 def test_long_names_block_no_other_client():
