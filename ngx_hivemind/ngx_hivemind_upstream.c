@@ -215,6 +215,17 @@ void ngx_hivemind_begin_try(struct ngx_hivemind_peer *peer)
     }
 }
 
+enum hm_balance_end ngx_hivemind_classify_connect_failure(const struct ngx_hivemind_peer *peer)
+{
+#if (NGX_SSL || NGX_COMPAT)
+    /* nginx sets up TLS only after the TCP connection was accepted. */
+    if (peer->pc->connection && peer->pc->connection->ssl && !peer->tries.late) {
+        return HM_BALANCE_HANDSHAKE_FAILED;
+    }
+#endif
+    return HM_BALANCE_REFUSED;
+}
+
 void ngx_hivemind_end_try(struct ngx_hivemind_peer *peer, enum hm_balance_end end)
 {
     ngx_queue_remove(&peer->queue);

@@ -99,6 +99,8 @@ void ngx_hivemind_log_no_endpoint(const struct ngx_hivemind_peer *peer, enum hm_
 /* Adds a request to the in-flight list, whether it has an endpoint or is waiting for one. */
 void ngx_hivemind_begin_try(struct ngx_hivemind_peer *peer);
 void ngx_hivemind_end_try(struct ngx_hivemind_peer *peer, enum hm_balance_end end);
+/* Returns the outcome of a try that failed before any data of the client was sent. */
+enum hm_balance_end ngx_hivemind_classify_connect_failure(const struct ngx_hivemind_peer *peer);
 
 /* Returns true if a pending connection attempt is taking too long. */
 bool ngx_hivemind_is_late(const struct ngx_hivemind_peer *peer);

@@ -411,7 +411,7 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
     if (state & NGX_PEER_FAILED) {
         /* After a stale connection nginx grants one more try, which may use the same endpoint. */
         end_try(request, is_stale(pc, request) ? HM_BALANCE_UNTRIED
-                         : unsent              ? HM_BALANCE_REFUSED
+                         : unsent              ? ngx_hivemind_classify_connect_failure(peer)
                                                : HM_BALANCE_FAILED);
     } else {
         /* The client hung up before the response. The endpoint has only failed if it did not accept

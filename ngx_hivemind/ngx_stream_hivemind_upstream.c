@@ -61,7 +61,7 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
     /* The end of a TCP session proves nothing: the endpoint may have failed since the session
      * began. */
     bool has_answered = pc->type == SOCK_DGRAM && session->s->upstream->received;
-    ngx_hivemind_end_try(peer, state & NGX_PEER_FAILED ? HM_BALANCE_REFUSED
+    ngx_hivemind_end_try(peer, state & NGX_PEER_FAILED ? ngx_hivemind_classify_connect_failure(peer)
                                : has_answered          ? HM_BALANCE_ANSWERED
                                                        : HM_BALANCE_UNTRIED);
     pc->tries--;

@@ -32,10 +32,19 @@ static void *find_mark(void *marks, size_t size, uint64_t hash, bool take)
     return oldest;
 }
 
-struct hm_balance_failures *hm_known_failures(struct hm_balance_known *known,
+struct hm_balance_failures *hm_known_failures(struct hm_balance_known *known, uint64_t service,
                                               const struct hm_addr *addr, bool take)
 {
-    return find_mark(known->failures, sizeof *known->failures, hm_hash_addr(addr), take);
+    struct hm_balance_failures *failures =
+        find_mark(known->failures, sizeof *known->failures, service ^ hm_hash_addr(addr), take);
+    if (failures == NULL || failures->service == service) {
+        return failures;
+    }
+    if (!take) {
+        return NULL;
+    }
+    *failures = (struct hm_balance_failures){.mark.who = failures->mark.who, .service = service};
+    return failures;
 }
 
 struct hm_balance_service *hm_known_service(struct hm_balance_known *known, uint64_t hash,
@@ -50,7 +59,8 @@ static void add_failures(struct hm_balance *balance, const struct hm_balance_tar
                          hm_ms now)
 {
     const struct hm_addr *addr = &tries->tried[tries->count - 1];
-    struct hm_balance_failures *failures = hm_known_failures(balance->known, addr, true);
+    struct hm_balance_failures *failures =
+        hm_known_failures(balance->known, tries->hash, addr, true);
     struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
     if (tries->since < failures->back_at) {
         return;
@@ -59,6 +69,7 @@ static void add_failures(struct hm_balance *balance, const struct hm_balance_tar
         failures->count = 0;
     }
     failures->count += count;
+    failures->streak = refused ? 0 : (uint16_t)hm_min(failures->streak + 1u, UINT16_MAX);
     failures->silent = tries->late;
     failures->refused = refused;
     failures->mark.used_at = now;
@@ -80,7 +91,8 @@ void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_tri
 {
     const struct hm_addr *addr = &tries->tried[tries->count - 1];
     struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
-    struct hm_balance_failures *failures = hm_known_failures(balance->known, addr, false);
+    struct hm_balance_failures *failures =
+        hm_known_failures(balance->known, tries->hash, addr, false);
     if (failures) {
         *failures = (struct hm_balance_failures){0};
     }
@@ -104,9 +116,10 @@ void hm_balance_ended(struct hm_balance *balance, const struct hm_balance_target
     if (end == HM_BALANCE_UNTRIED) {
         tries->count--;
     } else if (end != HM_BALANCE_ANSWERED) {
+        tries->refused[tries->count - 1] = end == HM_BALANCE_REFUSED;
         add_failures(balance, target, tries, 1, end == HM_BALANCE_REFUSED, now);
         struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
-        if (end == HM_BALANCE_REFUSED && service->lost_at == 0) {
+        if (end != HM_BALANCE_FAILED && service->lost_at == 0) {
             service->lost_at = now;
         }
     } else {
@@ -134,12 +147,13 @@ void hm_balance_changed(struct hm_balance_known *known, uint64_t hash,
     }
     for (uint32_t i = 0; i < after->counts[HM_TABLE_PASSING]; i++) {
         struct hm_addr addr = hm_route_address(after, i);
-        struct hm_balance_failures *failures = hm_known_failures(known, &addr, false);
+        struct hm_balance_failures *failures = hm_known_failures(known, hash, &addr, false);
         struct hm_table_endpoint endpoint, old;
         if (failures && hm_route_endpoint(after, i, &endpoint) &&
             !(hm_route_find(before, &addr, &old) && old.state == HM_TABLE_PASSING &&
               old.unseen <= endpoint.unseen)) {
             failures->count = 0;
+            failures->streak = 0;
             failures->back_at = now;
         }
     }

@@ -26,6 +26,15 @@ struct candidates {
     struct hm_run required;
 };
 
+/* The failure mark of an endpoint, from best to worst. */
+enum mark {
+    ALIVE,          /* no mark */
+    BROKE,          /* a request failed after connecting */
+    KEEPS_BREAKING, /* several requests in a row failed after connecting */
+    REFUSES,        /* the connection failed */
+    SILENT,         /* the connection was neither accepted nor refused in time */
+};
+
 struct choice {
     struct hm_balance *balance;
     const struct hm_balance_target *target;
@@ -36,14 +45,15 @@ struct choice {
     uint32_t site;      /* the target's site if only some endpoints serve it; otherwise 0 */
     struct hm_pool site_pools[2];
     /* The groups in balance->groups are the tags of the split, the requested tag, or all endpoints.
-     * The first `share_count` groups have a share of the traffic. */
+     * The first `share_count` groups have a share of the traffic. The request may use the first
+     * `group_count` groups; share_count <= group_count <= listed_count. */
+    uint32_t listed_count;
     uint32_t group_count;
     uint32_t share_count;
     const struct hm_balance_tries *tries;
     struct hm_balance_service *known;
     hm_ms now;
-    /* The worst state that a chosen endpoint may have. */
-    enum { ALIVE, BROKE, REFUSES, SILENT } worst;
+    enum mark worst; /* the worst mark that a chosen endpoint may have */
     /* The result. */
     struct hm_table_endpoint endpoint;
     bool others; /* another endpoint is not marked down */
@@ -64,9 +74,21 @@ static uint32_t *busy_at(struct hm_balance *balance, const struct hm_addr *addr)
 static struct hm_balance_failures *fatal_failures_of(const struct choice *choice,
                                                      const struct hm_addr *addr)
 {
-    struct hm_balance_failures *failures = hm_known_failures(choice->balance->known, addr, false);
+    struct hm_balance_failures *failures =
+        hm_known_failures(choice->balance->known, choice->hash, addr, false);
     uint32_t max = choice->target->max_fails;
     return failures && max > 0 && failures->count >= max ? failures : NULL;
+}
+
+static enum mark mark_of(const struct hm_balance_failures *failures, uint32_t max_fails)
+{
+    if (failures->silent) {
+        return SILENT;
+    }
+    if (failures->refused) {
+        return REFUSES;
+    }
+    return failures->streak >= hm_max(HM_BALANCE_STREAK, max_fails) ? KEEPS_BREAKING : BROKE;
 }
 
 /* Returns true if the endpoint is marked down with a worse failure than `choice->worst` allows. */
@@ -76,9 +98,7 @@ static bool is_dead(const struct choice *choice, const struct hm_addr *addr)
     return failures &&
            hm_known_elapsed(failures->mark.used_at, choice->now) < choice->target->fail_timeout &&
            failures->mark.used_at > choice->known->probe_answered_at &&
-           choice->worst < (failures->silent    ? SILENT
-                            : failures->refused ? REFUSES
-                                                : BROKE);
+           choice->worst < mark_of(failures, choice->target->max_fails);
 }
 
 static bool is_tried(const struct choice *choice, const struct hm_addr *addr)
@@ -276,7 +296,7 @@ static bool choose_in_turn(struct choice *choice, const struct candidates *candi
 }
 
 /* Chooses by the upstream's balancing method in the first group from `first` to before `end` that
- * has an eligible endpoint in the tier. */
+ * has an eligible endpoint in the tier. One broken page is no reason to leave a group. */
 static bool choose_by_method(struct choice *choice, uint32_t first, uint32_t end, enum hm_tier tier)
 {
     const struct hm_balance_target *target = choice->target;
@@ -286,12 +306,15 @@ static bool choose_by_method(struct choice *choice, uint32_t first, uint32_t end
         if (candidates.count == 0) {
             continue;
         }
-        bool found = target->hash_key        ? choose_by_hash(choice, &candidates)
-                     : target->router.counts ? choose_by_score(choice, &candidates)
-                                             : choose_by_draws(choice, &candidates);
-        if (found || choose_in_turn(choice, &candidates)) {
-            return true;
+        for (choice->worst = ALIVE; choice->worst <= BROKE; choice->worst++) {
+            bool found = target->hash_key        ? choose_by_hash(choice, &candidates)
+                         : target->router.counts ? choose_by_score(choice, &candidates)
+                                                 : choose_by_draws(choice, &candidates);
+            if (found || choose_in_turn(choice, &candidates)) {
+                return true;
+            }
         }
+        choice->worst = ALIVE;
     }
     return false;
 }
@@ -341,7 +364,7 @@ static bool choose_by_cookie(struct choice *choice, uint64_t cookie, enum sessio
 {
     struct hm_table_endpoint endpoint;
     bool found = false, is_exact = false;
-    choice->worst = BROKE;
+    choice->worst = KEEPS_BREAKING;
     for (uint32_t number = hm_endpoint_index_first_of_cookie(&choice->index, cookie);
          !is_exact && hm_route_endpoint(&choice->service, number, &endpoint);
          number = hm_endpoint_index_next_of_cookie(&choice->index, number)) {
@@ -397,8 +420,30 @@ static bool choose_passing(struct choice *choice)
     return choose_by_method(choice, 0, choice->share_count, HM_TIER_PASSING);
 }
 
+/* Returns true if a passing endpoint with a share accepts connections, as far as this nginx knows,
+ * even if the request has already failed there. */
+static bool has_reachable_share(const struct choice *choice)
+{
+    struct hm_balance_tries refusals = {0};
+    for (uint32_t i = 0; i < choice->tries->count; i++) {
+        if (choice->tries->refused[i]) {
+            refusals.tried[refusals.count++] = choice->tries->tried[i];
+        }
+    }
+    struct choice reachable = *choice;
+    reachable.tries = &refusals;
+    reachable.worst = KEEPS_BREAKING;
+    return choose_any(&reachable, HM_TIER_PASSING);
+}
+
+/* Decides for this step and all later steps whether the request may use the tags with 0. A client
+ * must not be able to activate a version that was rolled back. */
 static bool choose_without_share(struct choice *choice)
 {
+    if (choice->listed_count == choice->share_count || has_reachable_share(choice)) {
+        return false;
+    }
+    choice->group_count = choice->listed_count;
     return choose_by_cookies(choice, WITHOUT_SHARE) ||
            choose_by_method(choice, choice->share_count, choice->group_count, HM_TIER_PASSING);
 }
@@ -414,9 +459,9 @@ static bool choose_backup(struct choice *choice)
  * for the whole `fail_timeout`. */
 static bool choose_broken_passing(struct choice *choice)
 {
-    choice->worst = BROKE;
+    choice->worst = KEEPS_BREAKING;
     bool found = choice->service.counts[HM_TABLE_SUSPECT] && choose_any(choice, HM_TIER_BACKUP);
-    choice->worst = found ? BROKE : ALIVE;
+    choice->worst = found ? KEEPS_BREAKING : ALIVE;
     return found;
 }
 
@@ -566,9 +611,9 @@ static void order_split(struct choice *choice)
     uint64_t key = choice->target->hash_key;
     key = key ? key : hm_random_u64(&balance->random);
     double distances[HM_SPLIT_TAGS_MAX];
-    choice->group_count = hm_min(choice->index.share_count, HM_SPLIT_TAGS_MAX);
+    choice->listed_count = hm_min(choice->index.share_count, HM_SPLIT_TAGS_MAX);
     choice->share_count = 0;
-    for (uint32_t i = 0; i < choice->group_count; i++) {
+    for (uint32_t i = 0; i < choice->listed_count; i++) {
         struct hm_pool_share share = hm_endpoint_index_share(&choice->index, i);
         double distance = hm_rendezvous_distance(key, share.pool, hm_max(share.percent, 1));
         uint32_t first = share.percent ? 0 : choice->share_count;
@@ -581,6 +626,7 @@ static void order_split(struct choice *choice)
         distances[at] = distance;
         balance->groups[at] = hm_endpoint_index_find(&choice->index, share.pool);
     }
+    choice->group_count = choice->share_count;
 }
 
 /* Finds the pools that the request is limited to. Returns false if no endpoint has the requested
@@ -600,7 +646,7 @@ static bool select_pools(struct choice *choice)
         choice->site = others > hm_pool_size(choice->site_pools[1]) ? target->site : 0;
     }
     choice->selection = choice->hash ^ choice->site ^ target->tag;
-    choice->group_count = choice->share_count = 1;
+    choice->listed_count = choice->group_count = choice->share_count = 1;
     groups[0] = (struct hm_pool){index->pools};
     if (target->tag) {
         groups[0] = hm_endpoint_index_find(index, target->tag);
@@ -617,6 +663,7 @@ static bool has_endpoints(const struct choice *choice)
 {
     struct choice any = *choice;
     any.tries = &(struct hm_balance_tries){0};
+    any.group_count = any.listed_count;
     any.worst = SILENT;
     return choose_any(&any, HM_TIER_SUSPECT);
 }

@@ -8,9 +8,15 @@
  * (consistent_hash.h). No choice scans a large service (endpoint_index.h).
  *
  * As in nginx's own methods, an endpoint that fails `max_fails` times is marked down for
- * `fail_timeout` (defaults: HM_BALANCE_MAX_FAILS, HM_BALANCE_FAIL_TIMEOUT_MS). A connection failure
- * marks it down immediately. Failures that predate the endpoint's return to the catalog are
- * ignored. A request tries at most HM_BALANCE_TRIES endpoints, and after a failure prefers one that
+ * `fail_timeout` (defaults: HM_BALANCE_MAX_FAILS, HM_BALANCE_FAIL_TIMEOUT_MS). A slow connection
+ * attempt marks it down immediately. A mark applies to one service. Failures that predate the
+ * endpoint's return to the catalog are ignored.
+ *
+ * Any client can cause a failure after connecting, by requesting a broken page. Such a failure only
+ * reorders the endpoints of one tag and tier. HM_BALANCE_STREAK of them in a row also move requests
+ * to other tags with a share, and to backups. Only connection failures open the tags with 0.
+ *
+ * A request tries at most HM_BALANCE_TRIES endpoints, and after a failure prefers one that
  * responded recently. If all endpoints are down, the request probes those that refused connections,
  * which is fast, and one unresponsive endpoint. If only unresponsive endpoints remain, one request
  * per second probes them, and the other requests fail immediately instead of timing out.
@@ -26,6 +32,7 @@
 #include "ngx_hivemind/routing/table.h"
 
 #define HM_BALANCE_TRIES           3u
+#define HM_BALANCE_STREAK          3u
 #define HM_BALANCE_COOKIES_MAX     8u
 #define HM_BALANCE_CELLS           4096u
 #define HM_BALANCE_PROBE_MS        1000u
@@ -110,6 +117,8 @@ struct hm_balance_tries {
     bool late;        /* hm_balance_late was called for the endpoint in flight */
     bool streams;     /* hm_balance_streams was called */
     bool tests;       /* the request has waited, and may now retest down endpoints */
+    /* For each entry of `tried`, whether the connection failed. */
+    bool refused[HM_BALANCE_TRIES];
 };
 
 /* Chooses an endpoint that the request has not tried. The order of preference is the sticky
@@ -158,7 +167,10 @@ void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_tri
 
 enum hm_balance_end {
     HM_BALANCE_ANSWERED,
-    HM_BALANCE_FAILED,
+    HM_BALANCE_FAILED, /* the request failed after it was sent */
+    /* The TLS handshake failed. The client may have chosen the server name, so the mark is that of
+     * HM_BALANCE_FAILED. No request was sent, so requests wait as after HM_BALANCE_REFUSED. */
+    HM_BALANCE_HANDSHAKE_FAILED,
     HM_BALANCE_REFUSED, /* the connection failed */
     HM_BALANCE_UNTRIED, /* the endpoint was not tried, and may be chosen again */
 };

@@ -13,12 +13,17 @@ struct hm_balance_mark {
     hm_ms used_at;
 };
 
+/* The failures of one address as an endpoint of one service. */
 struct hm_balance_failures {
     struct hm_balance_mark mark; /* `used_at` is the time of the last failure */
-    hm_ms back_at;  /* when the endpoint returned to the catalog; earlier attempts are ignored */
-    uint32_t count; /* failures since the last response */
-    bool silent;    /* the last connection was neither accepted nor refused in time */
-    bool refused;   /* the last failure was a connection failure */
+    /* The route key hash of the service. `mark.who` is not enough, because a host can choose an
+     * address with any hash. */
+    uint64_t service;
+    hm_ms back_at;   /* when the endpoint returned to the catalog; earlier attempts are ignored */
+    uint32_t count;  /* failures since the last response, without a pause of fail_timeout */
+    uint16_t streak; /* consecutive failures after connecting, however far apart */
+    bool silent;     /* the last connection was neither accepted nor refused in time */
+    bool refused;    /* the last failure was a connection failure */
 };
 
 struct hm_balance_service {
@@ -42,9 +47,10 @@ struct hm_balance_known {
 /* Minimum interval between updates of `answered`, which all workers read. */
 #define HM_KNOWN_NOTE_MS 100u
 
-/* Return the entry for an endpoint, or for the service with this name hash. If there is none,
- * they return NULL or, with `take`, a new entry that evicts the least recently used entry. */
-struct hm_balance_failures *hm_known_failures(struct hm_balance_known *known,
+/* Return the entry for an endpoint of a service, or for a service, by its route key hash. If there
+ * is none, they return NULL or, with `take`, a new entry that evicts the least recently used entry.
+ */
+struct hm_balance_failures *hm_known_failures(struct hm_balance_known *known, uint64_t service,
                                               const struct hm_addr *addr, bool take);
 struct hm_balance_service *hm_known_service(struct hm_balance_known *known, uint64_t hash,
                                             bool take);

@@ -202,7 +202,7 @@ TEST(retries_follow_the_split, set_up, tear_down)
     publish(fixture);
     struct hm_balance_tries tries = {0};
     assert_int_equal(attempt(fixture, &tries, HM_BALANCE_REFUSED), 2);
-    assert_true(tries.others);
+    assert_false(tries.others); /* an error page of "new" would go to the client */
     assert_int_equal(attempt(fixture, &tries, HM_BALANCE_REFUSED), 1);
     assert_false(tries.others);
     assert_int_equal(attempt(fixture, &tries, HM_BALANCE_REFUSED), NOBODY);
@@ -314,6 +314,111 @@ TEST(a_backup_is_used_only_while_no_other_instance_works, set_up, tear_down)
     uint32_t first = attempt(fixture, &tries, HM_BALANCE_REFUSED);
     assert_int_equal(first + attempt(fixture, &tries, HM_BALANCE_REFUSED), 0 + 3);
     assert_in_range(attempt(fixture, &tries, HM_BALANCE_ANSWERED), 1, 2);
+}
+
+/* Sends a request whose tries all end with `end`. Returns the set of its endpoints, as bits. */
+static unsigned fail_request(struct fixture *fixture, enum hm_balance_end end)
+{
+    struct hm_balance_tries tries = {0};
+    unsigned tried = 0;
+    for (uint32_t number; (number = attempt(fixture, &tries, end)) != NOBODY;) {
+        tried |= 1u << number;
+    }
+    return tried;
+}
+
+TEST(only_repeated_failures_activate_a_backup, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    add_endpoints(fixture, 2, "v1");
+    fixture->endpoints[1].is_backup = true;
+    publish(fixture);
+    for (uint32_t max_fails = 1; max_fails <= 5; max_fails++) {
+        uint32_t limit = max_fails < 3 ? 3 : max_fails;
+        fixture->target.max_fails = max_fails;
+        memset(&fixture->known, 0, sizeof fixture->known);
+        for (uint32_t streak = 1; streak <= limit; streak++) {
+            for (uint32_t i = 0; i < streak; i++) {
+                struct hm_balance_tries tries = {0};
+                assert_int_equal(attempt(fixture, &tries, HM_BALANCE_FAILED), 0);
+                assert_int_equal(attempt(fixture, &tries, HM_BALANCE_ANSWERED), 1);
+            }
+            assert_int_equal(request(fixture), streak == limit);
+        }
+    }
+}
+
+TEST(a_broken_page_does_not_change_the_shares, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    add_endpoints(fixture, 2, "v1");
+    add_endpoints(fixture, 1, "v2");
+    add_share(fixture, "v1", 90);
+    add_share(fixture, "v2", 10);
+    publish(fixture);
+    fixture->target.tag = pool_of("v1");
+    assert_int_equal(fail_request(fixture, HM_BALANCE_FAILED), 1 | 2);
+    fixture->target.tag = 0;
+    send_requests(fixture);
+    assert_percent(fixture, 0, 0, 45);
+    assert_percent(fixture, 2, 2, 10);
+}
+
+TEST(only_connection_failures_activate_a_zero_share, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    add_endpoints(fixture, 1, "live");
+    add_endpoints(fixture, 3, "old");
+    fixture->endpoints[2].is_backup = true;
+    fail_check(fixture, 3);
+    add_share(fixture, "live", 100);
+    add_share(fixture, "old", 0);
+    publish(fixture);
+    for (uint32_t max_fails = 0; max_fails <= 2; max_fails++) {
+        fixture->target.max_fails = max_fails;
+        memset(&fixture->known, 0, sizeof fixture->known);
+        for (uint32_t session = 0; session < fixture->count; session++) {
+            stick_to(fixture, session);
+            assert_int_equal(fail_request(fixture, HM_BALANCE_FAILED), 1);
+            assert_int_equal(fail_request(fixture, HM_BALANCE_HANDSHAKE_FAILED), 1);
+        }
+        assert_int_equal(fail_request(fixture, HM_BALANCE_REFUSED), 1 | 2 | 4);
+    }
+}
+
+TEST(one_reachable_instance_keeps_a_zero_share_inactive, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    struct hm_balance_tries tries = {0};
+    add_endpoints(fixture, 2, "live");
+    add_endpoints(fixture, 1, "old");
+    add_share(fixture, "live", 100);
+    add_share(fixture, "old", 0);
+    publish(fixture);
+    uint32_t reachable = attempt(fixture, &tries, HM_BALANCE_FAILED);
+    assert_int_equal(attempt(fixture, &tries, HM_BALANCE_REFUSED), 1 - reachable);
+    assert_int_equal(attempt(fixture, &tries, HM_BALANCE_ANSWERED), NOBODY);
+    assert_int_equal(request(fixture), reachable);
+}
+
+TEST(a_service_cannot_mark_the_instances_of_another_service, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    struct hm_draft draft = {0};
+    add_endpoints(fixture, 2, "v1");
+    hm_draft_add(&draft, &fixture->endpoints[0]);
+    assert_int_equal(put_service(&fixture->writer, "shop", &draft), HM_OK);
+    publish(fixture);
+    fixture->target.service = hm_name_of("shop");
+    assert_int_equal(fail_request(fixture, HM_BALANCE_REFUSED), 1);
+    fixture->target.service = hm_name_of("web");
+    send_requests(fixture);
+    assert_percent(fixture, 0, 0, 50);
+
+    const struct hm_addr *own = &fixture->endpoints[0].addr, *victim = &fixture->endpoints[1].addr;
+    uint64_t colliding_service = 1 ^ hm_hash_addr(own) ^ hm_hash_addr(victim);
+    assert_non_null(hm_known_failures(&fixture->known, colliding_service, own, true));
+    assert_null(hm_known_failures(&fixture->known, 1, victim, false));
 }
 
 TEST(keys_follow_the_weights, set_up, tear_down)
