@@ -165,6 +165,7 @@ static void note_incarnation(struct hm_swim *swim, struct hm_swim_member *member
     member->urgent_at = HM_NEVER;
     member->confirmed = 0;
     forget_refusals(member);
+    member->relayed &= member->lossy && !restarted;
     if (restarted) {
         member->failures = 0;
         member->lossy = false;
@@ -334,6 +335,8 @@ static void probe_answered(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
     forget_refusals(member);
     member->sign_at = now;
     member->requested = false;
+    member->relayed = !directly && (member->lossy || member->state == HM_SWIM_STATE_GONE);
+    member->wants_helpers = false;
     if (member->state == HM_SWIM_STATE_ALIVE) {
         member->confirmed = 0; /* those suspicions predate this ack */
     }
@@ -391,7 +394,10 @@ static void continue_probe(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
         if (member->state == HM_SWIM_STATE_ALIVE) {
             request_indirect_probes(swim, member);
             hm_swim_notify(swim, HM_SWIM_PROBE_FAILED, member);
+        } else if (member->wants_helpers) {
+            request_indirect_probes(swim, member);
         }
+        member->wants_helpers = false;
         if (!probe->requested) {
             probe_failed(swim, now, member);
         }
@@ -864,6 +870,16 @@ bool hm_swim_presume_stopping(struct hm_swim *swim, hm_ms now, const struct hm_p
         hm_swim_check(swim, now);
     }
     return member && member->state == HM_SWIM_STATE_STOPPING;
+}
+
+void hm_swim_probe_through_helpers(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
+{
+    struct hm_swim_member *member = hm_swim_find(swim, id);
+    if (member && member->state == HM_SWIM_STATE_GONE && !member->relayed) {
+        member->wants_helpers = true;
+        member->urgent_at = now;
+        hm_swim_plan(swim);
+    }
 }
 
 void hm_swim_greet(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer)

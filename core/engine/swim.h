@@ -77,17 +77,19 @@ struct hm_swim_member {
     hm_ms refused_at; /* time of the first of `refusals` */
     /* Bit i is set if the regular direct probe i probes ago failed; HM_SWIM_HISTORY bits. */
     uint16_t failures;
-    uint16_t grace_s;   /* while stopping: the grace period */
-    uint16_t answer_ms; /* smoothed round-trip time; 0 if unknown */
-    uint8_t state;      /* enum hm_swim_state */
-    uint8_t confirmed;  /* entries in `confirmers`; <= HM_SWIM_CONFIRMERS_MAX */
-    uint8_t refusals;   /* number of recently refused pings; < HM_SWIM_REFUSALS */
-    bool refusable : 1; /* no refusal has been counted for the latest ping */
-    bool knows : 1;     /* the last ping was acked, so the next may use a brief frame */
-    bool lossy : 1;     /* reported as gone for one-way loss */
-    bool requested : 1; /* an inquiry from the control plane is pending */
-    bool temporary : 1; /* not a subject; monitored for a limited time on request */
-    bool inherited : 1; /* became a subject when its likely observer failed */
+    uint16_t grace_s;       /* while stopping: the grace period */
+    uint16_t answer_ms;     /* smoothed round-trip time; 0 if unknown */
+    uint8_t state;          /* enum hm_swim_state */
+    uint8_t confirmed;      /* entries in `confirmers`; <= HM_SWIM_CONFIRMERS_MAX */
+    uint8_t refusals;       /* number of recently refused pings; < HM_SWIM_REFUSALS */
+    bool refusable : 1;     /* no refusal has been counted for the latest ping */
+    bool knows : 1;         /* the last ping was acked, so the next may use a brief frame */
+    bool lossy : 1;         /* reported as gone for one-way loss */
+    bool requested : 1;     /* an inquiry from the control plane is pending */
+    bool temporary : 1;     /* not a subject; monitored for a limited time on request */
+    bool inherited : 1;     /* became a subject when its likely observer failed */
+    bool relayed : 1;       /* reported as gone, but the latest response came through a helper */
+    bool wants_helpers : 1; /* the next failed probe continues indirectly, whatever the state */
 };
 
 /* An indirect probe on behalf of the node `requester`. */
@@ -169,6 +171,13 @@ void hm_swim_monitor_temporarily(struct hm_swim *swim, hm_ms now, const struct h
  * never responded. Returns true if the member is stopping. */
 bool hm_swim_presume_stopping(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer,
                               uint16_t grace_s);
+
+/* Makes an indirect probe of a member that is gone, unless the member is already known to respond
+ * to helpers. Behind a broken link, a member cannot refute a suspicion. */
+void hm_swim_probe_through_helpers(struct hm_swim *swim, hm_ms now, const struct hm_id *id);
+/* Returns true if direct probes of the member keep failing, and the evidence points to the link
+ * rather than to the member. This node then cannot judge whether the member is running. */
+bool hm_swim_has_broken_link(const struct hm_swim *swim, const struct hm_id *id);
 
 /* Sends a ping to show the peer that this node is alive. The ack is ignored. */
 void hm_swim_greet(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer);

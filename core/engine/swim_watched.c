@@ -207,6 +207,12 @@ enum hm_swim_state hm_swim_state(const struct hm_swim *swim, const struct hm_id 
     return member->lossy ? HM_SWIM_STATE_GONE : (enum hm_swim_state)member->state;
 }
 
+bool hm_swim_has_broken_link(const struct hm_swim *swim, const struct hm_id *id)
+{
+    const struct hm_swim_member *member = hm_swim_find(swim, id);
+    return member && (member->relayed || (member->lossy && member->state == HM_SWIM_STATE_ALIVE));
+}
+
 size_t hm_swim_list_unhealthy(const struct hm_swim *swim, struct hm_id *out, size_t capacity)
 {
     size_t count = 0;

@@ -124,6 +124,24 @@ static void add_counter_fields(struct hm_node *node, const struct hm_node_counte
     }
 }
 
+/* Lists the monitored members that respond to other nodes, but not reliably to this node. */
+static void add_broken_links_field(struct hm_node *node)
+{
+    HM_LOCAL(hm_buf, names);
+    struct hm_peer subjects[HM_RINGS_MAX];
+    size_t count = hm_partial_view_subjects(&node->slice, subjects);
+    HM_EACH(subjects, count, subject) {
+        const struct hm_member *member = hm_members_find(&node->view->members, &subject->id);
+        if (member && hm_swim_has_broken_link(&node->swim, &subject->id)) {
+            hm_buf_printf(&names, "%s%s (%s)", names.size ? ", " : "", member->name.text,
+                          HM_ADDR_TEXT(&member->addr));
+        }
+    }
+    if (names.size) {
+        add_field(node, "members.unreachable", "%s", hm_buf_text(&names));
+    }
+}
+
 void hm_query_on_status_query(struct hm_node *node, const struct hm_request *request)
 {
     char text[1024];
@@ -156,6 +174,7 @@ void hm_query_on_status_query(struct hm_node *node, const struct hm_request *req
     }
     add_field(node, "members", "%llu", (unsigned long long)node->view->total);
     add_field(node, "members.known", "%zu", node->view->members.count);
+    add_broken_links_field(node);
     add_field(node, "epoch", "%llu", (unsigned long long)node->view->epoch);
     add_field(node, "index", "%llu", (unsigned long long)node->view->index);
     add_field(node, "dropped", "%llu", (unsigned long long)node->dropped);

@@ -32,6 +32,7 @@ static const struct hm_doctor_check checks[] = {
     {"voters", hm_check_voters},
     {"split-brain", hm_check_rivals},
     {"membership", hm_check_joined},
+    {"links", hm_check_links},
     {"pauses", hm_check_pauses},
     {"disk-latency", hm_check_disk_latency},
     {"autostart", hm_check_enabled},

@@ -244,3 +244,16 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
         hm_doctor_fix_restart(doctor);
     }
 }
+
+/* This is a note, because the cluster tolerates a few broken links, and because the node needs
+ * several seconds to notice a repair. */
+void hm_check_links(struct hm_doctor *doctor)
+{
+    const char *peers = hm_doctor_status_field(doctor, "members.unreachable");
+    if (peers) {
+        hm_doctor_note(doctor,
+                       "this node cannot reach %s over UDP, although other nodes can. Check the "
+                       "routes and firewalls between the machines, in both directions",
+                       peers);
+    }
+}

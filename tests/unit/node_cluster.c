@@ -300,7 +300,8 @@ size_t start(struct cluster *cluster, const char *name, const struct hm_module *
 static void deliver(struct cluster *cluster, const struct packet *packet)
 {
     for (size_t i = 0; i < cluster->count; i++) {
-        if (!hm_addr_equal(&cluster->configs[i].addr, &packet->to)) {
+        if (!hm_addr_equal(&cluster->configs[i].addr, &packet->to) ||
+            cluster->broken_links[packet->from][i]) {
             continue;
         }
         if (packet->stream ? cluster->no_streams[i]

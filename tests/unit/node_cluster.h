@@ -63,6 +63,7 @@ struct cluster {
     bool full[NODES_MAX];           /* the node's disk is full */
     bool no_datagrams[NODES_MAX];   /* a firewall drops datagrams to the node */
     bool no_streams[NODES_MAX];
+    bool broken_links[NODES_MAX][NODES_MAX]; /* all packets are lost: [sender][receiver] */
     size_t friends[NODES_MAX]; /* the firewall still accepts datagrams from this many of the first
                                   nodes */
     bool held[NODES_MAX][NODES_MAX]; /* held streams: [holder][peer] */

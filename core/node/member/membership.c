@@ -118,11 +118,14 @@ static void answer_inquiry(struct hm_node *node, const struct hm_id *target)
     hm_io_queue_send(node, &node->membership->inquirer, &message);
 }
 
+/* A broken link between this node and the target says nothing about the links of the consumers, so
+ * that suspicion applies only to this node's own catalog. */
 static void send_hint(struct hm_node *node, const struct hm_id *target, uint64_t incarnation,
                       bool suspected)
 {
+    bool is_local = suspected && hm_swim_has_broken_link(&node->swim, target);
     struct hm_message message = HM_MSG(hint, .target = *target, .incarnation = incarnation,
-                                       .suspected = suspected, .onward = UINT32_MAX);
+                                       .suspected = suspected, .onward = is_local ? 0 : UINT32_MAX);
     hm_suspicion_hints_on_hint(
         node, &(struct hm_sender){HM_SENDER_SELF, {node->id, node->config.addr}}, &message);
 }
@@ -160,6 +163,7 @@ static void repeat_reports(struct hm_node *node)
             report_member(node, &subjects[i].id, true);
             /* Repeat the hint, because the failure cannot be committed without a quorum. */
             if (hints) {
+                hm_swim_probe_through_helpers(&node->swim, node->now, &subjects[i].id);
                 send_hint(node, &subjects[i].id, hm_swim_incarnation(&node->swim, &subjects[i].id),
                           true);
             }

@@ -1,6 +1,7 @@
 unit_tests += [
   ['backup', files('test_backup.c'), [node]],
   ['backup_fetch', files('test_backup_fetch.c'), [node_cluster]],
+  ['broken_links', files('test_broken_links.c'), [node_cluster]],
   ['catalog', files('test_catalog.c'), [node, wire_random]],
   ['cluster_bootstrap', files('test_cluster_bootstrap.c'), [node_cluster]],
   ['feature_gate', files('test_feature_gate.c'), [node_cluster]],
