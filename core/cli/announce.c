@@ -2,6 +2,7 @@
 #include "core/cli/declared_services.h"
 #include "core/cli/health_wait.h"
 #include "core/cli/propagation_output.h"
+#include "core/cli/setting_warnings.h"
 #include "core/conf/networks.h"
 #include "core/conf/quoting.h"
 #include "core/io/text_file.h"
@@ -697,6 +698,9 @@ static int announce_instance(struct hm_invocation *invocation)
     code = hm_health_wait_and_print(invocation, &request, &reply, own->announce.service.text, "");
     if (!invocation->options.json && hm_change_is_made(&reply)) {
         print_advice(invocation, &own->announce, before, &reply.change_report);
+    }
+    if (hm_change_is_made(&reply)) {
+        hm_setting_warnings_print(&invocation->client, &own->announce, reply.change_report.index);
     }
     return code;
 }

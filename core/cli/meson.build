@@ -49,6 +49,7 @@ cli_files = files(
   'schema.c',
   'service_watch.c',
   'services.c',
+  'setting_warnings.c',
   'settings_reader.c',
   'status.c',
   'version.c',

@@ -107,7 +107,9 @@ int hm_print_status_error(uint16_t status, struct hm_bytes reason)
             "as this command (" HM_VERSION ")");
         return EXIT_FAILED;
     }
-    if (reason.size) {
+    if (reason.size && status == HM_CONFLICT) { /* not every conflict is with a newer change */
+        hm_print_error("%.*s", HM_TEXT(reason));
+    } else if (reason.size) {
         hm_print_error("%s: %.*s", text, HM_TEXT(reason));
     } else {
         hm_print_error("%s", text);

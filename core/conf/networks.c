@@ -3,16 +3,21 @@
 #include "core/base/words.h"
 #include "core/conf/value.h"
 
+struct network {
+    struct hm_addr addr;
+    unsigned bits;
+};
+
+/* The networks of the keyword `private`, besides the loopback addresses. */
+static const struct network private_networks[] = {
+    {{.family = 4, .ip = {10}}, 8},         {{.family = 4, .ip = {172, 16}}, 12},
+    {{.family = 4, .ip = {192, 168}}, 16},  {{.family = 4, .ip = {169, 254}}, 16},
+    {{.family = 4, .ip = {100, 64}}, 10},   {{.family = 6, .ip = {0xfc}}, 7},
+    {{.family = 6, .ip = {0xfe, 0x80}}, 10}};
+
 bool hm_networks_is_private(const struct hm_addr *addr)
 {
-    static const struct {
-        struct hm_addr addr;
-        unsigned bits;
-    } networks[] = {{{.family = 4, .ip = {10}}, 8},         {{.family = 4, .ip = {172, 16}}, 12},
-                    {{.family = 4, .ip = {192, 168}}, 16},  {{.family = 4, .ip = {169, 254}}, 16},
-                    {{.family = 4, .ip = {100, 64}}, 10},   {{.family = 6, .ip = {0xfc}}, 7},
-                    {{.family = 6, .ip = {0xfe, 0x80}}, 10}};
-    return hm_addr_is_loopback(addr) || HM_FIND(networks, HM_COUNT(networks), one,
+    return hm_addr_is_loopback(addr) || HM_FIND(private_networks, HM_COUNT(private_networks), one,
                                                 hm_addr_same_network(&one->addr, one->bits, addr));
 }
 
@@ -45,4 +50,60 @@ enum hm_listed hm_networks_find(struct hm_bytes list, const struct hm_addr *addr
         best = listed > best || listed == HM_LISTED_INVALID ? listed : best;
     }
     return best;
+}
+
+/* ---- comparing lists ---- */
+
+/* Consumes and returns the first item of a list that is not empty. */
+static struct hm_bytes take_item(struct hm_bytes *list)
+{
+    const uint8_t *comma = memchr(list->data, ',', list->size);
+    struct hm_bytes item = {list->data, comma ? (size_t)(comma - list->data) : list->size};
+    size_t taken = comma ? item.size + 1 : item.size;
+    *list = (struct hm_bytes){list->data + taken, list->size - taken};
+    return item;
+}
+
+/* Returns true if one item of the list matches the first and the last address of the network. */
+static bool includes_network(struct hm_bytes list, const struct network *network)
+{
+    struct hm_addr last = network->addr;
+    for (size_t bit = network->bits; bit < 8 * hm_addr_ip_bytes(&last); bit++) {
+        last.ip[bit / 8] |= (uint8_t)(0x80u >> bit % 8);
+    }
+    while (list.size) {
+        struct hm_bytes item = take_item(&list);
+        if (find_in_item(item, &network->addr) >= HM_LISTED_WITHIN &&
+            find_in_item(item, &last) >= HM_LISTED_WITHIN) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool includes_item(struct hm_bytes list, struct hm_bytes item)
+{
+    char text[HM_ADDR_TEXT_BYTES];
+    struct hm_addr addr;
+    int64_t bits;
+    if (hm_text_is(item, "private")) {
+        return !HM_FIND(private_networks, HM_COUNT(private_networks), network,
+                        !includes_network(list, network));
+    }
+    (void)hm_text_copy(item, text, sizeof text);
+    if (hm_addr_parse(text, 0, &addr)) {
+        return hm_networks_find(list, &addr) >= HM_LISTED_WITHIN;
+    }
+    return !hm_conf_read_prefix(text, &addr, &bits) ||
+           includes_network(list, &(struct network){addr, (unsigned)bits});
+}
+
+bool hm_networks_include(struct hm_bytes list, struct hm_bytes other)
+{
+    while (other.size) {
+        if (list.size == 0 || !includes_item(list, take_item(&other))) {
+            return false;
+        }
+    }
+    return true;
 }

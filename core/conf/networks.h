@@ -20,3 +20,6 @@ enum hm_listed {
 bool hm_networks_is_private(const struct hm_addr *addr);
 /* Matches `addr` against the list. If `addr` is NULL, only validates the list. */
 enum hm_listed hm_networks_find(struct hm_bytes list, const struct hm_addr *addr);
+/* Returns true if each network of `other` lies within one network of `list`. Invalid items match no
+ * address. The time is proportional to the product of the sizes. */
+bool hm_networks_include(struct hm_bytes list, struct hm_bytes other);

@@ -3,6 +3,7 @@
 #include "core/cli/cli.h"
 #include "core/node/control/restore.h"
 #include "core/show/column_printer.h"
+#include "core/wire/traffic_split.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -104,4 +105,30 @@ static void print_json(const struct hm_backup_check *check)
 void hm_backup_reader_print(const struct hm_backup_check *check, bool json)
 {
     (json ? print_json : print_table)(check);
+}
+
+void hm_backup_reader_describe_splits(const struct hm_backup_check *check, struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, lines);
+    const struct hm_records *records = &hm_state_view(check->state)->records;
+    struct hm_range range = hm_records_range(records, HM_SCOPE_SPLITS);
+    for (size_t i = range.first; i < range.end; i++) {
+        const struct hm_record *record = records->items[i];
+        struct hm_name service;
+        struct hm_split split;
+        if (hm_name_set(&service, (const char *)record->key.data, record->key.size) &&
+            hm_name_is_service(&service) && hm_split_read(record->value, &split, NULL) &&
+            split.count) {
+            hm_buf_printf(&lines, "      %s: ", service.text);
+            hm_split_describe(&split, &lines);
+            hm_put_u8(&lines, '\n');
+        }
+    }
+    if (lines.size) {
+        hm_buf_printf(out,
+                      "  - These traffic splits of the backup apply again. If no listed version "
+                      "still runs, clients get status 502 until you change the split, or run "
+                      "`hivemind split NAME --clear`:\n%s",
+                      hm_buf_text(&lines));
+    }
 }

@@ -9,3 +9,5 @@
 int hm_backup_reader_load(const char *path, bool keeps, struct hm_backup_check *check);
 /* Prints the content of a backup as text or JSON. */
 void hm_backup_reader_print(const struct hm_backup_check *check, bool json);
+/* Appends a list item with the traffic splits that a restore brings back, if there are any. */
+void hm_backup_reader_describe_splits(const struct hm_backup_check *check, struct hm_buf *out);

@@ -391,6 +391,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
                            "  - If a control node was stolen or compromised, rotate both keys: see "
                            "`hivemind help compromised-control-node`.\n");
         note_lost_checks(restore, check);
+        hm_backup_reader_describe_splits(check, restore->notes);
     } else {
         hm_buf_printf(error, "cannot write to %s: %s. Fix the problem and run the command again",
                       target->directory, hm_status_text(status));
@@ -416,6 +417,9 @@ static void print_plan(const struct restore *restore, const struct hm_backup_che
            (unsigned long long)hm_restore_epoch(&check->file.head, restore->config.known_epoch),
            (unsigned long long)check->file.head.epoch,
            (unsigned long long)hm_state_view(check->state)->index);
+    HM_LOCAL(hm_buf, splits);
+    hm_backup_reader_describe_splits(check, &splits);
+    fputs(hm_buf_text(&splits), stdout);
 }
 
 /* Prints the plan and prompts for confirmation. Returns true if the restore should proceed. */

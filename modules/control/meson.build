@@ -8,6 +8,7 @@ module = {
     'control_role.c',
     'control_settings.c',
     'nginx_fanout.c',
+    'setting_review.c',
     'split_command.c',
     'split_requests.c',
   ),

@@ -7,7 +7,7 @@
 
 #include <strings.h>
 
-enum { KEY_CLEAR = 256 };
+enum { KEY_CLEAR = 256, KEY_FORCE };
 
 /* Converts the untrusted JSON object of a reply. Invalid shares are omitted. */
 static struct hm_split read_shares(json_t *shares)
@@ -115,6 +115,11 @@ static void print_warnings(struct hm_cli *cli, json_t *report)
                      "the tag of the other instances, as TAG=0",
                      hm_buf_text(&vhosts));
     }
+    if (json_is_true(json_object_get(report, "mixed_protocols"))) {
+        hm_cli_print(cli,
+                     "  warning: only some instances have --backend-https, but nginx now uses "
+                     "HTTPS for all of them. Requests to an instance without HTTPS get status 502");
+    }
     if (failed.size) {
         hm_cli_print(cli,
                      "  warning: these failed nginx nodes are not counted: %s. If such a node "
@@ -163,7 +168,8 @@ static int change_split(struct hm_cli *cli, const char *service, const struct hm
     HM_LOCAL(hm_buf, body);
     json_auto_t *report = NULL;
     uint32_t wait_ms = hm_min(hm_cli_timeout_ms(cli), HM_SPLIT_WAIT_MS_MAX);
-    hm_buf_printf(&body, "%s %u\n", service, wait_ms);
+    hm_buf_printf(&body, "%s %u%s\n", service, wait_ms,
+                  hm_cli_option(cli, KEY_FORCE) ? " force" : "");
     hm_split_write(split, &body);
     int code = request_json(cli, HM_SPLIT_REQUEST_SET, hm_buf_view(&body), wait_ms, &report);
     return code == EXIT_OK ? print_report(cli, service, split, report) : code;
@@ -194,6 +200,7 @@ static int run_split(struct hm_cli *cli)
 
 static const struct hm_cli_option options[] = {
     {"clear", KEY_CLEAR, NULL, "End the split, so that all instances receive requests"},
+    {"force", KEY_FORCE, NULL, "List versions even if only some of them have --backend-https"},
     {0},
 };
 

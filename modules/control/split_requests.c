@@ -8,6 +8,7 @@
 #include "core/wire/site_settings.h"
 #include "core/wire/traffic_split.h"
 #include "modules/control/nginx_fanout.h"
+#include "modules/control/setting_review.h"
 #include "modules/lib/nginx_protocol/requests.h"
 
 #include <hivemind/records.h>
@@ -28,6 +29,9 @@
 /* The least time for the commit, however short the wait for nginx is. */
 #define COMMIT_MS_MIN 1000u
 
+#define ROLLBACK_ADVICE \
+    ". To roll back a canary without a quorum, run `hivemind drain NAME PORT` on its machines"
+
 /* A request to set or end a split that has no reply yet. */
 struct hm_split_change {
     uint64_t token;
@@ -46,6 +50,7 @@ const struct hm_request_type hm_split_request_types[] = {
     {HM_SPLIT_REQUEST_SET, "split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_LIST, "list splits", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SETTING_REVIEW_REQUEST, "review settings", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
 
@@ -264,6 +269,12 @@ static enum hm_status read_change(struct hm_module_ctx *ctx, struct hm_bytes bod
     if (hm_module_refuses_feature(ctx, HM_FEATURE_1_1, "a traffic split", why)) {
         return HM_WRONG_FEATURE;
     }
+    bool is_forced = hm_text_is(hm_text_word(&line), "force");
+    if (!is_forced &&
+        hm_setting_review_versions_disagree(ctx, &change->service, &change->split, why)) {
+        hm_buf_append_text(why, ", or use --force. The split was not changed");
+        return HM_CONFLICT;
+    }
     return change->split.count ? check_instances(ctx, change, why) : HM_OK;
 }
 
@@ -303,11 +314,13 @@ void hm_split_requests_on_request(struct hm_module_ctx *ctx, const struct hm_rol
     if (!hm_module_has_state(ctx)) {
         refuse_request(ctx, request->token, HM_NO_QUORUM,
                        hm_bytes_of_text("this control node has not reached a quorum since it "
-                                        "started: see `hivemind control status`"));
+                                        "started: see `hivemind control status`" ROLLBACK_ADVICE));
     } else if (is_change) {
         begin_change(ctx, request);
     } else if (request->number == HM_SPLIT_REQUEST_GET) {
         get_split(ctx, request);
+    } else if (request->number == HM_SETTING_REVIEW_REQUEST) {
+        hm_setting_review_on_request(ctx, request);
     } else {
         list_splits(ctx, request->token);
     }
@@ -333,7 +346,8 @@ static void refuse_write(struct hm_module_ctx *ctx, const struct hm_split_change
                                   ? reply->reason
                                   : hm_bytes_of_text(hm_status_text(reply->status))));
     }
-    hm_buf_printf(&why, "Run `hivemind split %s` to see the current split", service);
+    hm_buf_printf(&why, "Run `hivemind split %s` to see the current split%s", service,
+                  reply->status == HM_CONFLICT ? "" : ROLLBACK_ADVICE);
     refuse_request(ctx, change->token, reply->status, hm_buf_view(&why));
 }
 
@@ -397,6 +411,8 @@ static void report_change(struct hm_module_ctx *ctx, const struct hm_split_chang
                   (json_int_t)change->index, "total", (json_int_t)change->fanout.count, "missing",
                   missing, "failed", hm_nginx_list_failed(ctx));
     describe_exclusions(ctx, &change->service, &change->split, report);
+    bool is_mixed = hm_setting_review_mixes_protocols(ctx, &change->service, &change->split);
+    json_object_set_new(report, "mixed_protocols", json_boolean(is_mixed));
     reply_json(ctx, change->token, change->index, report);
 }
 

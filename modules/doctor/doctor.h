@@ -195,7 +195,7 @@ static inline bool hm_doctor_is_near_limit(uint64_t used, uint64_t limit)
 }
 
 typedef void hm_doctor_run(struct hm_doctor *doctor);
-hm_doctor_run hm_check_links;
+hm_doctor_run hm_check_links, hm_check_site_settings;
 hm_doctor_run hm_check_configuration, hm_check_key_file, hm_check_data_directory,
     hm_check_disk_space, hm_check_disk_writable, hm_check_address, hm_check_port, hm_check_running,
     hm_check_packages, hm_check_restart, hm_check_join_names, hm_check_cluster_key, hm_check_udp,

@@ -19,6 +19,7 @@ module = {
     'pauses.c',
     'process.c',
     'services.c',
+    'site_settings.c',
   ),
   'dependencies': [cluster_problems, connection_probe, machine_inspection, jansson, sodium],
   'runs_in_node': false,

@@ -32,7 +32,9 @@ static void request_change(struct hm_http_call *call, const struct hm_split *spl
 {
     HM_LOCAL(hm_buf, body);
     uint32_t wait_ms = (uint32_t)hm_conf_duration(call->values, "wait");
-    hm_buf_printf(&body, "%s %u\n", hm_conf_text(call->values, "name"), wait_ms);
+    bool is_forced = split->count && hm_conf_flag(call->values, "force");
+    hm_buf_printf(&body, "%s %u%s\n", hm_conf_text(call->values, "name"), wait_ms,
+                  is_forced ? " force" : "");
     hm_split_write(split, &body);
     hm_http_query_role(call, "control", HM_SPLIT_REQUEST_SET, hm_buf_view(&body), wait_ms);
 }
@@ -78,6 +80,8 @@ static const struct hm_conf_key keys[] = {
     {"shares", HM_CONF_INTEGER, HM_CONF_TABLE, .names = HM_CONF_TEXT, .required = true, .min = 0,
      .max = 100,
      .help = "the percentage of the requests for each tag; the percentages must add up to 100"},
+    {"force", HM_CONF_FLAG, .fallback = "false",
+     .help = "list versions even if only some of them have the setting backend-https"},
 };
 
 const struct hm_http_route hm_http_get_splits = {
@@ -104,12 +108,14 @@ const struct hm_http_route hm_http_put_split = {
             "split` does. Send the request to a control node. `previous` has the shares that undo "
             "the change. The status is 202 if the change is committed, but the nginx nodes in "
             "`missing` have not applied it. `total` counts the nginx nodes, except those in "
-            "`failed`, which the cluster has removed. For the other fields, see GET /splits",
+            "`failed`, which the cluster has removed. `mixed_protocols` is true if nginx now uses "
+            "HTTPS for instances without that setting. For the other fields, see GET /splits",
     .parameters = {keys, HM_COUNT(keys), "The split."},
     .handle = put_split,
     .example = "-X PUT $URL/splits/web -d '{\"shares\": {\"v1\": 90, \"v2\": 10}}'",
     .answer = "{\"service\": \"web\", \"shares\": {\"v1\": 90, \"v2\": 10}, \"previous\": {\"v1\": "
-              "100}, \"index\": 14, \"total\": 2, \"missing\": [], \"failed\": [], "
+              "100}, \"index\": 14, \"mixed_protocols\": false, \"total\": 2, \"missing\": [], "
+              "\"failed\": [], "
               "\"excludes_all\": false, \"excluded_vhosts\": []}",
     .varying = "shares previous",
 };
@@ -125,6 +131,7 @@ const struct hm_http_route hm_http_delete_split = {
     .handle = delete_split,
     .example = "-X DELETE $URL/splits/web",
     .answer = "{\"service\": \"web\", \"shares\": {}, \"previous\": {\"v2\": 100}, \"index\": 15, "
+              "\"mixed_protocols\": false, "
               "\"total\": 2, \"missing\": [], \"failed\": [], \"excludes_all\": false, "
               "\"excluded_vhosts\": []}",
     .varying = "shares previous",

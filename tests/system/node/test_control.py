@@ -301,3 +301,4 @@ def test_a_traffic_split_needs_a_quorum():
         done = node.cli("split", "web", "--clear", "--timeout", "4s")
         assert done.returncode == 5 and "cannot commit the split of web: " in done.stderr, done
         assert "may still be applied. Run `hivemind split web`" in done.stderr and done.stderr.count("may still") == 1, done
+        assert "without a quorum, run `hivemind drain" in done.stderr, done

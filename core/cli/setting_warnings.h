@@ -1,0 +1,11 @@
+/* Warnings of `announce` about settings that reach further, or less far, than the user may expect.
+ */
+#pragma once
+
+#include "core/cli/cli.h"
+
+/* Prints to standard error which settings of an announcement affect other versions of a split, and
+ * which subdomains stay more open than an announced wildcard. `index` is the announcement's event,
+ * or 0. A query that fails omits its warnings. */
+void hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
+                               uint64_t index);
