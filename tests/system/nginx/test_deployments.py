@@ -364,6 +364,13 @@ def test_the_settings_of_an_unlisted_instance():
             assert proxy.get("hashed.example", "/?tag=v2").startswith("200 v2"), "a preview must use TLS"
         until("no conflict is reported", lambda: "conflicting" not in sites.control.cli("services", "web").stdout)
 
+        # A preview of v1 fails in the TLS handshake, although v1 accepts connections.
+        announce(host, "web", start_application("v0"), "--vhost", SHOP, "--tag", "v0")
+        sites.run("hivemind split web v1=100 v0=0")
+        for _ in range(4):
+            assert proxy.get("preview.shop.corp.internal", source="127.0.0.2", X_Preview="v1") == "502"
+        assert proxy.get(SHOP).startswith("200 v1")
+
         # Routes and allowlists restrict access, so they apply whatever the split.
         announce(host, "admin", start_application("admin"), "--vhost", "admin.corp.internal", "--allow-from=127.0.0.3")
         announce(host, *options, "--route", "/admin=admin")

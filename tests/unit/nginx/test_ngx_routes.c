@@ -1,5 +1,6 @@
 /* Tests how nginx's routing table is built from the catalog: endpoints and their states. */
 #include "core/base/memory.h"
+#include "core/service/availability.h"
 #include "core/state/authorization.h"
 #include "ngx_hivemind/routing/route_builder.h"
 #include "ngx_hivemind/routing/site_rules.h"
@@ -606,4 +607,134 @@ TEST(a_full_table_drops_a_site_whose_rules_find_no_space, set_up, tear_down)
     assert_false(hm_table_details(&fixture->table).has_rules);
     fixture->table.map_bytes = map_bytes;
     assert_true(allows_colleague(fixture) && hm_table_details(&fixture->table).has_rules);
+}
+
+/* ---- the balancer and the definition of availability ---- */
+
+#define RANDOM_HOSTS_MAX 8u
+
+/* Instance N is on the host 10.0.0.1 + N. */
+struct random_service {
+    struct hm_random random;
+    struct hm_split split;
+    struct hm_label tags[RANDOM_HOSTS_MAX][4];
+    struct hm_domain vhosts[RANDOM_HOSTS_MAX][2];
+    struct hm_instance_facts facts[RANDOM_HOSTS_MAX];
+    size_t count;
+};
+
+static bool is_one_in(struct random_service *web, uint64_t count)
+{
+    return hm_random_below(&web->random, count) == 0;
+}
+
+static void add_random_instance(struct fixture *fixture, struct random_service *web)
+{
+    static const char *const tags[] = {"v1", "v2", "v3", HM_BACKUP_TAG};
+    static const char *const vhosts[] = {"a.example", "b.example"};
+    size_t at = web->count++;
+    struct hm_id id = {{(uint8_t)(at + 1)}};
+    struct hm_service service = {
+        .name = hm_name_of("web"), .port = 80, .tags = web->tags[at], .vhosts = web->vhosts[at]};
+    service.weight = is_one_in(web, 2) ? 1 : 60000;
+    service.checked = is_one_in(web, 2);
+    service.health = (uint8_t)hm_random_below(&web->random, HM_HEALTH_CLOSED + 1);
+    service.draining = is_one_in(web, 6);
+    HM_EACH(tags, HM_COUNT(tags), tag) {
+        if (is_one_in(web, 3)) {
+            web->tags[at][service.tags_count++].name = hm_name_of(*tag);
+        }
+    }
+    HM_EACH(vhosts, HM_COUNT(vhosts), vhost) {
+        if (is_one_in(web, 2)) {
+            web->vhosts[at][service.vhosts_count++].name = hm_bytes_of_text(*vhost);
+        }
+    }
+    bool is_suspect = is_one_in(web, 6), is_braked = at == 0 && is_one_in(web, 3);
+    add_host(fixture, id.bytes[0], (char[]){(char)('a' + at), 0}, &service);
+    hm_catalog_suspect(fixture->catalog, &id, is_suspect ? 1000 : 0);
+    if (is_braked) {
+        brake(fixture, id);
+    }
+    web->facts[at] = hm_instance_facts_of(&service, is_suspect, is_braked);
+}
+
+static void add_random_split(struct fixture *fixture, struct random_service *web)
+{
+    static const char *const splits[] = {"",
+                                         "v1=100\n",
+                                         "v1=0\nv2=100\n",
+                                         "v1=99\nv2=1\n",
+                                         "v1=50\nv2=0\nv3=50\n",
+                                         "v1=100\nv2=0\nv3=0\n"};
+    struct hm_bytes value =
+        hm_bytes_of_text(splits[hm_random_below(&web->random, HM_COUNT(splits))]);
+    const struct hm_change change = {.scope = hm_name_of(HM_SCOPE_SPLITS),
+                                     .key = hm_bytes_of_text("web"),
+                                     .present = true,
+                                     .value = value};
+    if (value.size) {
+        assert_true(hm_split_read(value, &web->split, NULL));
+        evolve(fixture, &HM_MSG(record_changed, .change = change));
+        hm_catalog_record(fixture->catalog, &change.scope, change.key, 0);
+    }
+}
+
+/* Sends requests to a site, or to the service if `vhost` is empty. Returns the best rank. */
+static enum hm_rank expect_best_rank(struct fixture *fixture, struct hm_balance *balance,
+                                     const struct random_service *web, struct hm_bytes vhost)
+{
+    struct hm_availability expected;
+    struct hm_balance_target target = {.service = hm_name_of("web"), .max_fails = 1};
+    hm_availability_of(web->facts, web->count, &web->split, vhost, &expected);
+    if (vhost.size) {
+        assert_int_equal(hm_balance_find_vhost(&fixture->table, HM_ROUTE_VHOST, vhost,
+                                               &target.service, &target.site),
+                         HM_OK);
+    }
+    for (unsigned i = 0; i < 8; i++) {
+        struct hm_balance_tries tries = {0};
+        struct hm_table_endpoint chosen;
+        target.hash_key = i % 2 ? hm_random_u64(&balance->random) : 0;
+        enum hm_status status =
+            hm_balance_choose(balance, &fixture->table, &target, &tries, 1, &chosen);
+        assert_int_equal(status, expected.best_rank == HM_RANK_NONE ? HM_NOT_FOUND : HM_OK);
+        if (status == HM_OK) {
+            assert_int_equal(
+                hm_instance_rank(&web->facts[chosen.addr.ip[3] - 1], &web->split, vhost),
+                expected.best_rank);
+            hm_balance_ended(balance, &target, &tries, HM_BALANCE_ANSWERED, 1);
+        }
+    }
+    return expected.best_rank;
+}
+
+TEST(the_balancer_chooses_from_the_best_rank)
+{
+    static const char *const vhosts[] = {"", "a.example", "b.example", "unclaimed.example"};
+    HM_AUTO_FREE struct hm_balance_known *known = hm_alloc(1, sizeof *known);
+    HM_AUTO_FREE struct hm_balance *balance = hm_alloc(1, sizeof *balance);
+    unsigned cases_by_rank[HM_RANK_NONE + 1] = {0};
+    hm_balance_init(balance, known, 1);
+    for (uint64_t seed = 1; seed <= 500; seed++) {
+        struct random_service web = {0};
+        void *fixture;
+        set_up(&fixture);
+        hm_random_init(&web.random, seed);
+        add_random_split(fixture, &web);
+        for (size_t i = 1; i < HM_COUNT(vhosts); i++) {
+            add_vhost(fixture, vhosts[i], "web");
+        }
+        while (web.count < RANDOM_HOSTS_MAX) {
+            add_random_instance(fixture, &web);
+            (void)builder(fixture, "a.example");
+            HM_EACH(vhosts, HM_COUNT(vhosts), vhost) {
+                cases_by_rank[expect_best_rank(fixture, balance, &web, hm_bytes_of_text(*vhost))]++;
+            }
+        }
+        tear_down(&fixture);
+    }
+    HM_EACH(cases_by_rank, HM_COUNT(cases_by_rank), cases) {
+        assert_true(*cases > 100);
+    }
 }

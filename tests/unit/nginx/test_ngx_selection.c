@@ -22,6 +22,7 @@ struct fixture {
     uint32_t count;
     struct hm_pool_share shares[3];
     uint32_t share_count;
+    hm_ms now;
     unsigned hits[ENDPOINTS_MAX + 1];
 };
 
@@ -33,6 +34,7 @@ static int set_up(void **state)
     hm_balance_init(&fixture->balance, &fixture->known, 1);
     fixture->target = (struct hm_balance_target){
         .service = hm_name_of("web"), .max_fails = 1, .fail_timeout = 10000};
+    fixture->now = 1000;
     *state = fixture;
     return 0;
 }
@@ -91,11 +93,11 @@ static uint32_t attempt(struct fixture *fixture, struct hm_balance_tries *tries,
                         enum hm_balance_end end)
 {
     struct hm_table_endpoint chosen;
-    if (hm_balance_choose(&fixture->balance, &fixture->table, &fixture->target, tries, 1000,
+    if (hm_balance_choose(&fixture->balance, &fixture->table, &fixture->target, tries, fixture->now,
                           &chosen) != HM_OK) {
         return NOBODY;
     }
-    hm_balance_ended(&fixture->balance, &fixture->target, tries, end, 1000);
+    hm_balance_ended(&fixture->balance, &fixture->target, tries, end, fixture->now);
     return (uint32_t)chosen.addr.ip[2] << 8 | chosen.addr.ip[3];
 }
 
@@ -338,6 +340,7 @@ TEST(only_repeated_failures_activate_a_backup, set_up, tear_down)
         fixture->target.max_fails = max_fails;
         memset(&fixture->known, 0, sizeof fixture->known);
         for (uint32_t streak = 1; streak <= limit; streak++) {
+            fixture->now++;
             for (uint32_t i = 0; i < streak; i++) {
                 struct hm_balance_tries tries = {0};
                 assert_int_equal(attempt(fixture, &tries, HM_BALANCE_FAILED), 0);
