@@ -10,6 +10,7 @@ module = {
     'control_side.c',
     'exposure_check.c',
     'http_routes.c',
+    'login_check.c',
     'nginx_checks.c',
     'nginx_step.c',
     'worker_usage.c',
