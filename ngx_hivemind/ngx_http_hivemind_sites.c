@@ -1,5 +1,6 @@
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 
+#include "modules/lib/nginx_protocol/local_config.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_certificates.h"
 #include "ngx_hivemind/ngx_http_hivemind_location.h"
@@ -168,13 +169,21 @@ static bool is_sites_server(const ngx_http_core_srv_conf_t *server)
                        ngx_memcmp(item->name.data, sites_name.data, sites_name.len) == 0);
 }
 
+static bool is_generated(const ngx_http_core_srv_conf_t *server)
+{
+    return HM_FIND((ngx_http_server_name_t *)server->server_names.elts, server->server_names.nelts,
+                   item,
+                   hm_bytes_has_prefix((struct hm_bytes){item->name.data, item->name.len},
+                                       hm_bytes_of_text(HM_NGINX_ZONE_PATTERN)));
+}
+
 /* nginx tries regular expressions in the order of the servers. The expression for a whole zone
  * would hide the operator's expressions in all files that nginx reads later. */
 static void move_sites_server_last(ngx_http_core_srv_conf_t **servers, ngx_uint_t count)
 {
     for (ngx_uint_t i = 0; i + 1 < count; i++) {
         ngx_http_core_srv_conf_t *server = servers[i];
-        if (!may_be_implicit_default(server) && is_sites_server(server)) {
+        if (is_sites_server(server) && (is_generated(server) || !may_be_implicit_default(server))) {
             servers[i] = servers[i + 1];
             servers[i + 1] = server;
         }

@@ -9,6 +9,7 @@
 #include "core/state/authorization.h"
 #include "modules/dns/enabled_plugins.h"
 #include "modules/lib/nginx_config/config_tree.h"
+#include "modules/lib/nginx_protocol/local_config.h"
 
 #include <hivemind/sites.h>
 
@@ -270,7 +271,7 @@ static void write_http_listeners(const struct hm_setup_plan *plan, struct hm_buf
  * block, and close port 80 for all other sites. */
 static void write_zone(const char *zone, struct hm_buf *out)
 {
-    hm_buf_append_text(out, " ~(^|\\.)\\K");
+    hm_buf_append_text(out, " ~" HM_NGINX_ZONE_PATTERN);
     for (; *zone && strcmp(zone, ".") != 0; zone++) {
         /* Other characters could be nginx syntax. */
         bool is_plain = isalnum((unsigned char)*zone) || strchr(".-_", *zone);

@@ -23,6 +23,9 @@
 #define HM_NGINX_INCLUDE_DIRECTORY "/hivemind.d/"
 #define HM_NGINX_SNIPPET           "/snippets/hivemind-site.conf"
 
+/* Begins the regular expression for a zone in the generated `server_name` directive. */
+#define HM_NGINX_ZONE_PATTERN "(^|\\.)\\K"
+
 struct hm_local_item {
     struct hm_bytes description; /* identifies the item on all nodes */
     struct hm_bytes file;
