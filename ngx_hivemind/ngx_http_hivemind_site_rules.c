@@ -9,6 +9,7 @@
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 #include "ngx_hivemind/routing/prefix_removal.h"
+#include "ngx_hivemind/routing/stripped_routes.h"
 
 /* Limits the work for the host names in the headers of one request. */
 #define HEADER_HOSTS_MAX 16u
@@ -178,27 +179,52 @@ static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, s
     return NGX_OK;
 }
 
-/* Without its prefix, "/api/\host/admin" would look like a host name and the path "/admin", which
- * avoids the allowlist of a route for "/api/admin". Returns as check_path. */
+/* Checks what remains of `text` if the request's route removes its prefix. Returns as check_path.
+ */
 static ngx_int_t check_stripped_path(ngx_http_request_t *r, const struct hm_site *site,
-                                     struct hm_bytes path)
+                                     struct hm_bytes text)
 {
-    size_t removed = hm_site_stripped_prefix(site, path).size;
-    if (removed == 0) {
+    static struct hm_application_cache applications;
+    struct hm_stripped_request request = {
+        .table = &ngx_hivemind_table,
+        .cache = &applications,
+        .site = site,
+        .route = hm_site_match_route(site, (struct hm_bytes){r->uri.data, r->uri.len})};
+    if (!hm_site_strips(site, request.route.prefix)) {
         return NGX_OK;
     }
-    struct hm_bytes rest = {path.data + removed, path.size - removed};
-    uint8_t *buffer = ngx_pnalloc(r->pool, rest.size + 1);
+    uint8_t *buffer = ngx_pnalloc(r->pool, 2 * text.size + 1);
     if (buffer == NULL) {
         return NGX_HTTP_INTERNAL_SERVER_ERROR;
     }
-    if (hm_request_path_parse(rest, buffer).may_have_host) {
+    struct hm_bytes rest;
+    if (!hm_path_remove_prefix(text, request.route.prefix, buffer, &rest)) {
+        return NGX_OK;
+    }
+    request.path = hm_request_path_parse(rest, buffer + rest.size);
+    /* Without its prefix, "/api/\host/admin" would look like a host name and the path "/admin",
+     * which avoids the allowlist of a route for "/api/admin". */
+    if (request.path.may_have_host) {
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
                       "hivemind: invalid path: after a route has removed its prefix, the path "
                       "cannot begin with two separators");
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
     }
+    struct hm_name service;
+    for (size_t cursor = 0; hm_stripped_request_next_guard(&request, &cursor, &service);) {
+        if (!admits_by_route(r, site, &service)) {
+            return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
+        }
+    }
     return NGX_OK;
+}
+
+/* Checks a path with and without the prefix that its route removes. Returns as check_path. */
+static ngx_int_t check_path_forms(ngx_http_request_t *r, const struct hm_site *site,
+                                  struct hm_bytes text)
+{
+    ngx_int_t status = check_path(r, site, text);
+    return status == NGX_OK && site->strips ? check_stripped_path(r, site, text) : status;
 }
 
 /* Returns true if `error_page` has replaced the URI. A named location keeps the URI. */
@@ -219,12 +245,9 @@ static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site)
     }
     ngx_int_t status = NGX_OK;
     if (r == r->main && !is_error_page(r) && !hm_bytes_equal(original, current)) {
-        status = check_path(r, site, original);
+        status = check_path_forms(r, site, original);
     }
-    if (status == NGX_OK && site->strips) {
-        status = check_stripped_path(r, site, current);
-    }
-    return status == NGX_OK ? check_path(r, site, current) : status;
+    return status == NGX_OK ? check_path_forms(r, site, current) : status;
 }
 
 /* Returns NGX_OK if a site and its routes allow the request, or an HTTP status. */
@@ -269,9 +292,10 @@ bool ngx_http_hivemind_remove_prefix(ngx_http_request_t *r, struct hm_bytes pref
 {
     if (!ngx_http_hivemind_find_request_line_end(r->upstream)) {
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
-                      "hivemind: cannot remove the prefix \"%*s\": the route option \"strip\" "
+                      "hivemind: cannot remove %s%*s from the path of a routed request: this "
                       "requires \"proxy_pass\" with HTTP/1",
-                      prefix.size, prefix.data);
+                      prefix.size ? "the prefix " : "the extra leading slashes", prefix.size,
+                      prefix.size ? prefix.data : (const uint8_t *)"");
         return false;
     }
     ngx_buf_t *head = r->upstream->request_bufs->buf;

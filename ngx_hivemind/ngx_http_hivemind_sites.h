@@ -17,7 +17,8 @@ bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct ngx_hivemin
 /* Looks up the rules of a service in the table. The result is valid until the next call. */
 const struct hm_site *ngx_http_hivemind_find_service(const struct hm_name *service);
 /* Removes a prefix from the path of the request that nginx has built. Returns false if that is
- * impossible. A request that lacks the prefix, because of a URI in `proxy_pass`, stays as it is. */
+ * impossible. A request that lacks the prefix, because of a URI in `proxy_pass`, stays as it is.
+ * An empty prefix removes only the extra leading slashes. */
 bool ngx_http_hivemind_remove_prefix(ngx_http_request_t *r, struct hm_bytes prefix);
 /* Installs the handler that applies site rules (ngx_http_hivemind_site_rules.c). */
 ngx_int_t ngx_http_hivemind_add_rules(ngx_http_core_main_conf_t *core);

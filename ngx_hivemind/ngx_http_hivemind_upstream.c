@@ -12,6 +12,7 @@
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 #include "ngx_hivemind/ngx_http_hivemind_status.h"
 #include "ngx_hivemind/ngx_http_hivemind_sticky.h"
+#include "ngx_hivemind/routing/prefix_removal.h"
 #include "ngx_hivemind/routing/table_json.h"
 
 #include <ngx_http.h>
@@ -162,7 +163,10 @@ static void follow_path_route(struct request *request)
     struct hm_bytes prefix =
         site->strips ? hm_site_stripped_prefix(site, path) : (struct hm_bytes){0};
     request->is_stripped = prefix.size > 0;
-    if (request->is_stripped && !ngx_http_hivemind_remove_prefix(request->r, prefix)) {
+    struct hm_bytes original = {request->r->unparsed_uri.data, request->r->unparsed_uri.len};
+    bool changes_path =
+        request->is_stripped || (peer->has_path_route && hm_path_has_extra_slash(original));
+    if (changes_path && !ngx_http_hivemind_remove_prefix(request->r, prefix)) {
         peer->target.service = (struct hm_name){0}; /* the client gets status 502 */
     }
 }

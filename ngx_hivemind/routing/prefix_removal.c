@@ -42,7 +42,24 @@ static bool consume_prefix(struct hm_bytes *path, struct hm_bytes prefix)
             return false;
         }
     }
-    return consume_slashes(path) || (path->size && memchr(" ?#", path->data[0], 3));
+    return consume_slashes(path) || path->size == 0 || memchr(" ?#", path->data[0], 3);
+}
+
+bool hm_path_remove_prefix(struct hm_bytes path, struct hm_bytes prefix, uint8_t *buffer,
+                           struct hm_bytes *out)
+{
+    if (!consume_prefix(&path, prefix)) {
+        return false;
+    }
+    buffer[0] = '/';
+    memcpy(buffer + 1, path.data, path.size);
+    *out = (struct hm_bytes){buffer, path.size + 1};
+    return true;
+}
+
+bool hm_path_has_extra_slash(struct hm_bytes path)
+{
+    return consume_character(&path, '/') && consume_character(&path, '/');
 }
 
 static void put_header(struct hm_bytes prefix, struct hm_buf *out)
@@ -75,12 +92,16 @@ bool hm_request_remove_prefix(struct hm_bytes head, struct hm_bytes prefix, stru
     }
     size_t method_size = (size_t)(space + 1 - request_line.data);
     struct hm_bytes rest = {space + 1, request_line.size - method_size};
-    if (!consume_prefix(&rest, prefix)) {
+    if (!consume_prefix(&rest, prefix) || rest.size == 0) {
         return false;
     }
     hm_buf_append(out, request_line.data, method_size);
     hm_put_u8(out, '/');
     hm_buf_append(out, rest.data, rest.size);
+    if (prefix.size == 0) {
+        hm_buf_append(out, head.data, head.size);
+        return true;
+    }
     put_header(prefix, out);
     while (head.size && head.data[0] != '\r') { /* a body from `proxy_set_body` may follow */
         struct hm_bytes line = consume_line(&head);

@@ -190,17 +190,26 @@ bool hm_site_next_route(const struct hm_site *site, size_t *cursor, struct hm_pa
     return false;
 }
 
-bool hm_site_route_path(const struct hm_site *site, struct hm_bytes path, struct hm_name *service)
+struct hm_path_route hm_site_match_route(const struct hm_site *site, struct hm_bytes path)
 {
-    struct hm_path_route route;
-    size_t longest = 0;
+    struct hm_path_route route, longest = {.service = hm_name_bytes(&site->service)};
     for (size_t cursor = 0; site->has_routes && hm_site_next_route(site, &cursor, &route);) {
-        if (route.prefix.size > longest && hm_path_has_prefix(path, route.prefix) &&
-            hm_name_set(service, (const char *)route.service.data, route.service.size)) {
-            longest = route.prefix.size;
+        if (route.prefix.size > longest.prefix.size && hm_path_has_prefix(path, route.prefix)) {
+            longest = route;
         }
     }
-    return longest && !hm_name_equal_nocase(service, &site->service);
+    return longest;
+}
+
+bool hm_site_route_path(const struct hm_site *site, struct hm_bytes path, struct hm_name *service)
+{
+    if (!site->has_routes) {
+        return false;
+    }
+    const struct hm_path_route route = hm_site_match_route(site, path);
+    return route.prefix.size &&
+           hm_name_set(service, (const char *)route.service.data, route.service.size) &&
+           !hm_name_equal_nocase(service, &site->service);
 }
 
 bool hm_site_strips(const struct hm_site *site, struct hm_bytes prefix)
@@ -216,13 +225,7 @@ bool hm_site_strips(const struct hm_site *site, struct hm_bytes prefix)
 
 struct hm_bytes hm_site_stripped_prefix(const struct hm_site *site, struct hm_bytes path)
 {
-    struct hm_path_route route;
-    struct hm_bytes longest = {0};
-    for (size_t cursor = 0; site->strips && hm_site_next_route(site, &cursor, &route);) {
-        if (route.prefix.size > longest.size && hm_path_has_prefix(path, route.prefix)) {
-            longest = route.prefix;
-        }
-    }
+    struct hm_bytes longest = hm_site_match_route(site, path).prefix;
     return longest.size && hm_site_strips(site, longest) ? longest : (struct hm_bytes){0};
 }
 

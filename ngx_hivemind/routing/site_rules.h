@@ -91,12 +91,15 @@ bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool
 
 /* A path route. The views point into the site. */
 struct hm_path_route {
-    struct hm_bytes prefix; /* not empty */
+    struct hm_bytes prefix; /* empty only in a result of hm_site_match_route */
     struct hm_bytes service;
 };
 
 /* Iterates over the routes of a site. Start with `*cursor` 0. Returns false at the end. */
 bool hm_site_next_route(const struct hm_site *site, size_t *cursor, struct hm_path_route *route);
+/* Returns the route with the longest prefix of `path`, a normalized URI. If no route matches,
+ * returns the site's own service with an empty prefix. */
+struct hm_path_route hm_site_match_route(const struct hm_site *site, struct hm_bytes path);
 /* Returns true if a route of the site sends `path`, a normalized URI, to another service, and sets
  * `service`. The route with the longest prefix applies. */
 bool hm_site_route_path(const struct hm_site *site, struct hm_bytes path, struct hm_name *service);

@@ -1,6 +1,7 @@
 """Site settings and local nginx files, in a cluster with two nginx instances that use the generated configuration."""
 
 import contextlib
+import functools
 import http.client
 import http.server
 import json
@@ -519,6 +520,57 @@ def test_replaced_header():
         assert re.findall(r"proxy_set_header (\S+)", headers) == re.findall(r"proxy_set_header (\S+)", (proxy.dir / SITES).read_text())
         proxy.reload_with({"hivemind.d/headers.location": headers})
         assert proxy.get(f"{SHOP}:8443", "/host") == f"200 shop {SHOP}:8443"
+
+
+@pytest.mark.namespaces("net")
+def test_allowlists_after_prefix_removal():
+    class RawPath(Application):
+        def do_GET(self):
+            self.path = self.requestline.split()[1]  # Python merges the leading slashes
+            super().do_GET()
+
+    with Sites() as sites:
+        host, proxy = sites.hosts[0], sites.proxies[0]
+        shop, api, files, tools = (start_application(name, handler=RawPath) for name in ("shop", "api", "files", "tools"))
+        for name, port in ("legacy", shop), ("api", api), ("files", files), ("alias", tools):
+            announce(host, name, port)
+        for name, port in ("admin", start_application("admin")), ("keys", api), ("tools", tools):
+            announce(host, name, port, "--vhost", f"{name}.corp.internal", "--allow-from", "192.0.2.1")
+        routes = ("/admin=admin /admin/help=shop /keys=keys /api/users=admin /raw=api /v1=shop,strip /v0=legacy,strip /api=api,strip "
+                  "/api2=api,strip /files=files,strip /tools=tools,strip /alias=alias,strip")
+        announce(host, "shop", shop, "--vhost", SHOP, *(f"--route={route}" for route in routes.split()))
+        for path in "/v1/admin /v1//ADMIN/x /v1/;a%2Fb/admin /v0/admin /api/keys /api2/users /alias/x".split():
+            assert proxy.get(SHOP, path) == "403", path
+        for path, expected in (("/v1", "shop /"), ("/v1/admin/help", "shop /admin/help"), ("/api/admin", "api /admin"),
+                               ("/files/admin", "files /admin"), ("/files/keys", "files /keys"), ("/v1/users", "shop /users"),
+                               ("//raw//x", "api /raw//x"), ("/%2f/raw/x?a", "api /raw/x?a")):
+            assert proxy.get(SHOP, path) == f"200 {expected}", path
+
+
+@pytest.mark.namespaces("net")
+def test_file_server_below_prefix(tmp_path):
+    """Follows docs/how-to/path-routing.md."""
+    server = re.search(r"```nginx\n(.*?) *```", (ROOT / "docs/how-to/path-routing.md").read_text(), re.S)[1]
+    (tmp_path / "docs").mkdir()
+    with Sites() as sites:
+        host, proxy = sites.hosts[0], sites.proxies[0]
+        announce(host, "files", start_application("files", handler=functools.partial(http.server.SimpleHTTPRequestHandler, directory=tmp_path)))
+        announce(host, "shop", start_application("shop"), "--vhost", SHOP, "--route", "/files=files,strip")
+        assert proxy.get(SHOP, "/files/docs") == "301 /docs/"
+        proxy.reload_with({"conf.d/shop.conf": server.replace("shop.example", SHOP)})
+        for path, location in ("/files?a", "/files/?a"), ("/files/docs", "/files/docs/"):
+            assert proxy.get(SHOP, path).startswith("30") and proxy.headers["Location"] == location
+            assert proxy.get(SHOP, location).startswith("200")
+        assert proxy.get(SHOP, "/cart") == "200 shop /cart"
+
+
+@pytest.mark.namespaces("net")
+def test_regular_expression_in_later_file():
+    with Sites() as sites:
+        proxy = sites.proxies[0]
+        announce(sites.hosts[0], "shop", start_application("shop"), "--vhost", SHOP, "--vhost", WIKI)
+        proxy.reload_with({"conf.d/wiki.conf": "server { server_name ~^wiki; include /etc/nginx/snippets/hivemind-site.conf; deny all; }"})
+        assert [proxy.get(WIKI), proxy.get(SHOP)] == ["403", "200 shop /"]
 
 
 @pytest.mark.namespaces("net")

@@ -1,0 +1,133 @@
+#include "ngx_hivemind/routing/stripped_routes.h"
+
+#include "core/base/hash.h"
+
+/* ---- applications ---- */
+
+static bool find_service(const struct hm_table_reading *reading, const struct hm_name *name,
+                         struct hm_route *out)
+{
+    struct hm_route_key key;
+    return hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(name)) &&
+           hm_table_find(reading, &key, out);
+}
+
+static enum hm_application_match compare_endpoints(const struct hm_table_reading *reading,
+                                                   const struct hm_name services[2])
+{
+    struct hm_route first, second;
+    if (!find_service(reading, &services[0], &first)) {
+        return HM_APPLICATION_DIFFERENT; /* the request is checked again when an instance appears */
+    }
+    if (!find_service(reading, &services[1], &second)) {
+        return HM_APPLICATION_UNKNOWN;
+    }
+    const struct hm_route *smaller =
+        first.endpoint_count < second.endpoint_count ? &first : &second;
+    const struct hm_route *larger = smaller == &first ? &second : &first;
+    for (uint32_t i = 0; i < smaller->endpoint_count; i++) {
+        const struct hm_addr addr = hm_route_address(smaller, i);
+        struct hm_table_endpoint endpoint;
+        if (hm_route_find(larger, &addr, &endpoint)) {
+            return HM_APPLICATION_SAME;
+        }
+    }
+    return HM_APPLICATION_DIFFERENT;
+}
+
+static struct hm_name read_target(const struct hm_path_route *route)
+{
+    struct hm_name name = {0};
+    (void)!hm_name_set(&name, (const char *)route->service.data, route->service.size);
+    return name;
+}
+
+/* Compares the target of `other` with the service that receives the request. */
+static enum hm_application_match compare_applications(const struct hm_stripped_request *request,
+                                                      const struct hm_path_route *other)
+{
+    struct hm_application_comparison result = {
+        .generation = hm_table_details(request->table).generation,
+        .services = {read_target(&request->route), read_target(other)}};
+    if (hm_name_equal_nocase(&result.services[0], &result.services[1])) {
+        return HM_APPLICATION_SAME;
+    }
+    uint64_t hash = hm_hash(hm_hash(0, request->route.service), other->service);
+    struct hm_application_comparison *slot =
+        &request->cache->slots[hash % HM_APPLICATION_CACHE_SLOTS];
+    if (slot->generation == result.generation &&
+        hm_name_equal(&slot->services[0], &result.services[0]) &&
+        hm_name_equal(&slot->services[1], &result.services[1])) {
+        return slot->match;
+    }
+    struct hm_table_reading reading;
+    for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(request->table, &reading); i++) {
+        result.match = compare_endpoints(&reading, result.services);
+        if (hm_table_end(&reading)) {
+            *slot = result;
+            return result.match;
+        }
+    }
+    return HM_APPLICATION_SAME; /* fail closed */
+}
+
+/* ---- routes ---- */
+
+/* Returns true if a route below `prefix` already forwards the same path to the same service. */
+static bool is_exempt(const struct hm_stripped_request *request, struct hm_bytes prefix)
+{
+    struct hm_path_route route;
+    for (size_t cursor = 0; hm_site_next_route(request->site, &cursor, &route);) {
+        if (route.prefix.size > prefix.size && hm_path_has_prefix(route.prefix, prefix) &&
+            hm_bytes_equal(route.service, request->route.service) &&
+            !hm_site_strips(request->site, route.prefix) &&
+            hm_request_path_must_match(&request->path, route.prefix)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true if the request may reach what `route` serves at the site's path `prefix`. */
+static bool may_reach_prefix(const struct hm_stripped_request *request,
+                             const struct hm_path_route *route, struct hm_bytes prefix)
+{
+    size_t removed = hm_site_strips(request->site, route->prefix) ? route->prefix.size : 0;
+    struct hm_bytes backend_prefix = {prefix.data + removed, prefix.size - removed};
+    if (!hm_request_path_may_match(&request->path, backend_prefix) ||
+        is_exempt(request, backend_prefix)) {
+        return false;
+    }
+    /* In doubt, a prefix is restricted, but not all paths of a possibly unrelated service. */
+    enum hm_application_match match = compare_applications(request, route);
+    return match == HM_APPLICATION_SAME || (match == HM_APPLICATION_UNKNOWN && backend_prefix.size);
+}
+
+static bool is_guard(const struct hm_stripped_request *request, const struct hm_path_route *route)
+{
+    if (may_reach_prefix(request, route, route->prefix)) {
+        return true;
+    }
+    struct hm_bytes parent = route->prefix;
+    do {
+        parent.size--;
+    } while (parent.size && parent.data[parent.size] != '/');
+    const struct hm_path_route enclosing = hm_site_match_route(request->site, parent);
+    /* The routes below the request's own route are matched before the prefix is removed. */
+    return !hm_bytes_equal(enclosing.prefix, request->route.prefix) &&
+           may_reach_prefix(request, &enclosing, route->prefix);
+}
+
+bool hm_stripped_request_next_guard(const struct hm_stripped_request *request, size_t *cursor,
+                                    struct hm_name *service)
+{
+    struct hm_path_route route;
+    while (hm_site_next_route(request->site, cursor, &route)) {
+        *service = read_target(&route);
+        if (!hm_bytes_equal(route.service, request->route.service) &&
+            !hm_name_equal_nocase(service, &request->site->service) && is_guard(request, &route)) {
+            return true;
+        }
+    }
+    return false;
+}

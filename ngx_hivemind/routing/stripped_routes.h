@@ -1,0 +1,41 @@
+/* The allowlists that apply to a request after a route has removed its prefix. Such a route is an
+ * alias for every path of its target, including the paths that other routes of the site restrict.
+ *
+ * A route restricts a path in two applications: in its target, and in the service that would
+ * receive the path without the route. Two services are the same application if they have an
+ * endpoint in common. */
+#pragma once
+
+#include "ngx_hivemind/routing/site_rules.h"
+
+#define HM_APPLICATION_CACHE_SLOTS 64u
+
+enum hm_application_match {
+    HM_APPLICATION_DIFFERENT,
+    HM_APPLICATION_UNKNOWN, /* the other service has no endpoint to compare */
+    HM_APPLICATION_SAME,
+};
+
+/* Recent comparisons of services, whose cost grows with the smaller service. All zero: empty. */
+struct hm_application_cache {
+    struct hm_application_comparison {
+        uint64_t generation; /* of the table */
+        struct hm_name services[2];
+        enum hm_application_match match;
+    } slots[HM_APPLICATION_CACHE_SLOTS];
+};
+
+/* A request whose prefix is removed. All fields are borrowed. */
+struct hm_stripped_request {
+    const struct hm_table *table;
+    struct hm_application_cache *cache;
+    const struct hm_site *site;
+    struct hm_path_route route;  /* the route that removes the prefix */
+    struct hm_request_path path; /* what the backend receives; must not have a dot segment */
+};
+
+/* Iterates over the targets of the other routes that may restrict the path in the application that
+ * receives the request. Set `*cursor` to 0 before the first call. Sets `service`, or returns false
+ * after the last route. */
+bool hm_stripped_request_next_guard(const struct hm_stripped_request *request, size_t *cursor,
+                                    struct hm_name *service);
