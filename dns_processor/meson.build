@@ -31,6 +31,7 @@ dns_sources = files(
   'records/occluded.c',
   'records/rdata_parser.c',
   'records/record_printer.c',
+  'records/record_summary.c',
   'records/record_text.c',
   'records/record_validation.c',
   'records/static_records.c',
@@ -108,5 +109,7 @@ dns_role_sources = files(
 dns_role_lib = static_library('hm_dns_role', dns_role_sources, dependencies: module_headers + dns_deps)
 
 # Control nodes load this file instead of dns.so, and so do not need the libraries of the server.
-dns_control_so = shared_module('dns.control', objects: dns_role_lib.extract_objects('role/control_side.c'),
+dns_control_objects = [dns_role_lib.extract_objects('role/control_side.c'),
+  dns_lib.extract_objects('records/record_summary.c', 'records/static_records.c', 'wire/name.c', 'wire/record_types.c')]
+dns_control_so = shared_module('dns.control', objects: dns_control_objects,
   name_prefix: '', link_args: control_side_link, dependencies: jansson, install: true, install_dir: modules_dir)

@@ -18,9 +18,6 @@ const struct hm_scope_rules *hm_scope_find_rules(const struct hm_control_sides *
     if (!hm_scope_role(scope, &role)) {
         return NULL;
     }
-    if (hm_name_is(&role, "control")) {
-        return &unrestricted;
-    }
     for (size_t i = 0; sides && i < sides->count; i++) {
         const struct hm_scope_rules *rules = sides->items[i].hooks->scopes;
         for (; rules && rules->name; rules++) {
@@ -29,7 +26,7 @@ const struct hm_scope_rules *hm_scope_find_rules(const struct hm_control_sides *
             }
         }
     }
-    return NULL;
+    return hm_name_is(&role, "control") ? &unrestricted : NULL;
 }
 
 void hm_scope_stamp_limits(const struct hm_control_sides *sides, struct hm_request_write *write,

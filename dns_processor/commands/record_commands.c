@@ -3,6 +3,7 @@
 #include "core/base/words.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/commands/record_batch.h"
+#include "dns_processor/records/rdata_parser.h"
 #include "dns_processor/records/record_printer.h"
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/static_records.h"

@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "dns_processor/records/ldns_records.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/wire/packet.h"
 #include "dns_processor/wire/record_types.h"
 
@@ -472,5 +473,15 @@ bool hm_dns_parse_data(uint16_t type, const struct hm_dns_name *origin, bool typ
         out->size = start;
         return false;
     }
+    return true;
+}
+
+bool hm_dns_static_read_ttl(const char *word, uint32_t *out)
+{
+    int64_t ttl = hm_dns_parse_time(word);
+    if (ttl < 0 || ttl > HM_DNS_STATIC_TTL_MAX) {
+        return false;
+    }
+    *out = (uint32_t)ttl;
     return true;
 }

@@ -7,6 +7,8 @@
 
 /* Parses a time such as "3600", "1h" or "1h30m". Returns seconds; -1: it is invalid. */
 int64_t hm_dns_parse_time(const char *word);
+/* Parses a TTL such as "3600" or "1h". Returns false if it is invalid, or longer than a week. */
+bool hm_dns_static_read_ttl(const char *word, uint32_t *out);
 /* Parses a record type such as "MX" or "TYPE65280", including the names that only ldns knows.
  * Returns 0 if the type is invalid. */
 uint16_t hm_dns_parse_type(const char *word);

@@ -3,7 +3,6 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/base/search.h"
-#include "dns_processor/records/rdata_parser.h"
 #include "dns_processor/wire/record_types.h"
 
 #include <hivemind/codec.h>
@@ -87,16 +86,6 @@ bool hm_dns_static_check(uint16_t type, uint8_t *rdata, size_t size)
         at += taken;
     }
     return at == size;
-}
-
-bool hm_dns_static_read_ttl(const char *word, uint32_t *out)
-{
-    int64_t ttl = hm_dns_parse_time(word);
-    if (ttl < 0 || ttl > HM_DNS_STATIC_TTL_MAX) {
-        return false;
-    }
-    *out = (uint32_t)ttl;
-    return true;
 }
 
 /* ---- values ---- */

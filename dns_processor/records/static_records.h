@@ -50,9 +50,6 @@ bool hm_dns_static_leaves_zone(const struct hm_dns_name *zone, const struct hm_d
  * additional section. Sets `offset` to the position of that name in the RDATA. */
 bool hm_dns_static_finds_addresses(uint16_t type, uint16_t *offset);
 
-/* Parses a TTL such as "3600" or "1h". Returns false if it is invalid, or longer than a week. */
-bool hm_dns_static_read_ttl(const char *word, uint32_t *out);
-
 /* Parses an untrusted committed value into `arena`. If it is invalid, returns false and leaves
  * `out` empty. */
 bool hm_dns_static_read(struct hm_bytes value, struct hm_arena *arena, struct hm_dns_static *out);

@@ -1,6 +1,7 @@
 /* The control side of the dns role: its scopes, and its advice after a revocation. */
 #include "core/base/words.h"
 #include "dns_processor/adapter/consul_names.h"
+#include "dns_processor/records/record_summary.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/role/plugin_scopes.h"
 #include "dns_processor/role/zones/zone_blocks.h"
@@ -17,13 +18,19 @@ static void describe_allowed_suffix(struct hm_bytes, struct hm_bytes suffix, str
     hm_buf_printf(out, "allows %.*s", HM_TEXT(suffix));
 }
 
+static void describe_records(struct hm_bytes, struct hm_bytes value, struct hm_buf *out)
+{
+    hm_buf_append_text(out, "has ");
+    hm_dns_summarize_records(value, out);
+}
+
 static const struct hm_scope_rules scopes[] = {
     {.name = HM_SCOPE_ZONES},
     {.name = HM_SCOPE_ZONE_SERVERS},
     {.name = HM_SCOPE_VHOSTS_ALLOW, .describe = describe_allowed_suffix},
     {.name = HM_DNS_SCOPE_CONSUL},
     {.name = HM_DNS_SCOPE_OPTIONS},
-    {.name = HM_DNS_SCOPE_RECORDS, .is_bulk = true},
+    {.name = HM_DNS_SCOPE_RECORDS, .is_bulk = true, .describe = describe_records},
     {.name = HM_DNS_SCOPE_FILES, .is_bulk = true},
     {.name = HM_DNS_SCOPE_UPDATES},
     {.name = HM_DNS_SCOPE_KEYS},

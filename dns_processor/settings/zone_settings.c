@@ -7,6 +7,7 @@
 #include "dns_processor/answers/service_records.h"
 #include "dns_processor/answers/tag_filter.h"
 #include "dns_processor/plugins.h"
+#include "dns_processor/records/rdata_parser.h"
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/records/zone_content.h"

@@ -33,12 +33,27 @@ static void describe_vip(struct hm_bytes, struct hm_bytes value, struct hm_buf *
     }
 }
 
+static void describe_dns_record(struct hm_bytes, struct hm_bytes value, struct hm_buf *out)
+{
+    if (value.size == 0 || value.data[0] != HM_DNS_RECORD_VHOST_ADDRESS) {
+        return;
+    }
+    struct hm_bytes zone = {value.data + 1, value.size - 1};
+    if (zone.size == 0) {
+        hm_buf_append_text(out, "is the address of the virtual hosts in all zones");
+    } else if (hm_utf8_is_plain(zone)) {
+        hm_buf_printf(out, "is the address of the virtual hosts in %.*s", HM_TEXT(zone));
+    }
+}
+
 static const struct hm_scope_rules scopes[] = {
     {.name = HM_VIP_SCOPE,
      .records_max = 2 * HM_VIPS_MAX,
      .is_owned = is_change_allowed,
      .describe = describe_vip},
-    {.name = "vip" HM_DNS_SCOPE_SUFFIX, .records_max = 2 * HM_VIPS_MAX},
+    {.name = "vip" HM_DNS_SCOPE_SUFFIX,
+     .records_max = 2 * HM_VIPS_MAX,
+     .describe = describe_dns_record},
     {0},
 };
 

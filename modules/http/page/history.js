@@ -11,6 +11,10 @@ const RECORDS = [
     [/^vhosts (\S+) deleted$/, "virtual host $1 removed"],
     [/^control\.splits (\S+) is split (.*)$/, "$1 is split $2"],
     [/^control\.splits (\S+) deleted$/, "the split of $1 has ended"],
+    [/^dns\.zone_records (\S+) (\S+)(?: file)? has (.*)$/, "$2 in zone $1 has $3"],
+    [/^dns\.zone_records (\S+) (\S+)(?: file)? deleted$/, "the static records of $2 in zone $1 were removed"],
+    [/^vip\.addresses (.*)$/, "virtual IP $1"],
+    [/^vip\.dns (\S+ is the address .*)$/, "virtual IP $1"],
     [/^tokens \S+ gives the cluster key to (.*)$/, "join token used by $1"],
     [/^tokens (\S+) is revoked$/, "token $1 revoked"],
 ];

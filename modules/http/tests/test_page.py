@@ -189,12 +189,16 @@ def company_with_split(node):
     node.serve("cart", "web-2", "10.0.1.12:81", "backup, split: v2 gets 10%")
     node.serve("cart", "web-3", "10.0.1.13:81", "split: not listed, so nginx sends no requests")
     node.happen("record_changed", "control-1", "control.splits cart is split v1=90 v2=10")
+    node.happen("record_changed", "control-1", "dns.zone_records corp.internal mail has A 192.0.2.25")
+    node.happen("record_changed", "control-1", "vip.addresses 10.0.0.9 of service cart is held by web-1")
 
 
 @with_page(company_with_split)
 def test_traffic_split(node, browser):
     browser.until("$('services-list')?.innerText.includes('split v1=90 v2=10')", 10)
     browser.until("document.body.innerText.includes('cart is split v1=90 v2=10')")
+    for event in "mail in zone corp.internal has A 192.0.2.25", "virtual IP 10.0.0.9 of service cart is held by web-1":
+        assert event in browser.text("#timeline")
     assert browser.text("#services-list").count("split") == 1 and browser.text("#verdict").startswith("Healthy")
 
 

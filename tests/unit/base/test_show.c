@@ -194,15 +194,18 @@ TEST(test_only_declared_scopes_show_their_values)
 {
     static const struct hm_scope_rules scopes[] = {
         {.name = "lease.described", .describe = describe_holder},
+        {.name = "control.described", .describe = describe_holder},
         {.name = "lease.plain"},
         {.name = "lease.secret", .is_secret = true},
         {0}};
     static const struct hm_control_hooks hooks = {.scopes = scopes};
     static const struct hm_control_sides sides = {{{.hooks = &hooks}}, 1};
-    static const char *const rows[][2] = {{"lease.described", "lease.described k is held by web"},
-                                          {"lease.plain", "lease.plain k is web"},
-                                          {"lease.secret", "lease.secret k changed"},
-                                          {"lease.undeclared", "lease.undeclared k changed"}};
+    static const char *const rows[][2] = {
+        {"lease.described", "lease.described k is held by web"},
+        {"control.described", "control.described k is held by web"},
+        {"lease.plain", "lease.plain k is web"},
+        {"lease.secret", "lease.secret k changed"},
+        {"lease.undeclared", "lease.undeclared k changed"}};
     const struct hm_event_hosts hosts = {.control_sides = &sides};
     for (size_t i = 0; i < HM_COUNT(rows); i++) {
         HM_LOCAL(hm_buf, text);

@@ -1,6 +1,7 @@
 /* Tests static records and zone options. */
 #include "dns_processor/records/ldns_records.h"
 #include "dns_processor/records/record_printer.h"
+#include "dns_processor/records/record_summary.h"
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/role/subsystems.h"
@@ -103,6 +104,21 @@ TEST(test_a_cname_stands_alone)
     assert_false(hm_dns_static_read(hm_buf_view(&value), &arena, &read));
     hm_buf_fini(&value);
     hm_arena_fini(&arena);
+}
+
+TEST(test_summary_shows_addresses_and_hides_text)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, value);
+    HM_LOCAL(hm_buf, text);
+    struct hm_dns_static own = {0};
+    assert_true(hm_dns_static_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01")));
+    assert_true(hm_dns_static_add(&own, &arena, HM_DNS_MX, 60, BYTES("\x00\x0a\x02mx\x00")));
+    assert_true(hm_dns_static_add(&own, &arena, HM_DNS_TXT, 60, BYTES("\x05token")));
+    assert_true(hm_dns_static_add(&own, &arena, 999, 60, BYTES("token")));
+    hm_dns_static_write(&own, &value);
+    hm_dns_summarize_records(hm_buf_view(&value), &text);
+    assert_string_equal(hm_buf_text(&text), "A 10.0.0.1, MX 10 mx., TXT (6 bytes) and 1 more");
 }
 
 /* ---- changes ---- */
