@@ -47,6 +47,8 @@ struct hm_check {
     uint32_t fails;          /* number of consecutive failures */
     struct hm_probe *probe;  /* the running probe; NULL: none */
     bool is_result_pending;  /* see hm_check_request_result */
+    /* The last probe with a result. It may read a response body until `deadline`. */
+    struct hm_probe *finished_probe;
     enum port_step port_step;
     size_t query_index; /* position in the running scan, for PORT_SCANNING */
     /* The running command; NULL: none; never set together with `probe`. */
@@ -312,10 +314,9 @@ struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_pl
 static void cancel_check(struct hm_check *check)
 {
     check->port_step = PORT_IDLE;
-    if (check->probe) {
-        hm_probe_cancel(check->probe);
-        check->probe = NULL;
-    }
+    hm_probe_free(check->probe);
+    hm_probe_free(check->finished_probe);
+    check->probe = check->finished_probe = NULL;
     if (check->run) {
         check->killed = hm_command_cancel(check->run);
         check->run = NULL;
@@ -325,6 +326,11 @@ static void cancel_check(struct hm_check *check)
 static bool is_running(const struct hm_check *check)
 {
     return check->probe || check->run;
+}
+
+static bool is_reading_body(const struct hm_check *check)
+{
+    return check->finished_probe && hm_probe_is_open(check->finished_probe);
 }
 
 static bool waits_for_scan(const struct hm_check *check)
@@ -589,6 +595,7 @@ bool hm_check_report(struct hm_check *check, const char *id, enum hm_health heal
 static void end_check(void *user, bool passed, const char *why)
 {
     struct hm_check *check = user;
+    check->finished_probe = check->probe;
     check->probe = NULL;
     check->run = NULL;
     handle_result(check, passed, why);
@@ -611,7 +618,7 @@ static void start_check(struct hm_check *check, hm_ms now)
 {
     const char *why;
     check->next_at = next_start(check, now);
-    check->port_step = PORT_IDLE;
+    cancel_check(check);
     const struct hm_module_io *io = hm_module_io(check->checks->ctx);
     if (check->plan.reported) {
         check->next_at = ttl_expiry(check);
@@ -752,6 +759,8 @@ bool hm_checks_tick(struct hm_checks *checks, hm_ms now)
         if (is_running(check) && now >= check->deadline) {
             cancel_check(check);
             handle_result(check, false, "timed out");
+        } else if (is_reading_body(check) && now >= check->deadline) {
+            cancel_check(check);
         }
     }
     advance_port_checks(checks, now);
@@ -773,6 +782,7 @@ hm_ms hm_checks_deadline(const struct hm_checks *checks)
     }
     for (const struct hm_check *check = checks->first; check; check = check->next) {
         hm_ms at = is_running(check) ? check->deadline : check->next_at;
+        at = is_reading_body(check) ? hm_min(at, check->deadline) : at;
         soonest = waits_for_scan(check) ? soonest : hm_min(at, soonest);
     }
     if (checks->scan_started_at != HM_NEVER) {

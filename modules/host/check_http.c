@@ -3,6 +3,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+
+/* The length of a status line up to the status code and its delimiter. */
+#define STATUS_BYTES 13u
+
+#define CONTENT_LENGTH    "Content-Length:"
+#define TRANSFER_ENCODING "Transfer-Encoding:"
 
 /* Reads "HTTP/1.", a digit, a space, three digits, and what ends them. */
 static bool read_status(struct hm_http_answer *answer)
@@ -16,13 +23,26 @@ static bool read_status(struct hm_http_answer *answer)
     return is_valid;
 }
 
+/* Reads the current line if it is a field that determines the size of the body. */
+static void read_field(struct hm_http_answer *answer)
+{
+    answer->line[answer->size] = '\0';
+    if (strncasecmp(answer->line, TRANSFER_ENCODING, strlen(TRANSFER_ENCODING)) == 0) {
+        answer->has_transfer_encoding = true;
+    } else if (strncasecmp(answer->line, CONTENT_LENGTH, strlen(CONTENT_LENGTH)) == 0) {
+        char *end;
+        unsigned long length = strtoul(answer->line + strlen(CONTENT_LENGTH), &end, 10);
+        bool is_valid = end[strspn(end, " \t\r")] == '\n';
+        answer->content_length = is_valid && length < HM_HTTP_BODY_BYTES_MAX ? (uint32_t)length : 0;
+    }
+}
+
 static enum hm_http_progress read_byte(struct hm_http_answer *answer, char byte)
 {
     if (answer->size < HM_HTTP_LINE_BYTES) {
         answer->line[answer->size++] = byte;
     }
-    if (!answer->status && (byte == '\n' || answer->size == HM_HTTP_LINE_BYTES) &&
-        !read_status(answer)) {
+    if (!answer->status && (byte == '\n' || answer->size == STATUS_BYTES) && !read_status(answer)) {
         return HM_HTTP_BAD;
     }
     if (answer->line[0] == '\r' && answer->size == 2 && byte != '\n') {
@@ -32,6 +52,7 @@ static enum hm_http_progress read_byte(struct hm_http_answer *answer, char byte)
         return HM_HTTP_MORE;
     }
     bool ends = answer->line[0] == '\n' || answer->line[0] == '\r';
+    read_field(answer);
     answer->size = 0;
     /* Another answer follows an interim one; not 101, which switches to another protocol. */
     if (ends && answer->status < 200 && answer->status != 101) {
@@ -52,6 +73,12 @@ enum hm_http_progress hm_http_read(struct hm_http_answer *answer, struct hm_byte
         progress = read_byte(answer, (char)bytes.data[i]);
     }
     return progress;
+}
+
+uint32_t hm_http_required_body_bytes(const struct hm_http_answer *answer)
+{
+    bool has_body = answer->status >= 200 && answer->status != 204 && answer->status != 304;
+    return has_body && !answer->has_transfer_encoding ? answer->content_length : 0;
 }
 
 bool hm_http_passes(const struct hm_http_answer *answer, uint32_t wanted)

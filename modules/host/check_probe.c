@@ -11,13 +11,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define WHY_BYTES  256
 #define READ_BYTES HM_TLS_RECORD_BYTES
 
 struct hm_probe {
     const struct hm_module_io *io;
     struct hm_module_watch *watch;
-    int fd;
+    int fd; /* -1: the connection is closed */
     bool connected;
     struct hm_grpc_call *grpc; /* NULL: not a gRPC probe */
     struct hm_tls *tls;        /* NULL: plain HTTP or TCP */
@@ -26,11 +25,18 @@ struct hm_probe {
     struct hm_buf request;
     size_t sent; /* bytes of `request` sent so far */
     struct hm_http_answer answer;
-    hm_probe_done *done;
+    bool has_header;     /* the header of the HTTP response is complete */
+    size_t received;     /* bytes of the HTTP response so far */
+    hm_probe_done *done; /* NULL: the result was reported */
     void *user;
 };
 
-void hm_probe_cancel(struct hm_probe *probe)
+bool hm_probe_is_open(const struct hm_probe *probe)
+{
+    return probe->fd >= 0;
+}
+
+static void close_connection(struct hm_probe *probe)
 {
     if (probe->watch) {
         probe->io->unwatch(probe->watch);
@@ -39,18 +45,30 @@ void hm_probe_cancel(struct hm_probe *probe)
     hm_grpc_call_free(probe->grpc);
     close(probe->fd);
     hm_buf_fini(&probe->request);
+    *probe = (struct hm_probe){.fd = -1};
+}
+
+void hm_probe_free(struct hm_probe *probe)
+{
+    if (probe && hm_probe_is_open(probe)) {
+        close_connection(probe);
+    }
     hm_free(probe);
+}
+
+/* Only the first result counts. */
+static void report_result(struct hm_probe *probe, bool passed, const char *why)
+{
+    if (probe->done) {
+        probe->done(probe->user, passed, why);
+        probe->done = NULL;
+    }
 }
 
 static void end_probe(struct hm_probe *probe, bool passed, const char *why)
 {
-    hm_probe_done *done = probe->done;
-    void *user = probe->user;
-    char reason_copy[WHY_BYTES];
-    snprintf(reason_copy, sizeof reason_copy, "%s", why); /* copied, because it may lie in memory
-                                               that is freed with the probe */
-    hm_probe_cancel(probe);
-    done(user, passed, reason_copy);
+    report_result(probe, passed, why);
+    close_connection(probe);
 }
 
 /* Fails the probe because its established connection has ended. */
@@ -59,11 +77,37 @@ static void end_by_disconnect(struct hm_probe *probe, const char *why)
     end_probe(probe, false, probe->grpc ? hm_grpc_call_explain_disconnect(probe->grpc, why) : why);
 }
 
-static void end_by_status(struct hm_probe *probe)
+static void continue_http_body(struct hm_probe *probe)
 {
-    char why[32];
-    snprintf(why, sizeof why, "HTTP status %u", probe->answer.status);
-    end_probe(probe, hm_http_passes(&probe->answer, probe->status), why);
+    size_t body_bytes = probe->received - probe->answer.bytes;
+    size_t required_bytes = hm_http_required_body_bytes(&probe->answer);
+    bool passes = hm_http_passes(&probe->answer, probe->status);
+    if (!passes || body_bytes >= required_bytes) {
+        char why[32];
+        snprintf(why, sizeof why, "HTTP status %u", probe->answer.status);
+        report_result(probe, passes, why);
+    }
+    if (body_bytes >= (required_bytes ? required_bytes : HM_HTTP_BODY_BYTES_MAX)) {
+        close_connection(probe);
+    }
+}
+
+static void continue_http_response(struct hm_probe *probe, struct hm_bytes received)
+{
+    probe->received += received.size;
+    switch (probe->has_header ? HM_HTTP_DONE : hm_http_read(&probe->answer, received)) {
+    case HM_HTTP_MORE:
+        break;
+    case HM_HTTP_DONE:
+        probe->has_header = true;
+        continue_http_body(probe);
+        break;
+    case HM_HTTP_BAD:
+        end_probe(probe, false,
+                  probe->answer.bytes == HM_HTTP_HEADER_BYTES_MAX ? "the HTTP header is too long"
+                                                                  : "the response is not HTTP/1");
+        break;
+    }
 }
 
 /* Sends a part of the request. After -1, `*events` says what to wait for; 0 means that it
@@ -138,25 +182,14 @@ static void read_answer(struct hm_probe *probe)
         probe->io->rewatch(probe->watch, events);
         return;
     }
-    if (size <= 0) {
+    if (size <= 0 && probe->has_header) {
+        end_probe(probe, false, "connection closed before the response body was complete");
+    } else if (size <= 0) {
         end_by_disconnect(probe, size ? why : "connection closed before a response was received");
-        return;
-    }
-    if (probe->grpc) {
+    } else if (probe->grpc) {
         continue_grpc_call(probe, (struct hm_bytes){piece, (size_t)size});
-        return;
-    }
-    switch (hm_http_read(&probe->answer, (struct hm_bytes){piece, (size_t)size})) {
-    case HM_HTTP_MORE:
-        break;
-    case HM_HTTP_DONE:
-        end_by_status(probe);
-        break;
-    case HM_HTTP_BAD:
-        end_probe(probe, false,
-                  probe->answer.bytes == HM_HTTP_HEADER_BYTES_MAX ? "the HTTP header is too long"
-                                                                  : "the response is not HTTP/1");
-        break;
+    } else {
+        continue_http_response(probe, (struct hm_bytes){piece, (size_t)size});
     }
 }
 
@@ -233,13 +266,13 @@ struct hm_probe *hm_probe_start(const struct hm_module_io *io, const struct hm_a
     *probe =
         (struct hm_probe){.io = io, .fd = fd, .status = plan->status, .done = done, .user = user};
     if (!prepare_request(probe, addr, plan, why)) {
-        hm_probe_cancel(probe);
+        hm_probe_free(probe);
         return NULL;
     }
     probe->watch = io->watch(io->context, fd, HM_WATCH_WRITE, on_ready, probe);
     if (!probe->watch) {
         *why = "cannot monitor the check's socket";
-        hm_probe_cancel(probe);
+        hm_probe_free(probe);
         return NULL;
     }
     return probe;

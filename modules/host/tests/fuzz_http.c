@@ -30,6 +30,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     HM_ASSERT(read_pieces(bytes, (size_t)data[0] + 1, &pieces) == progress);
     HM_ASSERT(unsplit.bytes == pieces.bytes && unsplit.status == pieces.status);
     if (progress == HM_HTTP_DONE) {
+        HM_ASSERT(hm_http_required_body_bytes(&unsplit) < HM_HTTP_BODY_BYTES_MAX);
         HM_ASSERT(unsplit.status >= 100 && unsplit.status <= 999);
         HM_ASSERT(unsplit.status >= 200 || unsplit.status == 101);
         HM_ASSERT(data[unsplit.bytes] == '\n');

@@ -48,9 +48,9 @@ def serve_tls(directory):
     return server.server_address[1]
 
 
-def serve_plain():
-    """One without TLS; its port."""
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Shop)
+def serve_plain(handler=Shop):
+    """Starts a web server without TLS, and returns its port."""
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler)
     server.handle_error = lambda *_: None  # a check that timed out
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return server.server_address[1]
@@ -83,6 +83,29 @@ def test_https():
         until("why another one is not",
               lambda: "HTTP status 421" in instance(control, "nameless")["reason"])
         until("no TLS there", lambda: "TLS: " in instance(control, "plain")["reason"])
+
+
+def test_response_bodies():
+    responses = {"complete": "200 OK\r\ncontent-length: 2\r\n\r\nok", "hanging": "200 OK\r\nContent-Length: 3\r\n\r\nok",
+                 "large": "200 OK\r\nContent-Length: 262144\r\n\r\n", "empty": "204 No Content\r\nContent-Length: 3\r\n\r\n",
+                 "chunked": "200 OK\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n", "stream": "200 OK\r\n\r\n"}
+    closed = set()
+
+    class Unfinished(Shop):
+        def do_GET(self):
+            self.wfile.write(f"HTTP/1.1 {responses[self.path[1:]]}".encode())
+            self.rfile.read()
+            closed.add(self.path[1:])
+
+    with Cluster() as cluster:
+        port = serve_plain(Unfinished)
+        control, _ = start_two(cluster, "".join(
+            f"- {{name: {name}, port: {port}, check: {{http: /{name}, interval: 1h, timeout: {'1h' if name == 'stream' else '3s'}}}}}\n"
+            for name in responses))
+        for name in responses.keys() - {"hanging"}:
+            until(f"{name} passes", lambda: instance(control, name).get("health") == "passing")
+        until("the incomplete body fails", lambda: "timed out" in instance(control, "hanging")["reason"])
+        until("only the stream is still being read", lambda: closed == responses.keys() - {"stream"})
 
 
 def test_grpc():
