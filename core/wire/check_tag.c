@@ -18,6 +18,7 @@ static const struct {
     {" fall=", offsetof(struct hm_check_tag, fall)},
     {" gone=", offsetof(struct hm_check_tag, gone_ms)},
     {" here=", offsetof(struct hm_check_tag, here)},
+    {" tls=", offsetof(struct hm_check_tag, tls)},
 };
 /* The ID and the name come last, because both may contain spaces. */
 #define ID " id="
@@ -106,9 +107,9 @@ static bool has_prefix(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-static const char *get_tag_prefix(enum hm_check_what what)
+static const char *get_tag_prefix(const struct hm_check_tag *check)
 {
-    return what == HM_CHECK_GRPC ? HM_GRPC_CHECK_TAG : HM_CHECK_TAG;
+    return check->what == HM_CHECK_GRPC || check->tls ? HM_GRPC_CHECK_TAG : HM_CHECK_TAG;
 }
 
 bool hm_check_tag_has_prefix(const char *tag)
@@ -119,12 +120,12 @@ bool hm_check_tag_has_prefix(const char *tag)
 bool hm_check_tag_read(const char *tag, struct hm_check_tag *out)
 {
     return hm_check_tag_has_prefix(tag) && hm_check_tag_read_value(strchr(tag, '=') + 1, out) &&
-           has_prefix(tag, get_tag_prefix(out->what));
+           has_prefix(tag, get_tag_prefix(out));
 }
 
 void hm_check_tag_write(const struct hm_check_tag *check, struct hm_buf *out)
 {
-    hm_buf_printf(out, "%s%s", get_tag_prefix(check->what), kind_names[check->what]);
+    hm_buf_printf(out, "%s%s", get_tag_prefix(check), kind_names[check->what]);
     if (check->port) {
         hm_buf_printf(out, ":%u", check->port);
     }

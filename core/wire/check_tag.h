@@ -6,7 +6,8 @@
 #include "core/wire/tags.h"
 
 #define HM_CHECK_TAG "check="
-/* Replaces HM_CHECK_TAG for a gRPC check, because "check=grpc" was free text in release 1.0. */
+/* Replaces HM_CHECK_TAG for a gRPC check and for a check with `tls`, because such a tag was free
+ * text in release 1.0. */
 #define HM_GRPC_CHECK_TAG HM_RESERVED_TAG_PREFIX HM_CHECK_TAG
 /* Terminates the ID in a tag, so an ID must not contain this string. */
 #define HM_CHECK_NAME " name="
@@ -31,10 +32,11 @@ struct hm_check_tag {
     uint32_t fall;       /* consecutive failures until the check is failing; 0: the default */
     uint32_t gone_ms;    /* withdraw the service after failing this long; 0: never */
     uint32_t here;       /* 1: the application listens on the loopback address */
+    uint32_t tls;        /* 1: a TCP or gRPC check uses TLS */
     char path[HM_TAG_BYTES_MAX + 1]; /* path, with its leading slash; empty: none */
     char id[HM_TAG_BYTES_MAX + 1];   /* distinguishes several checks; may be empty */
     char name[HM_TAG_BYTES_MAX + 1]; /* display name; omitted if it does not fit */
-    /* Server name (SNI) and Host header of an HTTPS check; empty: the default. */
+    /* Server name (SNI) and Host header of a check with TLS; empty: the default. */
     char server_name[HM_TAG_BYTES_MAX + 1];
 };
 

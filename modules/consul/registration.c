@@ -159,6 +159,33 @@ static bool is_this_machine(struct hm_consul *consul, const char *text)
            hm_machine_names_contain(&consul->names, text);
 }
 
+static bool read_flag(const json_t *body, const char *name, struct hm_consul_refusal *refusal)
+{
+    const json_t *value = hm_consul_field(body, name);
+    if (value && !json_is_boolean(value)) {
+        refuse(refusal, 400, "%s must be true or false", name);
+    }
+    return json_is_true(value);
+}
+
+/* Sets the server name if the check uses TLS. TLS never sends an IP address as the server name
+ * (RFC 6066, section 3). Returns false if `text` is neither an address nor a domain name. */
+static bool set_server_name(struct hm_check_tag *tag, const char *text)
+{
+    struct hm_bytes name = hm_bytes_of_text(text);
+    struct hm_addr addr;
+    bool uses_tls = tag->what == HM_CHECK_HTTPS || tag->tls;
+    if (!uses_tls || name.size == 0 || hm_addr_parse(text, 0, &addr)) {
+        return true;
+    }
+    name.size -= text[name.size - 1] == '.';
+    if (!hm_name_is_domain(name)) {
+        return false;
+    }
+    snprintf(tag->server_name, sizeof tag->server_name, "%.*s", HM_TEXT(name));
+    return true;
+}
+
 /* Reads where an HTTP or TCP check connects to: "https://HOST:PORT/PATH", "HOST:PORT". */
 static void read_target(const char *text, struct hm_consul *consul, const struct hm_addr *service,
                         struct hm_check_tag *tag, struct hm_consul_refusal *refusal)
@@ -182,6 +209,9 @@ static void read_target(const char *text, struct hm_consul *consul, const struct
         tag->what = is_tls ? HM_CHECK_HTTPS : HM_CHECK_HTTP;
         snprintf(tag->path, sizeof tag->path, "%s%s", *path == '/' ? "" : "/", path);
     }
+    if (!tag->here) {
+        (void)set_server_name(tag, host);
+    }
     if (strlen(path) > 150 || strpbrk(path, " \t\r\n") || !tag->port || tag->port > UINT16_MAX) {
         refuse(refusal, 400,
                "invalid check address %.80s: use the form http://127.0.0.1:8080/health, with a "
@@ -200,12 +230,8 @@ static void read_grpc_target(const json_t *body, const char *text, struct hm_con
                              const struct hm_addr *service, struct hm_check_tag *tag,
                              struct hm_consul_refusal *refusal)
 {
-    const json_t *uses_tls = hm_consul_field(body, "GRPCUseTLS");
-    if (uses_tls && !json_is_false(uses_tls)) {
-        refuse(refusal, 501,
-               "GRPCUseTLS is not supported, because gRPC checks use cleartext HTTP/2; check a "
-               "port without TLS, or use a TCP check");
-    } else if (strstr(text, "://") || strchr(text, '?')) {
+    tag->tls = read_flag(body, "GRPCUseTLS", refusal);
+    if (strstr(text, "://") || strchr(text, '?')) {
         refuse(refusal, 400,
                "invalid GRPC address %.80s: use the form 127.0.0.1:50051 or "
                "127.0.0.1:50051/SERVICE",
@@ -214,25 +240,6 @@ static void read_grpc_target(const json_t *body, const char *text, struct hm_con
     read_target(text, consul, service, tag, refusal);
     tag->what = HM_CHECK_GRPC;
     snprintf(tag->path, sizeof tag->path, "%s", text + strcspn(text, "/"));
-}
-
-/* Reads TLSServerName, which affects only HTTPS checks. TLS never sends an IP address as the server
- * name (RFC 6066, section 3). */
-static void read_server_name(const json_t *body, struct hm_check_tag *tag,
-                             struct hm_consul_refusal *refusal)
-{
-    const char *text = hm_consul_text(body, "TLSServerName", refusal);
-    struct hm_bytes name = hm_bytes_of_text(text);
-    struct hm_addr addr;
-    if (tag->what != HM_CHECK_HTTPS || name.size == 0 || hm_addr_parse(text, 0, &addr)) {
-        return;
-    }
-    name.size -= text[name.size - 1] == '.';
-    if (!hm_name_is_domain(name)) {
-        refuse(refusal, 400, "TLSServerName must be a domain name, such as api.example.org");
-        return;
-    }
-    snprintf(tag->server_name, sizeof tag->server_name, "%.*s", HM_TEXT(name));
 }
 
 uint32_t hm_consul_time(const json_t *object, const char *name, struct hm_consul_refusal *refusal)
@@ -273,12 +280,15 @@ bool hm_consul_check_read(const json_t *body, struct hm_consul *consul,
         }
     }
     if (*http || *tcp) {
+        tag->tls = !*http && read_flag(body, "TCPUseTLS", refusal);
         read_target(*http ? http : tcp, consul, service, tag, refusal);
-        read_server_name(body, tag, refusal);
     } else if (*grpc) {
         read_grpc_target(body, grpc, consul, service, tag, refusal);
     }
     if (*http || *tcp || *grpc) {
+        if (!set_server_name(tag, hm_consul_text(body, "TLSServerName", refusal))) {
+            refuse(refusal, 400, "TLSServerName must be a domain name, such as api.example.org");
+        }
         if (tag->port == service->port) { /* probe the address that clients use */
             tag->port = 0;
             tag->here = 0;

@@ -8,14 +8,14 @@
 
 #define LIBRARY "libnghttp2.so.14"
 
-#define NOT_HTTP2 "the server does not use cleartext HTTP/2, and may require TLS or HTTP/1"
-#define TOO_LONG  "the gRPC response is too long"
+#define TOO_LONG "the gRPC response is too long"
 
 struct hm_grpc_call {
     struct hm_nghttp2 library;
     nghttp2_session *session;
     int32_t stream; /* the only stream of the session */
     enum hm_grpc_progress progress;
+    bool uses_tls;
     bool has_settings; /* the server's SETTINGS frame has arrived, so the server uses HTTP/2 */
     struct hm_buf request_body;
     size_t request_bytes_sent; /* <= request_body.size */
@@ -161,7 +161,7 @@ static bool submit_request(struct hm_grpc_call *call, const char *authority, con
     const nghttp2_data_provider body = {.read_callback = provide_request_body};
     const nghttp2_nv fields[] = {
         make_field(":method", "POST"),
-        make_field(":scheme", "http"),
+        make_field(":scheme", call->uses_tls ? "https" : "http"),
         make_field(":path", HM_GRPC_HEALTH_PATH),
         make_field(":authority", authority),
         make_field("te", "trailers"),
@@ -185,10 +185,11 @@ static bool collect_output(struct hm_grpc_call *call, struct hm_buf *output)
     return size == 0;
 }
 
-struct hm_grpc_call *hm_grpc_call_new(const char *authority, const char *service,
+struct hm_grpc_call *hm_grpc_call_new(const char *authority, const char *service, bool uses_tls,
                                       struct hm_buf *output, const char **why)
 {
     struct hm_grpc_call *call = hm_alloc(1, sizeof *call);
+    call->uses_tls = uses_tls;
     if (!load_library(&call->library)) {
         *why = "gRPC checks require nghttp2 (" LIBRARY "): install it (Debian: libnghttp2-14)";
     } else if (!open_session(call) || !submit_request(call, authority, service) ||
@@ -215,6 +216,13 @@ void hm_grpc_call_free(struct hm_grpc_call *call)
     hm_free(call);
 }
 
+static const char *explain_missing_http2(const struct hm_grpc_call *call)
+{
+    return call->uses_tls
+               ? "the server does not use HTTP/2 with TLS"
+               : "the server does not use cleartext HTTP/2, and may require TLS or HTTP/1";
+}
+
 enum hm_grpc_progress hm_grpc_call_read(struct hm_grpc_call *call, struct hm_bytes received,
                                         struct hm_buf *output)
 {
@@ -226,7 +234,9 @@ enum hm_grpc_progress hm_grpc_call_read(struct hm_grpc_call *call, struct hm_byt
                      collect_output(call, output) &&
                      library->nghttp2_session_want_read(call->session);
     if (!is_usable) {
-        fail_call(call, call->has_settings ? "the server violated the HTTP/2 protocol" : NOT_HTTP2,
+        fail_call(call,
+                  call->has_settings ? "the server violated the HTTP/2 protocol"
+                                     : explain_missing_http2(call),
                   NULL);
         return call->progress;
     }
@@ -247,6 +257,6 @@ const char *hm_grpc_call_why(struct hm_grpc_call *call)
 
 const char *hm_grpc_call_explain_disconnect(struct hm_grpc_call *call, const char *cause)
 {
-    fail_call(call, cause, call->has_settings ? NULL : NOT_HTTP2);
+    fail_call(call, cause, call->has_settings ? NULL : explain_missing_http2(call));
     return hm_grpc_call_why(call);
 }

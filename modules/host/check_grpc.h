@@ -1,4 +1,4 @@
-/* One call of the gRPC health service over cleartext HTTP/2 (RFC 9113, section 3.3). The call does
+/* One call of the gRPC health service over HTTP/2 (RFC 9113, section 3). The call does
  * no I/O: the caller passes the received bytes, sends the output, and limits the time. */
 #pragma once
 
@@ -18,7 +18,7 @@ struct hm_grpc_call;
 
 /* Starts a call, and appends the first bytes to send to `output`. `service` is empty for the health
  * of the whole server. Returns NULL, with a static text in `why`, if nghttp2 is not installed. */
-struct hm_grpc_call *hm_grpc_call_new(const char *authority, const char *service,
+struct hm_grpc_call *hm_grpc_call_new(const char *authority, const char *service, bool uses_tls,
                                       struct hm_buf *output, const char **why);
 /* Accepts NULL. */
 void hm_grpc_call_free(struct hm_grpc_call *call);

@@ -204,6 +204,19 @@ static bool is_self_connection(int fd)
            memcmp(&ends[0], &ends[1], sizeof ends[0]) == 0;
 }
 
+/* A TCP probe with TLS passes when the handshake is complete. */
+static void continue_handshake(struct hm_probe *probe)
+{
+    int events = 0;
+    const char *why = "connection closed during the TLS handshake";
+    bool is_complete = hm_tls_continue_handshake(probe->tls, &events, &why) > 0;
+    if (events) {
+        probe->io->rewatch(probe->watch, events);
+    } else {
+        end_probe(probe, is_complete, why);
+    }
+}
+
 static void on_ready(void *user, int)
 {
     struct hm_probe *probe = user;
@@ -217,12 +230,16 @@ static void on_ready(void *user, int)
         error = errno;
     }
     error = !error && is_self_connection(probe->fd) ? ECONNREFUSED : error;
-    if (error || probe->request.size == 0) {
-        end_probe(probe, error == 0, error ? strerror(error) : "");
-        return;
+    if (error) {
+        end_probe(probe, false, strerror(error));
+    } else if (probe->request.size) {
+        probe->connected = true;
+        send_request(probe);
+    } else if (probe->tls) {
+        continue_handshake(probe);
+    } else {
+        end_probe(probe, true, "");
     }
-    probe->connected = true;
-    send_request(probe);
 }
 
 static int open_connection(const struct hm_addr *addr)
@@ -243,13 +260,14 @@ static bool prepare_request(struct hm_probe *probe, const struct hm_addr *addr,
 {
     const char *host = plan->host ? plan->host : HM_ADDR_TEXT(addr);
     if (plan->grpc_service) {
-        probe->grpc = hm_grpc_call_new(host, plan->grpc_service, &probe->request, why);
-        return probe->grpc != NULL;
-    }
-    if (plan->path) {
+        probe->grpc = hm_grpc_call_new(host, plan->grpc_service, plan->tls, &probe->request, why);
+        if (!probe->grpc) {
+            return false;
+        }
+    } else if (plan->path) {
         hm_http_write_get(host, plan->path, &probe->request);
     }
-    probe->tls = plan->tls ? hm_tls_open(probe->fd, plan->host, why) : NULL;
+    probe->tls = plan->tls ? hm_tls_open(probe->fd, plan->host, probe->grpc != NULL, why) : NULL;
     return probe->tls || !plan->tls;
 }
 

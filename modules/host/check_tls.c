@@ -21,6 +21,8 @@
     F(SSL_set_fd)              \
     F(SSL_set_connect_state)   \
     F(SSL_ctrl)                \
+    F(SSL_set_alpn_protos)     \
+    F(SSL_do_handshake)        \
     F(SSL_write)               \
     F(SSL_read)                \
     F(SSL_get_error)           \
@@ -39,7 +41,7 @@ struct hm_tls {
     char why[128];
 };
 
-struct hm_tls *hm_tls_open(int fd, const char *host, const char **why)
+struct hm_tls *hm_tls_open(int fd, const char *host, bool offers_http2, const char **why)
 {
     struct hm_tls *tls = hm_alloc(1, sizeof *tls);
     const struct library *library = &tls->library;
@@ -53,7 +55,9 @@ struct hm_tls *hm_tls_open(int fd, const char *host, const char **why)
     }
     tls->context = library->SSL_CTX_new(library->TLS_client_method());
     tls->ssl = tls->context ? library->SSL_new(tls->context) : NULL;
-    if (!tls->ssl || library->SSL_set_fd(tls->ssl, fd) != 1) {
+    static const uint8_t http2[] = {2, 'h', '2'};
+    if (!tls->ssl || library->SSL_set_fd(tls->ssl, fd) != 1 ||
+        (offers_http2 && library->SSL_set_alpn_protos(tls->ssl, http2, sizeof http2) != 0)) {
         *why = "cannot create an OpenSSL session";
         hm_tls_close(tls);
         return NULL;
@@ -104,6 +108,14 @@ ssize_t hm_tls_read(struct hm_tls *tls, void *into, size_t size, int *events, co
     tls->library.ERR_clear_error();
     errno = 0;
     int done = tls->library.SSL_read(tls->ssl, into, (int)size);
+    return done > 0 ? done : explain_error(tls, done, events, why);
+}
+
+ssize_t hm_tls_continue_handshake(struct hm_tls *tls, int *events, const char **why)
+{
+    tls->library.ERR_clear_error();
+    errno = 0;
+    int done = tls->library.SSL_do_handshake(tls->ssl);
     return done > 0 ? done : explain_error(tls, done, events, why);
 }
 

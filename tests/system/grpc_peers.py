@@ -28,10 +28,10 @@ def build_command(*arguments):
 
 class Server(contextlib.AbstractContextManager):
     """Serves /shop.Orders/Get and /shop.Orders/Watch. With `has_health`, also serves the health of the whole server and of
-    shop.Orders."""
+    shop.Orders. With `certificate`, a PEM file that includes the key, accepts only TLS."""
 
-    def __init__(self, name="server", has_health=True):
-        self.process = subprocess.Popen(build_command("serve", name, int(has_health)), stdin=subprocess.PIPE,
+    def __init__(self, name="server", has_health=True, certificate=""):
+        self.process = subprocess.Popen(build_command("serve", name, int(has_health), certificate), stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE, text=True)
         self.port = int(self.process.stdout.readline())
 
@@ -52,7 +52,7 @@ def call(address, authority, method, count=1, certificate=""):
 
 # ---- the processes ----
 
-def run_server(grpc, name, has_health):
+def run_server(grpc, name, has_health, certificate):
     health = {b"": SERVING, b"shop.Orders": SERVING}
 
     def check_health(request, context):
@@ -73,7 +73,11 @@ def run_server(grpc, name, has_health):
         handlers["grpc.health.v1.Health"] = {"Check": grpc.unary_unary_rpc_method_handler(check_health)}
     server = grpc.server(concurrent.futures.ThreadPoolExecutor(4),
                          [grpc.method_handlers_generic_handler(*service) for service in handlers.items()])
-    port = server.add_insecure_port("127.0.0.1:0")
+    if certificate:
+        pem = pathlib.Path(certificate).read_bytes()
+        port = server.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([(pem, pem)]))
+    else:
+        port = server.add_insecure_port("127.0.0.1:0")
     server.start()
     print(port, flush=True)
     for line in sys.stdin:

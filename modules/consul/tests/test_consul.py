@@ -56,6 +56,9 @@ def test_tls_server_name():
         until("the server rejects the other name", lambda: "TLS: " in node.json("services", "other")[0]["reason"])
         assert [check["Name"] for check in api.get("/v1/health/checks/shop")] == ["tls"]
         assert register("invalid", "a b") == 400
+        check = {"HTTP": f"https://a:{port}/health", "Interval": "200ms"}
+        assert api.send("PUT", "/v1/agent/service/register", {"Name": "implicit", "Port": port, "Check": check})[0] == 200
+        until("the server rejects the name in the URL", lambda: "TLS: " in node.json("services", "implicit")[0]["reason"])
 
 
 def test_own_name_in_a_cluster_zone():

@@ -1,5 +1,7 @@
 """Tests gRPC checks of the Consul-compatible API."""
 
+import subprocess
+
 import grpc_peers
 from cluster import Cluster, until
 from test_consul import start
@@ -21,8 +23,21 @@ def test_grpc_check():
         target = f"127.0.0.1:{server.port}/shop.Orders"
         assert register(target, GRPCUseTLS=False)[0] == 200
         until("the check passes", lambda: read_check() == ("grpc", "passing", "", []))
-        status, error = register(target, GRPCUseTLS=True)
-        assert status == 501 and "GRPCUseTLS is not supported" in error, error
         assert [register(invalid)[0] for invalid in ("127.0.0.1", f"http://{target}", "192.0.2.1:80")] == [400] * 3
         server.set_health(grpc_peers.NOT_SERVING)
         until("the check fails", lambda: read_check() == ("grpc", "critical", "gRPC health status NOT_SERVING", []))
+
+
+def test_checks_with_tls():
+    with Cluster() as cluster, grpc_peers.Server() as cleartext:
+        _, api = start(cluster, tokens=True)
+        certificate = cluster.dir / "tls.pem"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=orders", "-keyout", certificate,
+                        "-out", certificate], check=True, capture_output=True)
+        with grpc_peers.Server(certificate=certificate) as secure:
+            for kind in "GRPC", "TCP":
+                for server, field, expected in (secure, "Status", "passing"), (cleartext, "Output", "TLS: "):
+                    name = f"{kind}{server.port}"
+                    check = {kind: f"127.0.0.1:{server.port}", f"{kind}UseTLS": True, "Interval": "200ms"}
+                    assert api.send("PUT", "/v1/agent/service/register", {"Name": name, "Port": server.port, "Check": check})[0] == 200
+                    until(f"{name} reports {expected}", lambda: any(expected in one[field] for one in api.get(f"/v1/health/checks/{name}")))

@@ -12,7 +12,8 @@ static enum hm_grpc_progress read_pieces(struct hm_bytes bytes, size_t piece)
 {
     HM_LOCAL(hm_buf, output);
     const char *why;
-    struct hm_grpc_call *call = hm_grpc_call_new("shop.example", "shop.Orders", &output, &why);
+    struct hm_grpc_call *call =
+        hm_grpc_call_new("shop.example", "shop.Orders", false, &output, &why);
     enum hm_grpc_progress progress = HM_GRPC_MORE;
     HM_ASSERT(call);
     for (size_t at = 0; at < bytes.size && progress == HM_GRPC_MORE; at += piece) {

@@ -56,7 +56,7 @@ static void expect_result(const struct hm_buf *server, const char *why)
     HM_EACH(pieces, HM_COUNT(pieces), piece) {
         HM_LOCAL(hm_buf, output);
         const char *error;
-        struct hm_grpc_call *call = hm_grpc_call_new("shop.example", "", &output, &error);
+        struct hm_grpc_call *call = hm_grpc_call_new("shop.example", "", false, &output, &error);
         enum hm_grpc_progress progress = HM_GRPC_MORE;
         assert_non_null(call);
         for (size_t at = 0; at < server->size && progress == HM_GRPC_MORE; at += *piece) {
