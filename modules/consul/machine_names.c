@@ -2,8 +2,12 @@
 
 #include "core/base/ids.h"
 #include "core/base/memory.h"
+#include "core/io/interface_addresses.h"
 
 #include <ctype.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 void hm_machine_names_init(struct hm_machine_names *names)
@@ -81,4 +85,42 @@ bool hm_machine_names_contain(struct hm_machine_names *names, const char *name)
     }
     const char *suffix = lower + names->node.size;
     return *suffix == '\0' || is_node_domain(names, suffix);
+}
+
+/* Modifies `line`, a line of a hosts file. */
+static bool read_alias(char *line, struct hm_bytes name, struct hm_addr *out)
+{
+    static const char spaces[] = " \t\r\n";
+    char *rest;
+    line[strcspn(line, "#")] = '\0';
+    const char *address = strtok_r(line, spaces, &rest);
+    for (const char *alias; address && (alias = strtok_r(NULL, spaces, &rest));) {
+        struct hm_addr addr;
+        bool is_match = strlen(alias) == name.size &&
+                        strncasecmp(alias, (const char *)name.data, name.size) == 0;
+        if (is_match && hm_addr_parse(address, 0, &addr) && hm_route_is_own(&addr)) {
+            *out = addr;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hm_machine_names_find_alias(const char *name, struct hm_addr *out)
+{
+    FILE *file = fopen(_PATH_HOSTS, "re");
+    if (!file) {
+        return false;
+    }
+    struct hm_bytes wanted = hm_bytes_of_text(name);
+    wanted.size -= wanted.size > 0 && name[wanted.size - 1] == '.';
+    char *line = NULL;
+    size_t capacity = 0;
+    bool is_found = false;
+    while (!is_found && getline(&line, &capacity, file) > 0) {
+        is_found = read_alias(line, wanted, out);
+    }
+    free(line);
+    fclose(file);
+    return is_found;
 }

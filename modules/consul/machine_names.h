@@ -23,3 +23,8 @@ void hm_machine_names_update(struct hm_machine_names *names, const struct hm_mod
 /* Returns true if `name` is the node's name, or a name that a zone of the cluster gives to this
  * node, such as NODE.host.ZONE. Case and a trailing dot are ignored. Sends no DNS query. */
 bool hm_machine_names_contain(struct hm_machine_names *names, const char *name);
+
+/* Returns true if /etc/hosts maps `name` to an address of this machine, and sets `out` to the first
+ * such address. Case and a trailing dot are ignored. Reads the file, so call it only in the HTTP
+ * thread. The resolver is not used, because a DNS query could block that thread for seconds. */
+bool hm_machine_names_find_alias(const char *name, struct hm_addr *out);

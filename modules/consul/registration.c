@@ -218,7 +218,7 @@ static void read_target(const char *text, struct hm_consul *consul, const struct
                "path of at most 150 bytes, or 127.0.0.1:8080",
                text);
     } else if (!tag->here && !(hm_addr_parse(host, 0, &to) && hm_addr_same_ip(&to, service)) &&
-               !is_this_machine(consul, host)) {
+               !is_this_machine(consul, host) && !hm_machine_names_find_alias(host, &to)) {
         refuse(refusal, 400,
                "a check can connect only to this machine, and %.60s is not one of its addresses",
                host);
@@ -367,7 +367,8 @@ static void read_address(const json_t *body, struct hm_consul *consul,
     const char *text = hm_consul_text(body, "Address", refusal);
     char tag[sizeof HM_ADDRESS_TAG + HM_ADDR_TEXT_BYTES] = HM_ADDRESS_TAG;
     struct hm_addr addr = {0};
-    if (*text && !hm_addr_parse(text, 0, &addr) && !is_this_machine(consul, text)) {
+    if (*text && !hm_addr_parse(text, 0, &addr) && !is_this_machine(consul, text) &&
+        !hm_machine_names_find_alias(text, &addr)) {
         refuse(refusal, 501, "Address %.60s is neither an IP address nor a name of this machine",
                text);
     }
