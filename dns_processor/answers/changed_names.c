@@ -61,25 +61,33 @@ static void compose_service_name(struct service_build *service, struct hm_bytes 
     }
 }
 
-/* Builds NAME.`base`, _NAME._tcp.`base`, and _NAME._udp.`base` if that name may have records. */
-static void compose_service_names(struct service_build *service, const struct hm_dns_name *base)
+/* Builds _NAME._`selector`.`base`, where `selector` is a protocol or a tag. */
+static void compose_srv_name(struct service_build *service, const char *selector,
+                             const struct hm_dns_name *base, size_t instance_count)
 {
-    static const char *const protocols[] = {"_tcp", "_udp"};
-    const struct hm_dns_service_snapshot *snapshot = &service->build->snapshot;
-    size_t count = snapshot->targets.instance_count;
-    uint8_t srv_label[HM_NAME_MAX + 1] = {'_'};
-    struct hm_bytes srv = {srv_label, 1U + snapshot->service.size};
-    memcpy(srv_label + 1, snapshot->service.text, snapshot->service.size);
-    compose_service_name(service, hm_name_bytes(&snapshot->service), base, count);
-    for (size_t i = 0; i < (service->has_udp_name ? 2 : 1); i++) {
-        struct hm_dns_name protocol;
-        if (hm_dns_name_prepend(hm_bytes_of_text(protocols[i]), base, &protocol) == HM_OK) {
-            compose_service_name(service, srv, &protocol, count);
-        }
+    char label[HM_NAME_MAX + 2] = "_";
+    struct hm_dns_name parent;
+    memcpy(label + 1, selector, strlen(selector) + 1);
+    if (hm_dns_name_prepend(hm_bytes_of_text(label), base, &parent) == HM_OK) {
+        const struct hm_name *name = &service->build->snapshot.service;
+        memcpy(label + 1, name->text, name->size + 1U);
+        compose_service_name(service, hm_bytes_of_text(label), &parent, instance_count);
     }
 }
 
-/* Builds TAG.NAME.service.ZONE in all Consul-compatible zones. */
+/* Builds NAME.`base`, _NAME._tcp.`base`, and _NAME._udp.`base` if that name may have records. */
+static void compose_service_names(struct service_build *service, const struct hm_dns_name *base)
+{
+    const struct hm_dns_service_snapshot *snapshot = &service->build->snapshot;
+    size_t count = snapshot->targets.instance_count;
+    compose_service_name(service, hm_name_bytes(&snapshot->service), base, count);
+    compose_srv_name(service, HM_TCP_TAG, base, count);
+    if (service->has_udp_name) {
+        compose_srv_name(service, HM_UDP_TAG, base, count);
+    }
+}
+
+/* Builds TAG.NAME.service.ZONE and _NAME._TAG.service.ZONE in all Consul-compatible zones. */
 static void compose_tag_names(struct service_build *service, const struct hm_name *tag,
                               size_t instance_count)
 {
@@ -91,6 +99,8 @@ static void compose_tag_names(struct service_build *service, const struct hm_nam
             hm_dns_name_prepend(hm_name_bytes(&build->snapshot.service),
                                 &forward->reserved->consul_services, &base) == HM_OK) {
             compose_service_name(service, hm_name_bytes(tag), &base, instance_count);
+            compose_srv_name(service, tag->text, &forward->reserved->consul_services,
+                             instance_count);
         }
     }
 }

@@ -521,8 +521,14 @@ static bool filter_by_protocol(struct hm_dns_targets *targets, bool is_udp)
     return targets->instance_count > 0;
 }
 
-/* Collects the instances for a service name of `depth` labels: NAME, TAG.NAME, _NAME._tcp or
- * _NAME._udp. Sets `srv_alone` for the last two forms, which have only SRV records (RFC 2782). */
+static bool is_srv_label(const struct hm_name *label)
+{
+    return label->size > 1 && label->text[0] == '_';
+}
+
+/* Collects the instances for a service name of `depth` labels: NAME, TAG.NAME, _NAME._tcp,
+ * _NAME._udp or _NAME._TAG. Sets `srv_alone` for the last three forms, which have only SRV records
+ * (RFC 2782). */
 static bool gather_reserved_service(struct hm_dns_build *build,
                                     const struct hm_dns_forward *forward,
                                     const struct hm_dns_name *name, int depth, bool *srv_alone)
@@ -531,8 +537,11 @@ static bool gather_reserved_service(struct hm_dns_build *build,
     struct hm_name service = label_at(name, depth - 1);
     bool is_udp = hm_name_is(&service, "_udp");
     bool is_protocol = is_udp || hm_name_is(&service, "_tcp");
-    *srv_alone = depth == 2 && is_protocol && first.size > 1 && first.text[0] == '_';
+    *srv_alone = depth == 2 && is_srv_label(&first) && is_srv_label(&service);
     if (*srv_alone) {
+        if (!is_protocol) {
+            build->tag = hm_name_of(service.text + 1);
+        }
         service = hm_name_of(first.text + 1);
     } else if (depth == 2) {
         build->tag = first;
@@ -541,7 +550,7 @@ static bool gather_reserved_service(struct hm_dns_build *build,
         !collect_service(build, forward, &service)) {
         return false;
     }
-    return !*srv_alone || filter_by_protocol(&build->targets, is_udp);
+    return !*srv_alone || !is_protocol || filter_by_protocol(&build->targets, is_udp);
 }
 
 /* Builds a name at or below _tcp.ZONE or _udp.ZONE, or below the Consul-compatible service.ZONE and

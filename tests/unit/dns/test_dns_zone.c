@@ -658,6 +658,8 @@ TEST(test_names_of_consul)
     expect(&world, "web.service.consul", LDNS_RR_TYPE_AAAA, "NODATA");
     expect(&world, "v1.web.service.consul", LDNS_RR_TYPE_SRV,
            "10 1 8080 h1.host.consul.|h1.host.consul. 60 IN A 10.0.0.1");
+    expect(&world, "_web._v1.service.consul", LDNS_RR_TYPE_SRV,
+           "10 1 8080 h1.host.consul.|h1.host.consul. 60 IN A 10.0.0.1");
     expect(&world, "_web._tcp.service.consul", LDNS_RR_TYPE_SRV,
            "10 1 8080 h1.host.consul.,10 1 8081 h2.host.consul."
            "|h1.host.consul. 60 IN A 10.0.0.1|h2.host.consul. 60 IN A 10.0.0.2");

@@ -203,6 +203,7 @@ static void list_names(struct hm_buf *out)
             }
             for (size_t i = 0; !strchr(tags[i], '='); i++) {
                 hm_buf_printf(out, "%s.%s.service.%s\n", tags[i], *service, *zone);
+                hm_buf_printf(out, "_%s._%s.service.%s\n", *service, tags[i], *zone);
             }
         }
     }
