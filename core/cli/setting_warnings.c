@@ -139,16 +139,13 @@ static void warn_other_versions(struct hm_client *client, const struct hm_announ
     }
 }
 
-/* ---- subdomains ---- */
+/* ---- reviews by a control node ---- */
 
-static void warn_open_subdomains(struct hm_client *client, const struct hm_name *service,
-                                 uint64_t index)
+static void print_review(struct hm_client *client, uint32_t number, struct hm_bytes body)
 {
-    HM_LOCAL(hm_buf, body);
-    hm_buf_printf(&body, "%s %llu", service->text, (unsigned long long)index);
     const struct hm_message query =
-        HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SETTING_REVIEW_REQUEST,
-               .timeout_ms = hm_min(client->timeout_ms / 2, QUERY_MS), .body = hm_buf_view(&body));
+        HM_MSG(role_call, .role = hm_name_of("control"), .number = number,
+               .timeout_ms = hm_min(client->timeout_ms / 2, QUERY_MS), .body = body);
     for (hm_ms end = hm_now_ms() + QUERY_MS; hm_now_ms() < end;) {
         struct hm_message reply = {.kind = HM_MSG_NONE};
         struct hm_bytes line;
@@ -163,9 +160,38 @@ static void warn_open_subdomains(struct hm_client *client, const struct hm_name 
     }
 }
 
+static void warn_open_subdomains(struct hm_client *client, const struct hm_name *service,
+                                 uint64_t index)
+{
+    HM_LOCAL(hm_buf, body);
+    hm_buf_printf(&body, "%s %llu", service->text, (unsigned long long)index);
+    print_review(client, HM_SETTING_REVIEW_REQUEST, hm_buf_view(&body));
+}
+
+static void warn_shared_port(struct hm_client *client, const struct hm_announce *announce,
+                             uint64_t index)
+{
+    struct hm_message reply;
+    if (!query_node(client, &HM_MSG(instances_query, .own = true), HM_MSG_instances_reply,
+                    &reply)) {
+        return;
+    }
+    const struct hm_instance_view *other =
+        HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count, one,
+                one->addr.port == announce->port &&
+                    !hm_name_equal_nocase(&one->service, &announce->service));
+    if (other) {
+        HM_LOCAL(hm_buf, body);
+        hm_buf_printf(&body, "%s %u %llu", other->host.text, announce->port,
+                      (unsigned long long)index);
+        print_review(client, HM_SHARED_PORTS_REQUEST, hm_buf_view(&body));
+    }
+}
+
 void hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
                                uint64_t index)
 {
+    warn_shared_port(client, announce, index);
     if (announce->tags_count) {
         warn_other_versions(client, announce);
     }

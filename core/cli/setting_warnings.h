@@ -4,7 +4,8 @@
 
 #include "core/cli/cli.h"
 
-/* Prints to standard error which settings of an announcement affect other versions of a split, and
+/* Prints to standard error which settings of an announcement affect other versions of a split,
+ * which public services share its port with a restricted service, and
  * which subdomains stay more open than an announced wildcard. `index` is the announcement's event,
  * or 0. A query that fails omits its warnings. */
 void hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,

@@ -1,4 +1,4 @@
-/* The request for site settings whose combination has an effect that is probably unintended. */
+/* The requests for site settings whose combination has an effect that is probably unintended. */
 #pragma once
 
 /* A request to the role `control`, besides enum hm_split_request. Release 1.1 refuses it.
@@ -7,3 +7,8 @@
  * it reviews the wildcards of one service, and fails with HM_BUSY until the node has applied the
  * event INDEX. Returns one human-readable warning on each line. */
 #define HM_SETTING_REVIEW_REQUEST 16u
+
+/* Like HM_SETTING_REVIEW_REQUEST, for public services that share a port with a restricted service.
+ * The body is "HOST PORT INDEX". With port 0, the request reviews all ports of that host, and then
+ * as many other hosts as its limit of work permits. */
+#define HM_SHARED_PORTS_REQUEST 17u

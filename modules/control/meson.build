@@ -9,6 +9,7 @@ module = {
     'control_settings.c',
     'nginx_fanout.c',
     'setting_review.c',
+    'shared_ports.c',
     'split_command.c',
     'split_requests.c',
   ),

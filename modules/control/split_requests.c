@@ -9,6 +9,7 @@
 #include "core/wire/traffic_split.h"
 #include "modules/control/nginx_fanout.h"
 #include "modules/control/setting_review.h"
+#include "modules/control/shared_ports.h"
 #include "modules/lib/nginx_protocol/requests.h"
 
 #include <hivemind/records.h>
@@ -50,6 +51,7 @@ const struct hm_request_type hm_split_request_types[] = {
     {HM_SPLIT_REQUEST_SET, "split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_LIST, "list splits", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SHARED_PORTS_REQUEST, "review ports", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SETTING_REVIEW_REQUEST, "review settings", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
@@ -321,6 +323,8 @@ void hm_split_requests_on_request(struct hm_module_ctx *ctx, const struct hm_rol
         get_split(ctx, request);
     } else if (request->number == HM_SETTING_REVIEW_REQUEST) {
         hm_setting_review_on_request(ctx, request);
+    } else if (request->number == HM_SHARED_PORTS_REQUEST) {
+        hm_shared_ports_on_request(ctx, request);
     } else {
         list_splits(ctx, request->token);
     }

@@ -23,7 +23,7 @@ def node():
 
 def run(node, line, code=0):
     done = node.cli(*line.split())
-    assert done.returncode == code, done
+    assert done.returncode == code, done.stdout + done.stderr
     return done.stdout + done.stderr
 
 
@@ -67,6 +67,18 @@ def test_subdomains_that_are_more_open_than_their_wildcard(node):
     assert list_named(announce(node, f"{wildcard} --internal --allow-from 192.0.2.0/24")) == {"open", "wider", "other"}
     assert list_named(hivemind("doctor", "-c", node.file).stdout) == {"open", "wider", "other"}
     assert list_named(announce(node, f"{wildcard} --allow-from 10.0.0.0/8,192.0.0.0/16")) == {"open", "other", "private"}
+
+
+def test_a_port_of_a_public_and_a_restricted_service(node):
+    warning = "the public service web shares 127.0.0.1:8081 with the restricted service wiki"
+    wiki = "--vhost wiki.corp.internal"
+    assert "shares" not in announce(node, f"wiki 8082 {wiki} --internal")
+    assert warning in announce(node, "wiki 8081"), "an instance without a virtual host serves the restricted site"
+    run(node, "withdraw wiki 8082")
+    assert warning in run(node, f"announce wiki 8081 {wiki}", code=1), "the stored allowlist applies"
+    assert warning in announce(node, f"web 8081 {SHOP} --tag v1")
+    assert warning in hivemind("doctor", "-c", node.file).stdout
+    assert "shares" not in announce(node, f"web 8081 {SHOP} --tag v1 --internal")
 
 
 def test_a_refused_split_blames_no_other_change(node):
