@@ -1,4 +1,4 @@
-/* The command `hivemind control` and its subcommands, and `hivemind split`. */
+/* The command `hivemind control` and its subcommands, `hivemind split` and `hivemind traffic`. */
 #pragma once
 
 #include "core/cli/cli.h"
@@ -8,4 +8,4 @@
 extern const struct hm_command hm_command_control, hm_command_control_backup,
     hm_command_control_bootstrap, hm_command_control_recover, hm_command_control_rejoin,
     hm_command_control_restore;
-extern const struct hm_cli_command hm_command_split;
+extern const struct hm_cli_command hm_command_split, hm_command_traffic;

@@ -1,8 +1,62 @@
 /* The `control` role. The core implements the replicated log; this module defines the role's
- * configuration, and changes traffic splits. */
+ * configuration, changes traffic splits, and collects traffic figures. */
+#include "core/wire/setting_review.h"
+#include "core/wire/traffic_requests.h"
+#include "core/wire/traffic_split.h"
 #include "modules/control/control_settings.h"
 #include "modules/control/split_requests.h"
+#include "modules/control/traffic_collector.h"
 #include "modules/modules.h"
+
+struct control_role {
+    struct hm_split_requests splits; /* must be the first member */
+    struct hm_traffic_collector traffic;
+};
+
+static const struct hm_request_type request_types[] = {
+    /* The handler is stricter than HM_ACCESS_COMMAND, which admits every DNS server. */
+    {HM_SPLIT_REQUEST_SET, "split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SPLIT_REQUEST_LIST, "list splits", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SHARED_PORTS_REQUEST, "review ports", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SETTING_REVIEW_REQUEST, "review settings", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    /* The handler applies HM_ACCESS_COMMAND, and also admits the role http. */
+    {HM_TRAFFIC_REQUEST_FIGURES, "traffic", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_TRAFFIC_REQUEST_ERRORS, "list failing services", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {0},
+};
+
+static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    struct control_role *role = hm_module_state(ctx);
+    if (request->number == HM_TRAFFIC_REQUEST_FIGURES ||
+        request->number == HM_TRAFFIC_REQUEST_ERRORS) {
+        hm_traffic_collector_on_request(&role->traffic, ctx, request);
+    } else {
+        hm_split_requests_on_request(ctx, request);
+    }
+}
+
+static void on_reply(struct hm_module_ctx *ctx, uint64_t id, const struct hm_reply *reply)
+{
+    struct control_role *role = hm_module_state(ctx);
+    hm_split_requests_on_reply(ctx, id, reply);
+    hm_traffic_collector_on_reply(&role->traffic, ctx, id, reply);
+}
+
+static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
+{
+    struct control_role *role = hm_module_state(ctx);
+    hm_ms splits_at = hm_split_requests_tick(ctx, now);
+    hm_module_wake(ctx, hm_min(splits_at, hm_traffic_collector_tick(&role->traffic, ctx)));
+}
+
+static void on_fini(struct hm_module_ctx *ctx)
+{
+    struct control_role *role = hm_module_state(ctx);
+    hm_split_requests_fini(ctx);
+    hm_traffic_collector_fini(&role->traffic);
+}
 
 static const char *const provided_roles[] = {"control", NULL};
 
@@ -13,11 +67,11 @@ const struct hm_module hm_control_module = {
     .roles = provided_roles,
     .schema = &hm_control_schema,
     .check = hm_control_settings_check,
-    .state_size = sizeof(struct hm_split_requests),
-    .requests = hm_split_request_types,
-    .role_request = hm_split_requests_on_request,
+    .state_size = sizeof(struct control_role),
+    .requests = request_types,
+    .role_request = on_request,
     .written = hm_split_requests_on_written,
-    .role_reply = hm_split_requests_on_reply,
-    .tick = hm_split_requests_tick,
-    .fini = hm_split_requests_fini,
+    .role_reply = on_reply,
+    .tick = on_tick,
+    .fini = on_fini,
 };

@@ -46,16 +46,6 @@ struct hm_split_change {
     struct hm_nginx_fanout fanout; /* a node is done when it applies the split */
 };
 
-const struct hm_request_type hm_split_request_types[] = {
-    /* The handler is stricter than HM_ACCESS_COMMAND, which admits every DNS server. */
-    {HM_SPLIT_REQUEST_SET, "split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_SPLIT_REQUEST_LIST, "list splits", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_SHARED_PORTS_REQUEST, "review ports", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_SETTING_REVIEW_REQUEST, "review settings", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {0},
-};
-
 static void refuse_request(struct hm_module_ctx *ctx, uint64_t token, enum hm_status status,
                            struct hm_bytes reason)
 {
@@ -372,7 +362,7 @@ void hm_split_requests_on_written(struct hm_module_ctx *ctx, uint64_t write,
     change->write = 0;
     change->index = reply->index;
     hm_nginx_fanout_init(&change->fanout, ctx);
-    hm_split_requests_tick(ctx, hm_module_now(ctx));
+    hm_module_wake(ctx, hm_module_now(ctx));
 }
 
 /* ---- waiting for nginx ---- */
@@ -447,7 +437,7 @@ static bool finish_change(struct hm_module_ctx *ctx, struct hm_split_change *cha
     return false;
 }
 
-void hm_split_requests_tick(struct hm_module_ctx *ctx, hm_ms now)
+hm_ms hm_split_requests_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_split_requests *requests = hm_module_state(ctx);
     hm_ms next = HM_NEVER;
@@ -464,7 +454,7 @@ void hm_split_requests_tick(struct hm_module_ctx *ctx, hm_ms now)
         /* No hook reports when this node applies the record. */
         next = hm_min(next, now + (change->is_seen ? RECORD_CHECK_MS : RECORD_CHECK_FIRST_MS));
     }
-    hm_module_wake(ctx, next);
+    return next;
 }
 
 void hm_split_requests_fini(struct hm_module_ctx *ctx)

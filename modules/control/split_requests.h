@@ -5,18 +5,17 @@
 
 #include <hivemind/module.h>
 
-/* The state of the role. A zeroed struct is valid. */
+/* The first member of the role's state. A zeroed struct is valid. */
 struct hm_split_requests {
     struct hm_split_change *changes;
     size_t count;
 };
 
-/* The role's request table and hooks. */
-extern const struct hm_request_type hm_split_request_types[];
+/* The role's hooks. The tick returns the time of the next tick, or HM_NEVER. */
 void hm_split_requests_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request);
 void hm_split_requests_on_written(struct hm_module_ctx *ctx, uint64_t write,
                                   const struct hm_reply *reply);
 void hm_split_requests_on_reply(struct hm_module_ctx *ctx, uint64_t id,
                                 const struct hm_reply *reply);
-void hm_split_requests_tick(struct hm_module_ctx *ctx, hm_ms now);
+hm_ms hm_split_requests_tick(struct hm_module_ctx *ctx, hm_ms now);
 void hm_split_requests_fini(struct hm_module_ctx *ctx);

@@ -49,6 +49,7 @@ module = {
     'settings.c',
     'splits.c',
     'status_page.c',
+    'traffic.c',
     'zones.c',
   ) + [page_bytes],
   'dependencies': [cluster_problems, dns_protocol, microhttpd, jansson, sodium, threads],

@@ -75,9 +75,9 @@ static bool is_word(const char *words, const char *word)
     return at != NULL;
 }
 
-/* Infers a schema from an example value. `varying` is the route's field of that name. Anything
+/* Infers a schema from an example value. `varying` and `nullable` are the route's fields. Anything
  * that the example does not show, such as the items of an empty list, is unconstrained. */
-static json_t *schema_of_example(const json_t *example, const char *varying)
+static json_t *schema_of_example(const json_t *example, const char *varying, const char *nullable)
 {
     const char *key;
     json_t *value;
@@ -88,9 +88,13 @@ static json_t *schema_of_example(const json_t *example, const char *varying)
         json_object_foreach((json_t *)example, key, value) {
             bool varies = is_word(varying, key);
             bool is_object = json_is_object(value);
-            json_object_set_new(properties, key,
-                                varies && is_object ? hm_schema_of_types("object")
-                                                    : schema_of_example(value, varying));
+            json_t *schema = varies && is_object ? hm_schema_of_types("object")
+                                                 : schema_of_example(value, varying, nullable);
+            if (is_word(nullable, key)) {
+                json_object_set_new(schema, "type",
+                                    json_pack("[O, s]", json_object_get(schema, "type"), "null"));
+            }
+            json_object_set_new(properties, key, schema);
             if (!varies || is_object) {
                 json_array_append_new(required, json_string(key));
             }
@@ -101,7 +105,7 @@ static json_t *schema_of_example(const json_t *example, const char *varying)
     case JSON_ARRAY:
         value = json_array_get(example, 0);
         return json_pack("{s:s, s:o}", "type", "array", "items",
-                         value ? schema_of_example(value, varying) : json_object());
+                         value ? schema_of_example(value, varying, nullable) : json_object());
     case JSON_STRING:
         return hm_schema_of_types("string");
     case JSON_INTEGER:
@@ -120,7 +124,7 @@ static json_t *answer_schema(const struct hm_http_route *route, const json_t *ex
 {
     bool has_message_schema = route->reply != HM_MSG_NONE && route->reply != HM_MSG_answer;
     return has_message_schema ? hm_show_schema(route->reply)
-                              : schema_of_example(example, route->varying);
+                              : schema_of_example(example, route->varying, route->nullable);
 }
 
 /* Returns the operationId for generated clients: `getServicesByName` for GET /services/{name}. */
@@ -158,7 +162,7 @@ static json_t *describe_route(const struct hm_http_route *route)
                   "content", json ? "application/json" : "text/plain", "schema",
                   answer_schema(route, example), "example", example, "default", "description",
                   "an error message that gives the cause and the remedy", "content",
-                  "application/json", "schema", schema_of_example(error, NULL));
+                  "application/json", "schema", schema_of_example(error, NULL, NULL));
     if (has_body(route)) {
         json_object_set_new(one, "requestBody", body_schema(route, schema));
     }

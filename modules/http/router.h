@@ -34,6 +34,7 @@ struct hm_http_route {
     /* Space-separated keys in `answer` that are either objects with variable keys, or optional
      * values. */
     const char *varying;
+    const char *nullable; /* space-separated keys in `answer` whose values can also be null */
 };
 
 /* The built-in routes; NULL-terminated. */

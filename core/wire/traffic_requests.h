@@ -1,0 +1,28 @@
+/* Requests to the role `control` about the HTTP traffic of the last minute. The control node
+ * queries all nginx nodes on demand. A control node of release 1.1 replies HM_WRONG_FEATURE. */
+#pragma once
+
+/* How long a control node waits for the nginx nodes. */
+#define HM_TRAFFIC_WAIT_MS 2000u
+/* The default and the greatest number of services or instances in a list. */
+#define HM_TRAFFIC_LIMIT_DEFAULT 100
+#define HM_TRAFFIC_LIMIT_MAX     1000
+
+/* A service or version is failing if it reaches both thresholds, in the cluster or on one nginx. */
+#define HM_TRAFFIC_FAILING_ERRORS  10u
+#define HM_TRAFFIC_FAILING_PERCENT 5u
+
+#define HM_TRAFFIC_UNSUPPORTED_TEXT "traffic figures require release 1.2: upgrade the control nodes"
+
+/* Numbered apart from enum hm_split_request. */
+enum hm_traffic_request {
+    /* Body: "LIMIT" for the JSON of GET /traffic, or "LIMIT SERVICE" for that of GET
+       /traffic/{name}. */
+    HM_TRAFFIC_REQUEST_FIGURES = 16,
+    /* Needs no privilege, and returns a JSON object without figures:
+     *
+     *   failing     for each failing service, the array of its failing versions
+     *   elevated    has a key for each other service with too many errors for an alert to end
+     *   conclusive  true if every service that is not listed is known to have few errors */
+    HM_TRAFFIC_REQUEST_ERRORS,
+};
