@@ -34,7 +34,8 @@ bool hm_event_cursor_advance(struct hm_event_cursor *cursor, const struct hm_eve
     return true;
 }
 
-bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor, json_t **down)
+bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor, json_t **down,
+                          json_t **failing)
 {
     struct stat file;
     if (stat(path, &file) != 0 || access(path, R_OK) != 0) {
@@ -64,11 +65,13 @@ bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor, json
     }
     *cursor = (struct hm_event_cursor){(uint64_t)index, (uint64_t)epoch, (uint64_t)time_ms};
     *down = json_incref(services);
+    services = json_object_get(state, "failing");
+    *failing = json_is_object(services) ? json_incref(services) : NULL;
     return true;
 }
 
 enum hm_status hm_event_cursor_save(const char *path, const struct hm_event_cursor *cursor,
-                                    json_t *down, struct hm_buf *error)
+                                    json_t *down, json_t *failing, struct hm_buf *error)
 {
     const struct hm_file_owner owner = {geteuid(), getegid(), 0600};
     HM_LOCAL(hm_buf, text);
@@ -77,6 +80,9 @@ enum hm_status hm_event_cursor_save(const char *path, const struct hm_event_curs
         json_pack("{s:I, s:I, s:I, s:o}", "index", (json_int_t)cursor->index, "epoch",
                   (json_int_t)cursor->epoch, "time_ms", (json_int_t)cursor->time_ms, "down",
                   down ? json_incref(down) : json_object());
+    if (failing) {
+        json_object_set(state, "failing", failing);
+    }
     hm_json_append(state, JSON_COMPACT, &text);
     hm_put_u8(&text, '\n');
     hm_buf_printf(&qualified_path, "%s%s", strchr(path, '/') ? "" : "./", path);

@@ -1,10 +1,12 @@
 /* `hivemind events`: prints the events of the log in order, or passes them to a command. */
 #include "core/cli/cli.h"
+#include "core/cli/error_watch.h"
 #include "core/cli/event_cursor.h"
 #include "core/cli/module_loader.h"
 #include "core/cli/service_watch.h"
 #include "core/machine/program.h"
 #include "core/show/request_builder.h"
+#include "core/show/service_errors.h"
 
 #include <hivemind/system.h>
 
@@ -22,6 +24,9 @@
 /* The kinds of the events that are derived from the service catalog. */
 #define SERVICE_DOWN "service_down"
 #define SERVICE_UP   "service_up"
+/* The kinds that are derived from the traffic. They are reported only if --kind names them. */
+#define SERVICE_ERRORS         "service_errors"
+#define SERVICE_ERRORS_CLEARED "service_errors_cleared"
 
 static const struct argp_option options[] = {
     {"from", 'n', "N", 0, "Start at this log index (default: the oldest retained event)"},
@@ -47,6 +52,8 @@ struct own {
     bool watches_services; /* derived events are wanted */
     struct hm_service_watch watch;
     hm_ms watch_at; /* when to compute the derived events next */
+    bool watches_errors;
+    struct hm_error_watch error_watch;
     struct hm_event_cursor cursor;
     bool is_failing; /* the last request failed, and a warning was printed */
     /* The log has reached the cursor since the connection was opened. Until then, a restarted node
@@ -83,7 +90,8 @@ static bool is_kind_wanted(const struct hm_invocation *invocation, const char *k
 static void check_kind(struct argp_state *state, struct hm_bytes name)
 {
     HM_LOCAL(hm_buf, known);
-    bool is_known = hm_text_is(name, SERVICE_DOWN) || hm_text_is(name, SERVICE_UP);
+    bool is_known = hm_text_is(name, SERVICE_DOWN) || hm_text_is(name, SERVICE_UP) ||
+                    hm_text_is(name, SERVICE_ERRORS) || hm_text_is(name, SERVICE_ERRORS_CLEARED);
     for (enum hm_message_kind kind = HM_MSG_NONE;
          (kind = hm_message_kind_after(kind)) != HM_MSG_NONE;) {
         if (hm_message_class(kind) == HM_CLASS_EVENT) {
@@ -93,7 +101,8 @@ static void check_kind(struct argp_state *state, struct hm_bytes name)
     }
     if (!is_known) {
         argp_error(state,
-                   "unknown event kind '%.*s'. The kinds are %s" SERVICE_DOWN " and " SERVICE_UP,
+                   "unknown event kind '%.*s'. The kinds are %s" SERVICE_ERRORS
+                   ", " SERVICE_ERRORS_CLEARED ", " SERVICE_DOWN " and " SERVICE_UP,
                    HM_TEXT(name), hm_buf_text(&known));
     }
 }
@@ -116,6 +125,13 @@ static void check_kinds_and_command(struct hm_invocation *invocation, struct arg
         argp_error(state,
                    SERVICE_DOWN " and " SERVICE_UP
                                 " require --follow, because they are not stored in the event log");
+    }
+    own->watches_errors = kinds && (is_kind_wanted(invocation, SERVICE_ERRORS) ||
+                                    is_kind_wanted(invocation, SERVICE_ERRORS_CLEARED));
+    if (own->watches_errors && !hm_invocation_option(invocation, 'f')) {
+        argp_error(state, SERVICE_ERRORS
+                   " and " SERVICE_ERRORS_CLEARED
+                   " require --follow, because they are not stored in the event log");
     }
 }
 
@@ -169,7 +185,8 @@ static enum hm_status save_state(const struct hm_invocation *invocation)
         return HM_OK;
     }
     HM_LOCAL(hm_buf, error);
-    enum hm_status status = hm_event_cursor_save(path, &own->cursor, own->watch.down, &error);
+    enum hm_status status =
+        hm_event_cursor_save(path, &own->cursor, own->watch.down, own->error_watch.failing, &error);
     if (status != HM_OK && !own->is_save_failing) {
         hm_print_error("%s. Check the path of --state, its permissions and the free disk space",
                        hm_buf_text(&error));
@@ -185,7 +202,8 @@ static bool load_state(const struct hm_invocation *invocation)
 {
     struct own *own = invocation->own;
     const char *path = hm_invocation_option(invocation, 'F');
-    if (path && !hm_event_cursor_load(path, &own->cursor, &own->watch.down)) {
+    if (path &&
+        !hm_event_cursor_load(path, &own->cursor, &own->watch.down, &own->error_watch.failing)) {
         return false;
     }
     if (own->cursor.index) {
@@ -237,11 +255,10 @@ static void deliver_json(const struct hm_invocation *invocation, json_t *event)
     }
 }
 
-/* Reports a derived event, which has neither a log index nor a host. */
-static void report_service(void *context, const char *service, bool is_down)
+/* Reports a derived event, which has neither a log index nor a host. `versions` may be NULL. */
+static void report_derived(const struct hm_invocation *invocation, const char *kind,
+                           const char *service, const char *summary, json_t *versions)
 {
-    const struct hm_invocation *invocation = context;
-    const char *kind = is_down ? SERVICE_DOWN : SERVICE_UP;
     const char *only = hm_invocation_option(invocation, 'S');
     struct own *own = invocation->own;
     own->is_unsaved = true;
@@ -250,17 +267,35 @@ static void report_service(void *context, const char *service, bool is_down)
         (only && strcasecmp(only, service) != 0)) {
         return;
     }
-    HM_LOCAL(hm_buf, summary);
     uint64_t now_ms = hm_wall_ms();
-    hm_buf_printf(&summary, "service %s is %s", service, is_down ? "down" : "no longer down");
     if (wants_json(invocation)) {
         deliver_json(invocation,
-                     json_pack("{s:s, s:s, s:s, s:s}", "time", HM_TIME_TEXT(now_ms), "kind", kind,
-                               "service", service, "summary", hm_buf_text(&summary)));
+                     json_pack("{s:s, s:s, s:s, s:s, s:O*}", "time", HM_TIME_TEXT(now_ms), "kind",
+                               kind, "service", service, "summary", summary, "versions", versions));
     } else {
-        printf("-  %s  %-14s  %s\n", HM_TIME_TEXT(now_ms), kind, hm_buf_text(&summary));
+        printf("-  %s  %-14s  %s\n", HM_TIME_TEXT(now_ms), kind, summary);
     }
     save_state(invocation);
+}
+
+static void report_service(void *context, const char *service, bool is_down)
+{
+    HM_LOCAL(hm_buf, summary);
+    hm_buf_printf(&summary, "service %s is %s", service, is_down ? "down" : "no longer down");
+    report_derived(context, is_down ? SERVICE_DOWN : SERVICE_UP, service, hm_buf_text(&summary),
+                   NULL);
+}
+
+static void report_errors(void *context, const char *service, json_t *versions)
+{
+    HM_LOCAL(hm_buf, summary);
+    if (versions) {
+        hm_service_errors_describe(service, versions, &summary);
+    } else {
+        hm_buf_printf(&summary, "service %s no longer returns errors", service);
+    }
+    report_derived(context, versions ? SERVICE_ERRORS : SERVICE_ERRORS_CLEARED, service,
+                   hm_buf_text(&summary), versions);
 }
 
 static void print_line(const struct hm_event_hosts *hosts, const struct hm_event *event,
@@ -432,7 +467,9 @@ static int print_pages(struct hm_invocation *invocation)
     uint64_t from = 0;
     bool follow = hm_invocation_option(invocation, 'f');
     for (;;) {
-        uint32_t wait_ms = own->watches_services ? WATCH_MS : follow ? FOLLOW_MS : 0;
+        uint32_t wait_ms = own->watches_services || own->watches_errors ? WATCH_MS
+                           : follow                                     ? FOLLOW_MS
+                                                                        : 0;
         struct hm_message reply;
         struct hm_message query =
             HM_MSG(events_query, .from = from, .max_count = PAGE_EVENTS, .wait_ms = wait_ms);
@@ -445,6 +482,9 @@ static int print_pages(struct hm_invocation *invocation)
         if (own->watches_services && own->is_caught_up && hm_now_ms() >= own->watch_at) {
             own->watch_at = hm_now_ms() + WATCH_MS / 2;
             hm_service_watch_poll(&own->watch, &invocation->client, report_service, invocation);
+        }
+        if (own->watches_errors && own->is_caught_up) {
+            hm_error_watch_poll(&own->error_watch, &invocation->client, report_errors, invocation);
         }
         if (own->is_unsaved && own->is_caught_up && hm_now_ms() >= own->save_at) {
             save_state(invocation);
@@ -472,6 +512,7 @@ static int run_events(struct hm_invocation *invocation)
         code = status == HM_OK || status == HM_NO_SPACE ? print_pages(invocation) : EXIT_FAILED;
     }
     hm_service_watch_fini(&own->watch);
+    hm_error_watch_fini(&own->error_watch);
     hm_event_hosts_fini(&own->hosts);
     return code;
 }
@@ -483,7 +524,9 @@ const struct hm_command hm_command_events = {
            "index, time, kind and content of one event. With --format json, each line is a JSON "
            "object. The kinds service_down and service_up are derived from the service catalog, "
            "and are "
-           "reported only with --kind or --exec. See `hivemind help alerts`.",
+           "reported only with --kind or --exec. The kinds service_errors and "
+           "service_errors_cleared are derived from the traffic, and are reported only with "
+           "--kind. See `hivemind help alerts`.",
     .options = options,
     .context_bytes = sizeof(struct own),
     .check = check_events,

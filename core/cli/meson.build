@@ -19,6 +19,7 @@ cli_files = files(
   'declared_services.c',
   'deprecated_symbols.c',
   'emit.c',
+  'error_watch.c',
   'event_cursor.c',
   'events.c',
   'health_wait.c',

@@ -25,6 +25,7 @@ static const struct {
     [HM_PROBLEM_NODE_WARNING] = {"node_warning", WARNING},
     [HM_PROBLEM_NODE_FAILED] = {"node_failed", WARNING},
     [HM_PROBLEM_NODE_SUSPECT] = {"node_suspect", WARNING},
+    [HM_PROBLEM_SERVICE_ERRORS] = {"service_errors", WARNING},
     [HM_PROBLEM_SERVICE_DEGRADED] = {"service_degraded", WARNING},
     [HM_PROBLEM_SPLIT_DEGRADED] = {"split_degraded", WARNING},
     [HM_PROBLEM_TOKEN_EXPIRING] = {"token_expiring", WARNING},

@@ -3,6 +3,7 @@
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/show/json.h"
+#include "core/show/service_errors.h"
 #include "core/state/authorization.h"
 #include "core/wire/lost_services_text.h"
 
@@ -91,7 +92,7 @@ static void check_queries(struct report *report)
         [HM_SURVEY_STATUS] = "node status",    [HM_SURVEY_CONTROL] = "control plane",
         [HM_SURVEY_MEMBERS] = "members",       [HM_SURVEY_SERVICES] = "services",
         [HM_SURVEY_EVENTS] = "event log",      [HM_SURVEY_TOKENS] = "join tokens",
-        [HM_SURVEY_SPLITS] = "traffic splits",
+        [HM_SURVEY_SPLITS] = "traffic splits", [HM_SURVEY_TRAFFIC] = "traffic figures",
     };
     for (size_t step = 0; step < HM_SURVEY_ROLES; step++) {
         if (report->survey->errors[step]) {
@@ -412,5 +413,6 @@ json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_
     check_splits(&report);
     check_tokens(&report);
     check_modules(&report);
+    hm_service_errors_report(survey->service_errors, &report.list);
     return hm_problem_list_finish(&report.list);
 }

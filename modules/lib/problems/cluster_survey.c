@@ -2,8 +2,11 @@
 
 #include "core/base/assert.h"
 #include "core/base/words.h"
+#include "core/show/service_errors.h"
 #include "core/state/members.h"
 #include "core/wire/traffic_split.h"
+
+#include <hivemind/sites.h>
 
 #define ROLE_TIMEOUT_MS 2000u
 /* Maximum pages of events to fetch; the retained events need 4 pages unless they are large. */
@@ -87,6 +90,10 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
         *query = HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SPLIT_REQUEST_LIST,
                         .timeout_ms = ROLE_TIMEOUT_MS);
         return reaches_control && !hm_cluster_survey_lacks_quorum(survey);
+    case HM_SURVEY_TRAFFIC:
+        *query = hm_service_errors_query();
+        return reaches_control && !hm_cluster_survey_lacks_quorum(survey) &&
+               hm_cluster_survey_has_role(survey, HM_NGINX_ROLE);
     case HM_SURVEY_ROLES:
         return make_role_query(survey, query);
     default:
@@ -153,7 +160,8 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
         [HM_SURVEY_STATUS] = HM_MSG_status_reply,   [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
         [HM_SURVEY_MEMBERS] = HM_MSG_members_reply, [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
         [HM_SURVEY_EVENTS] = HM_MSG_events_reply,   [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
-        [HM_SURVEY_SPLITS] = HM_MSG_answer,         [HM_SURVEY_ROLES] = HM_MSG_answer,
+        [HM_SURVEY_SPLITS] = HM_MSG_answer,         [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
+        [HM_SURVEY_ROLES] = HM_MSG_answer,
     };
     HM_ASSERT(survey->step < HM_SURVEY_DONE);
     if (reply->kind != expected[survey->step]) {
@@ -196,6 +204,13 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
         if (reply->answer.status != HM_NOT_FOUND &&
             check_status(survey, reply->answer.status, reply->answer.reason)) {
             survey->splits = hm_arena_copy(&survey->arena, reply->answer.data);
+        }
+        break;
+    case HM_SURVEY_TRAFFIC:
+        /* A control node of release 1.1 collects no traffic. */
+        if (reply->answer.status != HM_WRONG_FEATURE &&
+            check_status(survey, reply->answer.status, reply->answer.reason)) {
+            survey->service_errors = hm_arena_copy(&survey->arena, reply->answer.data);
         }
         break;
     default:

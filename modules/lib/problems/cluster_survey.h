@@ -20,6 +20,7 @@ enum hm_survey_step {
     HM_SURVEY_EVENTS,
     HM_SURVEY_TOKENS,
     HM_SURVEY_SPLITS,
+    HM_SURVEY_TRAFFIC,
     HM_SURVEY_ROLES, /* one query for each module that reports problems */
     HM_SURVEY_DONE,
 };
@@ -40,7 +41,8 @@ struct hm_cluster_survey {
     struct hm_bytes lost_services; /* see core/wire/lost_services_text.h */
     struct hm_node_history history;
     struct hm_tokens_reply tokens;
-    struct hm_bytes splits; /* the JSON of HM_SPLIT_REQUEST_LIST */
+    struct hm_bytes splits;         /* the JSON of HM_SPLIT_REQUEST_LIST */
+    struct hm_bytes service_errors; /* the JSON of HM_TRAFFIC_REQUEST_ERRORS */
     struct hm_survey_role {
         struct hm_bytes reply;
         const char *error;               /* why the query failed; NULL: it did not fail */
