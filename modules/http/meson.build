@@ -8,8 +8,11 @@ page_parts = files(
   'page/machines.js',
   'page/navigation.js',
   'page/search.js',
+  'page/sparkline.js',
   'page/style.css',
   'page/summary.js',
+  'page/traffic.css',
+  'page/traffic.js',
   'page/view.js',
 )
 page_bytes = custom_target('page_bytes', input: 'page/index.html', output: 'page_bytes.h', capture: true,

@@ -206,6 +206,7 @@ const READERS = {
     problems: {kinds: ANY_EVENT, read: paced(() => readList("problems").then(() => { if (loaded) READERS.checks.read(); }), listPauseMs)},
     plugins: {kinds: ANY_EVENT, optional: true, read: paced(readPluginLists, listPauseMs)},
     checks: {kinds: null, optional: true, read: paced(() => redraw().then(readChecks).catch(() => {}), listPauseMs)}, // without them there is the reason alone
+    traffic: {kinds: null, optional: true, read: paced(readTraffic, () => READ_PAUSE_MS)},
     holder: {kinds: ANY_EVENT, optional: true, read: paced(async () => { if (holders.has(why?.domain)) await readHolder(why.domain).then(redraw); }, listPauseMs)},
 };
 

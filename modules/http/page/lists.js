@@ -1,7 +1,7 @@
 /* The lists of services, sites, virtual IPs and events. */
 
 /* Rows on demand: the button below a list shows as many again. */
-const FIRST_ROWS = {problems: 6, services: ROWS, events: EVENT_ROWS, sites: TABLE_ROWS, vips: TABLE_ROWS};
+const FIRST_ROWS = {problems: 6, traffic: 5, services: ROWS, events: EVENT_ROWS, sites: TABLE_ROWS, vips: TABLE_ROWS};
 const shownRows = {...FIRST_ROWS};
 
 function showMore(list, total) {

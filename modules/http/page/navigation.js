@@ -71,6 +71,7 @@ function show() {
     showProposal();
     showVerdict();
     showWhy();
+    showTraffic();
     showTables();
     showServices();
     updateMap();

@@ -17,6 +17,9 @@ function headline(bad, doubts) {
     if (bad && first.kind === "no_quorum") return plain(first.title);
     if (down.length) return down.length < 4 ? `${sentence(down)} ${down.length === 1 ? "is" : "are"} down` : `${down.every(Boolean) ? down.length : "Many"} services are down`;
     if (bad) return plain(first.title);
+    const failing = view.problems.filter(one => one.kind === "service_errors");
+    if (failing.length === 1) return plain(failing[0].title);
+    if (failing.length) return `${failing.length < 4 ? sentence(subjects("service_errors")) : "Several services"} return errors`;
     if (doubts) return `${view.services.length ? "All services are available" : "The cluster is available"}; ${doubts === 1 && dead.length === 1 ? `${dead[0]} is down` : `${count(doubts, "warning")}`}`;
     const machines = count(view.members.filter(one => !one.gone).length, "machine");
     return `Healthy: ${view.services.length ? `${count(view.services.length, "service")} on ${machines}` : `${machines}, no services yet`}`;

@@ -33,6 +33,7 @@ function deriveServices(missed) {
         service.total = instances.length + gone.length;
         if (served === 0) service.state = !gone.length && instances.every(one => /^draining/.test(one.reason)) ? "rest" : "bad";
         else service.state = gone.some(host => !host.gone.wasStopped) || unwell.some(one => one.state !== "rest") ? "doubt" : "ok";
+        if (service.state === "ok" && returnsErrors(service.name)) service.state = "doubt";
     }
     const servedShare = service => service.state === "doubt" ? String(Math.floor(100 * service.served / service.total)).padStart(3, "0") : "";
     view.services = sortedByKey(services, service => `${rank(service.state)} ${servedShare(service)} ${service.key}`);

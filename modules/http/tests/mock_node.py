@@ -43,6 +43,8 @@ class Mock(http.server.ThreadingHTTPServer):
         self.vhosts = {}
         self.plugin_lists = {}  # path: response. A missing path returns 404, as without the plugin.
         self.problems = []
+        self.traffic = {"services": [], "omitted": 0, "complete": True, "overflow": False,
+                        "nginx": [{"node": f"edge-{i}", "state": "ok", "window_ms": 60000} for i in (1, 2)]}
         self.checks = []  # what the failing ones found
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -154,6 +156,8 @@ class Mock(http.server.ThreadingHTTPServer):
             return {"epoch": 1, "index": len(self.events), "members": self.members}
         if path == "/problems":
             return self.problems
+        if path == "/traffic":
+            return self.traffic
         if path == "/zones":
             return self.zones
         if path == "/store":
@@ -166,7 +170,7 @@ class Mock(http.server.ThreadingHTTPServer):
             return self.holder(path.removeprefix("/dns/why/"))
         if path == "/status":
             return {"status": self.verdict[0], "summary": self.verdict[1],
-                    "details": {"name": "control-1", "release": "1.0.0", "epoch": "1",
+                    "details": {"name": "control-1", "release": "1.2.0", "epoch": "1",
                               "index": str(len(self.events)), "members": str(len(self.members))}}
         if path == "/events":
             first = max(1, int(query.get("from", 0)))

@@ -10,6 +10,7 @@ import functools
 import gzip
 import json
 import pathlib
+import random
 import re
 import shlex
 import signal
@@ -103,6 +104,34 @@ def night(node):
                 "hivemind services web")
 
 
+def make_figures(requests, errors, mean_ms, **identity):
+    return {**identity, "requests": requests, "errors": errors, "requests_per_second": requests / 60, "failing": errors > requests / 20,
+            "error_ratio": errors / requests if requests else None, "mean_response_ms": mean_ms if requests else None}
+
+
+def list_traffic(progress=1.0, vary=lambda value: value):
+    """The services of GET /traffic, when the canary has run for the fraction `progress` of the last minute."""
+    requests = int(vary(14400))
+    canary = int(requests * progress / 10)
+    errors, old_ms, new_ms = int(vary(canary * 0.48)), vary(38), vary(112)
+    versions = [make_figures(requests - canary, 0, old_ms, tag="v1", share=90), make_figures(canary, errors, new_ms, tag="v2", share=10)]
+    web = make_figures(requests, errors, old_ms + (new_ms - old_ms) * canary / requests, service="web", unserved=0, versions=versions)
+    return [{**web, "failing": errors > 0},
+            make_figures(int(vary(31000)), 12, vary(17), service="api", unserved=0, versions=[]),
+            make_figures(int(vary(2600)), 0, vary(64), service="search", unserved=0, versions=[])]
+
+
+def failing_canary(node):
+    company_with_sites(node)
+    node.traffic["services"] = list_traffic()
+    node.plugin_lists["/traffic/web"] = {"omitted": 0, "instances": [
+        make_figures(1440, 691, 112, host="web-4", addr="10.0.1.14:8080", versions=["v2"]),
+        make_figures(12960, 0, 38, host="web-1", addr="10.0.1.11:8080", versions=["v1"]),
+        make_figures(0, 0, 0, host="web-2", addr="10.0.1.12:8080", versions=[])]}
+    node.report("service_errors", "warning", "web", "service web returns errors in version v2",
+                "at least 5% of the version's requests failed in the last minute; see `hivemind traffic`", "hivemind traffic web")
+
+
 def thousands(node, count=10_000):
     company(node)
     for i in range(count - len(node.members)):
@@ -181,6 +210,36 @@ def test_an_operator_at_night(node, browser):
     browser.until("document.querySelector('details[open]')?.innerText.includes('10.0.1.13:8080')")
     browser.run("location.hash = 'member=redis-1'")
     browser.until("$('member').innerText.includes('Failed')")
+
+
+@with_page(failing_canary)
+def test_failing_canary(node, browser):
+    browser.until("!$('traffic').hidden")
+    assert browser.text("#verdict") == "service web returns errors in version v2"
+    assert re.search(r"v2\s+share 10%.*24.0/s.*48.0%.*112 ms", browser.text(".versions .failing"), re.S)
+    assert "<0.1%" in browser.text("#traffic-list")
+    browser.run("document.querySelector('#traffic-list button').click()")
+    browser.until("/web-2[^]*0.s\\s+Errors\\s+–/.test($('traffic-list').innerText)")
+    browser.resize(360, 800)
+    assert browser.run("$('traffic').scrollWidth <= $('traffic').clientWidth")
+
+    # A failed request shows no old figures, and leaves a gap in the charts.
+    report, node.traffic = node.traffic, None
+    browser.run("READERS.traffic.read()")
+    assert "Cannot load the traffic" in browser.text("#traffic") and "web" not in browser.text("#traffic")
+    report["nginx"][1].update(state="unreachable", window_ms=None)
+    node.traffic = {**report, "complete": False}
+    browser.run("READERS.traffic.read()")
+    assert re.search(r"1 of 2 nginx nodes\s+Incomplete figures: edge-2 is unreachable", browser.text("#traffic"))
+    assert browser.run("document.querySelector('.chart .line').getAttribute('d')").count("M") == 2
+
+
+@with_page(company)
+def test_no_traffic_and_no_nginx(node, browser):
+    browser.until("!$('traffic').hidden && $('traffic').innerText.includes('No HTTP requests')")
+    node.members = [member for member in node.members if "nginx" not in member["roles"]]
+    browser.run("READERS.members.read()")
+    browser.until("$('traffic').hidden")
 
 
 def company_with_split(node):
@@ -451,6 +510,7 @@ def test_ten_thousand_members(node, browser):
 @with_page(company)
 def test_a_burst_of_events_reloads_only_the_affected_lists(node, browser):
     browser.until("$('link').innerText == 'live'")
+    browser.until("traffic.report")
     browser.run("checkedAt = Infinity")  # no periodic reload
     browser.requests.clear()
     for i in range(300):
@@ -512,24 +572,33 @@ def fetch_axe():
 @with_page(night)
 def test_accessibility(node, browser):
     axe = fetch_axe()
+    node.traffic["services"] = list_traffic()
     for width, dark, location in ((1280, False, ""), (1280, True, "#member=web-3"), (360, False, "#find=api.corp.internal"),
                                   (360, True, "#service=web")):
         browser.resize(width, 900, dark)
         browser.open(node.url + location)
-        browser.until(READY)
+        browser.until("traffic.report")
         browser.run(axe + ";0")
         found = browser.run("axe.run().then(done => done.violations)")
         assert not found, json.dumps(found, indent=1)
 
 
+def fill_charts(node, browser):
+    """Gives the page ten minutes of history. The canary runs during the last four minutes."""
+    generator = random.Random(1)
+    reports = [{**node.traffic, "services": list_traffic(min(max((i - 36) / 6, 0), 1), lambda value: value * generator.uniform(0.95, 1.05))}
+               for i in range(60)]
+    browser.until("$('link').innerText == 'live' && !$('traffic').hidden && !$('sites').hidden")
+    browser.run(f"traffic.samples = []; {json.dumps(reports)}.forEach((one, i) => recordTraffic(one, Date.now() - (59 - i) * CHECK_MS)); show()")
+
+
 def take_picture(file):
     with Mock() as node:
-        night(node)
+        failing_canary(node)
         browser = the_browser()
-        browser.resize(1360, 1000)
+        browser.resize(1360, 1130)
         browser.open(node.url)
-        browser.until(READY)
-        browser.until("$('link').innerText == 'live' && $('problems').innerText.includes('503') && !$('sites').hidden")
+        fill_charts(node, browser)
         browser.screenshot(file)
 
 
