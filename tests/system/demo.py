@@ -6,6 +6,7 @@ condition, with a deadline."""
 import argparse
 import http.client
 import http.server
+import itertools
 import json
 import os
 import pathlib
@@ -99,7 +100,7 @@ class Backend(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self):
         body = f"{self.server.name}\n".encode()
-        self.send_response(200)
+        self.send_response(next(self.server.statuses))
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
@@ -166,11 +167,11 @@ class Cluster:
                 stdin=subprocess.DEVNULL,
                 env={**os.environ, **SANITIZERS, "HIVEMIND_MODULES": str(self.build / "modules")})
 
-    def start_backend(self, host):
-        server = BackendServer((self.net + str(HOSTS[host]), 8080), Backend)
-        server.name = host
+    def start_backend(self, host, port=8080, statuses=(200,)):
+        server = BackendServer((self.net + str(HOSTS[host]), port), Backend)
+        server.name, server.statuses = host, itertools.cycle(statuses)
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        self.backends[host] = server
+        self.backends[host, port] = server
 
     def kill(self, node, number=signal.SIGKILL):
         process = self.processes.pop(node)
@@ -313,6 +314,38 @@ def announce(cluster, service, port, *options, check=True):
     return cluster.cli("web-1", "announce", service, port, *options, check=check)
 
 
+def show_command(cluster, story, *arguments):
+    """Runs a command on a control node, prints the command and its output, and returns the output."""
+    output = cluster.cli("control-1", *arguments).stdout
+    for line in [f"$ hivemind {' '.join(arguments)}", *output.splitlines()]:
+        story.fact(line)
+    return output
+
+
+def count_cart_errors(cluster, story, requests):
+    errors = sum(http_get(cluster.net + "21", "/", "cart.demo.test")[0] != 200 for _ in range(requests))
+    story.fact(f"{errors} of {requests} requests failed")
+    return errors
+
+
+def roll_back_a_canary(cluster, story):
+    story.step("deploying a canary of the service cart that fails every second request")
+    start = time.monotonic()
+    cluster.start_backend("web-1", 8082, (200, 500))
+    for tag, port in ("v1", 8080), ("v2", 8082):
+        announce(cluster, "cart", port, "--vhost", "cart.demo.test", "--tag", tag)
+    until("the control node has both versions", lambda: ":8082" in cluster.cli("control-1", "services").stdout)
+    show_command(cluster, story, "split", "cart", "v1=75", "v2=25")
+    count_cart_errors(cluster, story, 240)
+    if "failing: v2" not in show_command(cluster, story, "traffic", "cart"):
+        raise Failed("the figures do not show that v2 fails")
+    story.step("rolling back")
+    show_command(cluster, story, "split", "cart", "v1=100", "v2=0")
+    if count_cart_errors(cluster, story, 100):
+        raise Failed("requests failed after the rollback")
+    story.took("canary deployed, found failing and rolled back", time.monotonic() - start)
+
+
 def the_leader_dies(cluster, story):
     story.step("killing the leader (SIGKILL)")
     done = announce(cluster, "before", 7001)
@@ -449,6 +482,12 @@ The cluster is up. Try these commands in another terminal:
     if has_nginx:
         print(f"  curl -H 'Host: api.demo.test' http://{net}21:8080/")
     print(f"  {binary} withdraw api\n")
+    if has_nginx:
+        control = f"--socket {cluster.dir}/control-1.sock"
+        print(f"""  {binary} split cart v1=75 v2=25 {control}    # the failing canary again
+  curl -s -H 'Host: cart.demo.test' 'http://{net}21:8080/[1-300]' >/dev/null
+  {binary} traffic cart {control}
+""")
     for node, process in sorted(cluster.processes.items(), reverse=True):
         if node.startswith("web") or node.startswith("control"):
             print(f"  kill -9 {process.pid}    # {node}{', which serves the web UI' if node == 'control-1' else ''}")
@@ -462,6 +501,8 @@ Logs are in {cluster.dir}. Press Ctrl-C to stop the demo.""", flush=True)
 def play(cluster, story):
     has_nginx = bring_up(cluster, story)
     a_host_comes_and_dies(cluster, story, has_nginx)
+    if has_nginx:
+        roll_back_a_canary(cluster, story)
     the_leader_dies(cluster, story)
     without_quorum(cluster, story, has_nginx)
     rolling_restart(cluster, story, has_nginx)
@@ -488,6 +529,8 @@ def main():
             print("\ndemo: all steps passed")
             return 0
         has_nginx = bring_up(cluster, story)
+        if has_nginx:
+            roll_back_a_canary(cluster, story)
         say_what_to_try(cluster, has_nginx)
         signal.pause()
     except KeyboardInterrupt:
