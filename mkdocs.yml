@@ -42,6 +42,7 @@ nav:
           - Set up nginx: how-to/nginx-module.md
           - Load balancing: how-to/load-balancing.md
           - Canary and blue-green deployments: how-to/canary-and-blue-green.md
+          - Live traffic: how-to/live-traffic.md
           - Sticky sessions: how-to/sticky-sessions.md
           - Path routing: how-to/path-routing.md
           - HTTPS backends: how-to/https-backends.md

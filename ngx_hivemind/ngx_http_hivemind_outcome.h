@@ -9,7 +9,7 @@
 
 #pragma GCC visibility push(hidden)
 
-/* Why Hivemind itself answers a request. docs/reference/nginx.md describes the codes. */
+/* Why Hivemind itself answers a request. docs/how-to/troubleshooting.md lists the codes. */
 enum ngx_hivemind_reason {
     NGX_HIVEMIND_NO_REASON,
     NGX_HIVEMIND_INVALID_PATH,
