@@ -31,7 +31,7 @@ pytestmark = pytest.mark.exclusive
 GROUPS = {
     (): ["init", "join", "token", "allow", "revoke", "role", "run", "dev", "check-config", "keygen", "rotate-keys", "status", "members", "nodes", "services",
          "events", "emit", "announce", "withdraw", "register", "deregister", "drain", "undrain", "log", "control", "names",
-          "leave", "forget", "backup", "restore", "doctor", "metrics", "version", "schema", "protocol", "split", "dc", "dns", "http", "https",
+          "leave", "forget", "backup", "restore", "doctor", "metrics", "version", "schema", "protocol", "split", "traffic", "dc", "dns", "http", "https",
           "store", "vip"],
     ("token",): ["create", "list", "revoke"],
     ("role",): ["list", "add", "remove"],

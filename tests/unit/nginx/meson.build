@@ -7,4 +7,5 @@ unit_tests += [
   ['ngx_selection', files('test_ngx_selection.c'), [ngx_table, base]],
   ['ngx_sessions', files('test_ngx_sessions.c'), [ngx_table, base]],
   ['ngx_table', files('test_ngx_table.c'), [ngx_table, base]],
+  ['traffic_sums', files('test_traffic_sums.c', '../../../modules/control/traffic_sums.c'), [base]],
 ]

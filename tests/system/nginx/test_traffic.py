@@ -1,0 +1,145 @@
+"""Traffic figures, the problem and the events `service_errors`, and $hivemind_reason."""
+
+import json
+import re
+import subprocess
+
+import pytest
+
+from cluster import ENVIRONMENT, HIVEMIND, free_ports, until
+from paths import ROOT
+from traffic_cluster import TrafficCluster, send_request
+
+pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
+
+SHOP = "shop.example"
+
+
+def start_canary(cluster, proxies):
+    """Sends 60 requests to each nginx while version v2 fails, and returns the number of errors."""
+    cluster.run("announce", "Shop", proxies[0].good, "--vhost", SHOP, "--tag", "v1")
+    cluster.run("announce", "Shop", proxies[0].bad, "--vhost", SHOP, "--tag", "v2")
+    cluster.run("split", "shop", "v1=50", "v2=50")
+    return [proxy.get(SHOP)[0] for proxy in proxies * 60].count(500)
+
+
+def follow_errors(cluster, node):
+    """Starts `events --follow`. Returns the process, and a function that lists the events of all such processes."""
+    path = node.dir / "events"
+    with path.open("a") as output:
+        process = subprocess.Popen([HIVEMIND, "events", "--follow", "--kind", "service_errors,service_errors_cleared", "--format", "json",
+                                    "--state", node.dir / "state", "--socket", node.socket], stdout=output, env=ENVIRONMENT)
+    cluster.callback(process.wait)
+    cluster.callback(process.kill)
+    return process, lambda: [json.loads(line) for line in path.read_text().splitlines()]
+
+
+def test_failing_canary():
+    with TrafficCluster() as cluster:
+        cluster.run("announce", "idle", free_ports(1)[0])
+        assert "the cluster has no nginx node" in cluster.run("traffic")
+        assert cluster.get("/traffic/idle")["requests_per_second"] is None
+        first, second = proxies = [cluster.add_proxy(name) for name in ("n1", "n2")]
+        errors = start_canary(cluster, proxies)
+        first.get(SHOP, "/absent")
+        first.get(SHOP, "/named?service=invented")
+        first.get(SHOP, "/?tag=invented")
+
+        def list_counts():
+            return [(one["service"], one["requests"], one["errors"], one["unserved"]) for one in cluster.get("/traffic")["services"]]
+
+        until("all requests are counted", lambda: list_counts() == [("shop", 120, errors, 0), ("absent", 1, 1, 1)])
+        assert cluster.get("/traffic/absent")["mean_response_ms"] is None
+        assert cluster.get("/traffic?limit=1")["omitted"] == 1
+        metrics = first.get(SHOP, "/status", {"Accept": "text/plain"})[1]
+        assert 'service_requests_total{service="shop"} 60' in metrics and 'service_unserved_total{service="(other)"} 1' in metrics
+        assert "service invented not found" in cluster.control.cli("traffic", "invented").stderr
+
+        second.reload()
+        second.wait_until_ready()
+        report = cluster.control.json("traffic", "SHOP")
+        assert report["requests"] == 120 and 0 < report["requests_per_second"] <= 12, report
+        assert [(one["tag"], one["requests"], one["errors"]) for one in report["versions"]] == [("v1", 120 - errors, 0), ("v2", errors, errors)]
+        assert re.search(rf"NOTE\nc1 +127.0.0.1:{first.bad} +v2 +\S+ +100% .* failing\n", cluster.run("traffic", "shop"))
+
+        # A plain host learns of the problem, but only a node with the role http gets the figures.
+        title, api = "service shop returns errors in version v2", free_ports(1)[0]
+        host = cluster.add_node("h1", "host")
+        cluster.add_node("h2", "host, http", f"http: {{listen: '127.0.0.1:{api}'}}\n")
+        assert host.cli("traffic").returncode != 0 and send_request(api, "/traffic", {})[0] == 200
+        assert [one["title"] for one in cluster.get("/problems") if one["kind"] == "service_errors"] == [title]
+        assert title in host.cli("doctor").stdout
+        event, = until("the alert begins", follow_errors(cluster, host)[1])
+        assert (event["kind"], event["summary"], event["versions"]) == ("service_errors", title, ["v2"])
+
+        with second.paused():
+            until("the silent nginx is named", lambda: re.search(r"1 of 2 nginx.*incomplete: n2 (is unreachable|has failed)", cluster.run("traffic"), re.S))
+            assert not cluster.get("/traffic")["complete"]
+
+
+@pytest.mark.full
+def test_alert_survives_restarts_and_ends():
+    with TrafficCluster() as cluster:
+        proxy = cluster.add_proxy("n1")
+        start_canary(cluster, [proxy])
+        process, list_events = follow_errors(cluster, cluster.control)
+        state = cluster.control.dir / "state"
+        until("the alert is saved", lambda: list_events() and "shop" in json.loads(state.read_text()).get("failing", {}))
+        process.kill()
+        proxy.stop()
+        proxy.start()
+        until("nginx is starting", lambda: cluster.get("/traffic")["nginx"][0]["state"] == "starting")
+        follow_errors(cluster, cluster.control)
+        until("the alert ends", lambda: len(list_events()) == 2, 30)
+        assert cluster.get("/traffic")["complete"], "missing figures must not end an alert"
+
+        start_canary(cluster, [proxy])
+        until("the errors leave the window", lambda: len(list_events()) == 4, 100)
+        assert [event["kind"] for event in list_events()] == ["service_errors", "service_errors_cleared"] * 2
+
+
+def test_reasons_in_the_documented_log_format():
+    manual = (ROOT / "docs/how-to/troubleshooting.md").read_text()
+    with TrafficCluster() as cluster:
+        proxy = cluster.add_proxy("n1", re.search(r"```nginx\n(log_format.*?)```", manual, re.S)[1])
+        log, seen = proxy.dir / "hivemind.log", set()
+
+        def expect(status, reason, service, host, path="/", headers=None):
+            start = log.stat().st_size
+            assert proxy.get(host, path, headers)[0] == status, reason
+            line = until("the request is logged", lambda: log.read_text()[start:]).splitlines()[0]
+            assert re.search(rf" {status} service={service} backend=.* reason={reason}$", line), line
+            seen.add(reason)
+            return line
+
+        cluster.run("announce", "admin", proxy.good, "--vhost", "admin.example", "--allow-from", "10.0.0.0/8")
+        cluster.run("announce", "dead", free_ports(1)[0])
+        cluster.run("announce", "loop", proxy.port)
+        cluster.run("announce", "shop", proxy.good, "--vhost", SHOP, "--tag", "v1", "--route", "/admin=admin", "--route", "/grpc=dead,strip")
+        cluster.run("split", "shop", "v1=100")
+        cluster.run("announce", "shop", proxy.bad, "--vhost", "new.example", "--tag", "v2")
+        assert f"backend=127.0.0.1:{proxy.good} " in expect(200, "-", "shop", SHOP)
+        expect(500, "-", "shop", "new.example", "/?tag=v2")
+        expect(404, "-", "-", "other.example", "/gone")
+        expect(400, "invalid_path", "-", SHOP, "/a/../b")
+        expect(400, "too_many_hosts", "-", SHOP, "/", {"X-Forwarded-Host": ",".join(["other.example"] * 17)})
+        expect(403, "site_allowlist", "-", "admin.example")
+        expect(403, "route_allowlist", "-", SHOP, "/admin")
+        expect(404, "unknown_site", "-", "other.example")
+        expect(200, "no_instance", "absent", SHOP, "/absent")
+        expect(502, "split_excludes", "shop", "new.example")
+        expect(502, "unknown_tag", "shop", SHOP, "/?tag=v3")
+        expect(502, "instances_failed", "dead", SHOP, "/named?service=dead")
+        expect(502, "service_allowlist", "admin", SHOP, "/named?service=admin")
+        expect(502, "strip_unsupported", "-", SHOP, "/grpc")
+        expect(502, "request_loop", "loop", SHOP, "/named?service=loop")
+        until("denials and previews are not errors", lambda: {one["service"]: one["errors"] for one in cluster.get("/traffic")["services"]}
+              == {"shop": 1, "absent": 1, "dead": 1, "loop": 5})
+        cluster.control.kill()
+        proxy.stop()
+        proxy.start()
+        until("nginx has started", lambda: proxy.cli("status").stdout)
+        expect(502, "not_ready", "-", "other.example")
+
+    codes = set(re.findall(r'\{"(\w+)", NGX_HTTP', (ROOT / "ngx_hivemind/ngx_http_hivemind_outcome.c").read_text()))
+    assert seen - {"-"} == codes == set(re.findall(r"^\| `(\w+)` \| \d{3}", manual, re.M))
