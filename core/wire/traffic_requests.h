@@ -8,8 +8,7 @@
 #define HM_TRAFFIC_LIMIT_DEFAULT 100
 #define HM_TRAFFIC_LIMIT_MAX     1000
 
-/* A service or version is failing if it reaches both thresholds, in the cluster or on one nginx. */
-#define HM_TRAFFIC_FAILING_ERRORS  10u
+/* The error ratio from which a service or version is failing, in the cluster or on one nginx. */
 #define HM_TRAFFIC_FAILING_PERCENT 5u
 
 #define HM_TRAFFIC_UNSUPPORTED_TEXT "traffic figures require release 1.2: upgrade the control nodes"

@@ -6,6 +6,8 @@
 /* More than one reply can have, so that one compromised nginx cannot displace all other rows. */
 #define SUMS_MAX         (2 * HM_TRAFFIC_REPLY_ROWS_MAX)
 #define ELEVATED_PERCENT 2u
+/* With fewer errors, nothing is failing, whatever the ratio. */
+#define FAILING_ERRORS_MIN 10u
 
 static uint64_t hash_key(const struct hm_traffic_sums *sums, const struct hm_traffic_row *key)
 {
@@ -34,7 +36,7 @@ struct hm_traffic_sum *hm_traffic_sums_find(const struct hm_traffic_sums *sums,
 static enum hm_error_level classify_errors(const struct hm_traffic_counts *counts)
 {
     double percent = counts->errors ? 100 * (double)counts->errors / (double)counts->requests : 0;
-    if (counts->errors >= HM_TRAFFIC_FAILING_ERRORS && percent >= HM_TRAFFIC_FAILING_PERCENT) {
+    if (counts->errors >= FAILING_ERRORS_MIN && percent >= HM_TRAFFIC_FAILING_PERCENT) {
         return HM_ERRORS_FAILING;
     }
     return percent >= ELEVATED_PERCENT ? HM_ERRORS_ELEVATED : HM_ERRORS_LOW;
@@ -62,7 +64,7 @@ static void add_row(struct hm_traffic_sums *sums, const struct hm_traffic_row *r
     hm_traffic_counts_add(&sum->row.counts, &row->counts);
     sum->rate += 1000 * (double)row->counts.requests / hm_max(window_ms, HM_TRAFFIC_WINDOW_MS_MIN);
     /* The requests of other nginx nodes, which may be forged, must not hide these errors. */
-    if (row->counts.errors >= HM_TRAFFIC_FAILING_ERRORS) {
+    if (row->counts.errors >= FAILING_ERRORS_MIN) {
         raise_level(sum, classify_errors(&row->counts));
     }
 }
