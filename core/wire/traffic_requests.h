@@ -13,11 +13,11 @@
 
 #define HM_TRAFFIC_UNSUPPORTED_TEXT "traffic figures require release 1.2: upgrade the control nodes"
 
-/* Numbered apart from enum hm_split_request. */
+/* Numbered apart from the other requests of the role. */
 enum hm_traffic_request {
     /* Body: "LIMIT" for the JSON of GET /traffic, or "LIMIT SERVICE" for that of GET
        /traffic/{name}. */
-    HM_TRAFFIC_REQUEST_FIGURES = 16,
+    HM_TRAFFIC_REQUEST_FIGURES = 32,
     /* Needs no privilege, and returns a JSON object without figures:
      *
      *   failing     for each failing service, the array of its failing versions

@@ -17,7 +17,7 @@ struct report {
     size_t row_count;
     /* For each endpoint slot: whether a version includes it. Several hosts can announce one
      * address. */
-    bool is_counted[HM_COUNTER_SLOTS];
+    bool is_counted[HM_COUNTER_SLOTS_MAX];
 };
 
 struct version_sums {

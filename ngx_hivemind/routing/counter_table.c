@@ -13,7 +13,7 @@ static uint64_t load_number(const uint64_t *number)
 /* Double hashing: with linear probing, a table that is half full would already overflow. */
 static size_t locate_cell(uint64_t key, uint32_t probe)
 {
-    return (key + probe * (key >> 32 | 1)) % HM_COUNTER_SLOTS;
+    return (key + probe * (key >> 32 | 1)) % HM_COUNTER_SLOTS_MAX;
 }
 
 static uint16_t load_cell(const struct hm_counter_table *table, uint64_t key, uint32_t probe)
@@ -21,24 +21,24 @@ static uint16_t load_cell(const struct hm_counter_table *table, uint64_t key, ui
     return __atomic_load_n(&table->cells[locate_cell(key, probe)], __ATOMIC_ACQUIRE);
 }
 
-/* Returns the number of the next slot with this key, or HM_COUNTER_SLOTS. Start with *probe = 0.
- * Cells are never freed, so a free cell ends the search. */
+/* Returns the number of the next slot with this key, or HM_COUNTER_SLOTS_MAX. Start with *probe =
+ * 0. Cells are never freed, so a free cell ends the search. */
 static inline uint32_t find_next_slot(const struct hm_counter_table *table, uint64_t key,
                                       uint32_t *probe)
 {
     uint16_t cell;
     while (*probe < PROBES && (cell = load_cell(table, key, (*probe)++))) {
-        if (cell <= HM_COUNTER_SLOTS && load_number(&table->slots[cell - 1].key) == key) {
+        if (cell <= HM_COUNTER_SLOTS_MAX && load_number(&table->slots[cell - 1].key) == key) {
             return cell - 1u;
         }
     }
-    return HM_COUNTER_SLOTS;
+    return HM_COUNTER_SLOTS_MAX;
 }
 
 struct hm_counter_slot *hm_counter_table_find(struct hm_counter_table *table, uint64_t key)
 {
     uint32_t probe = 0, number = find_next_slot(table, key, &probe);
-    return number < HM_COUNTER_SLOTS ? &table->slots[number] : NULL;
+    return number < HM_COUNTER_SLOTS_MAX ? &table->slots[number] : NULL;
 }
 
 /* Returns the slot of a cell with the key 0, or NULL if the slot is in use or another worker won
@@ -48,11 +48,12 @@ static struct hm_counter_slot *claim_cell(struct hm_counter_table *table, uint16
     uint16_t value = __atomic_load_n(cell, __ATOMIC_ACQUIRE);
     if (value == 0 && __atomic_compare_exchange_n(cell, &value, RESERVED, false, __ATOMIC_ACQ_REL,
                                                   __ATOMIC_ACQUIRE)) {
-        uint32_t number = __atomic_fetch_add(&table->used, 1, __ATOMIC_RELAXED) % HM_COUNTER_SLOTS;
+        uint32_t number =
+            __atomic_fetch_add(&table->used, 1, __ATOMIC_RELAXED) % HM_COUNTER_SLOTS_MAX;
         __atomic_store_n(cell, (uint16_t)(number + 1), __ATOMIC_RELEASE);
         return &table->slots[number];
     }
-    if (value > HM_COUNTER_SLOTS) {
+    if (value > HM_COUNTER_SLOTS_MAX) {
         return NULL;
     }
     struct hm_counter_slot *slot = &table->slots[value - 1];
@@ -88,7 +89,7 @@ struct hm_counter_slot *hm_counter_table_allocate(struct hm_counter_table *table
 uint32_t hm_counter_table_size(const struct hm_counter_table *table)
 {
     uint32_t used = __atomic_load_n(&table->used, __ATOMIC_RELAXED);
-    return hm_min(used, HM_COUNTER_SLOTS);
+    return hm_min(used, HM_COUNTER_SLOTS_MAX);
 }
 
 void hm_counter_table_sample(struct hm_counter_table *table, uint32_t sample)
@@ -133,7 +134,7 @@ bool hm_counter_table_read(const struct hm_counter_table *table, uint32_t number
     }
     struct hm_name service = first->service;
     *out = (struct hm_counter_reading){.addr = first->addr};
-    for (; number < HM_COUNTER_SLOTS; number = find_next_slot(table, key, &probe)) {
+    for (; number < HM_COUNTER_SLOTS_MAX; number = find_next_slot(table, key, &probe)) {
         struct hm_traffic_counts counts = count_since(&table->slots[number], sample);
         hm_traffic_counts_add(&out->counts, &counts);
         out->time_ms += table->slots[number].time_ms;

@@ -9,9 +9,9 @@
 #include "core/base/ids.h"
 #include "modules/lib/nginx_protocol/traffic_rows.h"
 
-#define HM_COUNTER_SLOTS   16384u
-#define HM_COUNTER_IDLE_MS 3600000u
-#define HM_COUNTER_SAMPLES 7u
+#define HM_COUNTER_SLOTS_MAX 16384u
+#define HM_COUNTER_IDLE_MS   3600000u
+#define HM_COUNTER_SAMPLES   7u
 /* In place of the number of a sample: since the slot was allocated. */
 #define HM_COUNTER_LIFETIME HM_COUNTER_SAMPLES
 
@@ -33,11 +33,11 @@ struct hm_counter_slot {
 
 /* A zeroed struct is valid and empty. */
 struct hm_counter_table {
-    uint32_t used;                    /* number of allocated slots */
-    hm_ms overflowed_at;              /* when a key last found no slot; 0: never */
-    struct hm_counter_slot others;    /* total for the keys without a slot */
-    uint16_t cells[HM_COUNTER_SLOTS]; /* the number of a slot plus 1; 0: free */
-    struct hm_counter_slot slots[HM_COUNTER_SLOTS];
+    uint32_t used;                        /* number of allocated slots */
+    hm_ms overflowed_at;                  /* when a key last found no slot; 0: never */
+    struct hm_counter_slot others;        /* total for the keys without a slot */
+    uint16_t cells[HM_COUNTER_SLOTS_MAX]; /* the number of a slot plus 1; 0: free */
+    struct hm_counter_slot slots[HM_COUNTER_SLOTS_MAX];
 };
 
 /* Returns the key for a hash. */

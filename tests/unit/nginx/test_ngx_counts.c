@@ -52,7 +52,7 @@ TEST(test_many_endpoints)
         count_request(counts, i % 20000, 1000);
     }
     size_t count = reported(counts, &requests);
-    assert_true(count > HM_COUNTER_SLOTS / 2 && count <= HM_COUNTER_SLOTS + 1);
+    assert_true(count > HM_COUNTER_SLOTS_MAX / 2 && count <= HM_COUNTER_SLOTS_MAX + 1);
     assert_int_equal(requests, 40000); /* no request is lost */
     hm_free(counts);
 }
