@@ -872,16 +872,6 @@ bool hm_swim_presume_stopping(struct hm_swim *swim, hm_ms now, const struct hm_p
     return member && member->state == HM_SWIM_STATE_STOPPING;
 }
 
-void hm_swim_probe_through_helpers(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
-{
-    struct hm_swim_member *member = hm_swim_find(swim, id);
-    if (member && member->state == HM_SWIM_STATE_GONE && !member->relayed) {
-        member->wants_helpers = true;
-        member->urgent_at = now;
-        hm_swim_plan(swim);
-    }
-}
-
 void hm_swim_greet(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer)
 {
     hm_swim_send_ping(swim, peer, new_nonce(swim, now), HM_SWIM_WANTS_FULL);

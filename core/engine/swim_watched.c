@@ -207,6 +207,16 @@ enum hm_swim_state hm_swim_state(const struct hm_swim *swim, const struct hm_id 
     return member->lossy ? HM_SWIM_STATE_GONE : (enum hm_swim_state)member->state;
 }
 
+void hm_swim_probe_through_helpers(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
+{
+    struct hm_swim_member *member = hm_swim_find(swim, id);
+    if (member && member->state == HM_SWIM_STATE_GONE && !member->relayed) {
+        member->wants_helpers = true;
+        member->urgent_at = now;
+        hm_swim_plan(swim);
+    }
+}
+
 bool hm_swim_has_broken_link(const struct hm_swim *swim, const struct hm_id *id)
 {
     const struct hm_swim_member *member = hm_swim_find(swim, id);
