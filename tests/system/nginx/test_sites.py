@@ -481,12 +481,12 @@ def test_a_rule_outlasts_its_site():
 def test_rules_of_a_failed_host_keep_applying():
     with Sites() as sites:
         (one, two), second, control, app = sites.hosts, sites.proxies[1], sites.control, start_application("app")
-        wiki = "wiki", app, "--vhost", "wiki.example"
+        wiki, lost_app = ("wiki", app, "--vhost", "wiki.example"), start_application("app")
         restricted = ("wiki.example", "/"), (SHOP, "/admin")
         announce(two, *wiki, f"--allow-from={OFFICE},{VISITOR}")
-        announce(one, *wiki, f"--allow-from={OFFICE}")
+        announce(one, "wiki", lost_app, "--vhost", "wiki.example", f"--allow-from={OFFICE}")
         for service, *options in ("admin", "--vhost", INTRA, f"--allow-from={OFFICE}"), ("shop", "--vhost", SHOP, "--redirect", WWW, "--route", "/admin=admin"):
-            announce(one, service, app, *options)
+            announce(one, service, lost_app, *options)
             announce(two, service, app)
 
         def check_rules():
