@@ -29,6 +29,7 @@ def create_certificate(path):
 def test_grpc_through_nginx():
     manual = (ROOT / "docs/how-to/grpc.md").read_text()
     tls_server, cleartext_server = map(textwrap.dedent, re.findall(r"```nginx\n(.*?) *```", manual, re.S))
+    assert re.findall(r"\w+_timeout \w+", cleartext_server) == re.findall(r"\w+_timeout \w+", tls_server)
     options = re.search(r"hivemind announce orders 50051 (.*)", manual)[1].split()
     with Sites() as sites, grpc_peers.Server("a") as first, grpc_peers.Server("b") as second:
         proxy, (cleartext_port,) = sites.proxies[0], free_ports(1)
