@@ -1,6 +1,6 @@
 /* Applies the rules of sites (site_rules.h) to requests. */
 #include "core/base/words.h"
-#include "core/io/interface_addresses.h"
+#include "core/io/default_gateways.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_cache.h"
 #include "ngx_hivemind/ngx_http_hivemind_outcome.h"
@@ -33,14 +33,14 @@ const struct hm_site *ngx_http_hivemind_find_service(const struct hm_name *servi
  * from that address. */
 static bool is_gateway(const struct hm_addr *addr)
 {
-    static struct hm_addr gateways[16];
-    static size_t count;
-    static time_t read_at;
-    if (read_at != ngx_time()) {
-        read_at = ngx_time();
-        count = hm_route_gateways(gateways, HM_COUNT(gateways));
+    static struct hm_gateways gateways;
+    static time_t read_at[2]; /* for IPv4 and for IPv6 */
+    bool is_ipv6 = addr->family == 6;
+    if (read_at[is_ipv6] != ngx_time()) {
+        read_at[is_ipv6] = ngx_time();
+        hm_gateways_update(&gateways, is_ipv6 ? 6 : 4);
     }
-    return HM_FIND(gateways, count, gateway, hm_addr_same_ip(gateway, addr));
+    return hm_gateways_contain(&gateways, addr);
 }
 
 /* Returns true if `client` is an address that the site allows. Logs a refusal. */

@@ -1,31 +1,38 @@
-/* Finds the default gateways in a time that does not depend on the number of routes. */
+#include "core/io/default_gateways.h"
+
 #include "core/base/memory.h"
-#include "core/io/interface_addresses.h"
 #include "core/io/netlink.h"
 
+#include <hivemind/system.h>
+
+#include <errno.h>
+#include <linux/filter.h>
 #include <linux/rtnetlink.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
 
-#define ROUTES_MAX 1024u /* routes to read per address family */
+#define ROUTES_MAX          1024u /* routes to read from /proc per address family */
+#define NOTIFICATIONS_MAX   1024u /* to read in one update */
+#define NOTIFICATION_BYTES  32768
+#define PAUSE_PER_SCAN_TIME 100u
 
-struct gateway_list {
-    struct hm_addr *addrs;
-    size_t count, capacity;
-};
+static bool has_gateway(const struct hm_gateway_list *list, const struct hm_addr *addr)
+{
+    return HM_FIND(list->items, list->count, gateway, hm_addr_same_ip(gateway, addr));
+}
 
-static void add_gateway(struct gateway_list *list, uint8_t family, const void *ip)
+static void add_gateway(struct hm_gateway_list *list, uint8_t family, const void *ip)
 {
     struct hm_addr addr = {.family = family};
     memcpy(addr.ip, ip, hm_addr_ip_bytes(&addr));
-    if (list->count < list->capacity && !hm_addr_is_wildcard(&addr)) {
-        list->addrs[list->count++] = addr;
+    if (list->count < HM_GATEWAYS_MAX && !has_gateway(list, &addr) && !hm_addr_is_wildcard(&addr)) {
+        list->items[list->count++] = addr;
     }
 }
 
 /* Reads the beginning of a routing table. Returns false if the table may have more routes. */
-static bool read_routes(struct gateway_list *list, uint8_t family)
+static bool read_routes(struct hm_gateway_list *list, uint8_t family)
 {
     FILE *file = fopen(family == 4 ? "/proc/self/net/route" : "/proc/self/net/ipv6_route", "re");
     char line[256];
@@ -51,8 +58,11 @@ static bool read_routes(struct gateway_list *list, uint8_t family)
     return route_count < ROUTES_MAX;
 }
 
+/* ---- large IPv6 routing tables ---- */
+
 /* Adds the gateways in the attributes of an IPv6 route, or of one of its next hops. */
-static void read_attributes(struct gateway_list *list, const struct rtattr *attribute, size_t size)
+static void read_attributes(struct hm_gateway_list *list, const struct rtattr *attribute,
+                            size_t size)
 {
     for (; RTA_OK(attribute, size); attribute = RTA_NEXT(attribute, size)) {
         if (attribute->rta_type == RTA_GATEWAY) {
@@ -71,35 +81,119 @@ static void read_attributes(struct gateway_list *list, const struct rtattr *attr
 
 static bool visit_route(void *list, const struct nlmsghdr *message)
 {
-    read_attributes(list, RTM_RTA(NLMSG_DATA(message)), RTM_PAYLOAD(message));
+    const struct rtmsg *route = NLMSG_DATA(message);
+    if (message->nlmsg_type == RTM_NEWROUTE && route->rtm_dst_len == 0) {
+        read_attributes(list, RTM_RTA(route), RTM_PAYLOAD(message));
+    }
+    return true;
+}
+
+/* Returns a socket that reports the changes of IPv6 default routes, or -1. */
+static int open_watch(void)
+{
+    struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_B | BPF_ABS,
+                 sizeof(struct nlmsghdr) + offsetof(struct rtmsg, rtm_dst_len)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
+        BPF_STMT(BPF_RET | BPF_K, 0),
+    };
+    const struct sock_fprog filter = {HM_COUNT(code), code};
+    const struct sockaddr_nl groups = {.nl_family = AF_NETLINK, .nl_groups = RTMGRP_IPV6_ROUTE};
+    int fd = hm_netlink_open(NETLINK_ROUTE);
+    /* Without the filter, the changes of other routes only cause additional scans. */
+    (void)setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter);
+    if (bind(fd, (const struct sockaddr *)&groups, sizeof groups) != 0) {
+        hm_close(fd);
+        return -1;
+    }
+    return fd;
+}
+
+static void close_watch(struct hm_gateways *gateways)
+{
+    if (gateways->is_watching) {
+        hm_close(gateways->watch_fd);
+    }
+    gateways->is_watching = false;
+}
+
+/* Adds the gateways of new default routes. Returns false if a notification may be missing. */
+static bool read_notifications(struct hm_gateways *gateways)
+{
+    _Alignas(struct nlmsghdr) uint8_t buffer[NOTIFICATION_BYTES];
+    const struct nlmsghdr *message = (const void *)buffer;
+    for (unsigned i = 0; i < NOTIFICATIONS_MAX; i++) {
+        ssize_t size = recv(gateways->watch_fd, buffer, sizeof buffer, 0);
+        if (size < 0) {
+            return errno == EAGAIN;
+        }
+        if (!NLMSG_OK(message, (size_t)size)) {
+            return false;
+        }
+        visit_route(&gateways->ipv6, message);
+        gateways->has_changed = true;
+    }
     return false;
 }
 
-/* Looks up the route to 4000::, which is in an unassigned range. */
-static void add_active_ipv6_gateways(struct gateway_list *list)
+/* Lists all IPv6 routes. The watch begins first, so that no change is missed. */
+static void scan_routes(struct hm_gateways *gateways)
 {
     const struct {
         struct nlmsghdr header;
         struct rtmsg route;
-        struct rtattr attribute;
-        uint8_t destination[16];
-    } request = {
-        .header = {sizeof request, RTM_GETROUTE, NLM_F_REQUEST},
-        .route = {.rtm_family = AF_INET6, .rtm_dst_len = 128, .rtm_flags = RTM_F_FIB_MATCH},
-        .attribute = {RTA_LENGTH(sizeof request.destination), RTA_DST},
-        .destination = {0x40},
-    };
+    } request = {{sizeof request, RTM_GETROUTE, NLM_F_REQUEST | NLM_F_DUMP},
+                 {.rtm_family = AF_INET6}};
+    struct hm_gateway_list found = {0};
+    hm_ms start = hm_now_ms();
+    gateways->watch_fd = open_watch();
+    gateways->is_watching = gateways->watch_fd >= 0;
     HM_AUTO_CLOSE int fd = hm_netlink_open(NETLINK_ROUTE);
-    (void)hm_netlink_request(fd, &request.header, visit_route, list);
+    if (!hm_netlink_request(fd, &request.header, visit_route, &found)) {
+        close_watch(gateways);
+        return;
+    }
+    gateways->ipv6 = found;
+    gateways->has_changed = false;
+    gateways->scan_at = start + (hm_now_ms() - start) * PAUSE_PER_SCAN_TIME;
 }
 
-/* The kernel lists default routes first for IPv4, but last for IPv6. */
-size_t hm_route_gateways(struct hm_addr *out, size_t capacity)
+/* Returns true if the notifications have made a scan unnecessary. */
+static bool follow_changes(struct hm_gateways *gateways)
 {
-    struct gateway_list list = {.addrs = out, .capacity = capacity};
-    (void)read_routes(&list, 4);
-    if (!read_routes(&list, 6)) {
-        add_active_ipv6_gateways(&list);
+    return gateways->is_watching && read_notifications(gateways) &&
+           (!gateways->has_changed || hm_now_ms() < gateways->scan_at);
+}
+
+/* ---- both families ---- */
+
+/* The kernel lists default routes first for IPv4, but last for IPv6. */
+void hm_gateways_update(struct hm_gateways *gateways, uint8_t family)
+{
+    struct hm_gateway_list found = {0};
+    if (family == 4) {
+        (void)read_routes(&found, 4);
+        gateways->ipv4 = found;
+        return;
     }
-    return list.count;
+    if (follow_changes(gateways)) {
+        return;
+    }
+    close_watch(gateways);
+    if (read_routes(&found, 6)) {
+        gateways->ipv6 = found;
+    } else {
+        scan_routes(gateways);
+    }
+}
+
+bool hm_gateways_contain(const struct hm_gateways *gateways, const struct hm_addr *addr)
+{
+    return has_gateway(addr->family == 4 ? &gateways->ipv4 : &gateways->ipv6, addr);
+}
+
+void hm_gateways_fini(struct hm_gateways *gateways)
+{
+    close_watch(gateways);
 }

@@ -25,9 +25,6 @@ struct hm_link_addr {
 bool hm_route_source(const struct hm_addr *to, struct hm_addr *out);
 /* Finds the source address of the default route for `family` 4 or 6. Returns false without one. */
 bool hm_route_default_source(uint8_t family, struct hm_addr *out);
-/* Lists up to `capacity` IPv4 and IPv6 default gateways, and returns their number. With more than
- * 1,024 IPv6 routes, the gateways of inactive IPv6 default routes may be missing. */
-size_t hm_route_gateways(struct hm_addr *out, size_t capacity);
 /* Returns true if this machine has the address. An IPv6 address is ignored until duplicate
  * address detection has finished. */
 bool hm_route_is_own(const struct hm_addr *addr);
