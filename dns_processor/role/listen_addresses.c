@@ -31,6 +31,7 @@ struct hm_dns_listen_addresses {
     /* Set if the configuration lists the addresses. Otherwise the machine's addresses are used. */
     bool configured;
     struct hm_address_cache *machine;
+    bool was_at_limit;       /* the last result of is_at_address_limit */
     struct refused *refused; /* addresses that could not be opened */
     size_t refused_count;
     hm_ms fewer_since; /* since when an address of `dns->self` is missing, or HM_NEVER */
@@ -66,6 +67,27 @@ static bool is_among(const struct hm_addr *list, size_t count, const struct hm_a
     return HM_FIND(list, count, one, hm_addr_equal(one, addr)) != NULL;
 }
 
+/* Returns true if the server follows the machine's addresses, and their list may be incomplete. The
+ * list is bounded, because every thread reads one socket for each address. */
+static bool is_at_address_limit(const struct hm_dns *dns)
+{
+    const struct hm_dns_listen_addresses *listening = dns->listen_addresses;
+    return !listening->configured && !hm_addr_is_loopback(hm_module_address(dns->ctx)) &&
+           hm_address_cache_list(listening->machine)->count == HM_ROUTE_LINK_ADDRS_MAX;
+}
+
+static void warn_of_address_limit(struct hm_dns *dns)
+{
+    bool is_at_limit = is_at_address_limit(dns);
+    if (is_at_limit && !dns->listen_addresses->was_at_limit) {
+        hm_module_log(dns->ctx, HM_LOG_WARN, "dns address limit reached",
+                      "limit=%d next=\"further addresses of this machine get no DNS service; set "
+                      "dns.listen\"",
+                      HM_ROUTE_LINK_ADDRS_MAX);
+    }
+    dns->listen_addresses->was_at_limit = is_at_limit;
+}
+
 /* Lists the addresses to listen on: the configured addresses, or else the machine's addresses,
  * or the node's address if that is a loopback address. */
 static size_t wanted_addresses(const struct hm_dns *dns, struct hm_addr **out)
@@ -82,8 +104,7 @@ static size_t wanted_addresses(const struct hm_dns *dns, struct hm_addr **out)
         size_t count = hm_dns_machine_addresses(machine, HM_DNS_PORT, out);
         struct hm_addr required = *own;
         required.port = HM_DNS_PORT;
-        bool is_truncated = machine->count == HM_ROUTE_LINK_ADDRS_MAX;
-        if (is_truncated && !is_among(*out, count, &required)) {
+        if (is_at_address_limit(dns) && !is_among(*out, count, &required)) {
             count = hm_min(count, HM_ROUTE_LINK_ADDRS_MAX - 1);
             (*out)[count++] = required;
         }
@@ -162,6 +183,7 @@ static enum hm_status follow_addresses(struct hm_dns *dns, struct hm_buf *error)
     struct refused *refused = hm_alloc(count, sizeof *refused);
     size_t refused_count = 0;
     enum hm_status status = HM_OK;
+    warn_of_address_limit(dns);
     if (!listening->configured) {
         close_gone(dns->server, addresses, count);
     }
@@ -388,6 +410,12 @@ static void report_missing_addresses(struct hm_dns *dns)
     if (absent.size) {
         hm_module_status_field(dns->ctx, "dns.listen.absent",
                                "%.*s: not currently assigned to this machine", HM_TEXT(absent));
+    }
+    if (listening->was_at_limit) {
+        hm_module_status_field(
+            dns->ctx, "dns.listen.limit",
+            "limit reached: the DNS server listens only on the first %d addresses of this machine",
+            HM_ROUTE_LINK_ADDRS_MAX);
     }
     if (refused.size) {
         hm_module_status_field(

@@ -58,6 +58,12 @@ void hm_check_dns_port(struct hm_doctor *doctor)
                        "address of this machine and restart the node",
                        absent);
     }
+    const char *limit = hm_doctor_status_field(doctor, "dns.listen.limit");
+    if (limit) {
+        hm_doctor_note(
+            doctor, "%s. Set `dns.listen` to the addresses that clients use, and restart the node",
+            limit);
+    }
     const struct hm_conf_node *section = hm_settings_section(&doctor->settings, "dns");
     const struct hm_conf_node *line = section ? hm_conf_first(section, "listen") : NULL;
     if (doctor->pid && geteuid() != 0) {

@@ -90,6 +90,18 @@ def test_dns_server_with_many_addresses():
         assert_idle_loop(node)
 
 
+def test_dns_server_reports_its_address_limit():
+    enter_new_network()
+    run_ip(*(f"address add 10.10.{i // 200}.{i % 200 + 1}/32 dev eth1" for i in range(300)))
+    with Cluster() as cluster:
+        node = start_node(cluster, "dns", "dns: {threads: 1, zones: [{name: corp.internal}]}\n")
+        assert accepts_connections(ADDRESS, 53)
+        assert node.log.read_text().count("dns address limit reached") == 1
+        assert "the first 256 addresses" in node.cli("doctor", "-c", node.file).stdout
+        run_ip("address flush dev eth1")
+        until("the limit is no longer reported", lambda: "dns.listen.limit" not in node.facts())
+
+
 def test_default_gateways_among_many_routes():
     """The unit test needs a network namespace, so it skips itself in the unit suite, which runs without that privilege."""
     done = subprocess.run([BUILD / "tests/unit/test_default_gateways"], capture_output=True, text=True, check=False)
