@@ -5,6 +5,7 @@
 #include "core/state/rule_sets.h"
 #include "core/state/state_internal.h"
 
+#define RETAINED_RECORDS_MAX 16384u
 /* Records are evicted in batches of this size, because selecting them requires a full scan. */
 #define EVICTED_MAX 1024u
 /* The bytes of other hosts' configs that one announcement may examine. */
@@ -67,10 +68,10 @@ static size_t count_room(const struct hm_state *state, const struct hm_name *nam
     struct hm_bytes *keys;
     size_t own = find_host_keys(state, name, &arena, &keys);
     size_t total = count_records(state);
-    if (own >= HM_RETAINED_RECORDS_PER_HOST_MAX || total >= HM_RETAINED_RECORDS_MAX) {
+    if (own >= HM_RETAINED_RECORDS_PER_HOST_MAX || total >= RETAINED_RECORDS_MAX) {
         return 0;
     }
-    return hm_min(HM_RETAINED_RECORDS_PER_HOST_MAX - own, HM_RETAINED_RECORDS_MAX - total);
+    return hm_min(HM_RETAINED_RECORDS_PER_HOST_MAX - own, RETAINED_RECORDS_MAX - total);
 }
 
 static bool has_same_effect(const struct hm_record *a, const struct hm_record *b)

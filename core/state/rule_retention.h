@@ -4,8 +4,7 @@
 
 #include "core/state/state.h"
 
-/* The limits of the records: in total, and for one host. */
-#define HM_RETAINED_RECORDS_MAX          16384u
+/* Keeps a compromised host from using up the records of all hosts. */
 #define HM_RETAINED_RECORDS_PER_HOST_MAX 2048u
 
 /* Retains the rules of a host that has failed or stopped. Call this before the host's config is

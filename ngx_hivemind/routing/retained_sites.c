@@ -4,6 +4,9 @@
 #include "core/base/memory.h"
 #include "core/state/authorization.h"
 
+/* The longest wait in hm_retained_sites_must_wait. */
+#define WAIT_MS_MAX 5000u
+
 /* ---- changes ---- */
 
 void hm_retained_sites_note_change(struct hm_retained_sites *sites, const struct hm_name *host)
@@ -28,7 +31,7 @@ bool hm_retained_sites_must_wait(struct hm_retained_sites *sites, const struct h
                                  hm_ms now)
 {
     if (sites->wait_until == 0) {
-        sites->wait_until = now + HM_RETAINED_WAIT_MS;
+        sites->wait_until = now + WAIT_MS_MAX;
     }
     HM_FILTER(sites->changed_hosts, sites->changed_count, host,
               now < sites->wait_until && is_join_pending(view, host));

@@ -7,9 +7,6 @@
 #include "core/state/view.h"
 #include "ngx_hivemind/routing/site_rules.h"
 
-/* The longest wait in hm_retained_sites_must_wait. */
-#define HM_RETAINED_WAIT_MS 5000u
-
 /* A zeroed struct is valid. */
 struct hm_retained_sites {
     /* The hash of a service -> the position in the scope of one record for each of its sites that

@@ -671,7 +671,7 @@ def test_site_list():
 
         assert get("sites") == {"sites": [], "retained": [], "omitted": 0} and get("certificates") == []
         announce(host, "shop", 8080, "--vhost", SHOP, "--route", "/api=api,strip", "--allow-from", "10.0.0.0/8")
-        assert get("sites") == examples["sites"], get("sites")
+        assert get("sites") == {**examples["sites"], "retained": []}, get("sites")
         assert "still restricted" in announce(host, "shop", 8080, "--vhost", SHOP, "--redirect", WIKI, code=1)
         shop, wiki = get("sites")["sites"]
         assert (shop["routes"], shop["allowlists"]) == ([], ["10.0.0.0/8"]), "nginx retains the allowlist until --public"

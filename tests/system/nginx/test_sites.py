@@ -500,7 +500,7 @@ def test_rules_of_a_failed_host_keep_applying():
         for proxy in sites.proxies:
             until("the host is removed", lambda: '"h0"' not in proxy.get("any", "/status"))
         check_rules()
-        assert "hivemind forget h0" in control.cli("doctor").stdout
+        assert "its rules for wiki.example (service wiki) still apply" in control.cli("doctor").stdout
 
         # An instance restarts, and an nginx loses its state.
         assert two.cli("withdraw", "wiki").returncode == 0
