@@ -126,7 +126,12 @@ static void apply_peer_reply(struct hm_module_ctx *ctx, const struct hm_dc_job *
         reply->status == HM_UNREACHABLE; /* the remote DC failed a reachability check */
     snprintf(reason, sizeof reason, "%s%s%.*s", is_remote_failure ? job->to.text : "",
              is_remote_failure ? " reports that " : "", HM_TEXT(reply->reason));
-    if (!list) {
+    if (job->what == HM_DC_REACH && reply->status == HM_WRONG_CLUSTER) {
+        snprintf(reason, sizeof reason,
+                 "the data center at %s is already in a federation, and is not named %s: check the "
+                 "address, or run `hivemind dc leave` in that data center first",
+                 HM_ADDR_TEXT(&job->addrs[job->at]), job->to.text);
+    } else if (!list) {
         snprintf(reason, sizeof reason, "%s %s at %s", job->to.text,
                  describe_failure(reply->status), HM_ADDR_TEXT(&job->addrs[job->at]));
     }
