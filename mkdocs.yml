@@ -108,6 +108,7 @@ nav:
   - Explanation:
       - Architecture: explanation/architecture.md
       - Consistency and quorum: explanation/consistency.md
+      - Availability: explanation/availability.md
       - Failure detection: explanation/failure-detection.md
       - Failure scenarios: explanation/failure-scenarios.md
       - Virtual IPs: explanation/virtual-ips.md

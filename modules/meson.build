@@ -42,7 +42,7 @@ endforeach
 
 # A module resolves the node's functions in the program that loads it, so it takes only the core's headers.
 modules_dir = get_option('prefix') / 'lib/hivemind/modules'
-module_deps = [base, wire, conf]
+module_deps = [base, wire, service, conf]
 module_headers = []
 foreach dep : module_deps
   module_headers += dep.partial_dependency(compile_args: true, includes: true)
@@ -110,7 +110,7 @@ essential_dependencies = []
 foreach name : essential_modules
   essential_dependencies += module_dependency[name]
 endforeach
-modules = declare_dependency(dependencies: essential_dependencies + [node, declare_dependency(link_with: io_lib)])
+modules = declare_dependency(dependencies: essential_dependencies + [node, show, declare_dependency(link_with: io_lib)])
 
 # The program loads whatever is in build/modules, so remove the modules that an earlier configuration built.
 # The links of `layout` are created again afterwards.

@@ -424,23 +424,6 @@ static void hint_at_vhost(struct hm_invocation *invocation, const struct hm_name
     }
 }
 
-/* Returns this host's current instance of the service, in `arena`. Returns NULL if there is none
- * or the query fails. */
-static const struct hm_instance_view *find_local_instance(struct hm_invocation *invocation,
-                                                          const struct hm_announce *announce,
-                                                          struct hm_arena *arena)
-{
-    struct hm_client *client = &invocation->client;
-    struct hm_message reply;
-    const struct hm_message query =
-        HM_MSG(instances_query, .service = announce->service, .own = true);
-    return hm_control_request(&client->control, &query, hm_min(client->timeout_ms, HINT_MS),
-                              HM_MSG_instances_reply, arena, &reply) == HM_OK
-               ? HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count,
-                         one, one->addr.port == announce->port)
-               : NULL;
-}
-
 static bool has_site(const struct hm_instance_view *instance, struct hm_bytes name)
 {
     return HM_FIND(instance->vhosts, instance->vhosts_count, site,
@@ -672,8 +655,11 @@ static void print_advice(struct hm_invocation *invocation, const struct hm_annou
 static int announce_instance(struct hm_invocation *invocation)
 {
     const struct arguments *own = invocation->own;
-    HM_LOCAL(hm_arena, arena);
-    const struct hm_instance_view *before = find_local_instance(invocation, &own->announce, &arena);
+    HM_LOCAL(hm_change_effect, effect);
+    hm_change_effect_begin(&effect, &invocation->client, &own->announce.service);
+    const struct hm_instance_view *before =
+        HM_FIND(effect.before.instances, effect.before.instances_count, instance,
+                instance->addr.port == own->announce.port);
     struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
     struct hm_message reply;
     if (own->command) {
@@ -695,7 +681,8 @@ static int announce_instance(struct hm_invocation *invocation)
         hm_change_is_made(&reply)) {
         remove_public_tag(invocation, &request, reply.change_report.status);
     }
-    code = hm_health_wait_and_print(invocation, &request, &reply, own->announce.service.text, "");
+    code = hm_health_wait_and_print(invocation, &request, &reply, &effect,
+                                    own->announce.service.text, "");
     if (!invocation->options.json && hm_change_is_made(&reply)) {
         print_advice(invocation, &own->announce, before, &reply.change_report);
     }

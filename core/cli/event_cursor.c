@@ -34,8 +34,8 @@ bool hm_event_cursor_advance(struct hm_event_cursor *cursor, const struct hm_eve
     return true;
 }
 
-bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor, json_t **down,
-                          json_t **failing)
+bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor,
+                          struct hm_service_watch *watch, json_t **failing)
 {
     struct stat file;
     if (stat(path, &file) != 0 || access(path, R_OK) != 0) {
@@ -64,22 +64,25 @@ bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor, json
         return false;
     }
     *cursor = (struct hm_event_cursor){(uint64_t)index, (uint64_t)epoch, (uint64_t)time_ms};
-    *down = json_incref(services);
+    json_t *sites = json_object_get(state, "sites"); /* release 1.1 does not write this key */
+    watch->down = json_incref(services);
+    watch->sites = json_is_object(sites) ? json_incref(sites) : NULL;
     services = json_object_get(state, "failing");
     *failing = json_is_object(services) ? json_incref(services) : NULL;
     return true;
 }
 
 enum hm_status hm_event_cursor_save(const char *path, const struct hm_event_cursor *cursor,
-                                    json_t *down, json_t *failing, struct hm_buf *error)
+                                    const struct hm_service_watch *watch, json_t *failing,
+                                    struct hm_buf *error)
 {
     const struct hm_file_owner owner = {geteuid(), getegid(), 0600};
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, qualified_path); /* hm_file_write requires a directory */
     json_auto_t *state =
-        json_pack("{s:I, s:I, s:I, s:o}", "index", (json_int_t)cursor->index, "epoch",
+        json_pack("{s:I, s:I, s:I, s:o, s:O*}", "index", (json_int_t)cursor->index, "epoch",
                   (json_int_t)cursor->epoch, "time_ms", (json_int_t)cursor->time_ms, "down",
-                  down ? json_incref(down) : json_object());
+                  watch->down ? json_incref(watch->down) : json_object(), "sites", watch->sites);
     if (failing) {
         json_object_set(state, "failing", failing);
     }

@@ -1,7 +1,7 @@
 /* The position of `hivemind events` in the event log, and the file of the option --state. */
 #pragma once
 
-#include "core/cli/cli.h"
+#include "core/cli/service_watch.h"
 
 /* Identifies the last event that was processed. A restored or recreated cluster reuses indexes, so
  * the index alone is not enough. A zeroed cursor precedes all events. */
@@ -14,14 +14,15 @@ struct hm_event_cursor {
 /* Moves the cursor to `event` and returns true, unless the event was already processed. Prints a
  * warning if events between the cursor and `event` are missing. */
 bool hm_event_cursor_advance(struct hm_event_cursor *cursor, const struct hm_event *event);
-/* Reads a state file. `*down` receives a new object whose keys are the services that are down, and
+/* Reads a state file. The zeroed `watch` receives the outages that were reported, and
  * `*failing` an object for the services that return errors, or NULL. A missing or empty file is
  * valid, and changes no output. On failure, prints the reason, changes no output, and returns
  * false. */
 HM_MUST_USE bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor,
-                                      json_t **down, json_t **failing);
-/* Replaces a state file atomically and durably. `down` and `failing` may be NULL. Returns the
+                                      struct hm_service_watch *watch, json_t **failing);
+/* Replaces a state file atomically and durably. `failing` may be NULL. Returns the
  * errors of hm_file_write, with the reason in `error`; the file is then unchanged. */
 HM_MUST_USE enum hm_status hm_event_cursor_save(const char *path,
-                                                const struct hm_event_cursor *cursor, json_t *down,
+                                                const struct hm_event_cursor *cursor,
+                                                const struct hm_service_watch *watch,
                                                 json_t *failing, struct hm_buf *error);

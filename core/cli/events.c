@@ -5,6 +5,7 @@
 #include "core/cli/module_loader.h"
 #include "core/cli/service_watch.h"
 #include "core/machine/program.h"
+#include "core/service/availability_text.h"
 #include "core/show/request_builder.h"
 #include "core/show/service_errors.h"
 
@@ -22,8 +23,13 @@
 #define SAVE_MS     5000 /* interval at which the state file records events that were filtered out */
 
 /* The kinds of the events that are derived from the service catalog. */
-#define SERVICE_DOWN "service_down"
-#define SERVICE_UP   "service_up"
+#define SERVICE_DOWN     "service_down"
+#define SERVICE_UP       "service_up"
+#define SITE_UNAVAILABLE "site_unavailable"
+#define SITE_AVAILABLE   "site_available"
+#define DERIVED_KINDS    SITE_UNAVAILABLE ", " SITE_AVAILABLE ", " SERVICE_DOWN " and " SERVICE_UP
+static const char *const derived_kinds[] = {SERVICE_DOWN, SERVICE_UP, SITE_UNAVAILABLE,
+                                            SITE_AVAILABLE};
 /* The kinds that are derived from the traffic. They are reported only if --kind names them. */
 #define SERVICE_ERRORS         "service_errors"
 #define SERVICE_ERRORS_CLEARED "service_errors_cleared"
@@ -90,8 +96,9 @@ static bool is_kind_wanted(const struct hm_invocation *invocation, const char *k
 static void check_kind(struct argp_state *state, struct hm_bytes name)
 {
     HM_LOCAL(hm_buf, known);
-    bool is_known = hm_text_is(name, SERVICE_DOWN) || hm_text_is(name, SERVICE_UP) ||
-                    hm_text_is(name, SERVICE_ERRORS) || hm_text_is(name, SERVICE_ERRORS_CLEARED);
+    bool is_known =
+        HM_FIND(derived_kinds, HM_COUNT(derived_kinds), kind, hm_text_is(name, *kind)) ||
+        hm_text_is(name, SERVICE_ERRORS) || hm_text_is(name, SERVICE_ERRORS_CLEARED);
     for (enum hm_message_kind kind = HM_MSG_NONE;
          (kind = hm_message_kind_after(kind)) != HM_MSG_NONE;) {
         if (hm_message_class(kind) == HM_CLASS_EVENT) {
@@ -102,7 +109,7 @@ static void check_kind(struct argp_state *state, struct hm_bytes name)
     if (!is_known) {
         argp_error(state,
                    "unknown event kind '%.*s'. The kinds are %s" SERVICE_ERRORS
-                   ", " SERVICE_ERRORS_CLEARED ", " SERVICE_DOWN " and " SERVICE_UP,
+                   ", " SERVICE_ERRORS_CLEARED ", " DERIVED_KINDS,
                    HM_TEXT(name), hm_buf_text(&known));
     }
 }
@@ -116,15 +123,14 @@ static void check_kinds_and_command(struct hm_invocation *invocation, struct arg
         check_kind(state, take_item(&rest));
     }
     bool wants_derived =
-        is_kind_wanted(invocation, SERVICE_DOWN) || is_kind_wanted(invocation, SERVICE_UP);
+        HM_FIND(derived_kinds, HM_COUNT(derived_kinds), kind, is_kind_wanted(invocation, *kind));
     own->watches_services = (kinds || command) && wants_derived;
     if (command && !hm_invocation_option(invocation, 'f')) {
         argp_error(state, "--exec requires --follow");
     }
     if (own->watches_services && !hm_invocation_option(invocation, 'f')) {
         argp_error(state,
-                   SERVICE_DOWN " and " SERVICE_UP
-                                " require --follow, because they are not stored in the event log");
+                   DERIVED_KINDS " require --follow, because they are not stored in the event log");
     }
     own->watches_errors = kinds && (is_kind_wanted(invocation, SERVICE_ERRORS) ||
                                     is_kind_wanted(invocation, SERVICE_ERRORS_CLEARED));
@@ -186,7 +192,7 @@ static enum hm_status save_state(const struct hm_invocation *invocation)
     }
     HM_LOCAL(hm_buf, error);
     enum hm_status status =
-        hm_event_cursor_save(path, &own->cursor, own->watch.down, own->error_watch.failing, &error);
+        hm_event_cursor_save(path, &own->cursor, &own->watch, own->error_watch.failing, &error);
     if (status != HM_OK && !own->is_save_failing) {
         hm_print_error("%s. Check the path of --state, its permissions and the free disk space",
                        hm_buf_text(&error));
@@ -202,8 +208,7 @@ static bool load_state(const struct hm_invocation *invocation)
 {
     struct own *own = invocation->own;
     const char *path = hm_invocation_option(invocation, 'F');
-    if (path &&
-        !hm_event_cursor_load(path, &own->cursor, &own->watch.down, &own->error_watch.failing)) {
+    if (path && !hm_event_cursor_load(path, &own->cursor, &own->watch, &own->error_watch.failing)) {
         return false;
     }
     if (own->cursor.index) {
@@ -255,9 +260,10 @@ static void deliver_json(const struct hm_invocation *invocation, json_t *event)
     }
 }
 
-/* Reports a derived event, which has neither a log index nor a host. `versions` may be NULL. */
+/* Reports a derived event, which has neither a log index nor a host. `details` has further keys of
+ * its JSON. */
 static void report_derived(const struct hm_invocation *invocation, const char *kind,
-                           const char *service, const char *summary, json_t *versions)
+                           const char *service, const char *summary, json_t *details)
 {
     const char *only = hm_invocation_option(invocation, 'S');
     struct own *own = invocation->own;
@@ -269,21 +275,41 @@ static void report_derived(const struct hm_invocation *invocation, const char *k
     }
     uint64_t now_ms = hm_wall_ms();
     if (wants_json(invocation)) {
-        deliver_json(invocation,
-                     json_pack("{s:s, s:s, s:s, s:s, s:O*}", "time", HM_TIME_TEXT(now_ms), "kind",
-                               kind, "service", service, "summary", summary, "versions", versions));
+        json_t *event = json_pack("{s:s, s:s, s:s, s:s}", "time", HM_TIME_TEXT(now_ms), "kind",
+                                  kind, "service", service, "summary", summary);
+        json_object_update(event, details);
+        deliver_json(invocation, event);
     } else {
         printf("-  %s  %-14s  %s\n", HM_TIME_TEXT(now_ms), kind, summary);
     }
     save_state(invocation);
 }
 
-static void report_service(void *context, const char *service, bool is_down)
+/* Appends the summary of a derived event, and returns its kind. */
+static const char *describe_outage(const struct hm_outage_change *change, struct hm_buf *summary)
+{
+    if (!change->site) {
+        hm_buf_printf(summary, "service %s is %s", change->service,
+                      change->is_down ? "down" : "no longer down");
+        return change->is_down ? SERVICE_DOWN : SERVICE_UP;
+    }
+    if (change->is_down) {
+        hm_buf_printf(summary, "site %s is unavailable: %s", change->site,
+                      hm_cause_text(change->cause));
+        return SITE_UNAVAILABLE;
+    }
+    hm_buf_printf(summary, "site %s is no longer unavailable", change->site);
+    return SITE_AVAILABLE;
+}
+
+static void report_outage(void *context, const struct hm_outage_change *change)
 {
     HM_LOCAL(hm_buf, summary);
-    hm_buf_printf(&summary, "service %s is %s", service, is_down ? "down" : "no longer down");
-    report_derived(context, is_down ? SERVICE_DOWN : SERVICE_UP, service, hm_buf_text(&summary),
-                   NULL);
+    const char *kind = describe_outage(change, &summary);
+    json_auto_t *details = change->site ? json_pack("{s:s, s:s}", "site", change->site, "cause",
+                                                    hm_cause_name(change->cause))
+                                        : json_object();
+    report_derived(context, kind, change->service, hm_buf_text(&summary), details);
 }
 
 static void report_errors(void *context, const char *service, json_t *versions)
@@ -294,8 +320,9 @@ static void report_errors(void *context, const char *service, json_t *versions)
     } else {
         hm_buf_printf(&summary, "service %s no longer returns errors", service);
     }
+    json_auto_t *details = json_pack("{s:O*}", "versions", versions);
     report_derived(context, versions ? SERVICE_ERRORS : SERVICE_ERRORS_CLEARED, service,
-                   hm_buf_text(&summary), versions);
+                   hm_buf_text(&summary), details);
 }
 
 static void print_line(const struct hm_event_hosts *hosts, const struct hm_event *event,
@@ -481,7 +508,7 @@ static int print_pages(struct hm_invocation *invocation)
         bool is_done = !follow && reply.events_reply.events_count == 0;
         if (own->watches_services && own->is_caught_up && hm_now_ms() >= own->watch_at) {
             own->watch_at = hm_now_ms() + WATCH_MS / 2;
-            hm_service_watch_poll(&own->watch, &invocation->client, report_service, invocation);
+            hm_service_watch_poll(&own->watch, &invocation->client, report_outage, invocation);
         }
         if (own->watches_errors && own->is_caught_up) {
             hm_error_watch_poll(&own->error_watch, &invocation->client, report_errors, invocation);
@@ -522,11 +549,10 @@ const struct hm_command hm_command_events = {
     .help = "list the changes that the cluster has committed",
     .doc = "List the changes that the cluster has committed, in order.\vEach line shows the log "
            "index, time, kind and content of one event. With --format json, each line is a JSON "
-           "object. The kinds service_down and service_up are derived from the service catalog, "
-           "and are "
-           "reported only with --kind or --exec. The kinds service_errors and "
-           "service_errors_cleared are derived from the traffic, and are reported only with "
-           "--kind. See `hivemind help alerts`.",
+           "object. The kinds " DERIVED_KINDS
+           " are derived from the service catalog, and are reported only with --kind or --exec. "
+           "The kinds service_errors and service_errors_cleared are derived from the traffic, and "
+           "are reported only with --kind. See `hivemind help alerts`.",
     .options = options,
     .context_bytes = sizeof(struct own),
     .check = check_events,

@@ -4,6 +4,7 @@
 #include "core/io/interface_addresses.h"
 #include "core/io/socket.h"
 #include "core/machine/port_owner.h"
+#include "core/service/availability_text.h"
 #include "core/wire/tags.h"
 
 #include <hivemind/system.h>
@@ -12,6 +13,7 @@
 
 #define WAIT_MS_DEFAULT 60000u
 #define POLL_MS         250
+#define LOSS_POLL_MS    1000
 #define CONNECT_MS      1000
 
 void hm_health_wait_check_option(const struct hm_invocation *invocation, struct argp_state *state)
@@ -46,14 +48,6 @@ static bool is_ready(const struct hm_instance_view *instance)
     return is_udp || accepts_connections(&instance->addr); /* remote UDP cannot be tested */
 }
 
-static bool is_selected(const struct hm_instance_view *instance,
-                        const struct hm_change_instance *selector)
-{
-    return (selector->port == 0 || instance->addr.port == selector->port) &&
-           (hm_addr_is_none(&selector->address) ||
-            hm_addr_same_ip(&selector->address, &instance->addr));
-}
-
 /* Returns true if all selected instances of this host are ready. Otherwise sets `reason`.
  * Sets `needs_nginx` if the instances are ready and have a virtual host. */
 static bool are_instances_ready(struct hm_client *client, const struct hm_change_instance *selector,
@@ -63,8 +57,7 @@ static bool are_instances_ready(struct hm_client *client, const struct hm_change
     HM_LOCAL(hm_arena, arena);
     struct hm_message reply;
     const struct hm_instances_reply *list = &reply.instances_reply;
-    const struct hm_message query =
-        HM_MSG(instances_query, .service = selector->service, .own = true);
+    const struct hm_message query = HM_MSG(own_instances_query, .service = selector->service);
     hm_buf_set(reason, hm_bytes_of_text("the service catalog does not list the instance"));
     if (hm_control_request(&client->control, &query, client->timeout_ms, HM_MSG_instances_reply,
                            &arena, &reply) != HM_OK ||
@@ -73,19 +66,20 @@ static bool are_instances_ready(struct hm_client *client, const struct hm_change
     }
     const struct hm_instance_view *unready =
         HM_FIND(list->instances, list->instances_count, instance,
-                is_selected(instance, selector) && !is_ready(instance));
+                hm_change_selects(selector, instance) && !is_ready(instance));
     if (unready) {
-        struct hm_bytes cause =
-            unready->passing ? hm_bytes_of_text("nothing listens on its port") : unready->reason;
+        struct hm_bytes cause = unready->passing
+                                    ? hm_bytes_of_text(hm_condition_text(HM_CONDITION_CLOSED))
+                                    : unready->reason;
         hm_buf_clear(reason);
         hm_buf_printf(reason, "%s at %s: %.*s", unready->service.text, HM_ADDR_TEXT(&unready->addr),
                       HM_TEXT(cause));
         return false;
     }
     *needs_nginx = HM_FIND(list->instances, list->instances_count, instance,
-                           is_selected(instance, selector) && instance->vhosts_count);
+                           hm_change_selects(selector, instance) && instance->vhosts_count);
     return selector->service.size == 0 || HM_FIND(list->instances, list->instances_count, instance,
-                                                  is_selected(instance, selector));
+                                                  hm_change_selects(selector, instance));
 }
 
 static enum hm_status status_of(const struct hm_message *reply)
@@ -115,15 +109,9 @@ static bool is_served(const struct hm_message *reply, bool needs_nginx)
 static struct hm_change_instance selector_of(const struct hm_message *request,
                                              const struct hm_message *reply)
 {
-    if (request->kind != HM_MSG_announce) {
-        return request->change_instance;
-    }
-    struct hm_change_instance selector = {.service = request->announce.service,
-                                          .port = request->announce.port};
-    if (reply->kind == HM_MSG_change_report) {
-        selector.address = reply->change_report.addr;
-    }
-    return selector;
+    static const struct hm_change_report none;
+    return hm_change_selector(request,
+                              reply->kind == HM_MSG_change_report ? &reply->change_report : &none);
 }
 
 /* Polls until `reply` is OK and the instances are ready, or until `deadline`. The request is
@@ -165,21 +153,93 @@ static int await_traffic(struct hm_invocation *invocation, const struct hm_messa
     return EXIT_OK;
 }
 
+/* Returns true if the split excludes a selected instance, and the change has caused a loss. A new
+ * canary is excluded too, but causes no loss. */
+static bool has_left_split(const struct hm_change_effect *effect,
+                           const struct hm_change_instance *selector)
+{
+    return json_array_size(effect->losses) > 0 &&
+           HM_FIND(effect->after.instances, effect->after.instances_count, instance,
+                   hm_change_selects(selector, instance) && instance->passing &&
+                       instance->rank == HM_RANK_NONE);
+}
+
+/* Waits until `deadline` for another command to end such a loss. Otherwise changes the status of
+ * the report. */
+static void await_split(struct hm_client *client, const struct hm_message *request, hm_ms deadline,
+                        struct hm_change_report *report, struct hm_change_effect *effect)
+{
+    const struct hm_change_instance selector = hm_change_selector(request, report);
+    bool has_outage = report->status == HM_OK && has_left_split(effect, &selector);
+    if (has_outage) {
+        hm_print_error(
+            "waiting: the split of %s lists no tag of this instance, which causes an outage",
+            selector.service.text);
+    }
+    while (has_outage && hm_now_ms() < deadline) {
+        (void)poll(NULL, 0, LOSS_POLL_MS);
+        hm_change_effect_measure(effect, client, request, report);
+        has_outage = !effect->losses || has_left_split(effect, &selector);
+    }
+    if (has_outage) {
+        report->status = HM_NOT_READY;
+        report->reason = hm_bytes_of_text(
+            "the split lists no tag of this instance, so nginx sends it no requests. Add the tag "
+            "with `hivemind split`, or announce the previous tag again");
+    }
+}
+
+/* Warns of each unavailable site of the selected instances that was not reported as a loss. */
+static void warn_unavailable_sites(const struct hm_change_effect *effect,
+                                   const struct hm_change_instance *selector)
+{
+    json_auto_t *reported = json_object();
+    const json_t *loss;
+    size_t i;
+    json_array_foreach(effect->losses, i, loss) {
+        json_object_set_new(reported, hm_json_text_at(loss, "site"), json_true());
+    }
+    HM_EACH(effect->after.instances, effect->after.instances_count, instance) {
+        HM_EACH(instance->sites, hm_change_selects(selector, instance) ? instance->sites_count : 0,
+                site) {
+            char name[HM_DOMAIN_MAX + 1];
+            if (site->verdict == HM_VERDICT_UNAVAILABLE &&
+                hm_text_copy(site->vhost, name, sizeof name) && !json_object_get(reported, name)) {
+                json_object_set_new(reported, name, json_true());
+                hm_print_error("warning: site %s is unavailable: %s. %s", name,
+                               hm_cause_text(site->cause), hm_cause_remedy(site->cause));
+            }
+        }
+    }
+}
+
 int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_message *request,
-                             struct hm_message *reply, const char *subject, const char *what)
+                             struct hm_message *reply, struct hm_change_effect *effect,
+                             const char *subject, const char *what)
 {
     const char *time = hm_invocation_option(invocation, HM_KEY_WAIT_HEALTHY);
-    if (!time || !is_accepted(reply)) {
-        return hm_change_print(invocation, request, reply, subject, what);
-    }
+    bool waits = time && is_accepted(reply);
     uint32_t wait_ms = WAIT_MS_DEFAULT;
-    if (*time) {
+    if (time && *time) {
         (void)hm_read_duration(time, &wait_ms);
     }
-    int code = await_traffic(invocation, request, hm_now_ms() + wait_ms, reply);
-    if (code == EXIT_OK) {
-        code = hm_change_print(invocation, request, reply, subject, what);
+    hm_ms deadline = hm_now_ms() + wait_ms;
+    int code = waits ? await_traffic(invocation, request, deadline, reply) : EXIT_OK;
+    if (code != EXIT_OK) {
+        return code;
     }
+    if (hm_change_is_made(reply)) {
+        hm_change_effect_measure(effect, &invocation->client, request, &reply->change_report);
+        if (waits) {
+            await_split(&invocation->client, request, deadline, &reply->change_report, effect);
+        }
+    }
+    code = hm_change_print(invocation, request, reply, effect, subject, what);
+    if (!waits) {
+        return code;
+    }
+    const struct hm_change_instance selector = selector_of(request, reply);
+    warn_unavailable_sites(effect, &selector);
     if (code == EXIT_OK && status_of(reply) != HM_OK) {
         hm_print_error("--wait-healthy timed out after %g s. The change remains in effect; run "
                        "`hivemind services` to see the current health",

@@ -9,6 +9,7 @@
 #include "core/conf/value.h"
 #include "core/io/key_file.h"
 #include "core/io/token_file.h"
+#include "core/service/availability.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
 #include "core/wire/lost_check.h"
@@ -404,15 +405,14 @@ static void put_instances(struct hm_invocation *invocation, const struct hm_id *
         return;
     }
     HM_EACH(reply.instances_reply.instances, reply.instances_reply.instances_count, one) {
-        const struct hm_service service = {
-            one->service,
-            one->addr.port,
-            one->weight,
-            .tags = one->tags,
-            .tags_count = one->tags_count,
-            .vhosts = one->vhosts,
-            .vhosts_count = one->vhosts_count,
-            .draining = hm_bytes_has_prefix(one->reason, hm_bytes_of_text("draining"))};
+        const struct hm_service service = {one->service,
+                                           one->addr.port,
+                                           one->weight,
+                                           .tags = one->tags,
+                                           .tags_count = one->tags_count,
+                                           .vhosts = one->vhosts,
+                                           .vhosts_count = one->vhosts_count,
+                                           .draining = one->condition == HM_CONDITION_DRAINING};
         if (hm_id_equal(&one->host_id, host)) {
             put_announce(&service, lines);
         }

@@ -12,6 +12,7 @@ cli_files = files(
   'aliases.c',
   'announce.c',
   'authorization_commands.c',
+  'change_effect.c',
   'check_config.c',
   'command_line.c',
   'common_options.c',

@@ -5,15 +5,9 @@
 #include "core/cli/health_wait.h"
 #include "core/cli/propagation_output.h"
 #include "core/show/request_builder.h"
-#include "core/wire/instance_pager.h"
-#include "core/wire/tags.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
-
-#define TRIES  4
-#define TRY_MS 100
 
 /* ---- building the request ---- */
 
@@ -89,102 +83,6 @@ static int run_members(struct hm_invocation *invocation)
     return EXIT_OK;
 }
 
-static bool is_drained(const struct hm_instance_view *instance)
-{
-    return hm_bytes_has_prefix(instance->reason, hm_bytes_of_text("draining"));
-}
-
-/* Returns true if `instance` is the first drained instance of its service in `list`. */
-static bool is_first_drained(const struct hm_instances_reply *list,
-                             const struct hm_instance_view *instance)
-{
-    return instance == HM_FIND(list->instances, list->instances_count, one,
-                               is_drained(one) && hm_name_equal(&one->service, &instance->service));
-}
-
-/* Returns true if the instance serves this virtual host. An empty `site` matches any. */
-static bool serves_vhost(const struct hm_instance_view *instance, struct hm_bytes site)
-{
-    return site.size == 0 || instance->vhosts_count == 0 ||
-           HM_FIND(instance->vhosts, instance->vhosts_count, one, hm_bytes_equal(one->name, site));
-}
-
-/* Returns true if another instance of the same service serves the virtual host. */
-static bool is_served_by_another(const struct hm_instances_reply *all,
-                                 const struct hm_instance_view *drained, struct hm_bytes site)
-{
-    return HM_FIND(all->instances, all->instances_count, one,
-                   one->served && hm_name_equal(&one->service, &drained->service) &&
-                       serves_vhost(one, site) &&
-                       !(hm_name_equal(&one->host, &drained->host) &&
-                         hm_addr_equal(&one->addr, &drained->addr)));
-}
-
-/* Warns if the service of a drained instance, or one of its virtual hosts, has no instance left.
- * `all` has the instances of the service. */
-static void warn_of_instance(const struct hm_instances_reply *all,
-                             const struct hm_instance_view *drained, bool is_first_of_service)
-{
-    bool is_last = !is_served_by_another(all, drained, (struct hm_bytes){0});
-    if (is_last && is_first_of_service) {
-        hm_print_error("warning: no instance of %s is left. Until you run `hivemind undrain`, %s",
-                       drained->service.text,
-                       drained->vhosts_count ? "its virtual hosts return 502"
-                                             : "DNS returns no address for the service");
-    }
-    HM_EACH(drained->vhosts, is_last ? 0 : drained->vhosts_count, site) {
-        if (!is_served_by_another(all, drained, site->name) &&
-            !hm_tags_redirect(drained->tags, drained->tags_count, site->name)) {
-            hm_print_error(
-                "warning: no instance of %s is left for %.*s until you run `hivemind undrain`",
-                drained->service.text, HM_TEXT(site->name));
-        }
-    }
-}
-
-/* Warns about this host's services and virtual hosts that have no instance left after a drain. */
-static void warn_of_last(struct hm_invocation *invocation, const struct hm_name *service)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_message of_host = {0}, of_all = {0};
-    const struct hm_instances_reply *own = &of_host.instances_reply;
-    const struct hm_message query = HM_MSG(instances_query, .service = *service, .own = true);
-    enum hm_status status = HM_OK;
-    for (int tries = 0; /* the responding node may not have seen the drain yet */
-         tries < TRIES && status == HM_OK &&
-         !HM_FIND(own->instances, own->instances_count, one, is_drained(one));
-         tries++) {
-        (void)poll(NULL, 0, tries * TRY_MS);
-        status =
-            hm_control_request(&invocation->client.control, &query, invocation->options.timeout_ms,
-                               HM_MSG_instances_reply, &arena, &of_host);
-    }
-    if (status != HM_OK) {
-        return;
-    }
-    struct hm_instances_page_query filter = {
-        .services = hm_arena_alloc(&arena, HM_LISTED_SERVICES_MAX, sizeof *filter.services)};
-    HM_EACH(own->instances, own->instances_count, one) {
-        if (is_first_drained(own, one) && filter.services_count < HM_LISTED_SERVICES_MAX) {
-            filter.services[filter.services_count++].name = one->service;
-        }
-    }
-    if (filter.services_count == 0 ||
-        hm_control_request(&invocation->client.control,
-                           &(struct hm_message){.kind = HM_MSG_instances_page_query,
-                                                .instances_page_query = filter},
-                           invocation->options.timeout_ms, HM_MSG_instances_reply, &arena,
-                           &of_all) != HM_OK ||
-        of_all.instances_reply.status != HM_OK) {
-        return;
-    }
-    HM_EACH(own->instances, own->instances_count, one) {
-        if (is_drained(one)) {
-            warn_of_instance(&of_all.instances_reply, one, is_first_drained(own, one));
-        }
-    }
-}
-
 static const char *describe_selection(const struct hm_change_instance *requested)
 {
     return requested->service.size ? requested->service.text : "all services";
@@ -195,11 +93,10 @@ static int run_drain(struct hm_invocation *invocation)
     struct hm_message *request = invocation->own;
     struct hm_change_instance *requested = &request->change_instance;
     requested->timeout_ms = invocation->options.timeout_ms;
-    int code = hm_change_request(invocation, request, describe_selection(requested), " drained,");
-    if (code == EXIT_OK) {
-        warn_of_last(invocation, &requested->service);
-    }
-    return code;
+    HM_LOCAL(hm_change_effect, effect);
+    hm_change_effect_begin(&effect, &invocation->client, &requested->service);
+    return hm_change_request(invocation, request, &effect, describe_selection(requested),
+                             " drained,");
 }
 
 static int run_undrain(struct hm_invocation *invocation)
@@ -207,11 +104,13 @@ static int run_undrain(struct hm_invocation *invocation)
     struct hm_message *request = invocation->own;
     struct hm_message reply;
     request->change_instance.timeout_ms = invocation->options.timeout_ms;
+    HM_LOCAL(hm_change_effect, effect);
+    hm_change_effect_begin(&effect, &invocation->client, &request->change_instance.service);
     int code = hm_change_send(invocation, request, &reply);
     if (code != EXIT_OK) {
         return code;
     }
-    return hm_health_wait_and_print(invocation, request, &reply,
+    return hm_health_wait_and_print(invocation, request, &reply, &effect,
                                     describe_selection(&request->change_instance), " undrained,");
 }
 
@@ -221,19 +120,29 @@ static int run_withdraw(struct hm_invocation *invocation)
     struct hm_change_instance *requested = &request->change_instance;
     int code;
     requested->timeout_ms = invocation->options.timeout_ms;
+    HM_LOCAL(hm_change_effect, effect);
+    hm_change_effect_begin(&effect, &invocation->client, &requested->service);
     if (requested->address.family ||
         !hm_undeclare(invocation, &requested->service, requested->port, &code)) {
-        return hm_change_request(invocation, request, requested->service.text, " withdrawn,");
+        return hm_change_request(invocation, request, &effect, requested->service.text,
+                                 " withdrawn,");
     }
     invocation->client.silent_status = HM_NOT_FOUND; /* the service may have no other instance */
     code = code ? code
-                : hm_change_request(invocation, request, requested->service.text, " withdrawn,");
-    if (code == EXIT_NOT_FOUND && invocation->options.json) {
-        hm_print_reply(invocation, &HM_MSG(change_report));
-    } else if (code == EXIT_NOT_FOUND) {
+                : hm_change_request(invocation, request, &effect, requested->service.text,
+                                    " withdrawn,");
+    if (code != EXIT_NOT_FOUND) {
+        return code;
+    }
+    const struct hm_message reply = HM_MSG(change_report);
+    hm_change_effect_measure(&effect, &invocation->client, request, &reply.change_report);
+    if (invocation->options.json) {
+        hm_change_print_json(&reply, &effect);
+    } else {
         printf("%s withdrawn\n", requested->service.text);
     }
-    return code == EXIT_NOT_FOUND ? EXIT_OK : code;
+    hm_change_effect_warn(&effect);
+    return EXIT_OK;
 }
 
 static void print_summary(const struct hm_control_reply *reply)

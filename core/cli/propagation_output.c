@@ -111,8 +111,16 @@ bool hm_change_is_made(const struct hm_message *reply)
            report->status == HM_NOT_COMMITTED;
 }
 
+void hm_change_print_json(const struct hm_message *reply, const struct hm_change_effect *effect)
+{
+    json_t *report = hm_show_json(reply);
+    json_object_set(report, "losses", effect->losses ? effect->losses : json_null());
+    hm_json_print(report);
+}
+
 int hm_change_print(struct hm_invocation *invocation, const struct hm_message *request,
-                    const struct hm_message *reply, const char *subject, const char *what)
+                    const struct hm_message *reply, const struct hm_change_effect *effect,
+                    const char *subject, const char *what)
 {
     const struct hm_change_report *report = &reply->change_report;
     if (reply->kind == HM_MSG_answer) {
@@ -124,10 +132,11 @@ int hm_change_print(struct hm_invocation *invocation, const struct hm_message *r
         return hm_print_status_error(report->status, report->reason);
     }
     if (invocation->options.json) {
-        hm_print_reply(invocation, reply);
+        hm_change_print_json(reply, effect);
     } else {
         print_line(report, subject, what);
     }
+    hm_change_effect_warn(effect);
     if (is_propagated(report)) {
         if (report->reason.size) {
             hm_print_error("warning: %.*s", HM_TEXT(report->reason));
@@ -142,11 +151,15 @@ int hm_change_print(struct hm_invocation *invocation, const struct hm_message *r
 }
 
 int hm_change_request(struct hm_invocation *invocation, const struct hm_message *request,
-                      const char *subject, const char *what)
+                      struct hm_change_effect *effect, const char *subject, const char *what)
 {
     struct hm_message reply;
     int code = hm_change_send(invocation, request, &reply);
-    return code == EXIT_OK ? hm_change_print(invocation, request, &reply, subject, what) : code;
+    if (code == EXIT_OK && hm_change_is_made(&reply)) {
+        hm_change_effect_measure(effect, &invocation->client, request, &reply.change_report);
+    }
+    return code == EXIT_OK ? hm_change_print(invocation, request, &reply, effect, subject, what)
+                           : code;
 }
 
 void hm_warn_closed(const struct hm_name *service, const struct hm_addr *addr)

@@ -67,16 +67,10 @@ void hm_control_free(struct hm_control_server *control);
 
 /* ---- client, in commands: all functions block ---- */
 
-enum hm_control_release {
-    HM_CONTROL_RELEASE_UNKNOWN,
-    HM_CONTROL_RELEASE_1_0,
-    HM_CONTROL_RELEASE_LATER,
-};
-
 struct hm_control_client {
     int fd;
-    uint64_t calls;                  /* number of the last hm_control_request call */
-    enum hm_control_release release; /* the node's release, queried before the first listing */
+    uint64_t calls; /* number of the last hm_control_request call */
+    uint32_t level; /* the node's feature level; 0 until the first listing */
 };
 
 /* Connects to a node. Returns HM_UNREACHABLE if no node listens at `path`, or HM_DENIED without
@@ -104,7 +98,9 @@ HM_MUST_USE enum hm_status hm_control_receive(struct hm_control_client *client, 
  * response was received.
  *
  * The response to an instances_query or an instances_page_query is one instances_reply with the
- * instances of all pages (core/wire/instance_pager.h). `timeout` then applies to each page. */
+ * instances of all pages (core/service/instance_pager.h). `timeout` then applies to each page.
+ * Queries for instances and outages also work with an older node (core/service/legacy_listing.h).
+ */
 HM_MUST_USE enum hm_status hm_control_request(struct hm_control_client *client,
                                               const struct hm_message *question, hm_ms timeout,
                                               enum hm_message_kind want, struct hm_arena *arena,

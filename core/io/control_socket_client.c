@@ -3,7 +3,8 @@
 #include "core/io/control_socket.h"
 #include "core/io/port_lookup.h"
 #include "core/io/unix_group.h"
-#include "core/wire/instance_pager.h"
+#include "core/service/instance_pager.h"
+#include "core/service/legacy_listing.h"
 
 #include <hivemind/system.h>
 
@@ -183,21 +184,42 @@ static enum hm_status exchange_messages(struct hm_control_client *client,
     return HM_OK;
 }
 
-/* A node keeps running release 1.0 after a package upgrade until it is restarted, and does not
+static bool runs_release(const struct hm_message *reply, const char *prefix)
+{
+    return reply->kind == HM_MSG_status_reply &&
+           HM_FIND(reply->status_reply.details, reply->status_reply.details_count, field,
+                   hm_text_is(field->key, "release") &&
+                       hm_bytes_has_prefix(field->value, hm_bytes_of_text(prefix)));
+}
+
+/* A node keeps running its release after a package upgrade until it is restarted, and does not
  * respond to a message that it does not know. */
-static enum hm_status query_release(struct hm_control_client *client, hm_ms timeout)
+static enum hm_status query_level(struct hm_control_client *client, hm_ms timeout)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message reply;
     enum hm_status status =
         exchange_messages(client, &HM_MSG(status_query), timeout, &arena, &reply);
     if (status == HM_OK) {
-        bool is_older = reply.kind == HM_MSG_status_reply &&
-                        HM_FIND(reply.status_reply.details, reply.status_reply.details_count, field,
-                                hm_text_is(field->key, "release") &&
-                                    hm_bytes_has_prefix(field->value, hm_bytes_of_text("1.0.")));
-        client->release = is_older ? HM_CONTROL_RELEASE_1_0 : HM_CONTROL_RELEASE_LATER;
+        client->level = runs_release(&reply, "1.0.")   ? HM_FEATURE_1_0
+                        : runs_release(&reply, "1.1.") ? HM_FEATURE_1_1
+                                                       : HM_FEATURE_LEVEL;
     }
+    return status;
+}
+
+/* Like exchange_messages, for a query that an older node knows only in another form. */
+static enum hm_status exchange_listing(struct hm_control_client *client,
+                                       const struct hm_message *query, hm_ms timeout,
+                                       struct hm_arena *arena, struct hm_message *answer)
+{
+    enum hm_status status = client->level ? HM_OK : query_level(client, timeout);
+    struct hm_message reply = {.kind = HM_MSG_NONE};
+    if (status == HM_OK) {
+        const struct hm_message supported = hm_legacy_listing_query(query, client->level);
+        status = exchange_messages(client, &supported, timeout, arena, &reply);
+    }
+    *answer = hm_legacy_listing_decode(&reply, arena);
     return status;
 }
 
@@ -206,17 +228,14 @@ static enum hm_status collect_instances(struct hm_control_client *client,
                                         const struct hm_instances_page_query *filter, hm_ms timeout,
                                         struct hm_arena *arena, struct hm_message *answer)
 {
-    enum hm_status status =
-        client->release == HM_CONTROL_RELEASE_UNKNOWN ? query_release(client, timeout) : HM_OK;
+    enum hm_status status = HM_OK;
     HM_LOCAL(hm_instance_pager, pager);
     HM_LOCAL(hm_buf, instances);
     *answer = (struct hm_message){.kind = HM_MSG_NONE};
     while (status == HM_OK && !pager.is_done) {
         struct hm_message reply;
-        const struct hm_message query = client->release == HM_CONTROL_RELEASE_1_0
-                                            ? hm_instance_pager_unpaged_query(filter)
-                                            : hm_instance_pager_next_query(&pager, filter);
-        status = exchange_messages(client, &query, timeout, arena, &reply);
+        const struct hm_message query = hm_instance_pager_next_query(&pager, filter);
+        status = exchange_listing(client, &query, timeout, arena, &reply);
         *answer = hm_instance_pager_accept(&pager, &reply, arena);
         const struct hm_instances_reply *page = &answer->instances_reply;
         if (answer->kind != HM_MSG_instances_reply || page->status != HM_OK) {
@@ -246,7 +265,14 @@ static enum hm_status request_response(struct hm_control_client *client,
     if (request->kind == HM_MSG_instances_page_query) {
         return collect_instances(client, &request->instances_page_query, timeout, arena, answer);
     }
-    if (request->kind == HM_MSG_instances_query && !unpaged->own && !unpaged->down) {
+    if (request->kind == HM_MSG_own_instances_query || request->kind == HM_MSG_outages_query) {
+        return exchange_listing(client, request, timeout, arena, answer);
+    }
+    if (request->kind == HM_MSG_instances_query && unpaged->own) {
+        return exchange_listing(client, &HM_MSG(own_instances_query, .service = unpaged->service),
+                                timeout, arena, answer);
+    }
+    if (request->kind == HM_MSG_instances_query) {
         const struct hm_instances_page_query filter = {.tag = unpaged->tag,
                                                        .services =
                                                            &(struct hm_label){unpaged->service},

@@ -1,7 +1,7 @@
 #include "core/node/instance_listing.h"
 
 #include "core/node/catalog/catalog.h"
-#include "core/node/catalog/service_counts.h"
+#include "core/node/catalog/outages.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/instance_pages.h"
 #include "core/node/listing_queue.h"
@@ -9,18 +9,19 @@
 #include "core/node/member_listing.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
+#include "core/service/instance_pager.h"
+#include "core/service/legacy_listing.h"
 #include "core/wire/feature.h"
-#include "core/wire/instance_pager.h"
 #include "core/wire/lost_services_text.h"
 
 /* Timeout for a forwarded query; less than the local call's timeout. */
 #define FORWARD_WAIT_MS 2000u
 
-/* A host can add 1,024 entries and about 6 MiB to a full page, which still fits into a message. */
+/* A host can add 1,024 entries and about 13 MiB to a full page, which still fits into a message. */
 #define PAGE_ENTRIES_MAX 2048u
 #define PAGE_BYTES_MAX   (1u << 20)
 
-#define DOWN_SERVICES_MAX 65536u /* capacity of the list `down` in the message instances_reply */
+#define DOWN_SERVICES_MAX 65536u /* capacity of the list `down` in legacy_instances_reply */
 
 /* ---- forwarding ---- */
 
@@ -47,25 +48,30 @@ static const char *who_knows_more(const struct hm_node *node)
     return NULL;
 }
 
-static bool has_older_member(const struct hm_node *node, const char *role)
+static uint32_t find_lowest_level(const struct hm_node *node, const char *role)
 {
+    uint32_t level = HM_FEATURE_LEVEL;
     struct hm_members_walk walk = {0};
     const struct hm_member *member;
-    while ((member = hm_members_next(&node->view->members, role, &walk))) {
-        if (member->feature < HM_FEATURE_1_1) {
-            return true;
-        }
+    while (role && (member = hm_members_next(&node->view->members, role, &walk))) {
+        level = hm_min(level, (uint32_t)member->feature);
     }
-    return false;
+    return level;
 }
 
-/* Returns true if every node that may receive a query for `role` supports pages. A query for a role
- * can also go to a control node. `role` may be NULL. */
-static bool may_request_pages(const struct hm_node *node, const char *role)
+/* Returns a feature level that every node supports which may receive a query for `role`. A query
+ * for a role can also go to a control node. `role` may be NULL. */
+static uint32_t find_receiver_level(const struct hm_node *node, const char *role)
 {
-    return hm_feature_level(node) >= HM_FEATURE_1_1 ||
-           (hm_members_count_role(&node->view->members, "control") > 0 &&
-            !has_older_member(node, "control") && !(role && has_older_member(node, role)));
+    uint32_t committed = hm_feature_level(node);
+    if (committed >= HM_FEATURE_1_2 ||
+        hm_members_count_role(&node->view->members, "control") == 0) {
+        return committed;
+    }
+    uint32_t of_control = find_lowest_level(node, "control");
+    uint32_t of_role = find_lowest_level(node, role);
+    uint32_t lowest = hm_min(of_control, of_role);
+    return hm_max(committed, lowest);
 }
 
 /* Forwards the query to a node with `role`, or to a control node if `role` is NULL. The timeout is
@@ -74,10 +80,8 @@ static void forward_query(struct hm_node *node, const struct hm_request *request
 {
     const struct hm_recipient recipient = {.role = hm_name_of(role ? role : ""),
                                            .wait_ms = FORWARD_WAIT_MS};
-    struct hm_message query = *request->message;
-    if (query.kind == HM_MSG_instances_page_query && !may_request_pages(node, role)) {
-        query = hm_instance_pager_unpaged_query(&request->message->instances_page_query);
-    }
+    const struct hm_message query =
+        hm_legacy_listing_query(request->message, find_receiver_level(node, role));
     hm_outgoing_forward_to_recipient(node, request->token, &recipient, &query);
 }
 
@@ -184,11 +188,24 @@ static struct hm_instances_page list_instances(const struct hm_node *node,
     return reply;
 }
 
+/* Responds in the format of the release that defined the query. */
+static void send_listing(struct hm_node *node, const struct hm_request *request,
+                         const struct hm_message *reply)
+{
+    HM_LOCAL(hm_arena, arena);
+    enum hm_message_kind kind = request->message->kind;
+    bool is_legacy = kind == HM_MSG_instances_query || kind == HM_MSG_instances_page_query;
+    struct hm_message response = is_legacy ? hm_legacy_listing_encode(reply, &arena) : *reply;
+    hm_incoming_answer(node, request->token, &response);
+}
+
 /* ---- paged queries ---- */
 
 static size_t answer_page_query(struct hm_node *node, const struct hm_request *request)
 {
-    const struct hm_instances_page_query *query = &request->message->instances_page_query;
+    const struct hm_instances_page_query *query = request->message->kind == HM_MSG_ranked_page_query
+                                                      ? &request->message->ranked_page_query.page
+                                                      : &request->message->instances_page_query;
     const struct hm_instance_page_limits limits = {
         .count = query->max_count ? hm_min(query->max_count, PAGE_ENTRIES_MAX) : PAGE_ENTRIES_MAX,
         .bytes = PAGE_BYTES_MAX,
@@ -213,7 +230,7 @@ static size_t answer_page_query(struct hm_node *node, const struct hm_request *r
         hm_instance_position_encode(&page.next, &next);
         reply.instances_page.next = hm_buf_view(&next);
     }
-    hm_incoming_answer(node, request->token, &reply);
+    send_listing(node, request, &reply);
     return page.work;
 }
 
@@ -249,9 +266,9 @@ static size_t answer_instances_query(struct hm_node *node, const struct hm_reque
     const struct hm_id *requester = hm_id_is_none(&request->from) ? &node->id : &request->from;
     HM_LOCAL(hm_instance_page, page);
     struct hm_message reply = HM_MSG(instances_reply);
-    reply.instances_reply =
-        list_unpaged(node, &request->message->instances_query, requester, &page);
-    hm_incoming_answer(node, request->token, &reply);
+    const struct hm_message query = hm_legacy_listing_query(request->message, HM_FEATURE_1_1);
+    reply.instances_reply = list_unpaged(node, &query.instances_query, requester, &page);
+    send_listing(node, request, &reply);
     return page.work;
 }
 
@@ -273,40 +290,41 @@ static size_t answer_services_query(struct hm_node *node, const struct hm_reques
     return page.work;
 }
 
-static size_t answer_down_query(struct hm_node *node, const struct hm_request *request)
+static size_t answer_outages_query(struct hm_node *node, const struct hm_request *request)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message reply = HM_MSG(instances_reply);
     struct hm_instances_reply *out = &reply.instances_reply;
-    HM_AUTO_FREE const struct hm_name **names = hm_alloc(DOWN_SERVICES_MAX, sizeof *names);
-    struct hm_service_counts_tally tally = {.down = names, .down_max = DOWN_SERVICES_MAX};
+    HM_LOCAL(hm_outages, outages);
     if (!lacks_catalog(node, &arena, &out->status, &out->reason)) {
-        hm_service_counts_tally(node->catalog, node->now + node->wall_offset, &tally);
+        hm_outages_collect(node->catalog, node->now + node->wall_offset, &outages);
     }
-    if (tally.services_down > DOWN_SERVICES_MAX) {
+    if (outages.count - outages.site_count > DOWN_SERVICES_MAX) {
         out->status = HM_TOO_LARGE;
         out->reason = hm_node_text(
             &arena, "more than %u services are down: run `hivemind services`", DOWN_SERVICES_MAX);
     } else {
-        out->down_count = (uint32_t)tally.services_down;
-        out->down = hm_arena_alloc(&arena, out->down_count, sizeof *out->down);
+        out->outages = outages.items;
+        out->outages_count = (uint32_t)outages.count;
     }
-    for (uint32_t i = 0; i < out->down_count; i++) {
-        out->down[i].name = *names[i];
-    }
-    hm_incoming_answer(node, request->token, &reply);
-    return (size_t)tally.services + out->down_count * HM_LISTING_ITEM_WORK;
+    send_listing(node, request, &reply);
+    return outages.work + outages.count * HM_LISTING_ITEM_WORK;
 }
 
 static hm_listing_handler *choose_handler(const struct hm_message *query)
 {
     switch ((int)query->kind) {
+    case HM_MSG_own_instances_query:
+        return answer_instances_query;
+    case HM_MSG_outages_query:
+        return answer_outages_query;
+    case HM_MSG_ranked_page_query:
     case HM_MSG_instances_page_query:
         return answer_page_query;
     case HM_MSG_services_query:
         return answer_services_query;
     default:
-        return query->instances_query.down ? answer_down_query : answer_instances_query;
+        return query->instances_query.down ? answer_outages_query : answer_instances_query;
     }
 }
 

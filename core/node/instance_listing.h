@@ -3,6 +3,6 @@
 
 #include "core/node/runtime/node_struct.h"
 
-/* Handles an instances_page_query, and the unpaged instances_query and services_query. An unpaged
+/* Handles the queries for instances and outages, including those of older releases. An unpaged
  * query whose response would not fit into one message fails with HM_TOO_LARGE. */
 void hm_instance_listing_on_query(struct hm_node *node, const struct hm_request *request);

@@ -1,6 +1,7 @@
 #include "core/node/instance_pages.h"
 
 #include "core/base/assert.h"
+#include "core/node/catalog/service_index.h"
 #include "core/node/catalog/setting_conflicts.h"
 #include "core/node/listing_queue.h"
 #include "core/node/runtime/incoming_requests.h"
@@ -11,6 +12,7 @@
 
 #define FURTHER_ADDRESSES_MAX 31u
 #define ENTRY_BYTES           160u /* encoded size of an entry without its lists and its reason */
+#define LOST_SITES_MAX        8u /* in one entry, so that the entries of a host fit into a message */
 #define ADDRESS_BYTES         20u
 
 struct page_builder {
@@ -20,8 +22,11 @@ struct page_builder {
     struct hm_instance_page *page;
     size_t bytes;
     /* The remaining fields describe the service that is being listed. */
-    bool is_resumed;   /* the previous page ended within this service */
-    bool none_healthy; /* no instance of the service is healthy, so failing instances are served */
+    bool is_resumed; /* the previous page ended within this service */
+    const struct hm_service_availability *availability;
+    struct hm_lost_site_list lost_sites;
+    bool has_last_resort_site; /* nginx sends the clients of some site to a last resort */
+    struct hm_bytes split_record;
     struct hm_setting_conflicts conflicts;
     struct hm_split split;
     /* A service entry is visited once for each address of its host, consecutively. Work that does
@@ -92,8 +97,8 @@ static void put_waiting(const struct hm_node *node, const struct hm_service *ser
     }
 }
 
-/* Describes what the service's traffic split means for an instance. The web UI reads the shares
- * from this text. */
+/* Describes what the service's traffic split means for an instance. The web UI of release 1.1 reads
+ * the shares from this text. */
 static void put_shares(const struct hm_split *split, const struct hm_service *service,
                        struct hm_buf *out)
 {
@@ -112,14 +117,14 @@ static void put_shares(const struct hm_split *split, const struct hm_service *se
 /* Returns why an instance is not served, or what is unusual about it. For a lite client, the
  * text includes the node that holds the lease. */
 static struct hm_bytes reason_of(struct page_builder *builder,
-                                 const struct hm_catalog_instance *instance)
+                                 const struct hm_catalog_instance *instance, bool is_served)
 {
     const struct hm_id *lease_holder = &instance->host->lease_holder;
     HM_LOCAL(hm_buf, text);
     if (*instance->reason) {
         hm_buf_append_text(&text, instance->reason);
     }
-    if (instance->served && !instance->healthy && builder->none_healthy) {
+    if (is_served && !instance->healthy) {
         hm_buf_append_text(&text, ", but no other instance is healthy");
     }
     if (!hm_id_is_none(lease_holder)) {
@@ -142,6 +147,60 @@ static struct hm_bytes reason_of(struct page_builder *builder,
                      : hm_bytes_of_text("");
 }
 
+/* ---- availability ---- */
+
+static bool is_site(const struct page_builder *builder, const struct hm_name *service,
+                    struct hm_bytes vhost)
+{
+    const struct hm_site_instances *site =
+        hm_service_availability_find(builder->availability, vhost);
+    return !(site && site->is_redirect) &&
+           hm_catalog_is_granted(builder->node->catalog, vhost, service);
+}
+
+/* An empty `vhost` stands for the service. */
+static bool uses_last_resort(const struct page_builder *builder, const struct hm_name *service,
+                             struct hm_bytes vhost)
+{
+    return hm_service_availability_of(builder->availability, vhost).best_rank ==
+               HM_RANK_LAST_RESORT &&
+           (vhost.size == 0 || is_site(builder, service, vhost));
+}
+
+/* Returns true if DNS or nginx sends clients to a failing instance for lack of a better instance.
+ */
+static bool fails_open(const struct page_builder *builder, const struct hm_instance_view *view)
+{
+    if (view->condition != HM_CONDITION_FAILING) {
+        return false;
+    }
+    if (!hm_instance_set_has_passing(&builder->availability->all)) {
+        return true; /* DNS ignores the split */
+    }
+    bool is_needed_by_site =
+        view->vhosts_count ? HM_FIND(view->vhosts, view->vhosts_count, vhost,
+                                     uses_last_resort(builder, &view->service, vhost->name)) != NULL
+                           : builder->has_last_resort_site;
+    return view->rank == HM_RANK_LAST_RESORT &&
+           (is_needed_by_site || uses_last_resort(builder, &view->service, (struct hm_bytes){0}));
+}
+
+static void add_sites(struct page_builder *builder, struct hm_instance_view *view)
+{
+    size_t count = view->vhosts_count ? view->vhosts_count
+                                      : hm_min(builder->lost_sites.count, (size_t)LOST_SITES_MAX);
+    view->sites = count ? hm_arena_alloc(&builder->page->arena, count, sizeof *view->sites) : NULL;
+    for (size_t i = 0; i < count; i++) {
+        struct hm_bytes vhost =
+            view->vhosts_count ? view->vhosts[i].name : builder->lost_sites.items[i].vhost;
+        if (is_site(builder, &view->service, vhost)) {
+            struct hm_availability site = hm_service_availability_of(builder->availability, vhost);
+            view->sites[view->sites_count++] =
+                (struct hm_site_view){vhost, (uint8_t)site.verdict, (uint8_t)site.cause};
+        }
+    }
+}
+
 /* ---- the instances of one service ---- */
 
 /* Collects what the description of one instance needs to know about the others. */
@@ -149,7 +208,6 @@ static void survey_instance(void *context, const struct hm_catalog_instance *ins
 {
     struct page_builder *builder = context;
     builder->page->work++;
-    builder->none_healthy = builder->none_healthy && !(instance->served && instance->healthy);
     if (instance->service != builder->last_surveyed) {
         builder->last_surveyed = instance->service;
         builder->page->work += instance->service->tags_count + instance->service->vhosts_count;
@@ -182,7 +240,8 @@ static bool is_page_full(const struct page_builder *builder)
 
 static size_t estimate_bytes(const struct hm_instance_view *view)
 {
-    return ENTRY_BYTES + view->reason.size +
+    return ENTRY_BYTES + view->reason.size + view->split.size +
+           HM_SUM(view->sites, view->sites_count, site, site->vhost.size + 4u) +
            HM_SUM(view->tags, view->tags_count, tag, tag->name.size + 1u) +
            HM_SUM(view->vhosts, view->vhosts_count, vhost, vhost->name.size + 2u);
 }
@@ -191,20 +250,28 @@ static void add_entry(struct page_builder *builder, const struct hm_catalog_inst
 {
     struct hm_instance_page *page = builder->page;
     const struct hm_service *service = instance->service;
-    const struct hm_instance_view view = {
+    const struct hm_instance_facts facts = hm_catalog_facts_of(instance->host, service);
+    const struct hm_availability of_service = hm_instance_set_evaluate(&builder->availability->all);
+    struct hm_instance_view view = {
         .service = service->name,
         .host_id = instance->host->id,
         .host = instance->host->name,
         .addr = instance->addr,
         .weight = service->weight,
         .health = (uint8_t)hm_min(service->health, HM_HEALTH_FAILING),
-        .served = instance->served && (instance->healthy || builder->none_healthy),
-        .reason = reason_of(builder, instance),
+        .condition = (uint8_t)facts.condition,
+        .rank = (uint8_t)hm_instance_rank(&facts, &builder->split, (struct hm_bytes){0}),
+        .verdict = (uint8_t)of_service.verdict,
+        .cause = (uint8_t)of_service.cause,
+        .split = builder->split_record,
         .passing = instance->served && instance->healthy,
         .tags = service->tags,
         .tags_count = service->tags_count,
         .vhosts = service->vhosts,
         .vhosts_count = service->vhosts_count};
+    view.served = view.passing || fails_open(builder, &view);
+    view.reason = reason_of(builder, instance, view.served);
+    add_sites(builder, &view);
     HM_APPEND(page->items, page->count) = (struct hm_listed_instance){.view = view};
     page->work += HM_LISTING_ITEM_WORK;
     builder->bytes += estimate_bytes(&view);
@@ -247,15 +314,23 @@ static void list_instance(void *context, const struct hm_catalog_instance *insta
 
 static void list_service(struct page_builder *builder, const struct hm_name *name)
 {
+    const struct hm_catalog *catalog = builder->node->catalog;
+    const struct hm_offer *offer = hm_service_index_find(hm_catalog_offers(catalog), name);
+    if (!offer) {
+        return;
+    }
     builder->is_resumed = hm_name_equal_nocase(name, &builder->selection->from.service);
-    builder->none_healthy = true;
     builder->last_host = NULL;
-    const struct hm_name key = hm_name_lower(name);
-    const struct hm_record *split =
-        hm_records_of(&builder->node->view->records, HM_SCOPE_SPLITS, hm_name_bytes(&key));
-    (void)hm_split_read(split ? split->value : (struct hm_bytes){0}, &builder->split, NULL);
-    hm_catalog_instances(builder->node->catalog, name, survey_instance, builder);
-    hm_catalog_instances(builder->node->catalog, name, list_instance, builder);
+    builder->split_record = hm_service_split(builder->node->view, name, &builder->split);
+    builder->availability = hm_catalog_availability(catalog, offer);
+    builder->lost_sites = hm_catalog_lost_sites(catalog, name);
+    builder->has_last_resort_site =
+        HM_FIND(builder->availability->sites, builder->availability->site_count, site,
+                uses_last_resort(builder, name, site->vhost)) ||
+        HM_FIND(builder->lost_sites.items, builder->lost_sites.count, site,
+                uses_last_resort(builder, name, site->vhost));
+    hm_catalog_instances(catalog, name, survey_instance, builder);
+    hm_catalog_instances(catalog, name, list_instance, builder);
     hm_setting_conflicts_fini(&builder->conflicts);
 }
 

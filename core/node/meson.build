@@ -5,6 +5,7 @@ node_sources = files(
   'runtime/trusted_nodes.c', 'member/trust_sync.c', 'control/key_commands.c',
   'control/root_key_transfer.c',
   'catalog/catalog.c', 'catalog/service_changes.c', 'catalog/host_table.c', 'catalog/instances.c', 'catalog/module_hosts.c', 'catalog/packed_services.c', 'catalog/service_index.c', 'catalog/setting_conflicts.c', 'catalog/service_counts.c', 'catalog/lost_services.c',
+  'catalog/lost_sites.c', 'catalog/outages.c',
   'host/local_services.c', 'host/propagation_report.c',
   'consumer/initial_sync.c', 'consumer/initial_sync_status.c', 'consumer/suspicion_hints.c', 'consumer/state_cache.c', 'consumer/lite_hosts.c', 'consumer/pushed_services.c',
   'logs/backup.c', 'logs/backup_check.c', 'logs/leader_queries.c', 'logs/log_admin.c', 'logs/log_requests.c', 'logs/log_clock.c', 'logs/log_records.c', 'logs/log_reads.c', 'logs/named_logs.c', 'logs/voter_selection.c',
@@ -18,6 +19,6 @@ node_sources = files(
   'member/feature_level.c', 'member/membership.c',
   'member/readiness.c', 'member/known_members.c', 'member/join_tokens.c', 'member/name_list_requests.c',
   'instance_listing.c', 'instance_pages.c', 'listing_queue.c', 'member_listing.c',
-  'check_status_query.c', 'query_handlers.c', 'health_text.c', 'dispatch.c', 'event_dispatch.c', 'lifecycle.c', 'metrics.c', 'module_cluster.c', 'module_requests.c', 'modules.c', 'subsystems.c', 'connectivity.c', 'request_table.c', 'role_messages.c', 'startup.c')
+  'check_status_query.c', 'query_handlers.c', 'health_text.c', 'dispatch.c', 'event_dispatch.c', 'lifecycle.c', 'metrics.c', 'module_availability.c', 'module_cluster.c', 'module_requests.c', 'modules.c', 'subsystems.c', 'connectivity.c', 'request_table.c', 'role_messages.c', 'startup.c')
 node_lib = static_library('hm_node', node_sources, dependencies: [state, service, engine, conf])
 node = declare_dependency(link_with: node_lib, dependencies: [state, service, engine, conf])

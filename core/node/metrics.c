@@ -4,6 +4,7 @@
 #include "core/node/metrics.h"
 
 #include "core/base/release.h"
+#include "core/node/catalog/outages.h"
 #include "core/node/catalog/service_counts.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/control/control_status.h"
@@ -18,7 +19,7 @@
 /* The range of message numbers that is reserved for events. */
 #define EVENTS_FIRST 160u
 #define EVENT_KINDS  30u
-#define DOWN_MAX     100u /* maximum number of services in `hivemind_service_down` */
+#define DOWN_MAX     100u /* maximum number of samples for down services, and for sites */
 
 #define SAMPLES_WORK 2000u /* work for the samples, whose number is fixed; see listing_queue.h */
 
@@ -289,8 +290,39 @@ static void report_control_numbers(struct hm_node *node)
     report_numbers(node, numbers, HM_COUNT(numbers));
 }
 
-/* Adds three metrics about services and instances, from one pass over the catalog. Returns the
- * number of services. */
+/* Adds a sample for each outage that raises an alert. Returns the amount of work. */
+static size_t report_outages(struct hm_node *node)
+{
+    static const struct hm_metric down = {"hivemind_service_down",
+                                          "1 for each service that is down (at most 100 services)",
+                                          HM_METRIC_GAUGE, 0};
+    static const struct hm_metric unavailable = {
+        "hivemind_site_unavailable",
+        "1 for each site that has failed although its service works (at most 100 sites)",
+        HM_METRIC_GAUGE, 0};
+    HM_LOCAL(hm_outages, outages);
+    size_t service_count = 0;
+    size_t site_count = 0;
+    hm_outages_collect(node->catalog, node->now + node->wall_offset, &outages);
+    HM_FILTER(outages.items, outages.count, outage, outage->alerts);
+    HM_EACH(outages.items, outages.count, outage) {
+        if (outage->vhost.size == 0 && service_count++ < DOWN_MAX) {
+            report_labeled(node, &down, "service", outage->service.text, 1);
+        }
+    }
+    HM_EACH(outages.items, outages.count, outage) {
+        char site[HM_DOMAIN_MAX + 1];
+        if (outage->vhost.size && site_count++ < DOWN_MAX &&
+            hm_text_copy(outage->vhost, site, sizeof site)) {
+            const struct hm_metric_label labels[] = {{"service", outage->service.text},
+                                                     {"site", site}};
+            hm_metrics_add(node->metering->reply, &unavailable, labels, HM_COUNT(labels), 1);
+        }
+    }
+    return outages.work;
+}
+
+/* Adds the numbers of services and instances. Returns the number of services. */
 static size_t report_services(struct hm_node *node)
 {
     static const struct hm_metric services = {
@@ -299,19 +331,12 @@ static size_t report_services(struct hm_node *node)
         0};
     static const struct hm_metric instances = {"hivemind_instances", "Number of service instances",
                                                HM_METRIC_GAUGE, 0};
-    static const struct hm_metric down = {"hivemind_service_down",
-                                          "1 for each service that is down (at most 100 services)",
-                                          HM_METRIC_GAUGE, 0};
-    const struct hm_name *names[DOWN_MAX];
-    struct hm_service_counts_tally tally = {.down = names, .down_max = DOWN_MAX};
+    struct hm_service_counts_tally tally;
     hm_service_counts_tally(node->catalog, node->now + node->wall_offset, &tally);
     report_labeled(node, &services, "state", "up", tally.services - tally.services_down);
     report_labeled(node, &services, "state", "down", tally.services_down);
     for (size_t i = 0; i < HM_INSTANCE_STATES; i++) {
         report_labeled(node, &instances, "state", hm_instance_state_names[i], tally.instances[i]);
-    }
-    for (size_t i = 0; i < DOWN_MAX && i < tally.services_down; i++) {
-        report_labeled(node, &down, "service", tally.down[i]->text, 1);
     }
     return (size_t)tally.services;
 }
@@ -334,6 +359,7 @@ static size_t answer_query(struct hm_node *node, const struct hm_request *reques
     }
     if (node->catalog && hm_initial_sync_knows_state(node)) {
         work += report_services(node);
+        work += report_outages(node);
     }
     HM_MODULES_NOTIFY(node, metrics);
     report_value(node, &left_out, metrics.left_out);

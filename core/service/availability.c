@@ -10,34 +10,37 @@ _Static_assert(HM_SPLIT_TAGS_MAX <= 16, "a set of shares has 16 bits");
 
 /* ---- one instance ---- */
 
-static enum hm_instance_condition find_condition(const struct hm_service *service, bool is_suspect,
-                                                 bool is_braked)
-{
-    if (service->draining) {
-        return HM_CONDITION_DRAINING;
-    }
-    switch (service->checked ? service->health : HM_HEALTH_PASSING) {
-    case HM_HEALTH_UNKNOWN:
-        return HM_CONDITION_WAITING;
-    case HM_HEALTH_CLOSED:
-        return HM_CONDITION_CLOSED;
-    case HM_HEALTH_PASSING:
-        return is_braked    ? HM_CONDITION_BRAKED
-               : is_suspect ? HM_CONDITION_SUSPECT
-                            : HM_CONDITION_HEALTHY;
-    default:
-        return HM_CONDITION_FAILING;
-    }
-}
-
 struct hm_instance_facts hm_instance_facts_of(const struct hm_service *service, bool is_suspect,
                                               bool is_braked)
 {
-    return (struct hm_instance_facts){.condition = find_condition(service, is_suspect, is_braked),
+    return (struct hm_instance_facts){.condition = hm_condition_of(service, is_suspect, is_braked),
                                       .tags = service->tags,
                                       .tag_count = service->tags_count,
                                       .vhosts = service->vhosts,
                                       .vhost_count = service->vhosts_count};
+}
+
+struct hm_instance_facts hm_instance_facts_of_view(const struct hm_instance_view *view)
+{
+    bool is_valid = view->condition <= HM_CONDITION_DRAINING;
+    return (struct hm_instance_facts){
+        .condition = is_valid ? (enum hm_instance_condition)view->condition : HM_CONDITION_FAILING,
+        .tags = view->tags,
+        .tag_count = view->tags_count,
+        .vhosts = view->vhosts,
+        .vhost_count = view->vhosts_count};
+}
+
+bool hm_instance_facts_equal(const struct hm_instance_facts *a, const struct hm_instance_facts *b)
+{
+    if (a->condition != b->condition || a->tag_count != b->tag_count ||
+        a->vhost_count != b->vhost_count) {
+        return false;
+    }
+    return !HM_FIND(a->tags, a->tag_count, tag,
+                    !hm_name_equal(&tag->name, &b->tags[tag - a->tags].name)) &&
+           !HM_FIND(a->vhosts, a->vhost_count, vhost,
+                    !hm_bytes_equal(vhost->name, b->vhosts[vhost - a->vhosts].name));
 }
 
 bool hm_condition_is_working(enum hm_instance_condition condition)
@@ -146,11 +149,21 @@ struct hm_availability hm_instance_set_evaluate(const struct hm_instance_set *se
     return evaluate_set(set, false);
 }
 
+bool hm_instance_set_has_passing(const struct hm_instance_set *set)
+{
+    return (set->listed | set->unlisted) & (WORKING | BIT(HM_CONDITION_BRAKED));
+}
+
 bool hm_instance_set_is_down(const struct hm_instance_set *set)
 {
     enum hm_cause cause = hm_instance_set_evaluate(set).cause;
     return cause == HM_CAUSE_SPLIT_EXCLUDES ||
            (cause != HM_CAUSE_NONE && !(set->listed & BIT(HM_CONDITION_BRAKED)));
+}
+
+bool hm_cause_is_split(enum hm_cause cause)
+{
+    return cause == HM_CAUSE_SPLIT_EXCLUDES || cause == HM_CAUSE_SITE_UNLISTED;
 }
 
 bool hm_cause_is_critical(enum hm_cause cause)

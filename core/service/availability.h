@@ -19,6 +19,28 @@ enum hm_instance_condition {
     HM_CONDITION_DRAINING,
 };
 
+/* Returns the condition of a host's service. The flags describe the host. The function is inline
+ * because DNS and nginx call it for every instance of a service that changes. */
+static inline enum hm_instance_condition hm_condition_of(const struct hm_service *service,
+                                                         bool is_suspect, bool is_braked)
+{
+    if (service->draining) {
+        return HM_CONDITION_DRAINING;
+    }
+    switch (service->checked ? service->health : HM_HEALTH_PASSING) {
+    case HM_HEALTH_UNKNOWN:
+        return HM_CONDITION_WAITING;
+    case HM_HEALTH_CLOSED:
+        return HM_CONDITION_CLOSED;
+    case HM_HEALTH_PASSING:
+        return is_braked    ? HM_CONDITION_BRAKED
+               : is_suspect ? HM_CONDITION_SUSPECT
+                            : HM_CONDITION_HEALTHY;
+    default:
+        return HM_CONDITION_FAILING;
+    }
+}
+
 /* Best first. The best rank that has an instance receives the new clients. */
 enum hm_rank {
     HM_RANK_PRIMARY,
@@ -42,6 +64,11 @@ struct hm_instance_facts {
  */
 struct hm_instance_facts hm_instance_facts_of(const struct hm_service *service, bool is_suspect,
                                               bool is_braked);
+/* Returns the facts of a listed instance, which point into `view`. An invalid condition counts as
+ * failing. */
+struct hm_instance_facts hm_instance_facts_of_view(const struct hm_instance_view *view);
+/* Returns true if the conditions and the lists, in their order, are equal. */
+bool hm_instance_facts_equal(const struct hm_instance_facts *a, const struct hm_instance_facts *b);
 /* Returns true if an instance in this condition can make its service available. */
 bool hm_condition_is_working(enum hm_instance_condition condition);
 /* Returns the rank for requests to the site `vhost`, which is in lower case, or for requests to the
@@ -99,9 +126,13 @@ void hm_instance_set_add(struct hm_instance_set *set, const struct hm_instance_f
                          const struct hm_split *split);
 /* Evaluates the service that has these instances. */
 struct hm_availability hm_instance_set_evaluate(const struct hm_instance_set *set);
+/* Returns true if an instance passes its health check, regardless of its host and of the split. */
+bool hm_instance_set_has_passing(const struct hm_instance_set *set);
 /* Returns true if the metric and the event `service_down` apply to the service: it is unavailable,
  * and not merely because the removal brake retains its instances. */
 bool hm_instance_set_is_down(const struct hm_instance_set *set);
+/* Returns true if changing the split would end an outage with this cause. */
+bool hm_cause_is_split(enum hm_cause cause);
 /* Returns true if a site that is unavailable for this cause raises an alert. The other causes are
  * usual steps of a deployment. */
 bool hm_cause_is_critical(enum hm_cause cause);
@@ -129,7 +160,7 @@ struct hm_service_availability {
 void hm_service_availability_add(struct hm_service_availability *service,
                                  const struct hm_instance_facts *facts,
                                  const struct hm_split *split);
-/* Records that the service owns a site. Call this after adding the instances. No instance needs to
+/* Records that the service owns a site. No instance needs to
  * announce the site, because a grant outlasts the failure of a host. */
 void hm_service_availability_grant(struct hm_service_availability *service, struct hm_bytes vhost);
 /* Returns the entry of a site, which is valid until the next change, or NULL. */

@@ -1,5 +1,6 @@
 /* Columns of all answers, for tables and JSON: heading, key and value. Scripts read both, so
  * columns and keys never change, and new ones come last. */
+#include "core/service/availability_text.h"
 #include "core/show/column_printer.h"
 #include "core/show/metrics_json.h"
 #include "core/show/show.h"
@@ -52,6 +53,34 @@ static void put_served(const void *row, struct hm_buf *out)
                   instance->reason.size ? ": " : "", HM_TEXT(instance->reason));
 }
 
+static json_t *condition_json(const void *, const void *field)
+{
+    return json_string(hm_condition_name(*(const uint8_t *)field));
+}
+
+static json_t *rank_json(const void *, const void *field)
+{
+    return json_string(hm_rank_name(*(const uint8_t *)field));
+}
+
+static json_t *verdict_json(const void *, const void *field)
+{
+    return json_string(hm_verdict_name(*(const uint8_t *)field));
+}
+
+static json_t *cause_json(const void *, const void *field)
+{
+    return json_string(hm_cause_name(*(const uint8_t *)field));
+}
+
+static const struct hm_column site_columns[] = {
+    {NULL, "site", HM_AT(site_view, vhost)},
+    {NULL, "availability", HM_AT(site_view, verdict), .value = verdict_json,
+     .value_type = "string"},
+    {NULL, "cause", HM_AT(site_view, cause), .value = cause_json, .value_type = "string"},
+    {0}};
+static const struct hm_rows sites = {site_columns, sizeof(struct hm_site_view), NULL};
+
 static const struct hm_column instance_columns[] = {
     {"SERVICE", "service", HM_AT(instance_view, service)},
     {"HOST", "host", HM_AT(instance_view, host)},
@@ -64,6 +93,13 @@ static const struct hm_column instance_columns[] = {
     {NULL, "reason", HM_AT(instance_view, reason)},
     {"TAGS", "tags", HM_LIST_AT(instance_view, tags, &labels), .value = tags_json},
     {"VHOSTS", "vhosts", HM_LIST_AT(instance_view, vhosts, &domains)},
+    {NULL, "condition", HM_AT(instance_view, condition), .value = condition_json,
+     .value_type = "string"},
+    {NULL, "rank", HM_AT(instance_view, rank), .value = rank_json, .value_type = "string"},
+    {NULL, "availability", HM_AT(instance_view, verdict), .value = verdict_json,
+     .value_type = "string"},
+    {NULL, "cause", HM_AT(instance_view, cause), .value = cause_json, .value_type = "string"},
+    {NULL, "sites", HM_LIST_AT(instance_view, sites, &sites)},
     {0}};
 static const struct hm_rows instances = {instance_columns, sizeof(struct hm_instance_view), NULL};
 static const struct hm_column instances_reply[] = {
@@ -382,6 +418,16 @@ void hm_show_print_json(const struct hm_message *reply, struct hm_json_printer *
 void hm_show_print_instances(const struct hm_instances_reply *page, struct hm_json_printer *printer)
 {
     hm_rows_print_items(&instances, page->instances, page->instances_count, printer);
+}
+
+void hm_show_losses(const struct hm_name *service, const struct hm_losses *losses, json_t *array)
+{
+    HM_EACH(losses->items, losses->count, loss) {
+        json_array_append_new(
+            array, json_pack("{s:o, s:o, s:s}", "service", hm_json_name(service), "site",
+                             loss->vhost.size ? hm_json_text(loss->vhost) : json_string(""),
+                             "cause", hm_cause_name(loss->cause)));
+    }
 }
 
 json_t *hm_show_schema(enum hm_message_kind kind)

@@ -20,12 +20,15 @@ static const struct {
     [HM_PROBLEM_ROLE_FAILING] = {"role_failing", CRITICAL},
     [HM_PROBLEM_ROLE_DOWN] = {"role_down", CRITICAL},
     [HM_PROBLEM_SERVICE_DOWN] = {"service_down", CRITICAL},
+    [HM_PROBLEM_SITE_FAILED] = {"site_unavailable", CRITICAL},
     [HM_PROBLEM_ROUTE_BROKEN] = {"route_broken", CRITICAL},
     [HM_PROBLEM_MODULE_CRITICAL] = {NULL, CRITICAL}, /* the module names the kind */
     [HM_PROBLEM_NODE_WARNING] = {"node_warning", WARNING},
     [HM_PROBLEM_NODE_FAILED] = {"node_failed", WARNING},
     [HM_PROBLEM_NODE_SUSPECT] = {"node_suspect", WARNING},
     [HM_PROBLEM_SERVICE_ERRORS] = {"service_errors", WARNING},
+    [HM_PROBLEM_SITE_INACTIVE] = {"site_unavailable", WARNING},
+    [HM_PROBLEM_ROUTE_DRAINED] = {"route_broken", WARNING},
     [HM_PROBLEM_SERVICE_DEGRADED] = {"service_degraded", WARNING},
     [HM_PROBLEM_SPLIT_DEGRADED] = {"split_degraded", WARNING},
     [HM_PROBLEM_TOKEN_EXPIRING] = {"token_expiring", WARNING},
@@ -59,10 +62,10 @@ static void append_problem(struct hm_problem_list *list, enum hm_problem_kind ki
         list->omitted_names[kind] = name;
         return;
     }
-    list->last =
-        json_pack("{s:s, s:s, s:o, s:s, s:s, s:s, s:o}", "kind", name, "severity",
-                  severities[kinds[kind].severity], "title", make_plain_text(title), "detail", "",
-                  "command", "", "node", "", "subject", hm_json_text(hm_bytes_of_text(subject)));
+    list->last = json_pack("{s:s, s:s, s:o, s:s, s:s, s:s, s:o, s:s}", "kind", name, "severity",
+                           severities[kinds[kind].severity], "title", make_plain_text(title),
+                           "detail", "", "command", "", "node", "", "subject",
+                           hm_json_text(hm_bytes_of_text(subject)), "cause", "none");
     json_array_append_new(list->problems[kind], list->last);
 }
 
@@ -104,6 +107,11 @@ void hm_problem_set_command(struct hm_problem_list *list, const struct hm_name *
     if (node) {
         json_object_set_new(list->last, "node", hm_json_name(node));
     }
+}
+
+void hm_problem_list_set_cause(struct hm_problem_list *list, const char *cause)
+{
+    json_object_set_new(list->last, "cause", json_string(cause));
 }
 
 void hm_problem_list_set_raw_command(struct hm_problem_list *list, const struct hm_name *node,

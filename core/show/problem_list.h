@@ -13,12 +13,15 @@ enum hm_problem_kind {
     HM_PROBLEM_ROLE_FAILING,
     HM_PROBLEM_ROLE_DOWN,
     HM_PROBLEM_SERVICE_DOWN,
+    HM_PROBLEM_SITE_FAILED,
     HM_PROBLEM_ROUTE_BROKEN,
     HM_PROBLEM_MODULE_CRITICAL,
     HM_PROBLEM_NODE_WARNING,
     HM_PROBLEM_NODE_FAILED,
     HM_PROBLEM_NODE_SUSPECT,
     HM_PROBLEM_SERVICE_ERRORS,
+    HM_PROBLEM_SITE_INACTIVE,
+    HM_PROBLEM_ROUTE_DRAINED,
     HM_PROBLEM_SERVICE_DEGRADED,
     HM_PROBLEM_SPLIT_DEGRADED,
     HM_PROBLEM_TOKEN_EXPIRING,
@@ -41,6 +44,8 @@ void hm_problem_list_init(struct hm_problem_list *list);
 void hm_problem_list_add(struct hm_problem_list *list, enum hm_problem_kind kind,
                          const char *subject, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+/* Sets the key `cause` of the last problem to a result of hm_cause_name. */
+void hm_problem_list_set_cause(struct hm_problem_list *list, const char *cause);
 /* Like hm_problem_set_command, for a command that is already quoted. Sanitizes `command` in place.
  */
 void hm_problem_list_set_raw_command(struct hm_problem_list *list, const struct hm_name *node,

@@ -8,6 +8,8 @@
 
 #include <hivemind/conf.h>
 
+struct hm_losses;
+
 /* The wire value of a configured weight of 1. */
 #define HM_SHOW_WEIGHT_UNIT 100u
 
@@ -20,6 +22,9 @@ void hm_show_print_json(const struct hm_message *reply, struct hm_json_printer *
 /* Prints one page of instances as items of the array that the caller has opened. Thread-safe. */
 void hm_show_print_instances(const struct hm_instances_reply *page,
                              struct hm_json_printer *printer);
+/* Appends the losses of a service to a JSON array, as objects with `service`, `site` and `cause`.
+ */
+void hm_show_losses(const struct hm_name *service, const struct hm_losses *losses, json_t *array);
 /* The JSON Schema (draft 2020-12) of settings, without the keys of modules that are not loaded. The
  * caller owns it. */
 json_t *hm_show_settings_schema(const struct hm_conf_schema *schema, const char *title);

@@ -3,6 +3,7 @@
 #include "dns_processor/adapter/catalog_sync.h"
 
 #include "core/base/assert.h"
+#include "core/wire/traffic_split.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/adapter/role_records.h"
@@ -262,6 +263,11 @@ static void handle_record_change(struct hm_dns *dns, const struct hm_name *scope
     }
     if (hm_name_is(scope, HM_SCOPE_CONSUMERS) || hm_name_is(scope, HM_NGINX_SCOPE_PUBLIC)) {
         update_proxies(dns);
+    }
+    struct hm_name service;
+    if (hm_name_is(scope, HM_SCOPE_SPLITS) &&
+        hm_name_set(&service, (const char *)key.data, key.size)) {
+        queue_failover_names(dns, &service);
     }
     if (hm_dns_lists_servers(scope)) {
         struct hm_bytes zone =

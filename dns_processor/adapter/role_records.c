@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/base/words.h"
+#include "core/roles/availability_calls.h"
 #include "dns_processor/adapter/cluster_view.h"
 
 #include <string.h>
@@ -162,11 +163,26 @@ static void note_healthy_instance(void *context, const struct hm_module_instance
     *is_healthy |= instance->served && instance->healthy && !instance->suspect;
 }
 
-static bool is_service_down(const struct hm_module_ctx *ctx, const struct hm_name *service)
+static void put_full_name(struct hm_bytes name, const char *zone, struct hm_buf *out)
 {
+    if (!hm_text_is(name, "@")) {
+        hm_buf_printf(out, "%.*s.", HM_TEXT(name));
+    }
+    hm_buf_append_text(out, zone);
+}
+
+/* Returns true if the record's service has no healthy instance, or has none for the site with the
+ * record's name. */
+static bool needs_failover(const struct hm_module_ctx *ctx, const char *zone,
+                           const struct hm_dns_role_record *record)
+{
+    HM_LOCAL(hm_buf, full_name);
+    const struct hm_name *service = &record->addresses.service;
     bool is_healthy = false;
+    put_full_name(record->name, zone, &full_name);
     hm_module_instances(ctx, service, note_healthy_instance, &is_healthy);
-    return service->size && !is_healthy;
+    return service->size &&
+           (!is_healthy || hm_module_is_site_unhealthy(ctx, service, hm_buf_view(&full_name)));
 }
 
 /* Returns true if `candidate` is _LABEL.NAME, or _LABEL if `name` is the apex. */
@@ -231,7 +247,7 @@ bool hm_dns_failover_records(void *context, const char *zone, const char *name,
     }
     if (out->has_role_addresses &&
         hm_dns_role_record_find(records, zone, hm_bytes_of_text(name), &record) &&
-        is_service_down(context, &record.addresses.service)) {
+        needs_failover(context, zone, &record)) {
         fail_over(records, zone, &record, arena, out);
     }
     return true;
@@ -243,10 +259,7 @@ void hm_dns_failover_index_name(struct hm_dns_pairs *index, const struct hm_reco
     HM_LOCAL(hm_buf, full_name);
     struct hm_dns_role_record record;
     struct hm_name previous;
-    if (!hm_text_is(name, "@")) {
-        hm_buf_printf(&full_name, "%.*s.", HM_TEXT(name));
-    }
-    hm_buf_append_text(&full_name, zone);
+    put_full_name(name, zone, &full_name);
     if (full_name.size > HM_DOMAIN_MAX) {
         return;
     }

@@ -39,6 +39,13 @@ groups:
         annotations:
           summary: "{{ $value }} hosts failed at the same time; the removal brake keeps their instances in service"
           action: "Check for a common cause, such as a switch, rack or hypervisor"
+      - alert: HivemindSiteUnavailable
+        expr: max by (job, service, site) (hivemind_site_unavailable) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Site {{ $labels.site }} is unavailable"
+          action: "`hivemind doctor` reports the cause, and `hivemind services {{ $labels.service }}` lists the instances"
       - alert: HivemindServiceDown
         expr: max by (job, service) (hivemind_service_down) == 1
         for: 1m

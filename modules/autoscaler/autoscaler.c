@@ -5,6 +5,7 @@
  * Each pool has a record with its latest *order*, a start or stop action. All autoscalers see the
  * same records and committed hosts, and write orders with compare-and-swap. The node that wrote an
  * order runs its command after the commit, so only one command runs, and none without a quorum. */
+#include "core/roles/availability_calls.h"
 #include "modules/autoscaler/messages.def"
 
 #include <hivemind/control.h>
@@ -374,14 +375,15 @@ static void visit_service(void *context, const struct hm_module_instance *instan
     other->is_missing |= !other->is_found;
 }
 
-/* Returns false for control nodes, store nodes, the last host of any service, and the last host
- * that can hold a service's VIPs. */
+/* Returns false for control nodes, store nodes, a host without which a service or site would become
+ * unavailable, the last host that DNS returns for any service, and the last host that can hold a
+ * service's VIPs. */
 static bool may_stop(const struct hm_module_ctx *ctx, const struct hm_module_member *host)
 {
     struct replacement_search other = {
         .ctx = ctx, .host = &host->name, .has_vips = hm_module_member_has_role(host, "vip")};
     hm_module_host_instances(ctx, &host->name, visit_service, &other);
-    return !other.is_missing && !is_protected(host);
+    return !other.is_missing && !is_protected(host) && !hm_module_is_host_needed(ctx, &host->id);
 }
 
 static void on_reply(struct hm_module_ctx *ctx, uint64_t call, const struct hm_reply *reply)

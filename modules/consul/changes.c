@@ -76,7 +76,7 @@ bool hm_consul_query_local_services(struct hm_http_call *call, const struct hm_m
     if (!reply) {
         call->own = change = hm_arena_alloc(&call->arena, 1, sizeof *change);
         change->lists_services = true;
-        hm_http_query(call, &HM_MSG(instances_query, .own = true), 0);
+        hm_http_query(call, &HM_MSG(own_instances_query), 0);
         return false;
     }
     if (!change->lists_services) {

@@ -1,6 +1,7 @@
 /* Consul health checks: listing, registration and TTL updates. Check definitions are stored in
  * service tags; the output of a failing check is fetched from its host. */
 #include "modules/http/checks.h"
+#include "core/service/availability.h"
 #include "core/wire/check_tag.h"
 #include "modules/consul/changes.h"
 #include "modules/consul/consul.h"
@@ -78,7 +79,7 @@ static bool cut_id(const struct hm_http_instance *service, const char *id, struc
  * unchanged, because schedulers restart applications whose checks fail. */
 static bool is_drained(const struct hm_http_instance *service)
 {
-    return hm_bytes_has_prefix(service->instance->reason, hm_bytes_of_text("draining"));
+    return service->instance->condition == HM_CONDITION_DRAINING;
 }
 
 /* Returns a failing check's output, or empty if it passes. If the host reported nothing, all

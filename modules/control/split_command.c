@@ -102,11 +102,30 @@ static void put_undo_command(const char *service, const struct hm_split *previou
     hm_split_describe(previous, out);
 }
 
+/* Appends the sites that the split excludes, and all sites that this change has taken down. */
+static void join_excluded_sites(json_t *report, struct hm_buf *out)
+{
+    json_auto_t *sites = json_object();
+    const char *name;
+    json_t *item;
+    size_t i;
+    json_array_foreach(json_object_get(report, "excluded_vhosts"), i, item) {
+        json_object_set_new(sites, json_string_value(item), json_true());
+    }
+    json_array_foreach(json_object_get(report, "losses"), i, item) {
+        json_object_set_new(sites, hm_json_text_at(item, "site"), json_true());
+    }
+    json_object_del(sites, "");
+    json_object_foreach(sites, name, item) {
+        hm_buf_printf(out, "%s%s", out->size ? ", " : "", name);
+    }
+}
+
 static void print_warnings(struct hm_cli *cli, json_t *report)
 {
     HM_LOCAL(hm_buf, vhosts);
     HM_LOCAL(hm_buf, failed);
-    join_names(json_object_get(report, "excluded_vhosts"), &vhosts);
+    join_excluded_sites(report, &vhosts);
     join_names(json_object_get(report, "failed"), &failed);
     if (vhosts.size) {
         hm_cli_print(cli,

@@ -1,11 +1,12 @@
 #include "modules/control/split_requests.h"
 
 #include "core/base/memory.h"
-#include "core/node/catalog/module_hosts.h"
 #include "core/node/role_messages.h"
+#include "core/roles/availability_calls.h"
 #include "core/roles/feature_gate.h"
+#include "core/service/availability.h"
+#include "core/show/show.h"
 #include "core/wire/feature.h"
-#include "core/wire/site_settings.h"
 #include "core/wire/traffic_split.h"
 #include "modules/control/nginx_fanout.h"
 #include "modules/control/setting_review.h"
@@ -21,6 +22,7 @@
 #define CHANGES_MAX 64u
 /* The most virtual hosts that a reply lists for one split. */
 #define EXCLUDED_VHOSTS_MAX 8u
+#define LOSSES_MAX          128u /* keeps a reply within its size limit */
 /* The intervals at which a change reads this node's records, before and after they have the split.
  */
 #define RECORD_CHECK_FIRST_MS 2u
@@ -71,36 +73,11 @@ static json_t *list_shares(const struct hm_split *split)
 
 /* ---- instances ---- */
 
-struct instance_counts {
-    const struct hm_split *split;
-    uint32_t total;
-    /* For each share: the instances with its tag, and those that can take the share. */
-    uint32_t tagged[HM_SPLIT_TAGS_MAX];
-    uint32_t healthy[HM_SPLIT_TAGS_MAX];
-};
-
-static void count_instance(void *context, const struct hm_module_instance *instance)
+/* Returns true if share `index` is above 0, and no instance can take it. */
+static bool is_share_empty(const struct hm_service_availability *service,
+                           const struct hm_split *split, uint32_t index)
 {
-    struct instance_counts *counts = context;
-    const struct hm_label *tags = (const struct hm_label *)(const void *)instance->tags;
-    bool is_healthy = instance->served && instance->healthy && !instance->suspect &&
-                      !hm_tags_have_backup(tags, instance->tag_count);
-    counts->total++;
-    for (uint32_t i = 0; i < counts->split->count; i++) {
-        if (hm_split_share_includes(&counts->split->shares[i], tags, instance->tag_count)) {
-            counts->tagged[i]++;
-            counts->healthy[i] += is_healthy;
-        }
-    }
-}
-
-static struct instance_counts count_instances(const struct hm_module_ctx *ctx,
-                                              const struct hm_name *service,
-                                              const struct hm_split *split)
-{
-    struct instance_counts counts = {.split = split};
-    hm_module_instances(ctx, service, count_instance, &counts);
-    return counts;
+    return split->shares[index].percent && !(service->all.filled_shares & (1u << index));
 }
 
 /* Returns HM_OK if every tag with a share has a healthy instance. Otherwise appends the reason to
@@ -109,8 +86,9 @@ static enum hm_status check_instances(const struct hm_module_ctx *ctx,
                                       const struct hm_split_change *change, struct hm_buf *why)
 {
     const char *service = change->service.text;
-    struct instance_counts counts = count_instances(ctx, &change->service, &change->split);
-    if (counts.total == 0) {
+    HM_LOCAL(hm_service_availability, availability);
+    hm_module_evaluate_split(ctx, &change->service, &change->split, &availability);
+    if (hm_instance_set_evaluate(&availability.all).cause == HM_CAUSE_NO_INSTANCE) {
         hm_buf_printf(why,
                       "cannot split service %s: no host announces it. To list all services, run "
                       "`hivemind services`",
@@ -119,75 +97,55 @@ static enum hm_status check_instances(const struct hm_module_ctx *ctx,
     }
     for (uint32_t i = 0; i < change->split.count; i++) {
         const struct hm_split_share *share = &change->split.shares[i];
-        if (share->percent && counts.healthy[i] == 0) {
+        if (is_share_empty(&availability, &change->split, i)) {
+            bool is_tagged = availability.all.tagged_shares & (1u << i);
             hm_buf_printf(
                 why,
                 "cannot send %u%% of the requests to the tag '%s': no healthy instance of "
                 "%s has that tag%s. Run `hivemind services %s` to list the instances",
                 share->percent, share->tag.text, service,
-                counts.tagged[i] ? " (drained and backup instances do not count)" : "", service);
+                is_tagged ? " (drained and backup instances do not count)" : "", service);
             return HM_CONFLICT;
         }
     }
     return HM_OK;
 }
 
-/* What the healthy instances of a service, including its backups, can serve under a split. */
-struct coverage {
-    const struct hm_split *split;
-    bool has_listed;
-    bool has_unlisted;
-    bool serves_all_vhosts; /* a listed instance claims no virtual host */
-    json_t *vhosts;         /* for each claimed virtual host: whether a listed instance claims it */
-};
-
-static void add_coverage(void *context, const struct hm_module_instance *instance)
-{
-    struct coverage *coverage = context;
-    const struct hm_service *service = hm_module_hosts_service(instance);
-    if (!instance->served || !instance->healthy) {
-        return;
-    }
-    bool is_listed = HM_FIND(coverage->split->shares, coverage->split->count, share,
-                             hm_split_share_includes(share, service->tags, service->tags_count));
-    coverage->has_listed |= is_listed;
-    coverage->has_unlisted |= !is_listed;
-    coverage->serves_all_vhosts |= is_listed && service->vhosts_count == 0;
-    HM_EACH(service->vhosts, service->vhosts_count, vhost) {
-        char name[HM_TAG_BYTES_MAX + 1];
-        if (hm_text_copy(vhost->name, name, sizeof name) &&
-            !json_is_true(json_object_get(coverage->vhosts, name)) &&
-            !hm_tags_redirect(service->tags, service->tags_count, vhost->name)) {
-            json_object_set_new(coverage->vhosts, name, json_boolean(is_listed));
-        }
-    }
-}
-
 /* Adds to `out` where the split excludes every healthy instance: in the whole service, or in some
  * of its virtual hosts. Such a split is not refused, because a rollback must also work if the new
  * version has added a virtual host. */
-static void describe_exclusions(const struct hm_module_ctx *ctx, const struct hm_name *service,
-                                const struct hm_split *split, json_t *out)
+static void describe_exclusions(const struct hm_service_availability *service, json_t *out)
 {
-    json_auto_t *vhosts = json_object();
-    json_t *excluded = json_array(), *is_listed;
-    struct coverage coverage = {.split = split, .vhosts = vhosts};
-    const char *name;
-    if (split->count) {
-        hm_module_instances(ctx, service, add_coverage, &coverage);
-    }
-    json_object_foreach(vhosts, name, is_listed) {
-        struct hm_name owner;
-        bool is_excluded = json_is_false(is_listed) && !coverage.serves_all_vhosts;
-        if (is_excluded && json_array_size(excluded) < EXCLUDED_VHOSTS_MAX &&
-            hm_module_vhost(ctx, hm_bytes_of_text(name), &owner) &&
-            hm_name_equal_nocase(&owner, service)) {
-            json_array_append_new(excluded, json_string(name));
+    json_t *excluded = json_array();
+    HM_EACH(service->sites, service->site_count, site) {
+        bool is_site = site->is_granted && !site->is_redirect;
+        if (is_site && json_array_size(excluded) < EXCLUDED_VHOSTS_MAX &&
+            hm_instance_set_has_passing(&site->announced) &&
+            hm_cause_is_split(hm_service_availability_of(service, site->vhost).cause)) {
+            json_array_append_new(excluded, hm_json_text(site->vhost));
         }
     }
-    json_object_set_new(out, "excludes_all",
-                        json_boolean(coverage.has_unlisted && !coverage.has_listed));
+    json_object_set_new(
+        out, "excludes_all",
+        json_boolean(hm_cause_is_split(hm_instance_set_evaluate(&service->all).cause)));
     json_object_set_new(out, "excluded_vhosts", excluded);
+}
+
+/* Adds the exclusions of the new split to `out`, and what the change makes unavailable. */
+static void describe_effect(const struct hm_module_ctx *ctx, const struct hm_split_change *change,
+                            json_t *out)
+{
+    HM_LOCAL(hm_service_availability, before);
+    HM_LOCAL(hm_service_availability, after);
+    HM_LOCAL(hm_losses, losses);
+    json_t *list = json_array();
+    hm_module_evaluate_split(ctx, &change->service, &change->previous, &before);
+    hm_module_evaluate_split(ctx, &change->service, &change->split, &after);
+    describe_exclusions(&after, out);
+    hm_availability_losses(&before, &after, &losses);
+    losses.count = hm_min(losses.count, (size_t)LOSSES_MAX);
+    hm_show_losses(&change->service, &losses, list);
+    json_object_set_new(out, "losses", list);
 }
 
 /* ---- listing ---- */
@@ -195,16 +153,17 @@ static void describe_exclusions(const struct hm_module_ctx *ctx, const struct hm
 static json_t *describe_split(const struct hm_module_ctx *ctx, const struct hm_name *service,
                               const struct hm_split *split)
 {
-    struct instance_counts counts = count_instances(ctx, service, split);
+    HM_LOCAL(hm_service_availability, availability);
+    hm_module_evaluate_split(ctx, service, split, &availability);
     json_t *unavailable = json_array();
     for (uint32_t i = 0; i < split->count; i++) {
-        if (split->shares[i].percent && counts.healthy[i] == 0) {
+        if (is_share_empty(&availability, split, i)) {
             json_array_append_new(unavailable, json_string(split->shares[i].tag.text));
         }
     }
     json_t *description = json_pack("{s:s, s:o, s:o}", "service", service->text, "shares",
                                     list_shares(split), "unavailable", unavailable);
-    describe_exclusions(ctx, service, split, description);
+    describe_exclusions(&availability, description);
     return description;
 }
 
@@ -404,7 +363,7 @@ static void report_change(struct hm_module_ctx *ctx, const struct hm_split_chang
                   list_shares(&change->split), "previous", list_shares(&change->previous), "index",
                   (json_int_t)change->index, "total", (json_int_t)change->fanout.count, "missing",
                   missing, "failed", hm_nginx_list_failed(ctx));
-    describe_exclusions(ctx, &change->service, &change->split, report);
+    describe_effect(ctx, change, report);
     bool is_mixed = hm_setting_review_mixes_protocols(ctx, &change->service, &change->split);
     json_object_set_new(report, "mixed_protocols", json_boolean(is_mixed));
     reply_json(ctx, change->token, change->index, report);

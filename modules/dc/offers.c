@@ -2,6 +2,8 @@
  * at which a GIP's service is healthy. */
 #include "modules/dc/gips.h"
 
+#include "core/roles/availability_calls.h"
+
 #include <hivemind/dns_requests.h>
 #include <hivemind/dns_zones.h>
 #include <hivemind/sites.h>
@@ -204,6 +206,7 @@ struct hm_gip_addrs hm_gip_local_addrs(const struct hm_module_ctx *ctx, const ch
     }
     addrs.is_explicit = addrs.count > 0;
     hm_module_instances(ctx, &gip->service, visit_instance, &addrs);
+    addrs.is_healthy &= !hm_module_is_site_unhealthy(ctx, &gip->service, hm_bytes_of_text(name));
     if (addrs.is_explicit == (gip->count > 0) && is_site && find_nginx(ctx, name, &nginx)) {
         nginx.is_healthy &= addrs.is_healthy;
         addrs.is_healthy = nginx.is_healthy;

@@ -4,9 +4,10 @@
 
 #include "core/io/interface_addresses.h"
 #include "core/machine/systemd.h"
+#include "core/service/availability.h"
 #include "core/wire/lost_check.h"
 #include "core/wire/role_request.h"
-#include "core/wire/traffic_split.h"
+#include "core/wire/tags.h"
 #include "modules/lib/problems/problem_query.h"
 #include "modules/setup/setup.h"
 
@@ -155,7 +156,7 @@ static void await_first_checks(struct hm_doctor *doctor, const char *host)
     for (hm_ms end = hm_now_ms() + FIRST_CHECK_MS;
          hm_now_ms() < end &&
          HM_FIND(doctor->services.instances, doctor->services.instances_count, one,
-                 one->health == HM_HEALTH_UNKNOWN && !one->passing && !has_lost_check(one) &&
+                 one->condition == HM_CONDITION_WAITING && !has_lost_check(one) &&
                      strcmp(one->host.text, host) == 0);) {
         nanosleep(&(struct timespec){.tv_nsec = 200000000}, NULL);
         hm_doctor_query_services(doctor);
@@ -164,20 +165,19 @@ static void await_first_checks(struct hm_doctor *doctor, const char *host)
 
 static bool is_drained(const struct hm_instance_view *instance)
 {
-    return hm_bytes_has_prefix(instance->reason, hm_bytes_of_text("draining"));
+    return instance->condition == HM_CONDITION_DRAINING;
 }
 
-/* Returns an empty split if the service has none, or if no control node responds. */
-static struct hm_split query_split(struct hm_doctor *doctor, const struct hm_name *service)
+static const char *describe_replacement(const struct hm_instance_view *drained)
 {
-    const struct hm_message query =
-        hm_split_query(service, hm_doctor_role_timeout_ms(doctor), &doctor->arena);
-    struct hm_message reply;
-    struct hm_split split = {0};
-    if (doctor->has_control && hm_doctor_query(doctor, &query, HM_MSG_answer, &reply)) {
-        (void)hm_split_read(reply.answer.data, &split, NULL);
+    if (drained->verdict == HM_VERDICT_UNKNOWN) {
+        return "";
     }
-    return split;
+    bool has_outage = drained->verdict == HM_VERDICT_UNAVAILABLE ||
+                      HM_FIND(drained->sites, drained->sites_count, site,
+                              site->verdict == HM_VERDICT_UNAVAILABLE);
+    return has_outage ? "; no other instance receives its requests, except as a last resort"
+                      : "; other instances receive its requests";
 }
 
 /* The suggested command selects only this instance, because another drained instance may be a
@@ -185,32 +185,55 @@ static struct hm_split query_split(struct hm_doctor *doctor, const struct hm_nam
 static void note_drained_instance(struct hm_doctor *doctor, const struct hm_instance_view *drained)
 {
     const char *service = drained->service.text;
-    bool is_service_served = false;
     bool shares_port = false;
-    struct hm_message reply;
-    const struct hm_instances_reply *all = &reply.instances_reply;
-    if (!hm_doctor_query(doctor, &HM_MSG(instances_query, .service = drained->service),
-                         HM_MSG_instances_reply, &reply)) {
-        all = &doctor->services;
-    }
-    const struct hm_split split = query_split(doctor, &drained->service);
-    HM_EACH(all->instances, all->instances_count, other) {
+    HM_EACH(doctor->services.instances, doctor->services.instances_count, other) {
         if (hm_name_equal_nocase(&other->service, &drained->service)) {
-            is_service_served |= other->served && !is_drained(other) &&
-                                 !hm_split_excludes(&split, other->tags, other->tags_count);
             shares_port |= hm_name_equal(&other->host, &drained->host) &&
                            other->addr.port == drained->addr.port &&
                            !hm_addr_same_ip(&other->addr, &drained->addr);
         }
     }
     hm_doctor_note(doctor,
-                   "service %s is drained at %s; %s. If this instance should receive requests "
+                   "service %s is drained at %s%s. If this instance should receive requests "
                    "again, run `hivemind undrain %s %u%s%s`",
-                   service, HM_ADDR_TEXT(&drained->addr),
-                   is_service_served ? "other instances receive its requests"
-                                     : "no other instance receives its requests",
-                   service, drained->addr.port, shares_port ? " --address " : "",
+                   service, HM_ADDR_TEXT(&drained->addr), describe_replacement(drained), service,
+                   drained->addr.port, shares_port ? " --address " : "",
                    shares_port ? HM_IP_TEXT(&drained->addr) : "");
+}
+
+/* Until its check passes, an undrained instance is listed as draining. Only its host knows the
+ * difference, and lists such instances as "NAME:PORT" or "NAME:PORT at IP". */
+static bool is_undrain_pending(struct hm_doctor *doctor, const struct hm_instance_view *instance)
+{
+    HM_LOCAL(hm_buf, list);
+    HM_LOCAL(hm_buf, item);
+    const char *pending = hm_doctor_status_field(doctor, "undrain pending");
+    const struct hm_addr own = hm_tags_address(instance->tags, instance->tags_count);
+    bool has_own = !hm_addr_is_none(&own);
+    hm_buf_printf(&list, ", %s,", pending ? pending : "");
+    hm_buf_printf(&item, ", %s:%u%s%s,", instance->service.text, instance->addr.port,
+                  has_own ? " at " : "", has_own ? HM_IP_TEXT(&own) : "");
+    return strstr(hm_buf_text(&list), hm_buf_text(&item)) != NULL;
+}
+
+static void report_pending_undrain(struct hm_doctor *doctor,
+                                   const struct hm_instance_view *instance)
+{
+    const struct hm_message query =
+        HM_MSG(checks_query, .host = instance->host, .service = instance->service);
+    const struct hm_check_state *check = NULL;
+    struct hm_message reply;
+    if (hm_doctor_query(doctor, &query, HM_MSG_checks_reply, &reply)) {
+        check = HM_FIND(reply.checks_reply.checks, reply.checks_reply.checks_count, state,
+                        state->port == instance->addr.port);
+    }
+    struct hm_bytes result = check ? check->why : hm_bytes_of_text("no result yet");
+    hm_doctor_problem(doctor,
+                      "service %s at %s was undrained, but receives no requests until its health "
+                      "check passes: %.*s",
+                      instance->service.text, HM_ADDR_TEXT(&instance->addr), HM_TEXT(result));
+    hm_doctor_fix(doctor, "hivemind services %s  # shows the health check result",
+                  instance->service.text);
 }
 
 /* Checks the instances of this machine. Adds the name of each faulty service to `faulty`. */
@@ -243,12 +266,14 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
             }
         } else if (is_own && has_lost_check(instance)) {
             json_object_set_new(faulty, service, json_true()); /* the host role reports the fix */
+        } else if (is_own && is_drained(instance) && is_undrain_pending(doctor, instance)) {
+            report_pending_undrain(doctor, instance);
         } else if (is_own && is_drained(instance)) {
             if (!hm_doctor_has_problem(
                     doctor, "membership")) { /* otherwise its checks may not have started */
                 note_drained_instance(doctor, instance);
             }
-        } else if (is_own && !instance->passing && instance->health != HM_HEALTH_PASSING) {
+        } else if (is_own && !instance->passing) {
             hm_doctor_problem(doctor, "service %s: %.*s", service, HM_TEXT(instance->reason));
             hm_doctor_fix(doctor, "hivemind services %s  # shows the health check result", service);
         } else if (is_own && !has_noted && is_wrong_address(&instance->addr)) {

@@ -5,8 +5,8 @@
  * merged. All functions run on the HTTP thread. */
 #pragma once
 
+#include "core/service/instance_pager.h"
 #include "core/show/json_printer.h"
-#include "core/wire/instance_pager.h"
 #include "modules/http/request_context.h"
 
 enum hm_http_listing_stage {
@@ -34,7 +34,7 @@ struct hm_http_listing_queue {
 
 /* Receives a page, which is valid only during the call. The instances that one host has of a
  * service are on the same page, and the instances of a service are consecutive. The page can have
- * more instances than the filter selects (core/wire/instance_pager.h). */
+ * more instances than the filter selects (core/service/instance_pager.h). */
 typedef void hm_http_page_handler(struct hm_http_call *call, const struct hm_instances_reply *page);
 
 /* Starts or continues a listing, and passes each page to `add_page`. The handler calls this

@@ -3,11 +3,14 @@
  *
  * `services` has one array for each service: the name, and then three values for each instance:
  *
- *     "IP HOST", PORT, "WEIGHT HEALTH SERVED REASON"
+ *     "IP HOST", PORT, "WEIGHT HEALTH SERVED CONDITION RANK AVAILABILITY CAUSE SITES SPLIT\nREASON"
  *
- * HEALTH is a value of instance_view.health, and SERVED is 0 or 1. Each of the two texts is sent
- * only once. Later occurrences are replaced by a number, which counts the earlier distinct texts.
+ * HEALTH is a value of instance_view.health, and SERVED is 0 or 1. The next four words are as in
+ * GET /services. SITES is the number of the instance's sites that are unavailable, and SPLIT has
+ * the arguments of `hivemind split`, if any. Each of the two texts is sent only once. Later
+ * occurrences are replaced by a number, which counts the earlier distinct texts.
  */
+#include "core/service/availability_text.h"
 #include "core/show/show.h"
 #include "modules/http/api.h"
 #include "modules/http/route_table.h"
@@ -41,8 +44,17 @@ static void print_instance(struct hm_http_listing *listing, const struct hm_inst
     print_text(&listing->printer, listing->object, text);
     hm_json_printer_add_item(&listing->printer, hm_json_number(instance->addr.port));
     hm_buf_clear(text);
-    hm_buf_printf(text, "%u %u %d %.*s", instance->weight / HM_SHOW_WEIGHT_UNIT, instance->health,
-                  instance->served, HM_TEXT(instance->reason));
+    size_t unavailable_count = HM_SUM(instance->sites, instance->sites_count, site,
+                                      site->verdict == HM_VERDICT_UNAVAILABLE);
+    hm_buf_printf(text, "%u %u %d %s %s %s %s %zu ", instance->weight / HM_SHOW_WEIGHT_UNIT,
+                  instance->health, instance->served, hm_condition_name(instance->condition),
+                  hm_rank_name(instance->rank), hm_verdict_name(instance->verdict),
+                  hm_cause_name(instance->cause), unavailable_count);
+    struct hm_split split;
+    (void)hm_split_read(instance->split, &split, NULL);
+    hm_split_describe(&split, text);
+    hm_put_u8(text, '\n');
+    hm_buf_append(text, instance->reason.data, instance->reason.size);
     print_text(&listing->printer, listing->object, text);
 }
 

@@ -66,5 +66,5 @@ const struct hm_http_route hm_http_get_problems = {
               "is down\", "
               "\"detail\": \"web-1: nothing listens on its port\", \"command\": \"hivemind "
               "services shop\", "
-              "\"node\": \"web-1\", \"subject\": \"shop\"}]",
+              "\"node\": \"web-1\", \"subject\": \"shop\", \"cause\": \"unhealthy\"}]",
 };

@@ -1,7 +1,7 @@
 #include "modules/http/service_changes.h"
 
 #include "core/base/memory.h"
-#include "core/wire/instance_pager.h"
+#include "core/service/instance_pager.h"
 #include "core/wire/traffic_split.h"
 
 #include <hivemind/system.h>

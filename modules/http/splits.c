@@ -109,14 +109,15 @@ const struct hm_http_route hm_http_put_split = {
             "the change. The status is 202 if the change is committed, but the nginx nodes in "
             "`missing` have not applied it. `total` counts the nginx nodes, except those in "
             "`failed`, which the cluster has removed. `mixed_protocols` is true if nginx now uses "
-            "HTTPS for instances without that setting. For the other fields, see GET /splits",
+            "HTTPS for instances without that setting. `losses` lists the sites that the change "
+            "has made unavailable. For the other fields, see GET /splits",
     .parameters = {keys, HM_COUNT(keys), "The split."},
     .handle = put_split,
     .example = "-X PUT $URL/splits/web -d '{\"shares\": {\"v1\": 90, \"v2\": 10}}'",
     .answer = "{\"service\": \"web\", \"shares\": {\"v1\": 90, \"v2\": 10}, \"previous\": {\"v1\": "
               "100}, \"index\": 14, \"mixed_protocols\": false, \"total\": 2, \"missing\": [], "
               "\"failed\": [], "
-              "\"excludes_all\": false, \"excluded_vhosts\": []}",
+              "\"excludes_all\": false, \"excluded_vhosts\": [], \"losses\": []}",
     .varying = "shares previous",
 };
 
@@ -133,6 +134,6 @@ const struct hm_http_route hm_http_delete_split = {
     .answer = "{\"service\": \"web\", \"shares\": {}, \"previous\": {\"v2\": 100}, \"index\": 15, "
               "\"mixed_protocols\": false, "
               "\"total\": 2, \"missing\": [], \"failed\": [], \"excludes_all\": false, "
-              "\"excluded_vhosts\": []}",
+              "\"excluded_vhosts\": [], \"losses\": []}",
     .varying = "shares previous",
 };

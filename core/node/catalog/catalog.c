@@ -38,7 +38,8 @@ struct hm_catalog {
     struct hm_catalog_entries entries;
     size_t held_bytes; /* total size of all configs */
     struct hm_lost_services lost;
-    struct withdrawn *withdrawn; /* ordered by expiry */
+    struct hm_lost_sites *lost_sites; /* a cache that readers fill */
+    struct withdrawn *withdrawn;      /* ordered by expiry */
     size_t withdrawn_count;
     hm_ms grace_until; /* end of the last grace period; see hm_catalog_start_grace_period() */
     hm_ms next_expiry; /* next expiry of a suspicion, grace period or withdrawn virtual host */
@@ -402,6 +403,7 @@ void hm_catalog_fail(struct hm_catalog *catalog, const struct hm_id *host, uint6
     struct hm_catalog_entry *entry = hm_host_table_find(&catalog->entries, host);
     if (entry) {
         entry->failed_at = unix_ms;
+        hm_lost_sites_note_host(catalog->lost_sites, host, &entry->host.name);
     }
 }
 
@@ -541,6 +543,14 @@ void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, 
             (struct withdrawn){hm_bytes_copy(key), now + WITHDRAWN_MS};
         expire_at(catalog, now + WITHDRAWN_MS);
     }
+    if (is_vhost || hm_name_is(scope, HM_SCOPE_RESERVED)) {
+        hm_lost_sites_invalidate(catalog->lost_sites);
+    }
+    struct hm_name service;
+    if (hm_name_is(scope, HM_SCOPE_SPLITS) &&
+        hm_name_set(&service, (const char *)key.data, key.size)) {
+        hm_service_index_invalidate(&catalog->entries.offers, &service);
+    }
     struct hm_name holder;
     if (hm_name_is(scope, HM_SCOPE_PERMITS) && hm_name_list_read_path(key, &holder)) {
         enforce_name_lists(catalog, &holder);
@@ -630,6 +640,8 @@ void hm_catalog_drop(struct hm_catalog *catalog, bool may_be_forged)
 
 void hm_catalog_reload(struct hm_catalog *catalog)
 {
+    hm_service_index_invalidate(&catalog->entries.offers, NULL);
+    hm_lost_sites_invalidate(catalog->lost_sites);
     load_view(catalog);
     notify_change(catalog, &(struct hm_change_note){.kind = HM_CHANGE_ALL});
 }
@@ -640,6 +652,7 @@ struct hm_catalog *hm_catalog_new(const struct hm_view *view, const struct hm_ad
     struct hm_catalog *catalog = hm_alloc(1, sizeof *catalog);
     catalog->view = view;
     catalog->own = own;
+    catalog->lost_sites = hm_alloc(1, sizeof *catalog->lost_sites);
     catalog->changed = changed ? changed : ignore_note;
     catalog->context = context;
     catalog->next_expiry = HM_NEVER;
@@ -657,6 +670,8 @@ void hm_catalog_free(struct hm_catalog *catalog)
     hm_free(catalog->withdrawn);
     hm_host_table_fini(&catalog->entries);
     hm_lost_services_fini(&catalog->lost);
+    hm_lost_sites_fini(catalog->lost_sites);
+    hm_free(catalog->lost_sites);
     hm_free(catalog);
 }
 
@@ -697,9 +712,29 @@ const struct hm_offers *hm_catalog_offers(const struct hm_catalog *catalog)
     return &catalog->entries.offers;
 }
 
+const struct hm_service_availability *hm_catalog_availability(const struct hm_catalog *catalog,
+                                                              const struct hm_offer *offer)
+{
+    return hm_service_index_availability(&catalog->entries.offers, offer, catalog->view);
+}
+
+bool hm_catalog_is_granted(const struct hm_catalog *catalog, struct hm_bytes vhost,
+                           const struct hm_name *service)
+{
+    struct hm_name owner = {0};
+    return hm_catalog_vhost(catalog, vhost, &owner) && hm_name_equal_nocase(&owner, service);
+}
+
+struct hm_lost_site_list hm_catalog_lost_sites(const struct hm_catalog *catalog,
+                                               const struct hm_name *service)
+{
+    return hm_lost_sites_find(catalog->lost_sites, catalog->view, service);
+}
+
 void hm_catalog_forget_lost(struct hm_catalog *catalog, const struct hm_name *host)
 {
     hm_lost_services_forget(&catalog->lost, host);
+    hm_lost_sites_forget(catalog->lost_sites, catalog->view, host);
 }
 
 const struct hm_name *hm_catalog_next_lost_service(const struct hm_catalog *catalog,

@@ -4,6 +4,7 @@
 
 #include "core/engine/reconciliation.h"
 #include "core/node/catalog/instances.h"
+#include "core/node/catalog/lost_sites.h"
 #include "core/state/view.h"
 
 #include <hivemind/module.h> /* struct hm_change_note */
@@ -27,6 +28,7 @@ struct hm_catalog_host {
 };
 
 struct hm_catalog; /* opaque */
+struct hm_offer;
 struct hm_offers;
 
 typedef void hm_change_function(void *context, const struct hm_change_note *note);
@@ -111,12 +113,22 @@ const struct hm_name *hm_catalog_next_service(const struct hm_catalog *catalog, 
 /* Returns the index of all services and their instances (service_index.h). */
 const struct hm_offers *hm_catalog_offers(const struct hm_catalog *catalog);
 
+/* Returns the availability of one of these offers; see hm_service_index_availability(). */
+const struct hm_service_availability *hm_catalog_availability(const struct hm_catalog *catalog,
+                                                              const struct hm_offer *offer);
+/* Returns true if the virtual host, given in lower case, is granted to the service. */
+bool hm_catalog_is_granted(const struct hm_catalog *catalog, struct hm_bytes vhost,
+                           const struct hm_name *service);
+/* Returns the lost sites of a service, which are valid until the catalog changes. */
+struct hm_lost_site_list hm_catalog_lost_sites(const struct hm_catalog *catalog,
+                                               const struct hm_name *service);
+
 /* Iterates over the lost services: services whose last host failed within the last day,
  * and that no host has provided since. hm_catalog_next_service() does not return them. Start
  * with `*cursor` 0. Returns NULL at the end. */
 const struct hm_name *hm_catalog_next_lost_service(const struct hm_catalog *catalog,
                                                    uint64_t unix_ms, size_t *cursor);
-/* Removes the lost services whose last host was `host`. */
+/* Dismisses the lost services and sites whose last host was `host`. */
 void hm_catalog_forget_lost(struct hm_catalog *catalog, const struct hm_name *host);
 
 /* Calls `each` for every instance of a service, once for each address of a host, ordered by host

@@ -1,6 +1,7 @@
 #include "core/node/catalog/instances.h"
 
 #include "core/node/catalog/catalog.h"
+#include "core/service/availability_text.h"
 #include "core/wire/tags.h"
 
 bool hm_catalog_reaches(const struct hm_addr *own, const struct hm_addr *addr)
@@ -20,36 +21,40 @@ void hm_catalog_drop_addresses(struct hm_host_config *config, const struct hm_ad
     }
 }
 
+struct hm_instance_facts hm_catalog_facts_of(const struct hm_catalog_host *host,
+                                             const struct hm_service *service)
+{
+    return hm_instance_facts_of(service, host->suspect_until != 0, host->braked);
+}
+
 struct hm_catalog_instance hm_catalog_instance_of(const struct hm_catalog_host *host,
                                                   const struct hm_service *service)
 {
-    bool is_closed = service->checked && service->health == HM_HEALTH_CLOSED;
-    struct hm_catalog_instance instance = {
+    enum hm_instance_condition condition =
+        hm_condition_of(service, host->suspect_until != 0, host->braked);
+    return (struct hm_catalog_instance){
         .host = host,
         .service = service,
-        .served = !service->draining && !is_closed &&
-                  (!service->checked || service->health != HM_HEALTH_UNKNOWN),
+        .condition = condition,
+        .served = condition <= HM_CONDITION_FAILING,
         .healthy = !service->checked || service->health == HM_HEALTH_PASSING,
         .suspect = host->suspect_until != 0 || host->braked,
+        .reason = condition == HM_CONDITION_HEALTHY ? "" : hm_condition_text(condition),
     };
-    instance.reason = service->draining ? "draining"
-                      : is_closed       ? "nothing listens on its port"
-                      : service->checked && service->health == HM_HEALTH_UNKNOWN
-                          ? "waiting for its health check to pass"
-                      : !instance.healthy ? "failing its health check"
-                      : host->braked      ? "host failed, retained by the removal brake"
-                      : instance.suspect  ? "suspect"
-                                          : "";
-    return instance;
 }
 
 enum hm_instance_state hm_catalog_instance_state(const struct hm_catalog_instance *instance)
 {
-    return instance->service->draining                      ? HM_INSTANCE_DRAINING
-           : instance->service->health >= HM_HEALTH_FAILING ? HM_INSTANCE_FAILING
-           : !instance->served                              ? HM_INSTANCE_WAITING
-           : instance->suspect                              ? HM_INSTANCE_SUSPECT
-                                                            : HM_INSTANCE_HEALTHY;
+    static const enum hm_instance_state states[] = {
+        [HM_CONDITION_HEALTHY] = HM_INSTANCE_HEALTHY,
+        [HM_CONDITION_SUSPECT] = HM_INSTANCE_SUSPECT,
+        [HM_CONDITION_BRAKED] = HM_INSTANCE_SUSPECT,
+        [HM_CONDITION_FAILING] = HM_INSTANCE_FAILING,
+        [HM_CONDITION_CLOSED] = HM_INSTANCE_FAILING,
+        [HM_CONDITION_WAITING] = HM_INSTANCE_WAITING,
+        [HM_CONDITION_DRAINING] = HM_INSTANCE_DRAINING,
+    };
+    return states[instance->condition];
 }
 
 void hm_catalog_instances_of(const struct hm_catalog_host *host, const struct hm_service *service,

@@ -1,7 +1,7 @@
 /* The instances of one host's service: their addresses, and whether they are served. */
 #pragma once
 
-#include "core/wire/message.h"
+#include "core/service/availability.h"
 
 struct hm_catalog_host;
 
@@ -10,6 +10,7 @@ struct hm_catalog_instance {
     const struct hm_catalog_host *host;
     const struct hm_service *service;
     struct hm_addr addr;
+    enum hm_instance_condition condition;
     bool served; /* not draining, port not closed, and any health check has a result */
     /* The instance has no check, or its check passes. Unhealthy instances are used only if no
      * served instance is healthy. */
@@ -18,6 +19,7 @@ struct hm_catalog_instance {
     const char *reason; /* why the instance is not served, or what is unusual; may be "" */
 };
 
+/* The labels of the metric hivemind_instances, which are coarser than the conditions. */
 enum hm_instance_state {
     HM_INSTANCE_HEALTHY,
     HM_INSTANCE_SUSPECT, /* its host is suspected to have failed */
@@ -28,6 +30,9 @@ enum hm_instance_state {
 };
 enum hm_instance_state hm_catalog_instance_state(const struct hm_catalog_instance *instance);
 
+/* Returns the facts of a host's service, which point into `service`. */
+struct hm_instance_facts hm_catalog_facts_of(const struct hm_catalog_host *host,
+                                             const struct hm_service *service);
 /* Returns the instance for a host's service, without an address. */
 struct hm_catalog_instance hm_catalog_instance_of(const struct hm_catalog_host *host,
                                                   const struct hm_service *service);

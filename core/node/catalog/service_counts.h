@@ -10,12 +10,8 @@ struct hm_service_counts_tally {
     uint64_t instances[HM_INSTANCE_STATES];
     uint64_t services;
     uint64_t services_down; /* services without a healthy instance, or whose last host failed */
-    /* Receives the names of the first services that are down, which are valid until the catalog
-     * changes. The caller provides the array, with space for `down_max` names. */
-    const struct hm_name **down;
-    size_t down_max;
 };
 
-/* Counts all services and instances. The cost depends only on the number of services. */
+/* Counts all services and instances. Reads only the instances of services that have changed. */
 void hm_service_counts_tally(const struct hm_catalog *catalog, uint64_t unix_ms,
                              struct hm_service_counts_tally *out);

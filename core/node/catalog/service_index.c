@@ -63,23 +63,13 @@ static enum hm_instance_state state_at(const struct hm_catalog_host *host, uint3
     return hm_catalog_instance_state(&instance);
 }
 
-static bool is_up(enum hm_instance_state state)
+static void invalidate_offer(struct hm_offer *offer)
 {
-    return state == HM_INSTANCE_HEALTHY || state == HM_INSTANCE_SUSPECT;
-}
-
-static void count_state(struct hm_offers *offers, struct hm_offer *offer,
-                        enum hm_instance_state state)
-{
-    offers->instance_counts[state]++;
-    offer->up_count += is_up(state);
-}
-
-static void uncount_state(struct hm_offers *offers, struct hm_offer *offer,
-                          enum hm_instance_state state)
-{
-    offers->instance_counts[state]--;
-    offer->up_count -= is_up(state);
+    if (offer && offer->availability) {
+        hm_service_availability_fini(offer->availability);
+        hm_free(offer->availability);
+        offer->availability = NULL;
+    }
 }
 
 static void add_item(struct hm_offers *offers, const struct hm_offer_item *item)
@@ -94,7 +84,8 @@ static void add_item(struct hm_offers *offers, const struct hm_offer_item *item)
         offer->count && is_before(&offer->items[offer->count - 1], item, &item->host->name);
     size_t at = is_last ? offer->count : find_item(offer, item, &item->host->name);
     HM_INSERT(offer->items, offer->count, at) = *item;
-    count_state(offers, offer, state_at(item->host, item->position));
+    offers->instance_counts[state_at(item->host, item->position)]++;
+    invalidate_offer(offer);
 }
 
 static void remove_item(struct hm_offers *offers, const struct hm_offer_item *item,
@@ -105,7 +96,8 @@ static void remove_item(struct hm_offers *offers, const struct hm_offer_item *it
     HM_ASSERT(at < offer->count && offer->items[at].host == item->host &&
               offer->items[at].position == item->position);
     HM_REMOVE(offer->items, offer->count, at, 1);
-    uncount_state(offers, offer, state_at(before, item->position));
+    offers->instance_counts[state_at(before, item->position)]--;
+    invalidate_offer(offer);
     if (offer->count == 0) {
         remove_offer(offers, offer);
     }
@@ -114,12 +106,14 @@ static void remove_item(struct hm_offers *offers, const struct hm_offer_item *it
 static void recount_item(struct hm_offers *offers, const struct hm_offer_item *item,
                          const struct hm_catalog_host *before)
 {
-    enum hm_instance_state old_state = state_at(before, item->position);
-    enum hm_instance_state new_state = state_at(item->host, item->position);
-    if (old_state != new_state) {
-        struct hm_offer *offer = find_offer(offers, &service_at(before, item->position)->name);
-        uncount_state(offers, offer, old_state);
-        count_state(offers, offer, new_state);
+    const struct hm_service *service = service_at(item->host, item->position);
+    const struct hm_instance_facts old_facts =
+        hm_catalog_facts_of(before, service_at(before, item->position));
+    const struct hm_instance_facts new_facts = hm_catalog_facts_of(item->host, service);
+    if (!hm_instance_facts_equal(&old_facts, &new_facts)) {
+        offers->instance_counts[state_at(before, item->position)]--;
+        offers->instance_counts[state_at(item->host, item->position)]++;
+        invalidate_offer(find_offer(offers, &service->name));
     }
 }
 
@@ -143,6 +137,57 @@ const struct hm_name *hm_service_index_next(const struct hm_offers *offers, size
     return *cursor < offers->count ? &offers->items[(*cursor)++].name : NULL;
 }
 
+struct hm_bytes hm_service_split(const struct hm_view *view, const struct hm_name *service,
+                                 struct hm_split *out)
+{
+    const struct hm_name key = hm_name_lower(service);
+    const struct hm_record *record =
+        hm_records_of(&view->records, HM_SCOPE_SPLITS, hm_name_bytes(&key));
+    out->count = 0;
+    return record && hm_split_read(record->value, out, NULL) ? record->value : (struct hm_bytes){0};
+}
+
+void hm_offer_evaluate(const struct hm_offer *offer, const struct hm_split *split,
+                       const struct hm_id *omitted, struct hm_service_availability *out)
+{
+    struct hm_instance_facts previous = {0};
+    HM_EACH(offer->items, offer->count, item) {
+        const struct hm_instance_facts facts =
+            hm_catalog_facts_of(item->host, service_at(item->host, item->position));
+        /* Most instances are like their predecessor, and would add nothing. */
+        bool is_repeated = out->all.ranks && hm_instance_facts_equal(&facts, &previous);
+        if (!is_repeated && !(omitted && hm_id_equal(omitted, &item->host->id))) {
+            hm_service_availability_add(out, &facts, split);
+            previous = facts;
+        }
+    }
+}
+
+const struct hm_service_availability *hm_service_index_availability(const struct hm_offers *offers,
+                                                                    const struct hm_offer *offer,
+                                                                    const struct hm_view *view)
+{
+    struct hm_service_availability **cache = &offers->items[offer - offers->items].availability;
+    if (!*cache) {
+        struct hm_split split;
+        (void)hm_service_split(view, &offer->name, &split);
+        *cache = hm_alloc(1, sizeof **cache);
+        hm_offer_evaluate(offer, &split, NULL, *cache);
+    }
+    return *cache;
+}
+
+void hm_service_index_invalidate(struct hm_offers *offers, const struct hm_name *service)
+{
+    if (service) {
+        invalidate_offer(find_offer(offers, service));
+        return;
+    }
+    HM_EACH(offers->items, offers->count, offer) {
+        invalidate_offer(offer);
+    }
+}
+
 void hm_service_index_update(struct hm_offers *offers, const struct hm_catalog_host *host,
                              const struct hm_catalog_host *before)
 {
@@ -164,6 +209,7 @@ void hm_service_index_update(struct hm_offers *offers, const struct hm_catalog_h
 
 void hm_service_index_fini(struct hm_offers *offers)
 {
+    hm_service_index_invalidate(offers, NULL);
     HM_FREE_ALL(offers->items, offers->count, offer, hm_free(offer->items));
     hm_index_fini(&offers->by_name);
     *offers = (struct hm_offers){0};

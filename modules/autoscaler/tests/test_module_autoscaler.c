@@ -1,5 +1,6 @@
 /* Tests the autoscaler role in virtual time. Each test sets the load of the simulated hosts. */
 #include "core/base/memory.h"
+#include "core/roles/availability_calls.h"
 #include "modules/autoscaler/messages.def"
 #include "modules/modules.h"
 #include "tests/unit/module_fixture.h"
@@ -18,6 +19,7 @@ static struct {
     const char *names; /* prefix of the host names, instead of "w" */
     struct {
         bool exists, is_drained, is_withdrawn, is_braked, is_control, is_store, has_database;
+        bool is_needed; /* a site depends on the host */
         unsigned load;
     } hosts[HOSTS_MAX];
     uint64_t index; /* log index of the pool's record */
@@ -136,6 +138,11 @@ void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *
                                                        .served = !world.hosts[i].is_drained});
         }
     }
+}
+
+bool hm_module_is_host_needed(const struct hm_module_ctx *, const struct hm_id *host)
+{
+    return world.hosts[host->bytes[0]].is_needed;
 }
 
 void hm_module_host_instances(const struct hm_module_ctx *ctx, const struct hm_name *host,
@@ -482,6 +489,17 @@ TEST(test_failed_stops)
     run_for(&ctx, 2, "");
     world.hosts[1].exists = false;
     run_for(&ctx, 2, "start 3,");
+    fixture_fini(&ctx);
+}
+
+TEST(test_a_host_that_a_site_needs_is_not_stopped)
+{
+    struct hm_module_ctx ctx;
+    set_up(&ctx, 3);
+    world.hosts[0].load = world.hosts[1].load = 10;
+    world.hosts[2].load = 5;
+    world.hosts[2].is_needed = true;
+    run_for(&ctx, 90, "stop 1 w0,");
     fixture_fini(&ctx);
 }
 

@@ -169,6 +169,26 @@ def test_a_lost_offer_is_repeated_without_a_quorum():
         until("the second counts", stays_withdrawn)
 
 
+def test_a_site_fails_over_although_its_service_is_healthy():
+    text = "dns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\n"
+    with three(1, [text] * 2, roles="control, dc, dns, host") as (ber, sto):
+        def expect_answer(dc):
+            pattern = rf"IN A {re.escape(dc.namespaces[0].address)}\b"
+            until(f"the answer is {pattern}", lambda: re.search(pattern, ber.node().cli("dns query", "shop.example", "A").stdout))
+
+        until("sto is added", lambda: "list version 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
+        for dc in ber, sto:
+            assert dc.node().cli("announce", "web", "80", "--vhost", "shop.example", "--tag", "v1").returncode == 0
+            until("it is a GIP", lambda dc=dc: dc.dc("gip", "add", "shop.example", "--service", "web").returncode == 0)
+        assert ber.node().cli("announce", "web", "81", "--vhost", "beta.example", "--tag", "v2").returncode == 0
+        expect_answer(ber)
+        assert ber.node().cli("split", "web", "v2=100").returncode == 0
+        expect_answer(sto)
+        until("the offer is withdrawn", lambda: "_ber.shop" not in sto.node().cli("dns list", "example").stdout)
+        assert ber.node().cli("split", "web", "--clear").returncode == 0
+        expect_answer(ber)
+
+
 def test_a_revoked_node_does_not_speak_for_its_dc():
     with three(3, ["", ""]) as (ber, sto):
         until("all vote", lambda: len(voters(ber.node())) == 3)

@@ -37,10 +37,9 @@ async function get(path) {
 
 /* ---- the service catalog ---- */
 
-/* Why an instance is as it is: `served` is the node's decision, `reason` its words. */
-function instanceState({served, health, reason}) {
-    if (!served) return /^(draining|waiting)/.test(reason) ? "rest" : "bad";
-    return health === "failing" || /suspect|brake/.test(reason) ? "doubt" : "ok";
+/* The color of an instance. A failing instance is served only as a last resort. */
+function instanceState({served, condition}) {
+    return {healthy: "ok", waiting: "rest", draining: "rest"}[condition] || (served ? "doubt" : "bad");
 }
 
 /* A cluster can have 170,000 instances, so they share the objects for their place and their status. */
@@ -74,19 +73,22 @@ function parsePlace(text) {
 }
 
 function parseStatus(text) {
-    const [, weight, health, served, reason] = text.match(/^(\d+) (\d+) (\d) (.*)$/s);
-    const status = {weight: Number(weight), health: ["unknown", "passing", "failing"][health] || "unknown", served: served === "1", reason};
+    const [, codes, split, reason] = text.match(/^((?:\S+ ){8})([^\n]*)\n(.*)$/s);
+    const [weight, health, served, condition, rank, availability, cause, unavailableSites] = codes.split(" ");
+    const status = {weight: Number(weight), health: ["unknown", "passing", "failing"][health] || "unknown", served: served === "1",
+        condition, rank, availability, cause, hasUnavailableSite: unavailableSites !== "0", split, reason};
     return {...status, state: instanceState(status)};
 }
 
 /* Decodes one service of GET /ui/services (page_services.c). `known` has the texts that the response has defined so far. */
 function readService(values, known) {
     const resolve = (value, parse) => typeof value === "number" ? known[value] : known[known.push(parse(value)) - 1];
-    const service = {name: values[0], key: sortKey(values[0]), instances: [], unwell: [], served: 0};
+    const service = {name: values[0], key: sortKey(values[0]), instances: [], unwell: [], served: 0, hasUnavailableSite: false};
     for (let i = 1; i < values.length; i += 3) {
         const instance = new Instance(service.name, resolve(values[i], parsePlace), values[i + 1], resolve(values[i + 2], parseStatus));
         service.instances.push(instance);
         service.served += instance.served;
+        service.hasUnavailableSite ||= instance.status.hasUnavailableSite;
         if (instance.state !== "ok") service.unwell.push(instance);
     }
     return service;

@@ -61,13 +61,16 @@ function explain(text) {
         if (shown) return say("rest", "The response contains only instances with one of the zone's published tags: ", name(shown.join(", ")));
         const one = view.services.find(other => other.name.toLowerCase() === service.toLowerCase());
         if (!one) return;
+        /* Unlike nginx, DNS does not return the last resort of one site while the service has a passing instance. */
+        const hasPassing = one.instances.some(instance => instance.served && instance.status.condition !== "failing");
+        const isReturned = instance => instance.served && !(hasPassing && instance.status.condition === "failing");
         for (const instance of sortedInstances(one).slice(0, INSTANCES)) {
-            say(instance.state, link("member", instance.host), ` ${instance.addr}`, instance.served ? " is returned" : " is excluded", instance.reason ? ": " : "", name(instance.reason));
-            if (instance.served) addresses.push(srv ? instance.addr : ipOf(instance.addr));
+            say(instance.state, link("member", instance.host), ` ${instance.addr}`, isReturned(instance) ? " is returned" : " is excluded", instance.reason ? ": " : "", name(instance.reason));
+            if (isReturned(instance)) addresses.push(srv ? instance.addr : ipOf(instance.addr));
         }
         for (const gone of one.gone.slice(0, INSTANCES)) say(outageOf(gone).state, link("member", gone.name), ` hosted an instance but ${outageOf(gone).verb} at ${clock(gone.gone.time)}`);
         if (countOmitted(one)) say("rest", `and ${countOmitted(one).toLocaleString("en")} more; ${one.served.toLocaleString("en")} instances are served in total`);
-        if (!addresses.length) addresses.push(...one.instances.filter(instance => instance.served).slice(0, INSTANCES).map(instance => srv ? instance.addr : ipOf(instance.addr)));
+        if (!addresses.length) addresses.push(...one.instances.filter(isReturned).slice(0, INSTANCES).map(instance => srv ? instance.addr : ipOf(instance.addr)));
     };
     const rules = {
         host() {
@@ -85,6 +88,8 @@ function explain(text) {
             const proxies = view.members.filter(one => one.roles.includes("nginx") && !one.gone);
             say("ok", "The name is a virtual host of service ", link("service", told.vhost_of), proxies.length ? ", so it resolves to the nginx machines:" : ". The cluster has no nginx, so the name resolves to the service's instances:");
             proxies.forEach(one => { say(one.mark, link("member", one.name), ` ${ipOf(one.addr)}`); addresses.push(ipOf(one.addr)); });
+            const outage = view.problems.find(one => one.kind === "site_unavailable" ? one.subject === domain : one.kind === "service_down" && one.subject === told.vhost_of);
+            if (outage) say(outage.state, `${plain(outage.title)}: ${plain(outage.detail)}`);
             if (!proxies.length) instances(told.vhost_of);
         },
         zone() { say("ok", "The name is the zone apex, which has name servers but no address"); },

@@ -20,6 +20,13 @@ function headline(bad, doubts) {
     const failing = view.problems.filter(one => one.kind === "service_errors");
     if (failing.length === 1) return plain(failing[0].title);
     if (failing.length) return `${failing.length < 4 ? sentence(subjects("service_errors")) : "Several services"} return errors`;
+    const partial = view.problems.find(one => one.kind === "site_unavailable" || one.kind === "route_broken");
+    if (partial) return plain(partial.title);
+    const unavailable = view.services.filter(one => one.isUnavailable && one.instances.length);
+    if (unavailable.length) {
+        const subject = unavailable.length === 1 ? `${unavailable[0].name} is` : `${unavailable.length} services are`;
+        return `${subject} ${unavailable.every(one => one.state === "rest") ? "drained" : "unavailable"}`;
+    }
     if (doubts) return `${view.services.length ? "All services are available" : "The cluster is available"}; ${doubts === 1 && dead.length === 1 ? `${dead[0]} is down` : `${count(doubts, "warning")}`}`;
     const machines = count(view.members.filter(one => !one.gone).length, "machine");
     return `Healthy: ${view.services.length ? `${count(view.services.length, "service")} on ${machines}` : `${machines}, no services yet`}`;

@@ -31,7 +31,12 @@ function deriveServices(missed) {
         const gone = service.gone = goneOf.get(service.name) || [];
         service.sites = sitesOf.get(service.name) || [];
         service.total = instances.length + gone.length;
-        if (served === 0) service.state = !gone.length && instances.every(one => /^draining/.test(one.reason)) ? "rest" : "bad";
+        const {availability, cause} = instances[0]?.status || {};
+        /* A node of release 1.1 reports conditions, but no availability. */
+        const isDrained = availability === "unknown" ? instances.every(one => one.status.condition === "draining") : cause === "drained";
+        service.isUnavailable = availability === "unavailable" || served === 0;
+        if (service.isUnavailable) service.state = isDrained && !gone.length ? "rest" : "bad";
+        else if (availability === "fallback" || service.hasUnavailableSite) service.state = "doubt";
         else service.state = gone.some(host => !host.gone.wasStopped) || unwell.some(one => one.state !== "rest") ? "doubt" : "ok";
         if (service.state === "ok" && returnsErrors(service.name)) service.state = "doubt";
     }
@@ -42,11 +47,10 @@ function deriveServices(missed) {
 /* The instances of a service, unhealthy instances first. */
 const sortedInstances = service => service.sortedInstances ||= sorted(service.instances, one => `${rank(one.state)} ${one.host}`);
 
-/* The traffic split of a service as text, from the reasons of its instances; "": there is none. */
+/* The traffic split of a service as text; "": there is none. */
 function describeSplit(service) {
-    const reasons = [...new Set(service.instances.map(one => one.status.reason))].filter(reason => reason.includes("split: "));
-    const shares = new Set(reasons.flatMap(reason => [...reason.matchAll(/split: (.*?) gets (\d+)%/g)].map(([, tag, percent]) => `${tag}=${percent}`)));
-    return reasons.length ? ["split", ...[...shares].sort()].join(" ") : "";
+    const split = service.instances[0]?.status.split;
+    return split ? `split ${split}` : "";
 }
 
 let derivedMembers = {};

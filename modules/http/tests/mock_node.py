@@ -41,6 +41,8 @@ class Mock(http.server.ThreadingHTTPServer):
         self.verdict = ("OK", "healthy")
         self.versions = [None]  # see list_services
         self.vhosts = {}
+        self.splits = {}  # service: shares
+        self.causes = {}  # service: why it is unavailable
         self.plugin_lists = {}  # path: response. A missing path returns 404, as without the plugin.
         self.problems = []
         self.traffic = {"services": [], "omitted": 0, "complete": True, "overflow": False,
@@ -128,8 +130,12 @@ class Mock(http.server.ThreadingHTTPServer):
         for one in list(self.services):
             ip, port = one["addr"].rsplit(":", 1)
             health = ["unknown", "passing", "failing"].index(one["health"])
+            condition = "draining" if one["reason"] == "draining" else "failing" if one["health"] == "failing" else \
+                "suspect" if one["reason"] == "suspect" else "healthy" if one["served"] else "waiting"
+            cause = self.causes.get(one["service"])
+            codes = f"{condition} unknown {'unavailable' if cause else 'unknown'} {cause or 'none'} 0 {self.splits.get(one['service'], '')}"
             current.setdefault(one["service"], []).extend(
-                [f"{ip} {one['host']}", int(port), f"{one['weight']} {health} {one['served']:d} {one['reason']}"])
+                [f"{ip} {one['host']}", int(port), f"{one['weight']} {health} {one['served']:d} {codes}\n{one['reason']}"])
         if current != self.versions[-1]:
             self.versions.append(current)
         earlier = self.versions[since]

@@ -242,8 +242,23 @@ def test_no_traffic_and_no_nginx(node, browser):
     browser.until("$('traffic').hidden")
 
 
+def company_with_unlisted_site(node):
+    company(node)
+    node.report("site_unavailable", "warning", "beta.example", "site beta.example is unavailable", "", "hivemind services web")
+
+
+@with_page(company_with_unlisted_site)
+def test_headline_names_what_is_unavailable(node, browser):
+    browser.until("$('verdict').textContent === 'site beta.example is unavailable'", 10)
+    node.problems.clear()
+    node.causes["web"] = "drained"
+    node.change("web", "web-1", False, "draining", "passing", 0)
+    browser.until("$('verdict').textContent === 'web is drained'", 20)
+
+
 def company_with_split(node):
     company(node)
+    node.splits["cart"] = "v1=90 v2=10"
     node.serve("cart", "web-1", "10.0.1.11:81", "split: v1 gets 90%")
     node.serve("cart", "web-2", "10.0.1.12:81", "backup, split: v2 gets 10%")
     node.serve("cart", "web-3", "10.0.1.13:81", "split: not listed, so nginx sends no requests")

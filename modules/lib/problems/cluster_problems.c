@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/base/words.h"
+#include "core/service/availability_text.h"
 #include "core/show/json.h"
 #include "core/show/service_errors.h"
 #include "core/state/authorization.h"
@@ -93,6 +94,7 @@ static void check_queries(struct report *report)
         [HM_SURVEY_MEMBERS] = "members",       [HM_SURVEY_SERVICES] = "services",
         [HM_SURVEY_EVENTS] = "event log",      [HM_SURVEY_TOKENS] = "join tokens",
         [HM_SURVEY_SPLITS] = "traffic splits", [HM_SURVEY_TRAFFIC] = "traffic figures",
+        [HM_SURVEY_SITES] = "sites",
     };
     for (size_t step = 0; step < HM_SURVEY_ROLES; step++) {
         if (report->survey->errors[step]) {
@@ -177,23 +179,47 @@ static void check_roles(struct report *report)
 
 /* ---- services ---- */
 
+static void set_cause(struct report *report, enum hm_cause cause)
+{
+    hm_problem_list_set_cause(&report->list, hm_cause_name(cause));
+}
+
+/* `subject` is the service or one of its virtual hosts. */
+static void report_exclusion(struct report *report, enum hm_problem_kind kind, const char *service,
+                             const char *subject)
+{
+    hm_problem_list_add(&report->list, kind, service,
+                        "a split excludes all healthy instances of %s", subject);
+    set_cause(report, HM_CAUSE_SPLIT_EXCLUDES);
+    hm_problem_set_detail(&report->list,
+                          "nginx sends no requests to instances without a listed tag. Announce an "
+                          "instance with a listed tag, or change the split");
+    hm_problem_set_command(&report->list, NULL, "hivemind split %s", service);
+}
+
 /* Draining is intentional, and so is an instance that awaits its first check while another instance
  * is healthy. */
 static void check_service(struct report *report, const struct hm_service_summary *service)
 {
     const char *name = service->name.text;
+    enum hm_cause cause = hm_instance_set_evaluate(&service->instances).cause;
+    if (cause == HM_CAUSE_SPLIT_EXCLUDES) {
+        report_exclusion(report, HM_PROBLEM_SERVICE_DOWN, name, name);
+    }
+    bool has_healthy = cause == HM_CAUSE_NONE || cause == HM_CAUSE_SPLIT_EXCLUDES;
     const struct hm_faulty_instances *faulty =
-        service->healthy_count ? &service->failing : &service->unhealthy;
+        has_healthy ? &service->failing : &service->unhealthy;
     if (faulty->count == 0) {
         return;
     }
-    if (service->healthy_count) {
+    if (has_healthy) {
         hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DEGRADED, name,
                             "service %s: %zu of %zu instances unhealthy", name, faulty->count,
                             service->count);
     } else {
         hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, name, "service %s is down",
                             name);
+        set_cause(report, cause);
     }
     hm_problem_set_detail(&report->list, "%.*s%s", HM_TEXT(faulty->reasons),
                           faulty->count > HM_FAULTY_NAMED_MAX ? "; and more" : "");
@@ -208,7 +234,7 @@ static bool mark_missing_service(const struct report *report, json_t *seen,
 {
     const struct hm_name key = hm_name_lower(service);
     if (json_object_get(seen, key.text) ||
-        hm_service_survey_has_service(&report->survey->services, service)) {
+        hm_service_survey_cause(&report->survey->services, service) != HM_CAUSE_NO_INSTANCE) {
         return false;
     }
     json_object_set_new(seen, key.text, json_true());
@@ -224,6 +250,7 @@ static void check_lost_service(struct report *report, json_t *seen, const struct
     }
     hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, service->text, "service %s is down",
                         service->text);
+    set_cause(report, HM_CAUSE_HOST_FAILED);
     if (host) {
         hm_problem_set_detail(&report->list, "its host %s %s at %s, and no instance is left",
                               host->name.text, describe_outage(host), HM_TIME_TEXT(host->time_ms));
@@ -265,20 +292,47 @@ static void check_lost_services(struct report *report, json_t *seen)
     }
 }
 
-/* Reports a route whose target is not registered, unless the target was reported as down. */
+static void report_drained_route(struct report *report, const struct hm_route_summary *route)
+{
+    hm_problem_list_add(&report->list, HM_PROBLEM_ROUTE_DRAINED, route->service.text,
+                        "a route of %.*s points to the drained service %s", HM_TEXT(route->vhost),
+                        route->target.text);
+    set_cause(report, HM_CAUSE_DRAINED);
+    hm_problem_set_detail(
+        &report->list, "requests for that route get status 502 until you run `hivemind undrain`");
+    hm_problem_set_command(&report->list, NULL, "hivemind services %s", route->target.text);
+}
+
+/* Reports a route whose target is unavailable, unless the target is reported as down. */
 static void check_route(struct report *report, json_t *seen, const struct hm_route_summary *route)
 {
+    if (hm_service_survey_cause(&report->survey->services, &route->target) == HM_CAUSE_DRAINED) {
+        report_drained_route(report, route);
+    }
     if (!mark_missing_service(report, seen, &route->target)) {
         return;
     }
     hm_problem_list_add(&report->list, HM_PROBLEM_ROUTE_BROKEN, route->service.text,
                         "a route of %.*s points to the unknown service %s", HM_TEXT(route->vhost),
                         route->target.text);
+    set_cause(report, HM_CAUSE_NO_INSTANCE);
     hm_problem_set_detail(&report->list,
                           "requests for that route get status 502. Register %s, or correct `%s` of "
                           "service %s on %s",
                           route->target.text, route->tag, route->service.text, route->host.text);
     hm_problem_set_command(&report->list, NULL, "hivemind services");
+}
+
+static void report_site(struct report *report, const struct hm_outage *outage)
+{
+    const char *site = (const char *)outage->vhost.data; /* a copy in an arena is terminated */
+    hm_problem_list_add(&report->list,
+                        outage->alerts ? HM_PROBLEM_SITE_FAILED : HM_PROBLEM_SITE_INACTIVE, site,
+                        "site %s is unavailable", site);
+    set_cause(report, outage->cause);
+    hm_problem_set_detail(&report->list, "%s. %s", hm_cause_text(outage->cause),
+                          hm_cause_remedy(outage->cause));
+    hm_problem_set_command(&report->list, NULL, "hivemind services %s", outage->service.text);
 }
 
 static void check_services(struct report *report)
@@ -295,18 +349,9 @@ static void check_services(struct report *report)
     HM_EACH(all->services, all->service_count, service) {
         check_service(report, service);
     }
-}
-
-/* `subject` is the service or one of its virtual hosts. */
-static void report_exclusion(struct report *report, enum hm_problem_kind kind, const char *service,
-                             const char *subject)
-{
-    hm_problem_list_add(&report->list, kind, service,
-                        "a split excludes all healthy instances of %s", subject);
-    hm_problem_set_detail(&report->list,
-                          "nginx sends no requests to instances without a listed tag. Announce an "
-                          "instance with a listed tag, or change the split");
-    hm_problem_set_command(&report->list, NULL, "hivemind split %s", service);
+    HM_EACH(all->site_outages, all->site_outage_count, outage) {
+        report_site(report, outage);
+    }
 }
 
 static void check_splits(struct report *report)
@@ -319,7 +364,12 @@ static void check_splits(struct report *report)
     json_array_foreach(splits, i, split) {
         const char *service = hm_json_text_at(split, "service");
         if (json_is_true(json_object_get(split, "excludes_all"))) {
-            report_exclusion(report, HM_PROBLEM_SERVICE_DOWN, service, service);
+            /* The listing of a node with release 1.1 has no splits. */
+            struct hm_name name;
+            if (hm_name_set(&name, service, strlen(service)) &&
+                hm_service_survey_cause(&report->survey->services, &name) == HM_CAUSE_NONE) {
+                report_exclusion(report, HM_PROBLEM_SERVICE_DOWN, service, service);
+            }
             continue;
         }
         json_array_foreach(json_object_get(split, "excluded_vhosts"), j, vhost) {

@@ -17,6 +17,7 @@
  *   command   a shell command to run next, with quoted arguments; may be empty
  *   node      the node on whose machine to run the command; empty: any node
  *   subject   the name of the service, node, role or other object; may be empty
+ *   cause     why a service or site is unavailable (hm_cause_name); otherwise "none"
  *
  * Problems of one kind beyond HM_PROBLEMS_PER_KIND_MAX are counted in one further problem. */
 json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_ms);

@@ -80,6 +80,9 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
     case HM_SURVEY_SERVICES:
         *query = HM_MSG(instances_page_query);
         return is_member(survey);
+    case HM_SURVEY_SITES:
+        *query = HM_MSG(outages_query);
+        return is_member(survey) && !survey->errors[HM_SURVEY_SERVICES];
     case HM_SURVEY_EVENTS:
         *query = HM_MSG(events_query, .from = survey->next_event);
         return reaches_control && !survey->errors[HM_SURVEY_MEMBERS];
@@ -161,7 +164,7 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
         [HM_SURVEY_MEMBERS] = HM_MSG_members_reply, [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
         [HM_SURVEY_EVENTS] = HM_MSG_events_reply,   [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
         [HM_SURVEY_SPLITS] = HM_MSG_answer,         [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
-        [HM_SURVEY_ROLES] = HM_MSG_answer,
+        [HM_SURVEY_ROLES] = HM_MSG_answer,          [HM_SURVEY_SITES] = HM_MSG_instances_reply,
     };
     HM_ASSERT(survey->step < HM_SURVEY_DONE);
     if (reply->kind != expected[survey->step]) {
@@ -189,6 +192,11 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
         if (check_status(survey, reply->instances_reply.status, reply->instances_reply.reason)) {
             hm_service_survey_add_page(&survey->services, &reply->instances_reply);
             survey->lost_services = hm_arena_copy(&survey->arena, reply->instances_reply.reason);
+        }
+        break;
+    case HM_SURVEY_SITES:
+        if (check_status(survey, reply->instances_reply.status, reply->instances_reply.reason)) {
+            hm_service_survey_add_outages(&survey->services, &reply->instances_reply);
         }
         break;
     case HM_SURVEY_EVENTS:

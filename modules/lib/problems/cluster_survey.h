@@ -16,6 +16,7 @@ enum hm_survey_step {
     HM_SURVEY_STATUS,
     HM_SURVEY_CONTROL,
     HM_SURVEY_SERVICES, /* before the large results, because this step may have to wait */
+    HM_SURVEY_SITES,
     HM_SURVEY_MEMBERS,
     HM_SURVEY_EVENTS,
     HM_SURVEY_TOKENS,

@@ -21,15 +21,6 @@ static bool add_name(json_t **set, const struct hm_name *name)
     return true;
 }
 
-/* The removal brake keeps the instances of failed hosts in the catalog as passing. */
-static bool is_healthy(const struct hm_instance_view *instance)
-{
-    static const char brake[] = "removal brake";
-    struct hm_bytes reason = instance->reason;
-    return instance->passing &&
-           !(reason.size && memmem(reason.data, reason.size, brake, strlen(brake)));
-}
-
 static void add_faulty(struct hm_faulty_instances *faulty, const struct hm_instance_view *instance)
 {
     if (faulty->count++ < HM_FAULTY_NAMED_MAX) {
@@ -41,12 +32,14 @@ static void add_faulty(struct hm_faulty_instances *faulty, const struct hm_insta
 static void count_instance(struct hm_service_summary *summary,
                            const struct hm_instance_view *instance)
 {
+    const struct hm_instance_facts facts = hm_instance_facts_of_view(instance);
+    struct hm_split split;
+    (void)hm_split_read(instance->split, &split, NULL);
+    hm_instance_set_add(&summary->instances, &facts, &split);
     summary->count++;
-    if (is_healthy(instance)) {
-        summary->healthy_count++;
-    } else if (!hm_bytes_has_prefix(instance->reason, hm_bytes_of_text("draining"))) {
+    if (!hm_condition_is_working(facts.condition) && facts.condition != HM_CONDITION_DRAINING) {
         add_faulty(&summary->unhealthy, instance);
-        if (instance->served || instance->health != HM_HEALTH_UNKNOWN) {
+        if (facts.condition != HM_CONDITION_WAITING) {
             add_faulty(&summary->failing, instance);
         }
     }
@@ -78,7 +71,9 @@ static struct hm_service_summary *find_summary(struct hm_service_survey *survey,
     if (survey->service_count == 0 ||
         !hm_name_equal_nocase(&survey->services[survey->service_count - 1].name,
                               &instance->service)) {
-        (void)add_name(&survey->service_names, &instance->service);
+        survey->service_names = survey->service_names ? survey->service_names : json_object();
+        json_object_set_new_nocheck(survey->service_names, hm_name_lower(&instance->service).text,
+                                    json_integer((json_int_t)survey->service_count));
         HM_APPEND(survey->services, survey->service_count) =
             (struct hm_service_summary){.name = instance->service, .first_host = instance->host};
     }
@@ -95,10 +90,25 @@ void hm_service_survey_add_page(struct hm_service_survey *survey,
     }
 }
 
-bool hm_service_survey_has_service(const struct hm_service_survey *survey,
-                                   const struct hm_name *service)
+void hm_service_survey_add_outages(struct hm_service_survey *survey,
+                                   const struct hm_instances_reply *reply)
 {
-    return has_name(survey->service_names, service);
+    HM_EACH(reply->outages, reply->outages_count, outage) {
+        if (outage->vhost.size) {
+            struct hm_outage copy = *outage;
+            copy.vhost = hm_arena_copy(&survey->arena, outage->vhost);
+            HM_APPEND(survey->site_outages, survey->site_outage_count) = copy;
+        }
+    }
+}
+
+enum hm_cause hm_service_survey_cause(const struct hm_service_survey *survey,
+                                      const struct hm_name *service)
+{
+    const json_t *index = json_object_get(survey->service_names, hm_name_lower(service).text);
+    return index ? hm_instance_set_evaluate(&survey->services[json_integer_value(index)].instances)
+                       .cause
+                 : HM_CAUSE_NO_INSTANCE;
 }
 
 bool hm_service_survey_has_host(const struct hm_service_survey *survey, const struct hm_name *host)
@@ -114,6 +124,7 @@ void hm_service_survey_fini(struct hm_service_survey *survey)
     }
     hm_free(survey->services);
     hm_free(survey->routes);
+    hm_free(survey->site_outages);
     json_decref(survey->service_names);
     json_decref(survey->host_names);
     json_decref(survey->route_targets);

@@ -2,7 +2,7 @@
  * grows with the number of services and hosts, not with the number of instances. */
 #pragma once
 
-#include "core/wire/message.h"
+#include "core/service/availability.h"
 
 #include <jansson.h>
 
@@ -18,7 +18,7 @@ struct hm_service_summary {
     struct hm_name name;
     struct hm_name first_host;
     size_t count;
-    size_t healthy_count;
+    struct hm_instance_set instances;
     struct hm_faulty_instances unhealthy; /* not healthy, and not drained */
     struct hm_faulty_instances failing;   /* the same, without those that await their first check */
 };
@@ -38,8 +38,10 @@ struct hm_service_survey {
     size_t service_count;
     struct hm_route_summary *routes;
     size_t route_count;
-    /* Sets of lower-case names, or NULL before the first page. */
-    json_t *service_names;
+    struct hm_outage *site_outages;
+    size_t site_outage_count;
+    /* Objects with lower-case names as keys, or NULL before the first page. */
+    json_t *service_names; /* the values are indexes in `services` */
     json_t *host_names;
     json_t *route_targets;
     struct hm_arena arena;
@@ -48,9 +50,13 @@ struct hm_service_survey {
 /* Adds a page, and copies what it needs. The instances of a service must be consecutive. */
 void hm_service_survey_add_page(struct hm_service_survey *survey,
                                 const struct hm_instances_reply *page);
-/* Return true if the service or the host has an instance. */
-bool hm_service_survey_has_service(const struct hm_service_survey *survey,
-                                   const struct hm_name *service);
+/* Copies the unavailable sites from the response to an outages_query. */
+void hm_service_survey_add_outages(struct hm_service_survey *survey,
+                                   const struct hm_instances_reply *reply);
+/* Returns why a service is unavailable, which may be HM_CAUSE_NO_INSTANCE, or HM_CAUSE_NONE. */
+enum hm_cause hm_service_survey_cause(const struct hm_service_survey *survey,
+                                      const struct hm_name *service);
+/* Returns true if the host has an instance. */
 bool hm_service_survey_has_host(const struct hm_service_survey *survey, const struct hm_name *host);
 /* Frees the survey, and leaves it empty. */
 void hm_service_survey_fini(struct hm_service_survey *survey);

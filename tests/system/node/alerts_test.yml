@@ -17,6 +17,7 @@ tests:
       - {series: 'hivemind_events_total{job="back", instance="c1", kind="member_joined"}', values: "3 3 3 4x10"}
       - {series: 'hivemind_removal_brake_hosts{job="hivemind", instance="c1"}', values: "7x10"}
       - {series: 'hivemind_removal_brake_hosts{job="hivemind", instance="c2"}', values: "7x10"}
+      - {series: 'hivemind_site_unavailable{job="hivemind", instance="c1", service="shop", site="shop.example"}', values: "1x10"}
       - {series: 'hivemind_service_down{job="hivemind", instance="c1", service="web"}', values: "1x10"}
       - {series: 'hivemind_service_down{job="hivemind", instance="c2", service="web"}', values: "1x10"}
       - {series: 'hivemind_dns_secondary_expires_seconds{instance="c1", zone="example.org"}', values: "180000-60x20"}
@@ -63,6 +64,13 @@ tests:
             exp_annotations:
               summary: "7 hosts failed at the same time; the removal brake keeps their instances in service"
               action: "Check for a common cause, such as a switch, rack or hypervisor"
+      - alertname: HivemindSiteUnavailable
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: hivemind, service: shop, site: shop.example}
+            exp_annotations:
+              summary: "Site shop.example is unavailable"
+              action: "`hivemind doctor` reports the cause, and `hivemind services shop` lists the instances"
       - alertname: HivemindServiceDown
         eval_time: 10m
         exp_alerts:

@@ -53,6 +53,10 @@ TEST(services_are_printed)
          .addr = addr_of(2),
          .weight = 200,
          .health = 9,
+         .condition = 9,
+         .rank = 9,
+         .verdict = 9,
+         .cause = 9,
          .reason = hm_bytes_of_text("gone")},
     };
     struct hm_message reply = HM_MSG(instances_reply, .instances = instances, .instances_count = 2);
@@ -64,9 +68,12 @@ TEST(services_are_printed)
         hm_show_json(&reply),
         "[{\"service\":\"web\",\"host\":\"h1\",\"addr\":\"10.0.0.1:80\",\"weight\":1,"
         "\"health\":\"passing\",\"served\":true,\"reason\":\"\",\"tags\":[\"canary\",\"v2\"],"
-        "\"vhosts\":[\"a.test\"]},"
+        "\"vhosts\":[\"a.test\"],\"condition\":\"healthy\",\"rank\":\"primary\","
+        "\"availability\":\"unknown\",\"cause\":\"none\",\"sites\":[]},"
         "{\"service\":\"web\",\"host\":\"höst\",\"addr\":\"10.0.0.2:80\",\"weight\":2,"
-        "\"health\":\"unknown\",\"served\":false,\"reason\":\"gone\",\"tags\":[],\"vhosts\":[]}]");
+        "\"health\":\"unknown\",\"served\":false,\"reason\":\"gone\",\"tags\":[],\"vhosts\":[],"
+        "\"condition\":\"unknown\",\"rank\":\"unknown\",\"availability\":\"unknown\","
+        "\"cause\":\"unknown\",\"sites\":[]}]");
     reply.instances_reply.instances_count = 0;
     expect_table(&reply, "SERVICE  HOST  ADDRESS  WEIGHT  HEALTH  SERVED  TAGS  VHOSTS\n");
     expect_json(hm_show_json(&reply), "[]");

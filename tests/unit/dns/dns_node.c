@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
+#include "core/roles/availability_calls.h"
 #include "core/wire/message.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/role/zones/zone_servers.h"
@@ -344,6 +345,12 @@ bool hm_module_vhost_is_denied(const struct hm_module_ctx *ctx, struct hm_bytes 
                                struct hm_buf *why)
 {
     (void)ctx, (void)vhost, (void)why;
+    return false;
+}
+
+bool hm_module_is_site_unhealthy(const struct hm_module_ctx *, const struct hm_name *,
+                                 struct hm_bytes)
+{
     return false;
 }
 

@@ -1,6 +1,7 @@
 /* Tests the catalog: config precedence, the hosts of each service, and change notifications. */
 #include "core/base/memory.h"
 #include "core/node/catalog/catalog.h"
+#include "core/node/catalog/outages.h"
 #include "core/node/catalog/service_counts.h"
 #include "tests/unit/test.h"
 
@@ -320,8 +321,8 @@ TEST(all_are_counted, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct config config;
-    const struct hm_name *down[4];
-    struct hm_service_counts_tally tally = {.down = down, .down_max = HM_COUNT(down)};
+    HM_LOCAL(hm_outages, outages);
+    struct hm_service_counts_tally tally;
     join(fixture, 1, "a");
     join(fixture, 2, "b");
     config_of(&config, "web", "api");
@@ -335,7 +336,8 @@ TEST(all_are_counted, set_up, tear_down)
     hm_service_counts_tally(fixture->catalog, 0, &tally);
     assert_int_equal(tally.services, 2);
     assert_int_equal(tally.services_down, 1);
-    assert_string_equal(tally.down[0]->text, "api");
+    hm_outages_collect(fixture->catalog, 0, &outages);
+    assert_string_equal(outages.items[0].service.text, "api");
     const uint64_t expected[HM_INSTANCE_STATES] = {
         [HM_INSTANCE_SUSPECT] = 1,
         [HM_INSTANCE_FAILING] = 1,
@@ -348,12 +350,13 @@ TEST(all_are_counted, set_up, tear_down)
 /* The names of services that are down, one after the other. */
 static void expect_down(struct fixture *fixture, hm_ms now, const char *expected)
 {
-    const struct hm_name *down[4];
-    struct hm_service_counts_tally tally = {.down = down, .down_max = HM_COUNT(down)};
+    HM_LOCAL(hm_outages, outages);
     struct hm_buf names = {0};
-    hm_service_counts_tally(fixture->catalog, now, &tally);
-    for (size_t i = 0; i < tally.services_down; i++) {
-        hm_buf_printf(&names, " %s", tally.down[i]->text);
+    hm_outages_collect(fixture->catalog, now, &outages);
+    HM_EACH(outages.items, outages.count, outage) {
+        if (outage->alerts) {
+            hm_buf_printf(&names, " %s", outage->service.text);
+        }
     }
     hm_put_u8(&names, 0);
     assert_string_equal(names.data, expected);

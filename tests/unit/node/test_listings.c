@@ -1,6 +1,8 @@
 /* Tests that listings are complete, and that their cost for a node is bounded. */
 #include "core/node/listing_queue.h"
-#include "core/wire/instance_pager.h"
+#include "core/service/availability.h"
+#include "core/service/instance_pager.h"
+#include "core/service/legacy_listing.h"
 #include "core/wire/lost_services_text.h"
 #include "tests/publish_config.h"
 #include "tests/unit/secure_world.h"
@@ -67,7 +69,7 @@ static struct hm_message request_reply(struct cluster *cluster, size_t number,
     await_reply(cluster);
     struct hm_bytes bytes = hm_arena_copy(arena, hm_buf_view(&cluster->reply));
     assert_int_equal(hm_message_decode_first(bytes, arena, &reply), HM_OK);
-    return reply;
+    return hm_legacy_listing_decode(&reply, arena);
 }
 
 /* A listing in progress. */
@@ -246,6 +248,37 @@ TEST(test_control_nodes_of_release_1_0_get_the_unpaged_query)
         HM_BUSY);
 }
 
+TEST(test_conditions_are_recovered_from_release_1_1)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct cluster cluster = {.feature = HM_FEATURE_1_1};
+    start_seven(&cluster);
+    cluster.feature = HM_FEATURE_1_2;
+    size_t upgraded = start(&cluster, "upgraded", &host_module, false);
+    run_for(&cluster, 3000);
+    struct hm_message reply = request_reply(&cluster, upgraded, &HM_MSG(ranked_page_query), &arena);
+    assert_int_equal(reply.instances_page.instances_count, 3);
+    assert_int_equal(reply.instances_page.instances->view.verdict, HM_VERDICT_UNKNOWN);
+    finish(&cluster);
+
+    static const char *const reasons[] = {
+        [HM_CONDITION_HEALTHY] = "split: draining gets 100%",
+        [HM_CONDITION_SUSPECT] = "suspect, backup",
+        [HM_CONDITION_BRAKED] = "host failed, retained by the removal brake",
+        [HM_CONDITION_FAILING] = "failing its health check, but no other instance is healthy",
+        [HM_CONDITION_CLOSED] = "nothing listens on its port",
+        [HM_CONDITION_WAITING] = "waiting for its health check to pass",
+        [HM_CONDITION_DRAINING] = "draining",
+    };
+    for (size_t i = 0; i < HM_COUNT(reasons); i++) {
+        struct hm_legacy_instance_view view = {.reason = hm_bytes_of_text(reasons[i]),
+                                               .passing = i <= HM_CONDITION_BRAKED};
+        reply = hm_legacy_listing_decode(
+            &HM_MSG(legacy_instances_reply, .instances = &view, .instances_count = 1), &arena);
+        assert_int_equal(reply.instances_reply.instances->condition, i);
+    }
+}
+
 TEST(test_a_listing_without_an_end_fails)
 {
     HM_LOCAL(hm_arena, arena);
@@ -359,7 +392,8 @@ TEST(test_all_lost_services_are_counted)
     cluster.dead[HOST] = true;
     run_for(&cluster, 60000);
     const struct hm_message down = HM_MSG(instances_query, .down = true);
-    assert_int_equal(request_reply(&cluster, DNS, &down, &arena).instances_reply.down_count, 1000);
+    assert_int_equal(request_reply(&cluster, DNS, &down, &arena).instances_reply.outages_count,
+                     1000);
 
     struct hm_bytes note =
         request_reply(&cluster, DNS, &HM_MSG(instances_page_query), &arena).instances_page.reason;

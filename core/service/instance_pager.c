@@ -1,4 +1,4 @@
-#include "core/wire/instance_pager.h"
+#include "core/service/instance_pager.h"
 
 #include <stdio.h>
 
@@ -8,18 +8,8 @@
 struct hm_message hm_instance_pager_next_query(const struct hm_instance_pager *pager,
                                                const struct hm_instances_page_query *filter)
 {
-    struct hm_message query = {.kind = HM_MSG_instances_page_query,
-                               .instances_page_query = *filter};
-    query.instances_page_query.cursor = hm_buf_view(&pager->cursor);
-    return query;
-}
-
-struct hm_message hm_instance_pager_unpaged_query(const struct hm_instances_page_query *filter)
-{
-    struct hm_message query = HM_MSG(instances_query, .tag = filter->tag);
-    if (filter->services_count == 1) {
-        query.instances_query.service = filter->services->name;
-    }
+    struct hm_message query = HM_MSG(ranked_page_query, .page = *filter);
+    query.ranked_page_query.page.cursor = hm_buf_view(&pager->cursor);
     return query;
 }
 

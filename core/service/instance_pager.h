@@ -31,15 +31,14 @@ struct hm_instance_pager {
 /* Returns the query for the next page: `filter` with a cursor that points into the pager. */
 struct hm_message hm_instance_pager_next_query(const struct hm_instance_pager *pager,
                                                const struct hm_instances_page_query *filter);
-/* Converts the response to a query into an instances_reply, which points into `reply` and `arena`.
- * Its status is not HM_OK if the listing is incomplete. A response of an unexpected kind, such as
- * an `answer` with an error, ends the listing and is returned unchanged. */
+/* Converts the response to a query, after hm_legacy_listing_decode, into an instances_reply, which
+ * points into `reply` and `arena`. Its status is not HM_OK if the listing is incomplete. A response
+ * of an unexpected kind, such as an `answer` with an error, ends the listing and is returned
+ * unchanged. */
 struct hm_message hm_instance_pager_accept(struct hm_instance_pager *pager,
                                            const struct hm_message *reply, struct hm_arena *arena);
 void hm_instance_pager_fini(struct hm_instance_pager *pager);
 
-/* Returns the instances_query that selects at least the instances of `filter`. */
-struct hm_message hm_instance_pager_unpaged_query(const struct hm_instances_page_query *filter);
 /* Returns the number of instances on a page, which has one instance for each address. */
 size_t hm_instance_pager_count(const struct hm_instances_page *page);
 /* Returns a page with one item for each address. The result points into `page` and `arena`. */

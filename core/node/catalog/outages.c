@@ -1,0 +1,67 @@
+#include "core/node/catalog/outages.h"
+
+#include "core/node/catalog/service_index.h"
+
+#define SITE_OUTAGES_MAX 16384u
+
+static void add_site(const struct hm_catalog *catalog, const struct hm_offer *offer,
+                     struct hm_bytes vhost, struct hm_outages *out)
+{
+    enum hm_cause cause =
+        hm_service_availability_of(hm_catalog_availability(catalog, offer), vhost).cause;
+    out->work++;
+    if (cause == HM_CAUSE_NONE || out->site_count == SITE_OUTAGES_MAX ||
+        !hm_catalog_is_granted(catalog, vhost, &offer->name)) {
+        return;
+    }
+    if (cause == HM_CAUSE_NO_INSTANCE) { /* only a lost site is examined without an instance */
+        cause = HM_CAUSE_HOST_FAILED;
+    }
+    out->site_count++;
+    HM_APPEND(out->items, out->count) =
+        (struct hm_outage){offer->name, vhost, (uint8_t)cause, hm_cause_is_critical(cause)};
+}
+
+static void add_service(const struct hm_catalog *catalog, const struct hm_offer *offer,
+                        struct hm_outages *out)
+{
+    const struct hm_service_availability *service = hm_catalog_availability(catalog, offer);
+    enum hm_cause cause = hm_instance_set_evaluate(&service->all).cause;
+    out->work++;
+    if (cause != HM_CAUSE_NONE) {
+        HM_APPEND(out->items, out->count) =
+            (struct hm_outage){.service = offer->name,
+                               .cause = (uint8_t)cause,
+                               .alerts = hm_instance_set_is_down(&service->all)};
+        return;
+    }
+    HM_EACH(service->sites, service->site_count, site) {
+        if (!site->is_redirect) {
+            add_site(catalog, offer, site->vhost, out);
+        }
+    }
+    const struct hm_lost_site_list lost = hm_catalog_lost_sites(catalog, &offer->name);
+    HM_EACH(lost.items, lost.count, site) {
+        if (!site->is_forgotten && !hm_service_availability_find(service, site->vhost)) {
+            add_site(catalog, offer, site->vhost, out);
+        }
+    }
+}
+
+void hm_outages_collect(const struct hm_catalog *catalog, uint64_t unix_ms, struct hm_outages *out)
+{
+    const struct hm_offers *offers = hm_catalog_offers(catalog);
+    HM_EACH(offers->items, offers->count, offer) {
+        add_service(catalog, offer, out);
+    }
+    const struct hm_name *lost;
+    for (size_t cursor = 0; (lost = hm_catalog_next_lost_service(catalog, unix_ms, &cursor));) {
+        HM_APPEND(out->items, out->count) =
+            (struct hm_outage){.service = *lost, .cause = HM_CAUSE_HOST_FAILED, .alerts = true};
+    }
+}
+
+void hm_outages_fini(struct hm_outages *outages)
+{
+    hm_free(outages->items);
+}

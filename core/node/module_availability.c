@@ -1,0 +1,69 @@
+/* Implements core/roles/availability_calls.h. */
+#include "core/node/catalog/catalog.h"
+#include "core/node/catalog/service_index.h"
+#include "core/node/modules.h"
+#include "core/node/runtime/node_struct.h"
+#include "core/roles/availability_calls.h"
+
+static const struct hm_offer *find_offer(const struct hm_module_ctx *ctx,
+                                         const struct hm_name *service)
+{
+    const struct hm_catalog *catalog = ctx->node->catalog;
+    return catalog ? hm_service_index_find(hm_catalog_offers(catalog), service) : NULL;
+}
+
+void hm_module_evaluate_split(const struct hm_module_ctx *ctx, const struct hm_name *service,
+                              const struct hm_split *split, struct hm_service_availability *out)
+{
+    const struct hm_offer *offer = find_offer(ctx, service);
+    if (!offer) {
+        return;
+    }
+    hm_offer_evaluate(offer, split, NULL, out);
+    HM_EACH(out->sites, out->site_count, site) {
+        site->is_granted = hm_catalog_is_granted(ctx->node->catalog, site->vhost, service);
+    }
+    const struct hm_lost_site_list lost = hm_catalog_lost_sites(ctx->node->catalog, service);
+    HM_EACH(lost.items, lost.count, site) {
+        hm_service_availability_grant(out, site->vhost);
+    }
+}
+
+static bool needs_host(const struct hm_module_ctx *ctx, const struct hm_name *service,
+                       const struct hm_id *host)
+{
+    HM_LOCAL(hm_service_availability, before);
+    HM_LOCAL(hm_service_availability, after);
+    HM_LOCAL(hm_losses, losses);
+    struct hm_split split;
+    (void)hm_service_split(ctx->node->view, service, &split);
+    hm_module_evaluate_split(ctx, service, &split, &before);
+    hm_offer_evaluate(find_offer(ctx, service), &split, host, &after);
+    hm_availability_losses(&before, &after, &losses);
+    return losses.count > 0;
+}
+
+bool hm_module_is_host_needed(const struct hm_module_ctx *ctx, const struct hm_id *host)
+{
+    const struct hm_catalog_host *found =
+        ctx->node->catalog ? hm_catalog_host(ctx->node->catalog, host) : NULL;
+    return found && HM_FIND(found->config->services, found->config->services_count, service,
+                            needs_host(ctx, &service->name, host));
+}
+
+bool hm_module_is_site_unhealthy(const struct hm_module_ctx *ctx, const struct hm_name *service,
+                                 struct hm_bytes vhost)
+{
+    const struct hm_catalog *catalog = ctx->node->catalog;
+    if (!catalog || !hm_catalog_is_granted(catalog, vhost, service)) {
+        return false;
+    }
+    const struct hm_offer *offer = find_offer(ctx, service);
+    if (!offer) {
+        return true;
+    }
+    const struct hm_service_availability *availability = hm_catalog_availability(catalog, offer);
+    const struct hm_site_instances *site = hm_service_availability_find(availability, vhost);
+    return !(site && site->is_redirect) &&
+           hm_service_availability_of(availability, vhost).best_rank >= HM_RANK_LAST_RESORT;
+}

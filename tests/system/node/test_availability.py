@@ -1,0 +1,137 @@
+"""Commands, problems, metrics and alert events follow docs/explanation/availability.md."""
+
+import contextlib
+import http.server
+import json
+import subprocess
+import threading
+import urllib.request
+
+import pytest
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+
+SHOP, BETA = "shop.test", "beta.test"
+
+
+class Backend(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(self.server.status)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+class Shop:
+    """A control node with the HTTP API, and two backends for the service `web`."""
+
+    def __init__(self, stack):
+        self.cluster = stack.enter_context(Cluster())
+        port, self.api = free_ports(2)
+        self.node = self.cluster.add("c1", port, "control, http, host",
+                                     f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{self.api}'}}\n").start()
+        until("the control node is healthy", self.node.is_healthy)
+        self.backends = [stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Backend)) for _ in range(2)]
+        self.ports = [backend.server_port for backend in self.backends]
+        for backend in self.backends:
+            backend.status = 200
+            threading.Thread(target=backend.serve_forever, args=(0.02,), daemon=True).start()
+            stack.callback(backend.shutdown)
+        self.output = self.cluster.dir / "events.out"
+        command = [HIVEMIND, "events", "--follow", "--exec", "cat", "--socket", self.node.socket]
+        watcher = stack.enter_context(subprocess.Popen(command, stdout=stack.enter_context(self.output.open("w")), env=ENVIRONMENT))
+        stack.callback(watcher.kill)
+
+    def add_host(self):
+        """Adds a host with the first backend, which serves SHOP."""
+        service = f"{{name: web, port: {self.ports[0]}, vhosts: [{SHOP}], check: {{http: /, interval: 200ms}}}}"
+        host = self.cluster.add("h1", free_ports(1)[0], "host", f"join: [127.0.0.1:{self.node.port}]\nservices: [{service}]\n").start()
+        until("its instance passes", lambda: any(one["host"] == "h1" and one["served"] for one in self.node.json("services")))
+        return host
+
+    def change(self, command, code=0):
+        """Runs a command, and returns its losses as {site: cause}."""
+        done = self.node.cli(*command.split(), "--format", "json")
+        assert done.returncode == code, done
+        self.warnings = done.stderr
+        return {loss["site"]: loss["cause"] for loss in json.loads(done.stdout)["losses"]}
+
+    def expect_problems(self, *wanted):
+        def read_problems():
+            with urllib.request.urlopen(f"http://127.0.0.1:{self.api}/problems", timeout=30) as reply:
+                return [(one["kind"], one["severity"], one["subject"], one["cause"]) for one in json.load(reply)
+                        if one["kind"] in ("service_down", "site_unavailable", "route_broken")]
+        until(f"the problems are {wanted}", lambda: read_problems() == list(wanted), 60)
+
+    def expect_alerts(self, *wanted):
+        """Waits until the events have raised exactly these alerts, and not ended them."""
+        def read_alerts():
+            events = [json.loads(line) for line in self.output.read_text().split("\n")[:-1]]
+            latest = {one.get("site") or one["service"]: one["kind"] for one in events if "index" not in one}
+            return {name for name, kind in latest.items() if kind in ("service_down", "site_unavailable")}
+        until(f"the alerts are {wanted}", lambda: read_alerts() == set(wanted))
+
+
+@pytest.fixture
+def shop():
+    with contextlib.ExitStack() as stack:
+        yield Shop(stack)
+
+
+def test_commands_name_their_losses_under_a_split(shop):
+    old, new = shop.ports
+    assert shop.change(f"announce web {old} --vhost {SHOP} --tag v1") == {}
+    assert shop.change("split web v1=100") == {}
+    assert shop.change(f"announce web {new} --vhost {BETA} --tag v2") == {}
+    shop.expect_problems(("site_unavailable", "warning", BETA, "site_unlisted"))
+    assert shop.change("split web v2=100") == {SHOP: "site_unlisted"}
+    assert shop.change(f"drain web {new}") == {"": "split_excludes", BETA: "drained"}
+    assert BETA in shop.warnings and SHOP not in shop.warnings
+    shop.expect_problems(("service_down", "critical", "web", "split_excludes"))
+    shop.expect_alerts("web")
+    metrics = shop.node.cli("metrics").stdout
+    assert 'hivemind_service_down{service="web"} 1' in metrics and 'hivemind_services{state="up"} 1' in metrics
+    assert shop.change("split web --clear") == {}
+    shop.expect_alerts()
+    assert shop.change(f"withdraw web {old}") == {"": "drained", SHOP: "no_instance"}
+
+
+def test_wait_healthy_fails_only_for_its_own_outage(shop):
+    old, new = shop.ports
+    shop.change(f"announce web {old} --tag v1")
+    shop.change("split web v1=100")
+    assert shop.change(f"announce web {old} --tag v2 --wait-healthy=1s", 1) == {"": "split_excludes"}
+    assert shop.change(f"announce web {new} --tag v3 --wait-healthy") == {}
+
+
+def test_one_site_fails_while_another_works(shop):
+    host = shop.add_host()
+    shop.change(f"announce web {shop.ports[1]} --vhost {BETA}")
+    shop.backends[0].status = 500
+    shop.expect_problems(("site_unavailable", "critical", SHOP, "unhealthy"))
+    shop.expect_alerts(SHOP)
+    assert f'hivemind_site_unavailable{{service="web",site="{SHOP}"}} 1' in shop.node.cli("metrics").stdout
+    failing = host.json("services", "web")[1]
+    assert [failing[key] for key in ("served", "condition", "rank", "availability")] == [True, "failing", "last_resort", "available"]
+    assert failing["sites"] == [{"site": SHOP, "availability": "unavailable", "cause": "unhealthy"}]
+    assert shop.change("drain") == {"": "unhealthy", BETA: "drained"}
+    shop.expect_alerts(SHOP, "web")
+    shop.change("undrain")
+    host.kill()
+    shop.expect_problems(("site_unavailable", "critical", SHOP, "host_failed"))
+    done = hivemind("forget", "h1", env={"HIVEMIND_SOCKET": str(shop.node.socket), "PATH": f"{BUILD}/bin:/usr/bin:/bin"})
+    assert done.returncode == 0, done
+    shop.expect_problems()
+    shop.expect_alerts()
+
+
+def test_doctor_names_the_check_that_delays_an_undrain(shop):
+    host = shop.add_host()
+    assert host.cli("drain").returncode == 0
+    shop.backends[0].status = 503
+    assert host.cli("undrain", "--timeout", "1s").returncode == 1
+    report = hivemind("doctor", "-c", host.file).stdout
+    assert "503" in report.partition("was undrained")[2] and "hivemind undrain" not in report, report
+    shop.change(f"announce front {shop.ports[1]} --vhost {BETA} --route /shop=web")
+    shop.expect_problems(("route_broken", "warning", "front", "drained"))
