@@ -347,7 +347,9 @@ static bool has_reload_failed(const struct hm_setup_plan *plan, int old_node_pid
     HM_LOCAL(hm_buf, emergency);
     for (hm_ms end = hm_now_ms() + RELOAD_RESULT_MS; hm_now_ms() < end; poll(NULL, 0, POLL_MS)) {
         int node_pid = find_node_pid(plan);
-        if (node_pid && node_pid != old_node_pid) {
+        /* The master process opens the node's socket before the reload has succeeded. */
+        if (node_pid && node_pid != old_node_pid &&
+            node_pid != hm_nginx_find_master(&plan->nginx)) {
             return false;
         }
     }
