@@ -1,5 +1,6 @@
 #include "modules/control/traffic_collector.h"
 
+#include "core/node/runtime/node_permissions.h"
 #include "core/wire/traffic_requests.h"
 #include "modules/control/traffic_json.h"
 
@@ -38,8 +39,17 @@ static void serialize_json(json_t *json, struct hm_buf *out)
 static bool authorize_figures(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     const struct hm_module_member *sender = hm_module_find_member(ctx, &request->from);
-    return (sender && hm_module_member_has_role(sender, "http")) ||
-           hm_module_authorize_command(ctx, request);
+    HM_LOCAL(hm_buf, advice); /* discarded: it suggests a privilege that also permits changes */
+    if (sender && hm_module_member_has_role(sender, "http")) {
+        return true;
+    }
+    if (!hm_permissions_command(ctx->node, &request->from, request->role, &advice)) {
+        refuse_request(ctx, request->token, HM_DENIED,
+                       "traffic figures require a node with the role control, dns or http: run the "
+                       "command on such a node, or use the web UI");
+        return false;
+    }
+    return hm_module_authorize_command(ctx, request);
 }
 
 static bool parse_request(struct hm_bytes body, uint32_t *limit, struct hm_name *service)

@@ -66,7 +66,7 @@ def test_failing_canary():
         title, api = "service shop returns errors in version v2", free_ports(1)[0]
         host = cluster.add_node("h1", "host")
         cluster.add_node("h2", "host, http", f"http: {{listen: '127.0.0.1:{api}'}}\n")
-        assert host.cli("traffic").returncode != 0 and send_request(api, "/traffic", {})[0] == 200
+        assert "role control, dns or http" in host.cli("traffic").stderr and send_request(api, "/traffic", {})[0] == 200
         assert [one["title"] for one in cluster.get("/problems") if one["kind"] == "service_errors"] == [title]
         assert title in host.cli("doctor").stdout
         event, = until("the alert begins", follow_errors(cluster, host)[1])
