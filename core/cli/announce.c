@@ -681,13 +681,14 @@ static int announce_instance(struct hm_invocation *invocation)
         hm_change_is_made(&reply)) {
         remove_public_tag(invocation, &request, reply.change_report.status);
     }
+    if (hm_change_is_made(&reply)) {
+        effect.mixes_protocols = hm_setting_warnings_print(&invocation->client, &own->announce,
+                                                           reply.change_report.index);
+    }
     code = hm_health_wait_and_print(invocation, &request, &reply, &effect,
                                     own->announce.service.text, "");
     if (!invocation->options.json && hm_change_is_made(&reply)) {
         print_advice(invocation, &own->announce, before, &reply.change_report);
-    }
-    if (hm_change_is_made(&reply)) {
-        hm_setting_warnings_print(&invocation->client, &own->announce, reply.change_report.index);
     }
     return code;
 }

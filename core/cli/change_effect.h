@@ -10,6 +10,7 @@ struct hm_change_effect {
     bool knows_before;
     struct hm_instances_reply before; /* this host's instances */
     struct hm_arena arena;
+    bool mixes_protocols; /* the result of hm_setting_warnings_print */
     /* The results of hm_change_effect_measure. */
     struct hm_instances_reply after;
     struct hm_arena after_arena;

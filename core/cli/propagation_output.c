@@ -115,6 +115,9 @@ void hm_change_print_json(const struct hm_message *reply, const struct hm_change
 {
     json_t *report = hm_show_json(reply);
     json_object_set(report, "losses", effect->losses ? effect->losses : json_null());
+    if (effect->mixes_protocols) {
+        json_object_set_new(report, "mixed_protocols", json_true());
+    }
     hm_json_print(report);
 }
 

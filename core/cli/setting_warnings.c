@@ -104,7 +104,7 @@ static void warn_shared_setting(const struct hm_announce *announce, const char *
     }
 }
 
-static void warn_mixed_protocols(const struct hm_announce *announce, const struct hm_split *split,
+static bool warn_mixed_protocols(const struct hm_announce *announce, const struct hm_split *split,
                                  const struct hm_instances_reply *all)
 {
     HM_LOCAL(hm_buf, why);
@@ -114,12 +114,15 @@ static void warn_mixed_protocols(const struct hm_announce *announce, const struc
     HM_EACH(all->instances, all->instances_count, instance) {
         hm_split_protocols_add(&protocols, instance->tags, instance->tags_count);
     }
-    if (hm_split_protocols_disagree(&protocols, &announce->service, &why)) {
+    bool is_mixed = hm_split_protocols_disagree(&protocols, &announce->service, &why);
+    if (is_mixed) {
         hm_print_error("warning: %s", hm_buf_text(&why));
     }
+    return is_mixed;
 }
 
-static void warn_other_versions(struct hm_client *client, const struct hm_announce *announce)
+/* Returns true if the versions disagree on the protocol. */
+static bool warn_other_versions(struct hm_client *client, const struct hm_announce *announce)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_message query =
@@ -130,13 +133,13 @@ static void warn_other_versions(struct hm_client *client, const struct hm_announ
                      hm_split_read(reply.answer.data, &split, NULL) && split.count;
     if (!has_split || !query_node(client, &HM_MSG(instances_query, .service = announce->service),
                                   HM_MSG_instances_reply, &reply)) {
-        return;
+        return false;
     }
-    warn_mixed_protocols(announce, &split, &reply.instances_reply);
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag);) {
         warn_shared_setting(announce, tag, &split, &reply.instances_reply);
     }
+    return warn_mixed_protocols(announce, &split, &reply.instances_reply);
 }
 
 /* ---- reviews by a control node ---- */
@@ -188,14 +191,12 @@ static void warn_shared_port(struct hm_client *client, const struct hm_announce 
     }
 }
 
-void hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
+bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
                                uint64_t index)
 {
     warn_shared_port(client, announce, index);
-    if (announce->tags_count) {
-        warn_other_versions(client, announce);
-    }
     if (HM_FIND(announce->vhosts, announce->vhosts_count, vhost, vhost->name.data[0] == '*')) {
         warn_open_subdomains(client, &announce->service, index);
     }
+    return announce->tags_count && warn_other_versions(client, announce);
 }

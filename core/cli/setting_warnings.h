@@ -7,6 +7,7 @@
 /* Prints to standard error which settings of an announcement affect other versions of a split,
  * which public services share its port with a restricted service, and
  * which subdomains stay more open than an announced wildcard. `index` is the announcement's event,
- * or 0. A query that fails omits its warnings. */
-void hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
+ * or 0. A query that fails omits its warnings. Returns true if the versions of the split are known
+ * to disagree on backend-https. */
+bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
                                uint64_t index);
