@@ -172,6 +172,7 @@ static void set_node(const struct hm_settings *settings, const struct hm_node_lo
             node->voters_target = (uint32_t)hm_conf_integer(section, "voters");
             node->removal_brake_ms = hm_conf_duration(section, "removal_brake");
             node->unresponsive_grace_ms = hm_conf_duration(section, "unresponsive_grace");
+            node->has_unresponsive_grace = hm_conf_is_set(section, "unresponsive_grace");
         }
     }
 }

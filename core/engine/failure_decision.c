@@ -381,12 +381,18 @@ static void probe_for_crash(struct hm_failure_decision *decision,
     send_suspect(decision, &inquiry->target, inquiry, &decision->config.self, true);
 }
 
-/* The additional round lets the observers reach a target that returns at the end of the period. */
+/* Does nothing if the target has no grace period. The additional round lets the observers reach a
+ * target that returns at the end of the period. */
 static void start_grace(struct hm_failure_decision *decision, hm_ms now,
                         struct hm_failure_decision_inquiry *inquiry)
 {
+    const struct hm_failure_decision_config *config = &decision->config;
+    hm_ms grace_ms = config->grace_ms ? config->grace_ms(config->context, &inquiry->target.id) : 0;
+    if (grace_ms == 0) {
+        return;
+    }
     inquiry->grace = HM_FAILURE_GRACE_STARTED;
-    inquiry->reported_until = now + decision->config.grace_ms + ANSWER_MS;
+    inquiry->reported_until = now + grace_ms + ANSWER_MS;
     probe_for_crash(decision, inquiry);
 }
 
@@ -729,7 +735,7 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
         if (!inquiry->decided) {
             continue;
         }
-        if (decision->config.grace_ms && inquiry->grace == HM_FAILURE_GRACE_UNUSED) {
+        if (inquiry->grace == HM_FAILURE_GRACE_UNUSED) {
             start_grace(decision, now, inquiry);
         }
         if (now >= inquiry->reported_until && count < max_count) {

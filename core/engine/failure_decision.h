@@ -9,7 +9,7 @@
  * One machine can admit many members, so observers are grouped into families. Reports from a
  * single family cannot remove a member; the leader also consults the control nodes.
  *
- * With a grace period, each batch of decisions is postponed, and the observers keep probing. A
+ * If a member has a grace period, its removal is postponed, and the observers keep probing. A
  * member that responds in time, such as a virtual machine after a pause, is not removed.
  *
  * SEND: suspect. hm_failure_decision_gone returns the members to remove. */
@@ -22,7 +22,6 @@
 struct hm_failure_decision_config {
     struct hm_id self;
     uint32_t gone_max; /* maximum members removed per batch; at least 1 */
-    hm_ms grace_ms;    /* how long the removal of an unresponsive member is postponed */
     void *context;
     /* Writes up to `capacity` distinct observers of `target`: on each ring, the nearest
      * predecessor for which `is_live` is true. Returns the count. */
@@ -37,6 +36,9 @@ struct hm_failure_decision_config {
      * family is unknown. If the callback is NULL or returns false, the observer's report needs no
      * confirmation from another family. */
     bool (*family)(void *context, const struct hm_id *id, struct hm_id *out);
+    /* Returns how long the removal of this unresponsive member is postponed. NULL: no member has a
+     * grace period. */
+    hm_ms (*grace_ms)(void *context, const struct hm_id *id);
 };
 
 /* An observer that was asked to probe, and its latest response. */

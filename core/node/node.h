@@ -87,6 +87,9 @@ struct hm_node_config {
     hm_ms removal_brake_ms;
     /* How long the removal of an unresponsive member is postponed. The leader's value applies. */
     hm_ms unresponsive_grace_ms;
+    /* `unresponsive_grace_ms` applies to all members. Otherwise only the members that have paused
+     * recently get a grace period. */
+    bool has_unresponsive_grace;
     /* Lower bound for the boot number: the current time in seconds. A node whose data directory
      * was rolled back then still gets a higher number than all earlier boots. 0: boot numbers
      * are only incremented. */

@@ -20,6 +20,8 @@
 #define STOPS_MAX       4096u  /* further graceful stops are recorded as failures */
 #define STOP_REMOVAL_MS 60000u /* time for the removal after the grace period has ended */
 
+#define AUTOMATIC_GRACE_MS 4000u /* for a member that has paused recently */
+
 #define RELEASE_EVERY_MS  500u
 #define RELEASE_AGAIN_MS  50u /* after a request, which may have released only one batch */
 #define RESERVED_EVERY_MS 10000u
@@ -79,19 +81,54 @@ static bool find_family(void *context, const struct hm_id *id, struct hm_id *out
     return true;
 }
 
+static hm_ms choose_grace_ms(void *context, const struct hm_id *id)
+{
+    const struct hm_node *node = context;
+    if (node->config.has_unresponsive_grace) {
+        return node->config.unresponsive_grace_ms;
+    }
+    uint64_t time_ms = hm_participant_time(node->control.log, node->now);
+    bool has_paused = hm_pause_history_has_paused(&node->member_removal->pauses, id, time_ms);
+    return has_paused ? AUTOMATIC_GRACE_MS : 0;
+}
+
+void hm_member_removal_on_event(struct hm_node *node, const struct hm_event *event,
+                                const struct hm_message *body)
+{
+    uint64_t absence_ms;
+    if (node->control.state) {
+        (void)hm_pause_history_record(&node->member_removal->pauses, body, event->time_ms,
+                                      &absence_ms);
+    }
+}
+
+void hm_member_removal_on_state_replaced(struct hm_node *node)
+{
+    uint64_t oldest;
+    uint64_t newest;
+    hm_state_events_held(node->control.state, &oldest, &newest);
+    for (uint64_t index = oldest; index <= newest; index++) {
+        HM_LOCAL(hm_arena, arena);
+        const struct hm_event *event = hm_state_event(node->control.state, index);
+        struct hm_message body;
+        if (hm_message_decode_first(event->body, &arena, &body) == HM_OK) {
+            hm_member_removal_on_event(node, event, &body);
+        }
+    }
+}
+
 static void start_failures(struct hm_node *node)
 {
     node->member_removal->started_at = node->now;
-    hm_failure_decision_init(
-        &node->member_removal->decision,
-        &(struct hm_failure_decision_config){.self = node->id,
-                                             .gone_max = BATCH_MAX,
-                                             .grace_ms = node->config.unresponsive_grace_ms,
-                                             .context = node,
-                                             .observers = list_observers,
-                                             .controls = list_control_nodes,
-                                             .member = find_member,
-                                             .family = find_family});
+    hm_failure_decision_init(&node->member_removal->decision,
+                             &(struct hm_failure_decision_config){.self = node->id,
+                                                                  .gone_max = BATCH_MAX,
+                                                                  .grace_ms = choose_grace_ms,
+                                                                  .context = node,
+                                                                  .observers = list_observers,
+                                                                  .controls = list_control_nodes,
+                                                                  .member = find_member,
+                                                                  .family = find_family});
 }
 
 /* Returns the report in an observer's message. A suspicion is also treated as a report. */
@@ -391,6 +428,7 @@ static void free_failures(struct hm_node *node)
 {
     hm_failure_decision_fini(&node->member_removal->decision);
     hm_free(node->member_removal->stops);
+    hm_pause_history_fini(&node->member_removal->pauses);
 }
 
 void hm_member_removal_forget_member(struct hm_node *node, const struct hm_id *id)

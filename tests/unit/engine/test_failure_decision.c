@@ -319,11 +319,16 @@ TEST(test_the_last_two_observers_are_enough, begin, end)
     assert_int_equal(gone(world), 1);
 }
 
+static hm_ms get_long_grace_ms(void *, const struct hm_id *)
+{
+    return 10000;
+}
+
 TEST(test_the_leader_probes_for_a_crash_when_the_grace_period_starts, begin, end)
 {
     struct world *world = *test_state;
     struct hm_peer target = peer_of(20);
-    world->verdict.config.grace_ms = 10000;
+    world->verdict.config.grace_ms = get_long_grace_ms;
     for (size_t i = 12; i < 20; i++) {
         report(world, i, 20, true);
     }
