@@ -198,10 +198,13 @@ class Hivemind(System):
     def term(self):
         return max(int(self.status(self.SERVER_NAMES[number])["control.term"]) for number in self.servers)
 
+    def removed_at(self, server):
+        """Counts the removals that one server has logged, by the name of the node."""
+        return collections.Counter(re.findall(r'msg="member failed" name=(\S+)', self.read_log(self.SERVER_NAMES[server])))
+
     def removed(self):
-        """Counts the log entries about removals, by the name of the node."""
-        return collections.Counter(name for server in self.SERVER_NAMES
-                                   for name in re.findall(r'msg="member failed" name=(\S+)', self.read_log(server)))
+        """Counts the log entries of all servers about removals, by the name of the node."""
+        return sum(map(self.removed_at, range(len(self.SERVER_NAMES))), collections.Counter())
 
     def longest_turn_ms(self):
         names = [*(self.SERVER_NAMES[number] for number in self.servers), "edge"]
@@ -263,6 +266,9 @@ class Consul(System):
     def term(self):
         return int(self.request(SERVERS[0], "GET", "/v1/agent/self")["Stats"]["raft"]["term"])
 
+    def removed_at(self, server):
+        """Omits the WAN pool, which lists each server again as NAME.DATACENTER."""
+        return collections.Counter(re.findall(r"EventMemberFailed: ([\w-]+) ", self.read_log(f"server{server}")))
+
     def removed(self):
-        return collections.Counter(name for number in self.servers
-                                   for name in re.findall(r"EventMemberFailed: (\S+)", self.read_log(f"server{number}")))
+        return sum(map(self.removed_at, self.servers), collections.Counter())

@@ -1,0 +1,134 @@
+"""Counts false removals: machines stall repeatedly, but no machine fails.
+
+Each scenario gets a new cluster of three servers and 40 hosts, whose services change five times per second. A stall
+is SIGSTOP followed by SIGCONT. Both systems get the same schedule of stalls.
+
+  slow-hosts  four hosts stall independently for 1 to 3 s, and then run for 2 to 6 s
+  hypervisor  one server and a third of the hosts stall together for 2 to 4 s, and then run for 5 to 8 s
+
+The exit code is 1 if a measurement failed, and 3 if Hivemind removed a node twice."""
+
+import argparse
+import collections
+import concurrent.futures
+import contextlib
+import functools
+import operator
+import random
+import signal
+import subprocess
+import sys
+import threading
+
+from demo import Failed
+from figures import EXIT_FAULT, Figures
+from fleet_processes import Measurement, paced
+from fleet_systems import PROBES, SERVICES, Catalog, Consul, Hivemind
+
+HOSTS = 40
+CHANGES_PER_S = 5
+POLLS_PER_S = 10
+
+# Processes that stall together. The durations are ranges.
+StallGroup = collections.namedtuple("StallGroup", "processes stalled_s running_s")
+
+
+def group_slow_hosts(system):
+    return [StallGroup([system.hosts[host]], (1, 3), (2, 6)) for host in range(4)]
+
+
+def group_hypervisor(system):
+    guests = [system.servers[0], *(system.hosts[host] for host in range(0, HOSTS, 3))]
+    return [StallGroup(guests, (2, 4), (5, 8))]
+
+
+SCENARIOS = {"slow-hosts": group_slow_hosts, "hypervisor": group_hypervisor}
+ROWS = {"removals": ("false removals", "", None),
+        "repeats": ("most removals of one node", "", 1),
+        "missing": ("polls in which DNS lacks a running service", "%", None)}
+
+
+def stall_repeatedly(group, choices, stop):
+    while not stop.is_set():
+        for duration_s, next_signal in (group.running_s, signal.SIGSTOP), (group.stalled_s, signal.SIGCONT):
+            stop.wait(choices.uniform(*duration_s))
+            for process in group.processes:
+                process.send_signal(next_signal)
+
+
+def change_services(measurement, choices, stop):
+    for _ in paced(CHANGES_PER_S, stop):
+        measurement.change(choices.randrange(PROBES, HOSTS), choices.randrange(SERVICES))
+
+
+def poll_dns(resolver, stop):
+    """Returns the percentage of polls in which one of the services with a single instance is missing."""
+    polls = [all(resolver.ports(f"probe-{host}") for host in range(PROBES)) for _ in paced(POLLS_PER_S, stop)]
+    return 100 * polls.count(False) / len(polls)
+
+
+def measure_scenario(create_system, scenario, options):
+    """Returns a value for each key of ROWS."""
+    with contextlib.ExitStack() as stack:
+        system = create_system(stack, Catalog(HOSTS))
+        print(f"bench stalls: {scenario}, {system.name}", file=sys.stderr, flush=True)
+        system.start_servers()
+        measurement = Measurement(stack, system, CHANGES_PER_S)
+        measurement.run_start()
+        witness = len(system.servers) - 1  # this server never stalls
+        earlier = system.removed_at(witness)
+        groups, stop = SCENARIOS[scenario](system), threading.Event()
+        with concurrent.futures.ThreadPoolExecutor(len(groups) + 2) as pool:
+            try:
+                tasks = [pool.submit(stall_repeatedly, group, random.Random(f"{options.seed} {number}"), stop)
+                         for number, group in enumerate(groups)]
+                tasks.append(pool.submit(change_services, measurement, random.Random(options.seed), stop))
+                polling = pool.submit(poll_dns, measurement.resolvers[witness], stop)
+                concurrent.futures.wait([*tasks, polling], options.seconds, concurrent.futures.FIRST_EXCEPTION)
+            finally:
+                stop.set()
+        for task in tasks:
+            task.result()
+        measurement.wait_until_served(measurement.healthy_hosts())
+        counts = (system.removed_at(witness) - earlier).values()
+        return {"removals": sum(counts), "repeats": max(counts, default=0), "missing": polling.result()}
+
+
+def parse_options():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--scenarios", type=operator.methodcaller("split", ","), default=list(SCENARIOS), metavar="S,..")
+    parser.add_argument("--seconds", type=int, default=120, help="duration of each scenario (default: 120)")
+    parser.add_argument("--seed", type=int, default=1, help="selects the schedule of stalls (default: 1)")
+    parser.add_argument("--consul", metavar="PROGRAM", help="also measure Consul")
+    parser.add_argument("--json", metavar="FILE", help="write the figures")
+    options = parser.parse_args()
+    if not set(options.scenarios) <= SCENARIOS.keys():
+        parser.error(f"invalid scenario: use {' or '.join(SCENARIOS)}")
+    if options.seconds < 1:
+        parser.error("--seconds must be at least 1")
+    return options
+
+
+def main():
+    options = parse_options()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    figures = Figures("The services have no health checks, and nginx has `sites off`.",
+                      "Consul's agents have `retry_interval: 1s` and no update check.")
+    create_consul = functools.partial(Consul, program=options.consul)
+    try:
+        for scenario in options.scenarios:
+            own = measure_scenario(Hivemind, scenario, options)
+            consul = measure_scenario(create_consul, scenario, options) if options.consul else {}
+            for key, (name, unit, goal) in ROWS.items():
+                figures.add(f"{scenario}: {name}", own[key], unit, goal, "consul" if consul else None, consul.get(key))
+    except (Failed, OSError, subprocess.SubprocessError) as failure:
+        print(f"bench stalls: measurement failed: {failure}", file=sys.stderr)
+        return 1
+    print(figures.table())
+    if options.json:
+        figures.write(options.json)
+    return EXIT_FAULT if any(row["met"] is False for row in figures.rows) else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
