@@ -1,6 +1,7 @@
 #include "core/node/instance_pages.h"
 
 #include "core/base/assert.h"
+#include "core/node/catalog/instances.h"
 #include "core/node/catalog/service_index.h"
 #include "core/node/catalog/setting_conflicts.h"
 #include "core/node/listing_queue.h"

@@ -86,11 +86,11 @@ def test_a_cluster():
         assert seen[("hivemind_disk_sync_seconds_count",)] > 0
         assert seen[("hivemind_dns_queries_total", zone, 'type="A"', 'code="NOERROR"')] >= 1
         output = check(text) | check(c2.cli("metrics").stdout)
-        assert h1.cli("announce", "web", "9", "--vhost", "shop.corp.internal", "--check", "tcp").returncode == 0
-        assert h1.cli("announce", "web", "81", "--vhost", "beta.corp.internal").returncode == 0
-        assert h1.cli("drain", "web", "80").returncode == 0
+        assert h1.cli("announce", "shop", "9", "--vhost", "shop.corp.internal", "--check", "tcp").returncode == 0
+        assert h1.cli("announce", "shop", "81", "--vhost", "beta.corp.internal").returncode == 0
         until("one site is unavailable", lambda: "hivemind_site_unavailable{" in c1.cli("metrics").stdout)
         output |= check(c1.cli("metrics").stdout)
+        assert h1.cli("withdraw", "shop").returncode == 0
         h1.kill()
         until("it is removed", lambda: metrics(c1).get(("hivemind_events_total", 'kind="member_failed"')) == 1)
         until("web is down: nobody withdrew it", lambda: metrics(c1).get(("hivemind_service_down", 'service="web"')) == 1)
