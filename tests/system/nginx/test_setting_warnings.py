@@ -37,6 +37,7 @@ def test_versions_that_disagree_on_https(node):
     assert warning in run(node, "split web v1=100 v2=0", code=1)
     assert node.json("split")[0]["shares"] == {"v1": 100}
     assert "uses HTTPS for all" in run(node, "split web v1=100 v2=0 --force")
+    assert node.json("announce", "web", "8082", "--tag=v2", "--backend-https", "--check=none")["mixed_protocols"] is True
     assert warning in announce(node, "web 8082 --tag v2 --backend-https")
     assert warning in hivemind("doctor", "-c", node.file).stdout
     assert node.json("split", "web", "v2=100", "v3=0")["mixed_protocols"] is False
