@@ -87,7 +87,8 @@ def test_a_revoked_voter_registers_no_name():
         c2, _ = cluster.admit("c2", "control, names"), cluster.admit("c3", "control")
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
         until("names work", lambda: c2.cli("names register", "a", "--owner", "x").returncode == 0)
-        run_ok(c1, "revoke", "c2", "--yes")
+        assert "role.names" in run_refused(c1, "revoke", "c2", "--yes")
+        run_ok(c1, "revoke", "c2", "--yes", "--force")
         until("it knows why", lambda: "has revoked" in status_line(c2))
         assert "has not admitted node c2" in run_refused(c2, "names register", "b", "--owner", "x")
 
