@@ -46,6 +46,7 @@ time { color: #666 } article { white-space: pre-wrap; overflow-wrap: anywhere } 
 
 # Puts new posts on top. The store may tell of a post twice. A browser has six connections to a site over HTTP/1.1, and
 # each stream takes one: so the four tabs follow that were looked at last, and another one catches up when it is looked at.
+# After a reset of the stream, the list and its link to the older posts are replaced together, so that no post lies between them.
 SCRIPT = """const posts = document.getElementById("posts");
 const tabs = new BroadcastChannel("tabs"), own = Math.random(), later = new Set();
 let version = posts?.dataset.version, changes;
@@ -62,8 +63,19 @@ function follow() {
         posts.prepend(entry.content);
         version = event.lastEventId || version;
     };
-    changes.addEventListener("reset", () => posts.replaceChildren());
+    changes.addEventListener("reset", reloadPosts);
     changes.onerror = () => changes.readyState == EventSource.CLOSED && setTimeout(follow, 3000);
+}
+async function reloadPosts() {
+    changes.close();
+    try {
+        const page = new DOMParser().parseFromString(await (await fetch(location.href)).text(), "text/html");
+        version = page.getElementById("posts").dataset.version;
+        for (const id of ["posts", "older"]) document.getElementById(id).replaceChildren(...page.getElementById(id).childNodes);
+        follow();
+    } catch {
+        setTimeout(follow, 3000);
+    }
 }
 tabs.onmessage = event => later.add(event.data).size > 3 && changes?.close();
 if (posts) {
@@ -250,7 +262,7 @@ class Visit(http.server.BaseHTTPRequestHandler):
             return
         live = "" if "before" in self.query else f'id="posts" data-version="{found["version"]}"'
         older = f'<a href="?before={quote(found["rows"][0]["key"])}">Older</a> ' if len(found["rows"]) == 20 else ""
-        self.page(title, f'{above}<ul {live}>{"".join(map(entry, posts))}</ul>{older}<a href="feed.rss">Feed</a>')
+        self.page(title, f'{above}<ul {live}>{"".join(map(entry, posts))}</ul><span id="older">{older}</span><a href="feed.rss">Feed</a>')
 
     def follow(self, prefix):
         """Passes changes on as they come, each row as its entry."""

@@ -114,3 +114,7 @@ def test_in_a_browser():
         browser.until("changes.readyState == EventSource.CLOSED")
         browser.run("dispatchEvent(new Event('focus'))")
         browser.until("changes.readyState == EventSource.OPEN")
+        listed = browser.text("#posts")
+        browser.run("window.previous = changes, changes.dispatchEvent(new Event('reset'))")
+        browser.until("changes != previous && changes.readyState == EventSource.OPEN")
+        assert browser.text("#posts") == listed
