@@ -124,6 +124,9 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
     }
     bool was_probe = (job->samples_clock && reply->index) || job->status == HM_STALE ||
                      job->status == HM_WRONG_FEATURE;
+    job->is_delayed |=
+        job->message.kind == HM_KIND_store_read &&
+        (job->status == HM_BUSY || (job->status == HM_TIMEOUT && job->message.store_read.sql.size));
     job->may_be_made |= is_write && !was_probe && !is_refusal(job->status);
     if (is_write && was_probe && job->repeats < REPEATS_MAX) {
         job->repeats++;
@@ -236,6 +239,13 @@ void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
                 &job->why,
                 "node %s may have rows that are not replicated yet: try again in a few seconds",
                 job->message.store_manage.node.text);
+        } else if (job->is_delayed) {
+            job->status = is_origin ? HM_NOT_READY : HM_BUSY;
+            hm_buf_printf(&job->why,
+                          "cannot read dataset %s in time, probably because slow queries of other "
+                          "clients occupy its replicas. Try again; if the error persists, run "
+                          "`hivemind store status %s`",
+                          job->dataset->name.text, job->dataset->name.text);
         } else if (job->is_out_of_order) {
             hm_buf_printf(
                 &job->why,
@@ -394,9 +404,7 @@ static void run_slowly(struct hm_store_job *job)
     struct hm_store_file file;
     if (hm_now_ms() > job->until && job->message.kind == HM_KIND_store_read) {
         job->status = HM_BUSY;
-        hm_buf_append_text(
-            &job->why,
-            "this node is busy with too many slow queries: try again, or use another node");
+        job->is_delayed = true;
         return;
     }
     if (job->message.kind == HM_KIND_store_read && read->sql.size) {

@@ -125,6 +125,7 @@ struct hm_store_job {
     struct hm_ordered_request remote; /* without its body; the marks are in `remote_arena` */
     struct hm_arena remote_arena;
     /* For a forwarded request. */
+    bool is_delayed;    /* a read was refused or has timed out, possibly behind slow queries */
     uint32_t repeats;   /* number of times that the request was repeated to the current replica */
     bool is_peer_1_0;   /* the current replica does not support store_ordered_write */
     uint32_t tries;     /* number of replicas tried or skipped */

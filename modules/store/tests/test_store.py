@@ -87,6 +87,18 @@ def between_answers(node, act):
     return path
 
 
+def test_a_query_behind_slow_queries():
+    endless = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT max(x) FROM n"
+    with Cluster() as cluster, ThreadPoolExecutor(12) as clients:
+        node = cluster.add("s1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
+        until("the node is healthy", node.is_healthy)
+        run(node, "create", "blog")
+        run(node, "set", "blog", "a", "x=1")
+        errors = list(clients.map(lambda _: node.cli("store query", "blog", endless, "--timeout", "15s").stderr, range(12)))
+        refusals = [error for error in errors if "time limit" not in error]
+        assert refusals and all("slow queries" in error for error in refusals), errors
+
+
 def test_a_row_is_on_all():
     with Cluster() as cluster:
         a, b, c = three(cluster)
