@@ -3,6 +3,7 @@
 #include "core/machine/generated_file.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -31,6 +32,22 @@ bool hm_event_cursor_advance(struct hm_event_cursor *cursor, const struct hm_eve
             (unsigned long long)cursor->index + 1, (unsigned long long)event->index - 1);
     }
     *cursor = (struct hm_event_cursor){event->index, event->epoch, event->time_ms};
+    return true;
+}
+
+bool hm_event_cursor_lock(const char *path)
+{
+    HM_LOCAL(hm_buf, lock_path);
+    hm_buf_printf(&lock_path, "%s.lock", path);
+    /* The descriptor stays open. The commands of --exec do not inherit this kind of lock. */
+    int fd = open(hm_buf_text(&lock_path), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd >= 0 && lockf(fd, F_TLOCK, 0) != 0 && (errno == EACCES || errno == EAGAIN)) {
+        hm_print_error("cannot use the state file %s: another `hivemind events` process is using "
+                       "it. Stop that process, or choose another path",
+                       path);
+        close(fd);
+        return false;
+    }
     return true;
 }
 

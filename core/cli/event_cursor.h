@@ -14,6 +14,10 @@ struct hm_event_cursor {
 /* Moves the cursor to `event` and returns true, unless the event was already processed. Prints a
  * warning if events between the cursor and `event` are missing. */
 bool hm_event_cursor_advance(struct hm_event_cursor *cursor, const struct hm_event *event);
+/* Reserves a state file until the process exits, with a lock on the file `path`.lock. Prints the
+ * reason and returns false only if another process holds the lock; a full disk must not stop the
+ * alerts. */
+HM_MUST_USE bool hm_event_cursor_lock(const char *path);
 /* Reads a state file. The zeroed `watch` receives the outages that were reported, and
  * `*failing` an object for the services that return errors, or NULL. A missing or empty file is
  * valid, and changes no output. On failure, prints the reason, changes no output, and returns

@@ -208,6 +208,9 @@ static bool load_state(const struct hm_invocation *invocation)
 {
     struct own *own = invocation->own;
     const char *path = hm_invocation_option(invocation, 'F');
+    if (path && !hm_event_cursor_lock(path)) {
+        return false;
+    }
     if (path && !hm_event_cursor_load(path, &own->cursor, &own->watch, &own->error_watch.failing)) {
         return false;
     }

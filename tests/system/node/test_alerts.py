@@ -143,6 +143,8 @@ def test_state_survives_restarts():
             assert node.cli("announce", service, "9", "--check", "tcp").returncode == 0
         with run_events(node, *arguments) as read_output:
             until("both outages are saved", lambda: read_output() and len(json.loads(state.read_text())["down"]) == 2)
+            second = node.cli(*arguments)
+            assert second.returncode == 1 and "another `hivemind events` process" in second.stderr, second
         emit(node, "missed")
         assert node.cli("withdraw", "web").returncode == 0
         with run_events(node, *arguments) as read_output:
