@@ -162,11 +162,16 @@ static enum hm_status handle_announce(struct hm_host *host, const struct hm_host
     HM_LOCAL(hm_buf, why);
     HM_LOCAL(hm_buf, dropped);
     enum hm_status status;
-    const struct hm_host_service *before =
-        hm_host_services_find(&host->settings.services, &service);
+    struct hm_host_service *before = hm_host_services_find(&host->settings.services, &service);
     if (before && !before->config_origin) {
         const struct hm_announce previous = announcement_of(before);
         hm_dropped_settings_describe(&previous, requested, &dropped);
+    } else if (before && before->dropped_ttl_s) {
+        hm_buf_printf(&dropped,
+                      "%s on port %u has lost --ttl %us and no longer expires, because the "
+                      "configuration now defines the service",
+                      service.name.text, service.port, before->dropped_ttl_s);
+        before->dropped_ttl_s = 0;
     }
     if (!before || !before->config_origin || !is_declared(&before->service, requested)) {
         struct hm_host_service *own =

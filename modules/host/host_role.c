@@ -249,7 +249,9 @@ static void reload_config(struct hm_module_ctx *ctx, const struct hm_conf_node *
     struct hm_host_services *services = &host->settings.services;
     for (size_t i = 0; i < services->count; i++) {
         struct hm_host_service *own = services->items[i];
-        hm_host_carry_over(host, hm_host_services_find(&before.services, &own->service), own);
+        struct hm_host_service *replaced = hm_host_services_find(&before.services, &own->service);
+        own->dropped_ttl_s = replaced ? replaced->ttl_s : 0;
+        hm_host_carry_over(host, replaced, own);
     }
     carry_announcements(host, &before.services);
     if (host->extension) {

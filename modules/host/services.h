@@ -12,7 +12,9 @@ struct hm_host_service {
     char *config_origin;    /* "a.yaml:12" for a service of the configuration; NULL: announced by
                        command */
     uint32_t ttl_s;         /* TTL of the announcement; 0: it does not expire */
-    hm_ms expires;          /* expiry time of the announcement; HM_NEVER: it does not expire */
+    /* TTL of the announcement that this configured service has replaced, until it is reported. */
+    uint32_t dropped_ttl_s;
+    hm_ms expires;             /* expiry time of the announcement; HM_NEVER: it does not expire */
     struct hm_check_plan plan; /* the health check's settings; owns its strings */
     struct hm_check *check;    /* NULL: the service has no check, or the check has not been
                                   started */

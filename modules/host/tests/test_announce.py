@@ -3,6 +3,7 @@
 import contextlib
 import json
 import shlex
+import signal
 import socket
 import subprocess
 
@@ -112,6 +113,17 @@ def test_dropped_settings():
         dropped_by(" ".join(f"--vhost {'x' * 60}.n{i}.example" for i in range(64)))
         assert dropped_by("").endswith(" more)")
         assert dropped_by("--udp") == "" and dropped_by("") == "--udp"
+
+
+def test_ttl_dropped_by_a_check_command():
+    """Takes the steps of `announce --check COMMAND`, which requires systemd."""
+    with single_node() as node:
+        assert node.cli("announce", "shop", 8080, "--ttl", "600s").returncode == 0
+        node.file.write_text(node.file.read_text() + "services: [{name: shop, port: 8080, check: {command: 'true'}}]\n")
+        node.process.send_signal(signal.SIGHUP)
+        until("the configuration has replaced the announcement", lambda: node.logged("already registered by"))
+        assert "has lost --ttl 600s" in node.cli("announce", "shop", 8080).stderr
+        assert "--ttl" not in node.cli("announce", "shop", 8080).stderr
 
 
 def test_host_with_the_token_of_another_role():
