@@ -4,6 +4,7 @@
 #include "core/wire/traffic_requests.h"
 #include "core/wire/traffic_split.h"
 #include "modules/control/control_settings.h"
+#include "modules/control/short_lived_tokens.h"
 #include "modules/control/split_requests.h"
 #include "modules/control/traffic_collector.h"
 #include "modules/modules.h"
@@ -23,6 +24,7 @@ static const struct hm_request_type request_types[] = {
     /* The handler applies HM_ACCESS_COMMAND, and also admits the role http. */
     {HM_TRAFFIC_REQUEST_FIGURES, "traffic", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_TRAFFIC_REQUEST_ERRORS, "list failing services", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SHORT_LIVED_TOKENS_REQUEST, "list short-lived tokens", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
 
@@ -32,6 +34,8 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
     if (request->number == HM_TRAFFIC_REQUEST_FIGURES ||
         request->number == HM_TRAFFIC_REQUEST_ERRORS) {
         hm_traffic_collector_on_request(&role->traffic, ctx, request);
+    } else if (request->number == HM_SHORT_LIVED_TOKENS_REQUEST) {
+        hm_short_lived_tokens_on_request(ctx, request);
     } else {
         hm_split_requests_on_request(ctx, request);
     }

@@ -10,6 +10,7 @@ module = {
     'nginx_fanout.c',
     'setting_review.c',
     'shared_ports.c',
+    'short_lived_tokens.c',
     'split_command.c',
     'split_requests.c',
     'traffic_collector.c',

@@ -90,10 +90,15 @@ static void check_failing_roles(struct report *report)
 static void check_queries(struct report *report)
 {
     static const char *const topics[HM_SURVEY_ROLES] = {
-        [HM_SURVEY_STATUS] = "node status",    [HM_SURVEY_CONTROL] = "control plane",
-        [HM_SURVEY_MEMBERS] = "members",       [HM_SURVEY_SERVICES] = "services",
-        [HM_SURVEY_EVENTS] = "event log",      [HM_SURVEY_TOKENS] = "join tokens",
-        [HM_SURVEY_SPLITS] = "traffic splits", [HM_SURVEY_TRAFFIC] = "traffic figures",
+        [HM_SURVEY_STATUS] = "node status",
+        [HM_SURVEY_CONTROL] = "control plane",
+        [HM_SURVEY_MEMBERS] = "members",
+        [HM_SURVEY_SERVICES] = "services",
+        [HM_SURVEY_EVENTS] = "event log",
+        [HM_SURVEY_TOKENS] = "join tokens",
+        [HM_SURVEY_TOKEN_LIFETIMES] = "lifetimes of the join tokens",
+        [HM_SURVEY_SPLITS] = "traffic splits",
+        [HM_SURVEY_TRAFFIC] = "traffic figures",
         [HM_SURVEY_SITES] = "sites",
     };
     for (size_t step = 0; step < HM_SURVEY_ROLES; step++) {
@@ -392,13 +397,11 @@ static void check_splits(struct report *report)
 
 /* ---- join tokens ---- */
 
-#define TOKEN_WARNING_MS (UINT64_C(30) * 24 * 3600 * 1000)
-
-/* Returns true for a long-lived token that has admitted machines and is meant to admit more, as in
- * a machine image. A token for one permanent machine has served its purpose after the join. */
+/* Returns true for a token that has admitted machines and is meant to admit more, as in a machine
+ * image, or in the token file of a machine that may be reinstalled. */
 static bool is_token_in_use(const struct hm_token_view *token)
 {
-    bool is_reusable = token->ephemeral || (token->offline && token->name.size == 0);
+    bool is_reusable = token->ephemeral || token->offline;
     bool has_uses_left = token->uses == 0 || token->used < token->uses;
     return is_reusable && has_uses_left && token->used > 0 && !hm_text_is(token->state, "revoked");
 }
@@ -406,12 +409,17 @@ static bool is_token_in_use(const struct hm_token_view *token)
 static void check_tokens(struct report *report)
 {
     const struct hm_tokens_reply *all = &report->survey->tokens;
+    struct hm_bytes ids = report->survey->short_lived_tokens;
+    json_auto_t *short_lived = json_loadb((const char *)ids.data, ids.size, 0, NULL);
     HM_EACH(all->tokens, all->tokens_count, token) {
-        if (!is_token_in_use(token) || token->until_ms > report->now_ms + TOKEN_WARNING_MS) {
+        if (!is_token_in_use(token) || token->until_ms > report->now_ms + HM_TOKEN_WARNING_MS) {
             continue;
         }
         char id[sizeof "01234567"];
         snprintf(id, sizeof id, "%08x", token->token);
+        if (json_object_get(short_lived, id)) {
+            continue;
+        }
         hm_problem_list_add(&report->list, HM_PROBLEM_TOKEN_EXPIRING, id, "join token %s %s at %s",
                             id, token->until_ms > report->now_ms ? "expires" : "expired",
                             HM_TIME_TEXT(token->until_ms));

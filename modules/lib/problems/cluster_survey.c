@@ -89,6 +89,10 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
     case HM_SURVEY_TOKENS:
         *query = HM_MSG(tokens_query);
         return reaches_control && !survey->errors[HM_SURVEY_MEMBERS];
+    case HM_SURVEY_TOKEN_LIFETIMES:
+        *query = HM_MSG(role_call, .role = hm_name_of("control"),
+                        .number = HM_SHORT_LIVED_TOKENS_REQUEST, .timeout_ms = ROLE_TIMEOUT_MS);
+        return survey->tokens.tokens_count && !hm_cluster_survey_lacks_quorum(survey);
     case HM_SURVEY_SPLITS:
         *query = HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SPLIT_REQUEST_LIST,
                         .timeout_ms = ROLE_TIMEOUT_MS);
@@ -160,11 +164,12 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
                                     const struct hm_message *reply)
 {
     static const enum hm_message_kind expected[HM_SURVEY_DONE] = {
-        [HM_SURVEY_STATUS] = HM_MSG_status_reply,   [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
-        [HM_SURVEY_MEMBERS] = HM_MSG_members_reply, [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
-        [HM_SURVEY_EVENTS] = HM_MSG_events_reply,   [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
-        [HM_SURVEY_SPLITS] = HM_MSG_answer,         [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
-        [HM_SURVEY_ROLES] = HM_MSG_answer,          [HM_SURVEY_SITES] = HM_MSG_instances_reply,
+        [HM_SURVEY_STATUS] = HM_MSG_status_reply,    [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
+        [HM_SURVEY_MEMBERS] = HM_MSG_members_reply,  [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
+        [HM_SURVEY_EVENTS] = HM_MSG_events_reply,    [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
+        [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer, [HM_SURVEY_SPLITS] = HM_MSG_answer,
+        [HM_SURVEY_TRAFFIC] = HM_MSG_answer,         [HM_SURVEY_ROLES] = HM_MSG_answer,
+        [HM_SURVEY_SITES] = HM_MSG_instances_reply,
     };
     HM_ASSERT(survey->step < HM_SURVEY_DONE);
     if (reply->kind != expected[survey->step]) {
@@ -206,6 +211,9 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
         break;
     case HM_SURVEY_TOKENS:
         survey->tokens = copy_reply(survey, reply).tokens_reply;
+        break;
+    case HM_SURVEY_TOKEN_LIFETIMES: /* after a failure, all tokens count as long-lived */
+        survey->short_lived_tokens = hm_arena_copy(&survey->arena, reply->answer.data);
         break;
     case HM_SURVEY_SPLITS:
         /* A control node of release 1.0 accepts no role requests, and its cluster has no splits. */

@@ -9,6 +9,7 @@
 
 #include "core/state/scopes.h"
 #include "modules/lib/problems/failed_nodes.h"
+#include "modules/lib/problems/token_lifetimes.h"
 
 #include <jansson.h>
 
@@ -20,6 +21,7 @@ enum hm_survey_step {
     HM_SURVEY_MEMBERS,
     HM_SURVEY_EVENTS,
     HM_SURVEY_TOKENS,
+    HM_SURVEY_TOKEN_LIFETIMES,
     HM_SURVEY_SPLITS,
     HM_SURVEY_TRAFFIC,
     HM_SURVEY_ROLES, /* one query for each module that reports problems */
@@ -42,8 +44,9 @@ struct hm_cluster_survey {
     struct hm_bytes lost_services; /* see core/wire/lost_services_text.h */
     struct hm_node_history history;
     struct hm_tokens_reply tokens;
-    struct hm_bytes splits;         /* the JSON of HM_SPLIT_REQUEST_LIST */
-    struct hm_bytes service_errors; /* the JSON of HM_TRAFFIC_REQUEST_ERRORS */
+    struct hm_bytes short_lived_tokens; /* the JSON of HM_SHORT_LIVED_TOKENS_REQUEST */
+    struct hm_bytes splits;             /* the JSON of HM_SPLIT_REQUEST_LIST */
+    struct hm_bytes service_errors;     /* the JSON of HM_TRAFFIC_REQUEST_ERRORS */
     struct hm_survey_role {
         struct hm_bytes reply;
         const char *error;               /* why the query failed; NULL: it did not fail */

@@ -132,7 +132,8 @@ def test_route_to_an_unknown_service():
 def test_expiring_token():
     with Cluster() as cluster:
         observer = Observer(cluster)
-        for name, options in ("h1", ["31d"]), ("h2", ["29d", "--uses", "1"]), ("h3", ["29d", "--name", "h3"]), ("h4", ["29d"]):
+        soon = f"{30 * 24 * 3600 + 1}s"  # the token is long-lived, and is due for a warning after one second
+        for name, options in ("h1", ["31d"]), ("h2", [soon, "--uses", "1"]), ("h3", ["29d"]), ("h4", [soon, "--name", "h4"]):
             assert not observer.problems()
             token = write_token(cluster.dir / f"{name}.token", cluster.dir / "root.key", "--roles", "host", "--expires", *options)
             host = cluster.add(name, free_ports(1)[0], "host", f"join: [127.0.0.1:{observer.node.port}]\ntoken_file: {token}\n",
