@@ -61,17 +61,6 @@ def test_tls_server_name():
         until("the server rejects the name in the URL", lambda: "TLS: " in node.json("services", "implicit")[0]["reason"])
 
 
-@pytest.mark.namespaces("mount")
-def test_name_in_hosts_file(tmp_path):
-    (tmp_path / "hosts").write_text("127.0.0.1 localhost app.example.org # old.example.org\n198.51.100.7 other.example.org\n")
-    subprocess.run(["mount", "--bind", tmp_path / "hosts", "/etc/hosts"], check=True)
-    with Cluster() as cluster:
-        _, api = start(cluster, tokens=True)
-        for name, status in ("App.example.org.", 200), ("old.example.org", 501), ("other.example.org", 501):
-            service = {"Name": "shop", "Port": 8080, "Address": name, "Check": {"TCP": f"{name}:8080", "Interval": "2s"}}
-            assert api.send("PUT", "/v1/agent/service/register", service)[0] == status, name
-
-
 def test_own_name_in_a_cluster_zone():
     """The node's DNS names count as this machine, in Address and as the target of a check."""
     with Cluster() as cluster:

@@ -1,6 +1,8 @@
-"""Tests gRPC checks of the Consul-compatible API."""
+"""Tests the protocols and targets of the checks of the Consul-compatible API."""
 
 import subprocess
+
+import pytest
 
 import grpc_peers
 from cluster import Cluster, until
@@ -41,3 +43,14 @@ def test_checks_with_tls():
                     check = {kind: f"127.0.0.1:{server.port}", f"{kind}UseTLS": True, "Interval": "200ms"}
                     assert api.send("PUT", "/v1/agent/service/register", {"Name": name, "Port": server.port, "Check": check})[0] == 200
                     until(f"{name} reports {expected}", lambda: any(expected in one[field] for one in api.get(f"/v1/health/checks/{name}")))
+
+
+@pytest.mark.namespaces("mount")
+def test_name_in_hosts_file(tmp_path):
+    (tmp_path / "hosts").write_text("127.0.0.1 localhost app.example.org # old.example.org\n198.51.100.7 other.example.org\n")
+    subprocess.run(["mount", "--bind", tmp_path / "hosts", "/etc/hosts"], check=True)
+    with Cluster() as cluster:
+        _, api = start(cluster, tokens=True)
+        for name, status in ("App.example.org.", 200), ("old.example.org", 501), ("other.example.org", 501):
+            service = {"Name": "shop", "Port": 8080, "Address": name, "Check": {"TCP": f"{name}:8080", "Interval": "2s"}}
+            assert api.send("PUT", "/v1/agent/service/register", service)[0] == status, name
