@@ -2,6 +2,8 @@
 
 #include "core/wire/site_settings.h"
 
+#include <hivemind/module.h>
+
 #include <string.h>
 
 struct hm_retained_key hm_retained_key_parse(struct hm_bytes key)
@@ -41,6 +43,32 @@ bool hm_retained_read_rule(struct hm_bytes rule, const char *prefix, struct hm_b
     }
     *value = (struct hm_bytes){rule.data + strlen(prefix), rule.size - strlen(prefix)};
     return true;
+}
+
+bool hm_retained_site_is_lost(const struct hm_records *records, struct hm_bytes site)
+{
+    /* A withdrawn virtual host is reserved too, but loses its grant. */
+    return hm_records_of(records, HM_SCOPE_VHOSTS, site) &&
+           hm_records_of(records, HM_SCOPE_RESERVED, site);
+}
+
+struct hm_bytes hm_retained_redirect_of(const struct hm_records *records, struct hm_bytes site,
+                                        const struct hm_name *service)
+{
+    struct hm_range retained = hm_retained_records_of(records, site);
+    for (size_t i = retained.first; i < retained.end; i++) {
+        struct hm_bytes rest = records->items[i]->value;
+        for (struct hm_bytes rule, target; hm_retained_next_rule(&rest, &rule);) {
+            if (!hm_retained_read_rule(rule, HM_REDIRECT_TAG, &target)) {
+                continue;
+            }
+            struct hm_retained_key key = hm_retained_key_parse(records->items[i]->key);
+            if (hm_name_is_domain(target) && hm_name_equal_nocase(&key.service, service)) {
+                return target;
+            }
+        }
+    }
+    return (struct hm_bytes){0};
 }
 
 static bool add_tag(struct hm_service *instance, struct hm_buf *tag)

@@ -38,6 +38,11 @@ struct hm_range hm_retained_records_of(const struct hm_records *records, struct 
 bool hm_retained_next_rule(struct hm_bytes *rest, struct hm_bytes *rule);
 /* Returns true if `rule` begins with `prefix`, and sets `value` to a view of the remainder. */
 bool hm_retained_read_rule(struct hm_bytes rule, const char *prefix, struct hm_bytes *value);
+/* Returns true if the last host of a site has failed or stopped, and has not withdrawn the site. */
+bool hm_retained_site_is_lost(const struct hm_records *records, struct hm_bytes site);
+/* Returns the first retained redirect target of a site of `service` as a view, or empty bytes. */
+struct hm_bytes hm_retained_redirect_of(const struct hm_records *records, struct hm_bytes site,
+                                        const struct hm_name *service);
 /* Appends the tags of a route to instance->tags, which has a capacity of HM_TAGS_MAX. Appends
  * nothing for an invalid route, or for any other rule. */
 void hm_retained_route_to_tags(struct hm_bytes rule, struct hm_service *instance);

@@ -125,13 +125,8 @@ static void add_routing_rules(struct hm_rules_draft *draft, struct hm_bytes rule
     for (struct hm_bytes rule; hm_retained_next_rule(&rules, &rule);) {
         struct hm_label tags[HM_TAGS_MAX];
         struct hm_service instance = {.tags = tags};
-        struct hm_bytes target;
         hm_retained_route_to_tags(rule, &instance);
         hm_site_settings_merge(&draft->settings, HM_SETTINGS_OF_VHOST, &instance);
-        if (draft->target.size == 0 && hm_retained_read_rule(rule, HM_REDIRECT_TAG, &target) &&
-            hm_name_is_domain(target)) {
-            draft->target = target;
-        }
     }
 }
 
@@ -159,6 +154,9 @@ size_t hm_rules_draft_add_retained(struct hm_rules_draft *draft, const struct hm
             add_routing_rules(draft, record->value);
             added = record->value;
         }
+    }
+    if (draft->target.size == 0) {
+        draft->target = hm_retained_redirect_of(records, draft->site, owner);
     }
     return retained.end - retained.first;
 }

@@ -361,13 +361,6 @@ static void make_service(struct service *service, const struct hm_route_key *key
 
 /* ---- the route of a site ---- */
 
-/* Returns true if the last host of a site has failed or stopped, and has not withdrawn the site. */
-static bool has_lost_last_host(const struct hm_records *records, struct hm_bytes site)
-{
-    return hm_records_of(records, HM_SCOPE_VHOSTS, site) &&
-           hm_records_of(records, HM_SCOPE_RESERVED, site);
-}
-
 /* Builds a site's route. A site without instances keeps its rules from `before`, unless the cluster
  * has retained the rules of its hosts. An internal-only site keeps a route, without a service, even
  * if no service owns the name. A rule that the records lost in a recovery or restore stays in
@@ -385,7 +378,7 @@ static void make_site(const struct batch *batch, struct hm_rules_draft *draft,
     struct hm_bytes old = hm_rules_before_recovery(had, &then);
     bool keeps = !draft->is_claimed && owner.size && hm_name_equal(&owner, &service) && !old.data;
     if (hm_rules_draft_add_retained(draft, &batch->view->records, &service) &&
-        has_lost_last_host(&batch->view->records, site)) {
+        hm_retained_site_is_lost(&batch->view->records, site)) {
         keeps = false;
     }
     if (closed && !draft->has_audience) {

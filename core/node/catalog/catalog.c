@@ -10,6 +10,7 @@
 #include "core/node/catalog/service_index.h"
 #include "core/state/authorization.h"
 #include "core/state/name_lists.h"
+#include "core/state/retained_rules.h"
 #include "core/wire/host_config.h"
 #include "core/wire/service_rules.h"
 #include "core/wire/signatures.h"
@@ -543,7 +544,8 @@ void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, 
             (struct withdrawn){hm_bytes_copy(key), now + WITHDRAWN_MS};
         expire_at(catalog, now + WITHDRAWN_MS);
     }
-    if (is_vhost || hm_name_is(scope, HM_SCOPE_RESERVED)) {
+    if (is_vhost || hm_name_is(scope, HM_SCOPE_RESERVED) ||
+        hm_name_is(scope, HM_SCOPE_RETAINED_RULES)) {
         hm_lost_sites_invalidate(catalog->lost_sites);
     }
     struct hm_name service;

@@ -1,5 +1,7 @@
 #include "core/node/catalog/lost_sites.h"
 
+#include "core/state/retained_rules.h"
+
 #include <hivemind/module.h>
 
 #include <strings.h>
@@ -11,6 +13,7 @@ static int compare_sites(const void *left, const void *right)
     const struct hm_lost_site *a = left;
     const struct hm_lost_site *b = right;
     int order = strcasecmp(a->service.text, b->service.text);
+    order = order ? order : a->is_redirect - b->is_redirect;
     return order ? order : hm_bytes_compare(a->vhost, b->vhost);
 }
 
@@ -25,8 +28,7 @@ static void build_index(struct hm_lost_sites *lost, const struct hm_records *rec
     for (size_t i = range.first; i < range.end; i++) {
         const struct hm_record *record = records->items[i];
         struct hm_vacant_vhost reserved;
-        /* A withdrawn virtual host is reserved too, but loses its grant. */
-        if (hm_records_of(records, HM_SCOPE_VHOSTS, record->key) &&
+        if (hm_retained_site_is_lost(records, record->key) &&
             hm_view_read_reserved(record->value, &reserved)) {
             uint64_t hash = hm_hash(record->index, record->key);
             HM_APPEND(lost->items, lost->count) = (struct hm_lost_site){
@@ -34,6 +36,8 @@ static void build_index(struct hm_lost_sites *lost, const struct hm_records *rec
                 .vhost = hm_arena_copy(&lost->arena, record->key),
                 .host = reserved.host,
                 .index = record->index,
+                .is_redirect =
+                    hm_retained_redirect_of(records, record->key, &reserved.service).size > 0,
                 .is_forgotten = HM_INDEX_FIND(&lost->forgotten, hash, slot,
                                               slot == slot_of(record->index)) != HM_INDEX_END};
         }
@@ -51,7 +55,8 @@ struct hm_lost_site_list hm_lost_sites_find(struct hm_lost_sites *lost, const st
     size_t first =
         HM_SEARCH(lost->count, at, strcasecmp(lost->items[at].service.text, service->text) < 0);
     size_t end = first;
-    while (end < lost->count && hm_name_equal_nocase(&lost->items[end].service, service)) {
+    while (end < lost->count && !lost->items[end].is_redirect &&
+           hm_name_equal_nocase(&lost->items[end].service, service)) {
         end++;
     }
     return (struct hm_lost_site_list){end > first ? &lost->items[first] : NULL, end - first};
