@@ -300,6 +300,27 @@ static void update_own_record(struct announcement *announcement, struct hm_bytes
     write_within_limit(announcement->state, key, hm_buf_view(&dropped), &announcement->room, out);
 }
 
+static bool has_service(const struct hm_host_config *config, const struct hm_name *service)
+{
+    return HM_FIND(config->services, config->services_count, instance,
+                   hm_name_equal_nocase(&instance->name, service));
+}
+
+/* Returns true if a host that has the service of its record must still announce the site to end the
+ * record. nginx keeps serving a lost site, and the instance with its rules may only be late. */
+static bool awaits_site(const struct announcement *announcement,
+                        const struct hm_host_config *previous, struct hm_bytes key)
+{
+    const struct hm_records *records = &announcement->state->view.records;
+    struct hm_retained_key parts = hm_retained_key_parse(key);
+    if (hm_records_of(&announcement->after, HM_SCOPE_RETAINED_RULES, key)) {
+        return false;
+    }
+    bool was_waiting = has_service(previous, &parts.service) &&
+                       hm_rule_set_is_active(hm_rule_sets_find(records, key));
+    return was_waiting || hm_retained_site_is_lost(records, parts.site);
+}
+
 void hm_retention_apply_config(struct hm_state *state, const struct hm_id *host,
                                const struct hm_name *name, struct hm_bytes before,
                                struct hm_outcome *out)
@@ -323,8 +344,7 @@ void hm_retention_apply_config(struct hm_state *state, const struct hm_id *host,
     size_t count = find_host_keys(state, name, &arena, &keys);
     HM_EACH(keys, count, key) {
         struct hm_name service = hm_retained_key_parse(*key).service;
-        if (HM_FIND(config.services, config.services_count, instance,
-                    hm_name_equal_nocase(&instance->name, &service))) {
+        if (has_service(&config, &service) && !awaits_site(&announcement, &previous, *key)) {
             update_own_record(&announcement, *key, out);
         }
     }
