@@ -14,6 +14,7 @@ demo     | [--once or WHICH]    | run a complete cluster on this machine; --once
 test     | [TIER]               | run the quick tests (6 minutes); TIER: --integration (25 minutes), --full (all, hours), --nginx [PROGRAM [SRC]]
 coverage | [PYTEST-ARGUMENT..]  | report line and branch coverage per folder, of all tests or of some Python tests
 sim      | [SEED..] [--planted] | replay simulated clusters from seeds; --scenario [NAME]; find planted bugs
+model    | [OPTION..]           | compare a real cluster with a model of the manual: --minutes N with new seeds, or --replay FILE
 fuzz     | [NAME] [SECONDS]     | run one fuzzer, or all, for SECONDS (60) each
 bench    | [NAME] [OPTION..]    | run a benchmark, or list them; --runs N prints medians and ranges; --json FILE saves the figures
 tidy     |                      | check formatting and coding rules
@@ -39,7 +40,7 @@ nginx_testing='make openssl pebble uacme'
 checking='python3 clang-format git'
 fuzzing='clang libclang-rt-dev libcmocka-dev llvm' # llvm provides the symbolizer, which suppressions by function name need
 quick_testing='bind9-dnsutils libcmocka-dev python3-pytest'
-testing='bind9-dnsutils chromium libcmocka-dev g++ man-db openssl pebble python3-grpcio python3-pytest uacme zsh'
+testing='bind9-dnsutils chromium libcmocka-dev g++ man-db openssl pebble python3-grpcio python3-hypothesis python3-pytest uacme zsh'
 dns_peers='caddy dnstap-ldns fstrm-bin haproxy unbound dnsmasq-base nsd knot bind9 pdns-server pdns-backend-sqlite3 bind9-utils knot-dnssecutils knot-dnsutils ldnsutils'
 machines='mmdebstrap nftables'
 monitoring='prometheus python3-consul'
@@ -485,6 +486,15 @@ do_bench() {
     compile build product benches
     if [[ " $* " =~ \ --runs[\ =] ]]; then exec tests/python.sh tests/bench/repeated_runs.py "$script" "$@"; fi
     exec "$script" "$@"
+}
+
+do_model() {
+    need $compiler $libraries $running python3-hypothesis
+    configure_plain
+    compile build demo
+    local root=$PWD
+    cd "$caller_directory"
+    exec "$root/tests/python.sh" "$root/tests/system/model/model_search.py" "$@"
 }
 
 do_tidy() {

@@ -1,0 +1,121 @@
+"""The applications behind nginx and the clients in front of it. A step sends hundreds of requests, so both sides keep
+their connections open, and parse only the HTTP that they need."""
+
+import contextlib
+import socket
+import threading
+import typing
+
+from cluster import DEADLINE_S
+from model_names import CLIENTS
+
+BROKEN_PAGE = "/broken"
+CACHED_PAGE = "/admin/cached"
+TLS_HANDSHAKE = b"\x16"
+
+
+def read_head(stream):
+    """Returns the second word of the first line, which is the path or the status, and the headers with lowercase names."""
+    words = stream.readline().decode().split()
+    if not words:
+        raise ConnectionResetError("the peer has closed the connection")
+    headers = {}
+    while line := stream.readline().decode().strip():
+        name, _, value = line.partition(":")
+        headers[name.lower()] = value.strip()
+    return words[1], headers
+
+
+class Application:
+    """Accepts HTTP and HTTPS on one port, and describes each request in the headers of its response."""
+
+    def __init__(self, endpoint, address, tls_context):
+        self.endpoint, self.address, self.tls_context = endpoint, address, tls_context
+        self.mode = "stopped"
+        self.broken_requests = 0
+        self.listener = None
+        self.set_mode("working")
+
+    def set_mode(self, mode):
+        self.mode = mode
+        if mode == "stopped" and self.listener:
+            self.listener.shutdown(socket.SHUT_RDWR)  # wakes the thread in accept()
+            self.listener = None
+        elif mode != "stopped" and not self.listener:
+            self.listener = socket.create_server(self.address)
+            threading.Thread(target=self.accept_connections, args=[self.listener], daemon=True).start()
+
+    def accept_connections(self, listener):
+        with listener, contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self.serve_connection, args=[listener.accept()[0]], daemon=True).start()
+
+    def serve_connection(self, connection):
+        with connection, contextlib.suppress(OSError):
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if connection.recv(1, socket.MSG_PEEK) == TLS_HANDSHAKE:
+                with self.tls_context.wrap_socket(connection, server_side=True) as encrypted:
+                    self.serve_requests(encrypted, "https")
+            else:
+                self.serve_requests(connection, "http")
+
+    def serve_requests(self, connection, scheme):
+        with connection.makefile("rb") as stream:
+            while True:
+                path, headers = read_head(stream)
+                if self.mode == "stopped":
+                    return
+                if path == BROKEN_PAGE:
+                    self.broken_requests += 1
+                    return
+                status = "503 Sick" if path == "/health" and self.mode == "sick" else "200 OK"
+                caching = "max-age=3600" if path.endswith("/cached") else "no-store"
+                connection.sendall(f"HTTP/1.1 {status}\r\nContent-Length: 0\r\nCache-Control: {caching}\r\n"
+                                   f"X-Host: {self.endpoint[0]}\r\nX-Port: {self.endpoint[1]}\r\nX-Scheme: {scheme}\r\n"
+                                   f"X-Path: {path}\r\nX-Prefix: {headers.get('x-forwarded-prefix', '')}\r\n\r\n".encode())
+
+
+class Response(typing.NamedTuple):
+    status: int
+    headers: dict
+
+    @property
+    def endpoint(self):
+        return (self.headers["x-host"], int(self.headers["x-port"])) if "x-host" in self.headers else None
+
+    @property
+    def cookie(self):
+        """NAME=VALUE, or an empty string."""
+        return self.headers.get("set-cookie", "").partition(";")[0]
+
+    def __str__(self):
+        return f"status {self.status}" + (f" from {self.endpoint}" if self.endpoint else "")
+
+
+class Clients:
+    """One connection to an nginx for each source address."""
+
+    def __init__(self, port):
+        self.port = port
+        self.streams = {}
+
+    def send(self, request, cookie=""):
+        source, *forwarded_for = CLIENTS[request.client]
+        if source not in self.streams:
+            with socket.create_connection(("127.0.0.1", self.port), DEADLINE_S, (source, 0)) as connection:
+                self.streams[source] = connection.makefile("rwb")
+        stream = self.streams[source]
+        headers = {"Host": request.domain, "Cookie": cookie, "X-Preview": request.preview,
+                   "X-Forwarded-For": ",".join(forwarded_for), "X-Forwarded-Host": request.forwarded_host}
+        lines = [f"GET {request.path} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items() if value), "", ""]
+        stream.write("\r\n".join(lines).encode())
+        stream.flush()
+        status, headers = read_head(stream)
+        stream.read(int(headers["content-length"]))
+        if headers["connection"] == "close":
+            self.streams.pop(source).close()
+        return Response(int(status), headers)
+
+    def disconnect(self):
+        while self.streams:
+            self.streams.popitem()[1].close()

@@ -1,0 +1,332 @@
+"""The invariants. Each check raises AssertionError with a description of the difference.
+
+1. Responses and DNS answers come from the instances that the manual permits.
+2. No client passes an allowlist, and no failure turns a 403 into a 200.
+3. Listings, problems, metrics and alerts agree with the model.
+4. A command that takes a site down says so.
+5. A restarted or new nginx behaves like the nginx that kept running.
+6. Between restarts of nginx, the counters of each service equal its proxied and unserved requests.
+
+A model accepts every documented bug, so the checks in the last section use only what they observe."""
+
+import collections
+import json
+import math
+import re
+import socket
+import struct
+
+import dnsquery
+import model_reports as reports
+from model_balancing import Pool, dns_instances
+from model_http import BROKEN_PAGE, CACHED_PAGE
+from model_names import CLIENTS, DOMAINS, NGINX_ADDRESSES, SERVICES, ZONE, address_of, matching_sites
+from model_routing import Request
+
+
+def ensure(condition, description):
+    if not condition:
+        raise AssertionError(description)
+
+
+def compare(what, actual, expected):
+    if actual != expected:
+        raise AssertionError(f"{what}: got {actual}, expected {expected}")
+
+
+# ---- 1: responses ----
+
+def compare_response(proxy, request, response, expectation):
+    what = f"nginx {proxy.name}: {request}"
+    pool = expectation.pool
+    if response.headers.get("x-cache") == "HIT" and pool and (pool.site or pool.instances):
+        return
+    ensure(response.status in expectation.statuses, f"{what}: got {response}, expected {expectation.statuses}")
+    if response.status == 308:
+        compare(f"{what}: Location", response.headers["location"], expectation.location)
+    if response.status == 200:
+        endpoints = [instance.endpoint for instance in pool.candidates()[0]]
+        ensure(response.endpoint in endpoints, f"{what}: got {response}, expected one of {endpoints}")
+        compare(f"{what}: the backend's request", [response.headers[name] for name in ("x-scheme", "x-path", "x-prefix")],
+                ["https" if pool.uses_https() else "http", expectation.path, expectation.prefix])
+        if not request.preview and request.path != CACHED_PAGE:
+            compare(f"{what}: cookie", response.cookie.partition("=")[0] or None, pool.cookie_name(is_routed=not pool.site))
+
+
+def check_responses(run):
+    for (proxy, request), response in run.settled_responses().items():
+        compare_response(proxy, request, response, run.expect(request))
+
+
+def admitted_requests(run):
+    """Returns one request for each pool of instances that a client can reach."""
+    pools = {}
+    for _, request in run.settled_responses():
+        expectation = run.expect(request)
+        if expectation.pool and 403 not in expectation.statuses and request.path in ("/", "/admin/users") and not request.preview:
+            pools.setdefault((expectation.pool.service, expectation.pool.site), request)
+    return list(pools.values())
+
+
+def check_shares(run):
+    """Each attempt takes a larger sample, so that repetition cannot hide a wrong choice that is rare."""
+    for request in admitted_requests(run):
+        expectation = run.expect(request)
+        pool = expectation.pool
+        fractions = pool.distribution()
+        situation = repr((pool.site, pool.split, fractions, [(instance.key, pool.rank(instance)) for instance in pool.instances]))
+        if len(pool.instances) < 2 or situation in run.sampled:
+            continue
+        count = (100 if len(fractions) > 1 else 15) * min(run.failed_attempts["shares"] + 1, 8)
+        answers = collections.Counter()
+        for _ in range(count):
+            response = run.cluster.steady.send(request)
+            compare_response(run.cluster.steady, request, response, expectation)
+            answers[response.endpoint] += 1
+        for endpoint, fraction in fractions.items():
+            tolerance = 3 * math.sqrt(count * fraction * abs(1 - fraction)) + 1
+            ensure(abs(answers[endpoint] - count * fraction) <= tolerance, f"{request}: got {dict(answers)}, expected {fractions}")
+        run.sampled.add(situation)
+
+
+def check_sessions(run):
+    for request in admitted_requests(run):
+        pool = run.expect(request).pool
+        name = pool.cookie_name(is_routed=not pool.site)
+        if not name:
+            continue
+        cookies = run.cookies[pool.service]
+        for _ in range(4):
+            if (response := run.cluster.steady.send(request)).cookie and response.endpoint:
+                cookies[response.endpoint] = response.cookie.partition("=")[2]
+        for endpoint, value in cookies.items():
+            instances, may_fail = pool.session_candidates(endpoint)
+            endpoints = [instance.endpoint for instance in instances] + [None] * may_fail
+            for proxy in run.cluster.proxies * (1 + 4 * run.failed_attempts["sessions"]):
+                response = proxy.send(request, f"{name}={value}")
+                ensure(response.endpoint in endpoints,
+                       f"nginx {proxy.name}: {request} with a session on {endpoint}: got {response}, expected one of {endpoints}")
+
+
+def check_broken_page(run):
+    """One failed request moves no other client, and no number of failed requests activates a tag with 0. Both are checked
+    before the failure marks expire."""
+    proxy = run.cluster.steady
+    request = Request(run.step.actor, run.step.words[0], BROKEN_PAGE)
+    pool = run.expect(request).pool
+    if not pool or run.is_lingering(request.domain):
+        return
+    for application in run.cluster.applications.values():
+        application.broken_requests = 0
+    proxy.send(request)
+    for other in admitted_requests(run) * 8:
+        compare_response(proxy, other, proxy.send(other), run.expect(other))
+    reached = set()
+    if pool.ranked("zero_share"):
+        reached = {proxy.send(other).endpoint for other in [request] * 3 + [request._replace(path="/")] * 8} - {None}
+    reached |= {endpoint for endpoint, application in run.cluster.applications.items() if application.broken_requests}
+    permitted = {instance.endpoint for instance in pool.retry_candidates()}
+    ensure(reached <= permitted, f"{request} or the next requests reached {reached}, expected only {permitted}")
+
+
+def resolve(run, name, kind):
+    answer = dnsquery.lookup(run.cluster.dns, name, kind)
+    ensure(answer and answer[0] in (dnsquery.NOERROR, dnsquery.NXDOMAIN), f"DNS: {name}: got {answer}")
+    return {socket.inet_ntoa(data) if kind == dnsquery.A else struct.unpack("!3H", data[:6]) for _, _, data in answer[1]}
+
+
+def check_dns(run):
+    for service in SERVICES:
+        instances = dns_instances(run.state, service)
+        compare(f"DNS: A records of {service}", resolve(run, f"{service}.{ZONE}", dnsquery.A),
+                {address_of(*instance.endpoint) for instance in instances})
+        for protocol in "tcp", "udp":
+            records = resolve(run, f"_{service}._{protocol}.{ZONE}", dnsquery.SRV)
+            targets = [instance for instance in instances if instance.udp == (protocol == "udp")]
+            weights = [weight for _, weight, _ in records]  # only their ratios matter
+            compare(f"DNS: SRV records of {service} for {protocol}",
+                    {(priority, round(weight / min(weights)), run.cluster.endpoints[port]) for priority, weight, port in records},
+                    {(20 if run.state.hosts[instance.host] == "paused" else 10,
+                      instance.weight // min(other.weight for other in targets), instance.endpoint) for instance in targets})
+    for domain in DOMAINS:
+        if not run.is_lingering(domain):
+            compare(f"DNS: A records of {domain}", resolve(run, domain, dnsquery.A),
+                    set(NGINX_ADDRESSES.values()) if run.router.owners.keys() & matching_sites(domain) else set())
+
+
+# ---- 2: access ----
+
+def check_allowlists(run):
+    """A request that is denied before and after a step must not succeed while the cluster settles either."""
+    for (proxy, request), response in run.responses.items():
+        if response.status == 200 and run.previous_router.expect(request).is_denied:
+            ensure(run.expect(request).pool or request.forwarded_host,
+                   f"nginx {proxy.name}: {request} passed an allowlist: {response}")
+
+
+# ---- 3: reports ----
+
+def read_metric(text, name, label):
+    return {key: float(value) for key, value in re.findall(rf'^{name}{{.*?{label}="([^"]*)".*}} (\S+)$', text, re.M) if float(value)}
+
+
+def check_health(run):
+    """The other checks wait for this one, which tells that the step and the health checks have taken effect."""
+    state = run.state
+    run.listing = run.cluster.instances()
+    compare("the instances", sorted(run.listing), [instance.key for instance in state.instances()])
+    for instance in state.instances():
+        if state.condition(instance) == "healthy" and instance.key in state.passed:
+            compare(f"health of {instance.key}", run.listing[instance.key]["health"], "passing")
+    conditions = collections.Counter(state.condition(instance).replace("closed", "failing") for instance in state.instances())
+    compare("hivemind_instances", read_metric(run.cluster.read("/metrics"), "hivemind_instances", "state"), dict(conditions))
+
+
+def check_served(run):
+    for instance in run.state.instances():
+        compare(f"`served` of {instance.key}", run.listing[instance.key]["served"], reports.is_served(run.state, instance))
+
+
+def check_availability(run):
+    state = run.state
+    for instance in state.instances():
+        entry, service = run.listing[instance.key], instance.service
+        compare(f"the listing of {instance.key}", [entry.get(key) for key in ("condition", "rank", "availability", "cause")],
+                [state.condition(instance), Pool(state, service).rank(instance), *reports.verdict_of(state, service)])
+        compare(f"the sites of {instance.key}", {site["site"]: (site["availability"], site["cause"]) for site in entry["sites"]},
+                {site: reports.verdict_of(state, service, site) for site in reports.listed_sites(state, instance)})
+
+
+def check_splits(run):
+    compare("GET /splits", {split["service"]: (split["shares"], set(split["unavailable"]), split["excludes_all"])
+                            for split in run.cluster.read("/splits")},
+            {service: (shares, Pool(run.state, service).empty_shares(), reports.cause_of(run.state, service) == "split_excludes")
+             for service, shares in run.state.committed.splits.items()})
+
+
+def check_problems(run):
+    problems = [problem for problem in run.cluster.read("/problems") if problem["kind"] in reports.PROBLEM_KINDS]
+    compare("GET /problems", sorted({(problem["kind"], problem["subject"], problem["severity"]) for problem in problems}),
+            sorted(reports.problems(run.state)))
+    for problem in problems:
+        subject = problem["subject"]
+        if problem["kind"] == "service_down":
+            compare(f"the cause for {subject}", problem.get("cause"), reports.cause_of(run.state, subject))
+        elif problem["kind"] == "site_unavailable":
+            compare(f"the cause for {subject}", problem.get("cause"), reports.unavailable_sites(run.state)[subject])
+
+
+def check_metrics(run):
+    text = run.cluster.read("/metrics")
+    compare("hivemind_service_down", set(read_metric(text, "hivemind_service_down", "service")), reports.down_services(run.state))
+    compare("hivemind_site_unavailable", set(read_metric(text, "hivemind_site_unavailable", "site")), reports.alerted_sites(run.state))
+
+
+def open_alerts(events, subject, begin, end):
+    latest = {event[subject]: event["kind"] for event in events if event["kind"] in (begin, end)}
+    return {name for name, kind in latest.items() if kind == begin}
+
+
+def check_alerts(run):
+    state, events = run.state, run.cluster.events()
+    compare("service_down without service_up", open_alerts(events, "service", "service_down", "service_up"), reports.down_services(state))
+    # An alert stays open while its site is unavailable for any cause, or while the whole service is down.
+    required = reports.alerted_sites(state)
+    pending = {event["site"] for event in events
+               if event["kind"] == "site_unavailable" and event["service"] in reports.down_services(state)}
+    alerts = open_alerts(events, "site", "site_unavailable", "site_available")
+    ensure(required <= alerts <= pending | reports.unavailable_sites(state).keys(),
+           f"site_unavailable without site_available: got {alerts}, expected {required}")
+
+
+# ---- 4: commands ----
+
+def command_output(run):
+    return re.sub(r"\n +", " ", run.result.stdout + run.result.stderr)
+
+
+def warning_text(run):
+    """Returns the part of a command's output that can report a loss."""
+    if run.step.options.format == "json":
+        return str(json.loads(run.result.stdout or "{}").get("losses"))
+    return "\n".join(re.findall(r"warning: .*", command_output(run)))
+
+
+def check_exit_code(run):
+    ensure(run.result.returncode in run.exit_codes, f"exit code {run.result.returncode}, expected {run.exit_codes}: {command_output(run)}")
+
+
+def check_losses(run):
+    expected = reports.losses(run.previous_router.state, run.state, SERVICES)
+    if run.step.options.format == "json" and (expected or run.result.returncode == 0):
+        losses = json.loads(run.result.stdout or "{}").get("losses")
+        ensure(losses is not None, f"`losses` is missing, expected {expected}: {command_output(run)}")
+        compare("`losses`", {(loss["service"], loss["site"], loss["cause"]) for loss in losses}, expected)
+    for service, site, _ in expected:
+        ensure((site or service) in warning_text(run), f"no warning names {site or service}: {command_output(run)}")
+
+
+# ---- 6: counters ----
+
+def check_counters(run):
+    for proxy in run.cluster.proxies:
+        _, text = proxy.get("/status", Accept="text/plain")
+        counts = {(counter, service): count for counter in ("requests", "errors", "unserved")
+                  for service, count in read_metric(text, f"hivemind_nginx_service_{counter}_total", "service").items()}
+        compare(f"nginx {proxy.name}: counters", sorted(counts.items()), sorted((+proxy.counts).items()))
+
+
+def check_counted_service(run):
+    for (proxy, request), response in run.settled_responses().items():
+        pool = run.expect(request).pool
+        if pool and response.status in (200, 502) and request.path != CACHED_PAGE:
+            compare(f"nginx {proxy.name}: {request}: $hivemind_service", response.headers.get("x-service"), pool.service)
+
+
+# ---- 2, 4 and 5 without the model ----
+
+def check_failure_opens_nothing(run):
+    if run.step.verb in ("announce", "withdraw", "forget", "start", "restore"):  # these steps may change a rule
+        return
+    for (proxy, request), response in run.responses.items():
+        previous = run.previous_responses.get((proxy, request))
+        ensure(not previous or (previous.status, response.status) != (403, 200),
+               f"nginx {proxy.name}: {request} got status 403 before the step, and now gets {response}")
+
+
+def check_outage_is_named(run):
+    """A site also counts as down if only an application that fails its check is left, because that outage comes later."""
+    applications = run.cluster.applications
+    for listing in run.previous_listing, run.listing:
+        if any(applications[host, port].mode != "working" and entry["served"] and entry["health"] != "failing"
+               for (host, _, port), entry in listing.items()):
+            return  # Hivemind cannot know a fault that no check detects
+    for domain in DOMAINS:
+        for key in ((run.cluster.steady, Request(client, domain)) for client in CLIENTS):
+            before, after = run.previous_responses.get(key), run.responses[key]
+            worked = before and before.endpoint and applications[before.endpoint].mode == "working"
+            is_down = after.status in (404, 502) or after.endpoint and applications[after.endpoint].mode != "working"
+            ensure(not (worked and is_down) or any(site in warning_text(run) for site in matching_sites(domain)),
+                   f"{domain} worked, and now returns {after}, but the command printed: {command_output(run)}")
+
+
+def check_proxies_agree(run):
+    def summarize(response):
+        return response.status, response.cookie.partition("=")[0], *map(response.headers.get, ("location", "x-scheme", "x-path"))
+
+    for (proxy, request), response in run.settled_responses().items():
+        if proxy is run.cluster.spare and request.path != CACHED_PAGE:
+            compare(f"{request} on the spare nginx, compared with the steady nginx", summarize(response),
+                    summarize(run.responses[run.cluster.steady, request]))
+
+
+ALWAYS = {"allowlists": check_allowlists, "failure-opens-nothing": check_failure_opens_nothing}
+# Each group is repeated until it holds.
+SETTLED_REPORTS = {"served": check_served, "availability": check_availability, "splits": check_splits, "metrics": check_metrics,
+                   "dns": check_dns, "problems": check_problems, "alerts": check_alerts, "counters": check_counters}
+SETTLED_TRAFFIC = {"responses": check_responses, "proxies-agree": check_proxies_agree, "shares": check_shares,
+                   "sessions": check_sessions, "counted-service": check_counted_service}
+AFTER_CHANGE = {"outage-is-named": check_outage_is_named, "losses": check_losses}
+AFTER_COMMAND = {"exit-code": check_exit_code}
+BROKEN_REQUEST = {"broken-page": check_broken_page}
+NAMES = (*ALWAYS, *SETTLED_REPORTS, *SETTLED_TRAFFIC, *AFTER_CHANGE, *AFTER_COMMAND, *BROKEN_REQUEST)

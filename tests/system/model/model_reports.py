@@ -1,0 +1,97 @@
+"""What commands, problems, metrics and alerts report, according to doctor.md, metrics.md and alerts.md."""
+
+from model_balancing import Pool, working_instances
+from model_names import SERVICES
+from model_routing import redirect_target
+
+WORKING = {"healthy", "suspect"}
+PROBLEM_KINDS = ("service_down", "service_degraded", "site_unavailable", "split_degraded", "route_broken")
+
+
+def sites_of(state, service):
+    return [site for site, owner in sorted(state.committed.owners.items()) if owner == service and not redirect_target(state, site)]
+
+
+def listed_sites(state, instance):
+    """An instance without virtual hosts lists the sites that no other instance lists."""
+    return [site for site in sites_of(state, instance.service)
+            if site in instance.sites or not instance.sites and not state.announcers(site)]
+
+
+def cause_of(state, service, site=None):
+    """Returns why a service or site is unavailable, or "none"."""
+    pool = Pool(state, service, site)
+    listed = {state.condition(instance) for instance in pool.instances if pool.is_listed(instance)}
+    conditions = set(map(state.condition, pool.instances))
+    has_lost_host = (site or service) in state.committed.lost and not conditions
+    causes = {"none": listed & WORKING,
+              "site_unlisted": site and not listed and conditions & (WORKING | {"waiting"}),
+              "split_excludes": conditions & WORKING,
+              "unhealthy": conditions & {"failing", "closed"},
+              "waiting": "waiting" in conditions,
+              "drained": "draining" in conditions,
+              "host_failed": has_lost_host}
+    return next((cause for cause, applies in causes.items() if applies), "no_instance")
+
+
+def verdict_of(state, service, site=None):
+    pool = Pool(state, service, site)
+    cause = cause_of(state, service, site)
+    if cause != "none":
+        return "unavailable", cause
+    return "available" if pool.best_rank() == "primary" and not pool.empty_shares() else "fallback", cause
+
+
+def is_served(state, instance):
+    """The column SERVED ignores splits and backups, but includes the last resort of a site."""
+    condition = state.condition(instance)
+    if condition != "failing":
+        return condition in WORKING
+    pools = [Pool(state, instance.service, site) for site in (None, *sites_of(state, instance.service))]
+    return not working_instances(state, instance.service) or any(
+        pool.best_rank() == "last_resort" and instance in pool.ranked("last_resort") for pool in pools)
+
+
+def down_services(state):
+    return {service for service in SERVICES if cause_of(state, service) not in ("none", "no_instance")}
+
+
+def unavailable_sites(state):
+    """Returns {site: cause} for the services that are not down themselves."""
+    return {site: cause for service in SERVICES if cause_of(state, service) == "none" for site in sites_of(state, service)
+            if (cause := cause_of(state, service, site)) not in ("none", "no_instance")}
+
+
+def alerted_sites(state):
+    return {site for site, cause in unavailable_sites(state).items() if cause not in ("site_unlisted", "drained")}
+
+
+def problems(state):
+    """Returns a set of (kind, subject, severity) for PROBLEM_KINDS."""
+    found = {("site_unavailable", site, "critical" if site in alerted_sites(state) else "warning")
+             for site in unavailable_sites(state)}
+    for service in SERVICES:
+        cause = cause_of(state, service)
+        if cause not in ("none", "no_instance", "drained"):
+            found.add(("service_down", service, "critical"))
+        if working_instances(state, service) and set(map(state.condition, state.instances(service))) & {"failing", "closed"}:
+            found.add(("service_degraded", service, "warning"))
+        site_causes = {cause_of(state, service, site) for site in sites_of(state, service)}
+        if cause != "split_excludes" and (Pool(state, service).empty_shares() or site_causes & {"site_unlisted", "split_excludes"}):
+            found.add(("split_degraded", service, "warning"))
+        sources = [instance.service for instance in state.instances() for route in instance.routes if route.target == service]
+        if sources and cause in ("no_instance", "drained"):
+            found.add(("route_broken", min(sources), "warning" if cause == "drained" else "critical"))
+    return found
+
+
+def losses(before, after, services):
+    """Returns a set of (service, site, cause) for what a command takes down. The site "" is the service itself."""
+    found = set()
+    for service in services:
+        for site in ("", *sites_of(before, service)):
+            is_gone = site and site not in after.committed.owners
+            cause = "no_instance" if is_gone else cause_of(after, service, site)
+            if cause_of(before, service, site) == "none" and cause != "none" and not redirect_target(after, site):
+                found.add((service, site, cause))
+    return found

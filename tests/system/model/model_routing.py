@@ -1,0 +1,149 @@
+"""What nginx does with a request, according to path-routing.md, ip-allowlists.md, redirects.md and site-settings.md."""
+
+import dataclasses
+import typing
+
+from model_balancing import Pool
+from model_names import CLIENTS, INTERNET, matching_sites
+from model_state import ALLOWLIST, PUBLIC, REDIRECT, Route
+
+
+class Request(typing.NamedTuple):
+    client: str
+    domain: str
+    path: str = "/"
+    preview: str = ""
+    forwarded_host: str = ""
+
+    def __str__(self):
+        headers = "".join(f", {name} {getattr(self, name)}" for name in ("preview", "forwarded_host") if getattr(self, name))
+        return f"{self.domain}{self.path} (client {self.client}{headers})"
+
+
+@dataclasses.dataclass
+class Expectation:
+    statuses: set  # those that the manual permits
+    pool: typing.Optional[Pool] = None  # set if the request may be proxied
+    path: str = ""  # as the backend receives it
+    prefix: str = ""  # X-Forwarded-Prefix
+    location: str = ""
+
+    @property
+    def is_denied(self):
+        return 403 in self.statuses and not self.pool and not self.location
+
+
+def is_on_allowlist(client, allowlist):
+    return allowlist == PUBLIC or all(address in allowlist or "private" in allowlist and address != INTERNET
+                                      for address in CLIENTS[client])
+
+
+def has_prefix(path, prefix):
+    return f"{path}/".startswith(f"{prefix}/")
+
+
+def longest_route(routes, path):
+    return max((route for route in routes if has_prefix(path, route.prefix)), key=lambda route: len(route.prefix), default=None)
+
+
+def redirect_target(state, site):
+    """The redirects of failed hosts count only while no live instance announces the site."""
+    owner = state.committed.owners.get(site)
+    rules = [rule for instance in state.announcers(site) for rule in instance.rules()] or state.committed.retained
+    targets = {rule.value for rule in rules if (rule.service, rule.site, rule.setting) == (owner, site, REDIRECT)}
+    return None if None in targets and state.announcers(site) else min(targets - {None}, default=None)
+
+
+class Router:
+    """Answers requests for one state. An access decision is the set of its possible results, which has two elements
+    only if the stored allowlist is uncertain."""
+
+    def __init__(self, state):
+        self.state = state
+        self.owners = state.committed.owners
+        self.rules = state.live_rules() | state.committed.retained
+
+    def site_of(self, domain):
+        """A name with a stored allowlist remains a site of nginx, even without an owner."""
+        return next((site for site in matching_sites(domain) if site in self.owners or site in self.state.committed.stored), None)
+
+    def routes(self, site):
+        routes = {rule.value for rule in self.rules
+                  if rule.site == site and rule.service == self.owners.get(site) and isinstance(rule.value, Route)}
+        return [Route(prefix, min(route.target for route in routes if route.prefix == prefix),
+                      any(route.strip for route in routes if route.prefix == prefix))
+                for prefix in sorted({route.prefix for route in routes})]
+
+    def site_access(self, client, site):
+        allowlists = [rule.value for rule in self.rules if (rule.site, rule.setting) == (site, ALLOWLIST)]
+        if allowlists:
+            return {all(is_on_allowlist(client, allowlist) for allowlist in allowlists)}
+        return {is_on_allowlist(client, allowlist) for allowlist in self.state.stored_allowlists(site)}
+
+    def service_access(self, client, service):
+        """Returns one decision for each site of a route's target."""
+        return [self.site_access(client, site) for site in {rule.site for rule in self.rules if rule.service == service}]
+
+    def is_same_application(self, service, other):
+        endpoints = {instance.endpoint for instance in self.state.instances(service)}
+        return service == other or any(instance.endpoint in endpoints for instance in self.state.instances(other))
+
+    def guarding_routes(self, site, path):
+        """Returns the routes whose allowlists apply to any spelling of a path, unless a longer route exempts the path."""
+        routes = self.routes(site)
+        literal = longest_route(routes, path)
+        canonical = "/" + path.lower().replace(";x", "").lstrip("/")
+        return [route for route in routes
+                if has_prefix(canonical, route.prefix) and (not literal or len(route.prefix) >= len(literal.prefix))]
+
+    def guards_application(self, site, route, service):
+        shadowed = longest_route([other for other in self.routes(site) if other != route], route.prefix)
+        return any(self.is_same_application(service, guarded)
+                   for guarded in (route.target, shadowed.target if shadowed else self.owners[site]))
+
+    def access(self, request, site, route):
+        """Returns all decisions that a request must pass."""
+        decisions = [self.site_access(request.client, site)]
+        if forwarded := self.site_of(request.forwarded_host):
+            decisions.append(self.site_access(request.client, forwarded))
+        guards = self.guarding_routes(site, request.path)
+        if route and route.strip:
+            remainder = request.path.partition(route.prefix)[2]
+            guards += [guard for guard in self.guarding_routes(site, remainder)
+                       if self.guards_application(site, guard, route.target)]
+        for guard in guards:
+            if guard.target == self.owners[site]:
+                continue
+            if self.state.instances(guard.target):
+                decisions += self.service_access(request.client, guard.target)
+            elif not route or guard.target != route.target:
+                decisions.append({False})
+        return decisions
+
+    def expect(self, request):
+        site = self.site_of(request.domain)
+        if not site:
+            return Expectation({404})
+        target = redirect_target(self.state, site)
+        routes = [] if target else self.routes(site)
+        path = "/" + request.path.lstrip("/")
+        route = longest_route(routes, path)
+        decisions = self.access(request, site, route)
+        statuses = {403} if any(False in decision for decision in decisions) else set()
+        if routes and "/../" in path:
+            return Expectation(statuses | {400})
+        if {False} in decisions:
+            return Expectation(statuses)
+        if site not in self.owners:
+            return Expectation(statuses | {502})
+        if target:
+            return Expectation(statuses | {308}, location=f"http://{target}{request.path}")
+        if route and route.target != self.owners[site]:
+            pool = Pool(self.state, route.target, preview=request.preview)
+        else:
+            pool = Pool(self.state, self.owners[site], site, request.preview)
+        instances, may_fail = pool.candidates()
+        statuses |= ({200} if instances else set()) | ({502} if may_fail else set())
+        if route and route.strip:
+            return Expectation(statuses, pool, path[len(route.prefix):] or "/", route.prefix)
+        return Expectation(statuses, pool, request.path if pool.site else path)
