@@ -1,6 +1,6 @@
 """Measures how a control node collects the traffic of real nginx nodes, each of which has proxied requests to every service.
 
-The services have names of the greatest length, so the replies have their greatest size. No measured answer comes from the
+The services have no health checks, and names of the greatest length, so the replies are large. No measured answer comes from the
 control node's cache. The longest turn of an event loop is CPU time since the start of the node, and so includes the setup.
 """
 
@@ -49,7 +49,7 @@ def read_shared_kib(proxy):
 
 def add_services(cluster, names, port):
     for first in range(0, len(names), SERVICES_PER_HOST):
-        lines = [f"  - {{name: {name}, port: {port}}}\n" for name in names[first:first + SERVICES_PER_HOST]]
+        lines = [f"  - {{name: {name}, port: {port}, check: {{none: true}}}}\n" for name in names[first:first + SERVICES_PER_HOST]]
         cluster.add_node(f"h{len(cluster.cluster.nodes)}", "host", "services:\n" + "".join(lines))
 
 
