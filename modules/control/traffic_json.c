@@ -19,18 +19,31 @@ struct listing {
     const struct hm_module_ctx *ctx;
     const struct hm_traffic_round *round;
     struct hm_split split; /* of the service that is being described */
+    bool is_split_newer;   /* the nginx nodes have reported the versions of an earlier split */
     struct entry *entries;
     size_t count;
     bool *is_announced; /* for each sum: the catalog has that instance */
 };
 
-static const struct hm_traffic_sum no_traffic;
+/* In place of a sum that no nginx has reported. Only their addresses differ. */
+static const struct hm_traffic_sum no_traffic, unknown_traffic;
+
+/* Returns true if at least one nginx has reported. */
+static bool has_figures(const struct hm_traffic_round *round)
+{
+    return HM_FIND(round->sources, round->fanout.count, source, source->window_ms);
+}
 
 static const struct hm_traffic_sum *find_sum(const struct listing *listing,
                                              const struct hm_traffic_row *key)
 {
     const struct hm_traffic_sum *sum = hm_traffic_sums_find(&listing->round->sums, key);
-    return sum ? sum : &no_traffic;
+    if (sum) {
+        return sum;
+    }
+    bool may_be_missing = !has_figures(listing->round) || listing->round->sums.is_truncated ||
+                          (key->tag.size && listing->is_split_newer);
+    return may_be_missing ? &unknown_traffic : &no_traffic;
 }
 
 static void load_split(struct listing *listing, const struct hm_name *service)
@@ -38,6 +51,7 @@ static void load_split(struct listing *listing, const struct hm_name *service)
     const struct hm_module_record *record =
         hm_role_record(listing->ctx, HM_SCOPE_SPLITS, hm_name_bytes(service));
     (void)hm_split_read(record ? record->value : (struct hm_bytes){0}, &listing->split, NULL);
+    listing->is_split_newer = record && record->index > listing->round->index;
 }
 
 /* ---- selecting and ordering ---- */
@@ -88,7 +102,7 @@ static void select_instance(void *context, const struct hm_module_instance *inst
             entry.versions |= 1u << i;
         }
     }
-    if (entry.sum != &no_traffic) {
+    if (entry.sum != &no_traffic && entry.sum != &unknown_traffic) {
         listing->is_announced[entry.sum - listing->round->sums.items] = true;
     }
     HM_APPEND(listing->entries, listing->count) = entry;
@@ -113,15 +127,9 @@ static void select_instances(struct listing *listing)
 
 /* ---- figures ---- */
 
-/* Returns true if at least one nginx has reported. Otherwise all figures are unknown. */
-static bool has_figures(const struct hm_traffic_round *round)
+static json_t *make_count(const struct hm_traffic_sum *sum, uint64_t count)
 {
-    return HM_FIND(round->sources, round->fanout.count, source, source->window_ms);
-}
-
-static json_t *make_count(const struct listing *listing, uint64_t count)
-{
-    return has_figures(listing->round) ? json_integer((json_int_t)count) : json_null();
+    return sum != &unknown_traffic ? json_integer((json_int_t)count) : json_null();
 }
 
 static json_t *make_quotient(uint64_t total, uint64_t count)
@@ -130,14 +138,13 @@ static json_t *make_quotient(uint64_t total, uint64_t count)
 }
 
 /* Adds the figures of `sum` to `out`, and returns `out`. */
-static json_t *add_figures(const struct listing *listing, const struct hm_traffic_sum *sum,
-                           json_t *out)
+static json_t *add_figures(const struct hm_traffic_sum *sum, json_t *out)
 {
     const struct hm_traffic_counts *counts = &sum->row.counts;
-    json_object_set_new(out, "requests", make_count(listing, counts->requests));
-    json_object_set_new(out, "errors", make_count(listing, counts->errors));
+    json_object_set_new(out, "requests", make_count(sum, counts->requests));
+    json_object_set_new(out, "errors", make_count(sum, counts->errors));
     json_object_set_new(out, "requests_per_second",
-                        has_figures(listing->round) ? json_real(sum->rate) : json_null());
+                        sum != &unknown_traffic ? json_real(sum->rate) : json_null());
     json_object_set_new(out, "error_ratio", make_quotient(counts->errors, counts->requests));
     json_object_set_new(out, "mean_response_ms",
                         make_quotient(counts->first_byte_ms, counts->requests - counts->unserved));
@@ -150,16 +157,16 @@ static json_t *describe_service(struct listing *listing, const struct hm_name *s
 {
     struct hm_traffic_row key = {.service = *service};
     const struct hm_traffic_sum *sum = find_sum(listing, &key);
-    json_t *out = add_figures(listing, sum, json_pack("{s:s}", "service", service->text));
+    json_t *out = add_figures(sum, json_pack("{s:s}", "service", service->text));
     json_t *versions = json_array();
     load_split(listing, service);
     HM_EACH(listing->split.shares, listing->split.count, share) {
         key.tag = share->tag;
         json_t *version =
             json_pack("{s:s, s:i}", "tag", share->tag.text, "share", (int)share->percent);
-        json_array_append_new(versions, add_figures(listing, find_sum(listing, &key), version));
+        json_array_append_new(versions, add_figures(find_sum(listing, &key), version));
     }
-    json_object_set_new(out, "unserved", make_count(listing, sum->row.counts.unserved));
+    json_object_set_new(out, "unserved", make_count(sum, sum->row.counts.unserved));
     json_object_set_new(out, "versions", versions);
     return out;
 }
@@ -172,9 +179,8 @@ static json_t *describe_instance(const struct listing *listing, const struct ent
             json_array_append_new(tags, json_string(listing->split.shares[i].tag.text));
         }
     }
-    return add_figures(listing, entry->sum,
-                       json_pack("{s:s, s:s?, s:o}", "addr", HM_ADDR_TEXT(&entry->addr), "host",
-                                 entry->name, "versions", tags));
+    return add_figures(entry->sum, json_pack("{s:s, s:s?, s:o}", "addr", HM_ADDR_TEXT(&entry->addr),
+                                             "host", entry->name, "versions", tags));
 }
 
 static void add_sources(const struct listing *listing, json_t *out)

@@ -16,6 +16,7 @@ void hm_traffic_round_init(struct hm_traffic_round *round, const struct hm_modul
 {
     *round = (struct hm_traffic_round){.phase = HM_ROUND_COLLECTING,
                                        .service = *service,
+                                       .index = hm_module_index(ctx),
                                        .until = hm_module_now(ctx) + HM_TRAFFIC_WAIT_MS};
     hm_nginx_fanout_init(&round->fanout, ctx);
     round->sources = hm_alloc(round->fanout.count, sizeof *round->sources);

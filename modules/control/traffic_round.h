@@ -24,6 +24,7 @@ struct hm_traffic_round {
     enum hm_traffic_round_phase phase;
     struct hm_name service; /* in lower case; empty: all services */
     hm_ms until; /* the end of the wait for replies; in a finished round, when the result expires */
+    uint64_t index; /* of the Raft log, when the round began */
     struct hm_nginx_fanout fanout;
     struct hm_traffic_source *sources; /* one for each target of `fanout` */
     size_t merged_bytes;

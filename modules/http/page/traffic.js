@@ -83,7 +83,7 @@ function makeFigures(row, service = null) {
 
 function makeTrafficMark(row) {
     if (row.failing) return mark("doubt", "returns errors");
-    if (!row.requests) return mark("rest", "no requests");
+    if (!row.requests) return mark("rest", row.requests === null ? "no figures" : "no requests");
     return row.errors === row.requests ? mark("doubt", "returns errors") : mark("ok", "serves requests");
 }
 
