@@ -299,8 +299,13 @@ static void refuse_write(struct hm_module_ctx *ctx, const struct hm_split_change
                                   ? reply->reason
                                   : hm_bytes_of_text(hm_status_text(reply->status))));
     }
-    hm_buf_printf(&why, "Run `hivemind split %s` to see the current split%s", service,
-                  reply->status == HM_CONFLICT ? "" : ROLLBACK_ADVICE);
+    if (reply->status == HM_FULL) {
+        hm_buf_append_text(&why, "Run `hivemind split` to list the splits, and `hivemind split "
+                                 "NAME --clear` to end a split");
+    } else {
+        hm_buf_printf(&why, "Run `hivemind split %s` to see the current split%s", service,
+                      reply->status == HM_CONFLICT ? "" : ROLLBACK_ADVICE);
+    }
     refuse_request(ctx, change->token, reply->status, hm_buf_view(&why));
 }
 
