@@ -7,6 +7,9 @@
 #include <stdlib.h>
 
 #define READERS_MAX 256u
+/* How long a reader waits for a free round. */
+#define QUEUE_MS_MAX 2500u
+#define BUSY_TEXT    "too many requests for traffic figures: try again in a second"
 /* A silent nginx must not delay the list of problems, or other alerts. After the first time, a
  * reader of the errors gets the previous result, unless that result is older than the second time.
  */
@@ -15,9 +18,10 @@
 
 struct hm_traffic_reader {
     uint64_t token;
-    const struct hm_traffic_round *round;
-    uint32_t limit; /* 0: the request is HM_TRAFFIC_REQUEST_ERRORS */
-    hm_ms until;    /* when the previous result suffices; may be HM_NEVER */
+    struct hm_name service;               /* in lower case; empty: all services */
+    const struct hm_traffic_round *round; /* NULL: all rounds are in use */
+    uint32_t limit;                       /* 0: the request is HM_TRAFFIC_REQUEST_ERRORS */
+    hm_ms until; /* the end of the wait for a free round, or for new errors; may be HM_NEVER */
 };
 
 static void refuse_request(struct hm_module_ctx *ctx, uint64_t token, enum hm_status status,
@@ -85,7 +89,6 @@ void hm_traffic_collector_on_request(struct hm_traffic_collector *collector,
 {
     hm_ms now = hm_module_now(ctx);
     struct hm_traffic_reader reader = {.token = request->token, .until = HM_NEVER};
-    struct hm_name service = {0};
     if (!hm_module_has_state(ctx)) {
         refuse_request(ctx, request->token, HM_NO_QUORUM,
                        "cannot collect the traffic: this control node has not reached a quorum "
@@ -96,17 +99,18 @@ void hm_traffic_collector_on_request(struct hm_traffic_collector *collector,
         reader.until = now < collector->errors_until ? now + ERRORS_WAIT_MS : HM_NEVER;
     } else if (!authorize_figures(ctx, request)) {
         return;
-    } else if (!parse_request(request->body, &reader.limit, &service)) {
+    } else if (!parse_request(request->body, &reader.limit, &reader.service)) {
         refuse_request(ctx, request->token, HM_BAD_ARGUMENT,
                        "invalid request: expected a limit and an optional service name");
         return;
     }
-    reader.round =
-        collector->reader_count < READERS_MAX ? join_round(collector, ctx, &service) : NULL;
-    if (!reader.round) {
-        refuse_request(ctx, request->token, HM_BUSY,
-                       "too many requests for traffic figures: try again in a second");
+    if (collector->reader_count == READERS_MAX) {
+        refuse_request(ctx, request->token, HM_BUSY, BUSY_TEXT);
         return;
+    }
+    reader.round = join_round(collector, ctx, &reader.service);
+    if (!reader.round) {
+        reader.until = now + QUEUE_MS_MAX;
     }
     HM_APPEND(collector->readers, collector->reader_count) = reader;
     hm_module_wake(ctx, now);
@@ -146,14 +150,17 @@ static hm_ms answer_reader(struct hm_traffic_collector *collector, struct hm_mod
     hm_ms now = hm_module_now(ctx), next = HM_NEVER;
     for (size_t i = 0; i < collector->reader_count; i++) {
         struct hm_traffic_reader reader = collector->readers[i];
-        if (reader.round->phase != HM_ROUND_FINISHED && now < reader.until) {
+        bool has_result = reader.round && reader.round->phase == HM_ROUND_FINISHED;
+        if (!has_result && now < reader.until) {
             next = hm_min(next, reader.until);
             continue;
         }
         collector->reader_count--;
         memmove(&collector->readers[i], &collector->readers[i + 1],
                 (collector->reader_count - i) * sizeof reader);
-        if (reader.limit) {
+        if (!reader.round) {
+            refuse_request(ctx, reader.token, HM_BUSY, BUSY_TEXT);
+        } else if (reader.limit) {
             reply_figures(ctx, &reader);
         } else {
             hm_module_reply(ctx, reader.token,
@@ -187,12 +194,26 @@ static hm_ms advance_round(struct hm_traffic_collector *collector, struct hm_mod
     return next;
 }
 
+/* Gives free rounds to the readers that have none. Returns the time of the rounds' first step. */
+static hm_ms admit_readers(struct hm_traffic_collector *collector, const struct hm_module_ctx *ctx)
+{
+    hm_ms next = HM_NEVER;
+    HM_EACH(collector->readers, collector->reader_count, reader) {
+        if (!reader->round && (reader->round = join_round(collector, ctx, &reader->service))) {
+            reader->until = HM_NEVER;
+            next = hm_module_now(ctx) + 1;
+        }
+    }
+    return next;
+}
+
 hm_ms hm_traffic_collector_tick(struct hm_traffic_collector *collector, struct hm_module_ctx *ctx)
 {
     hm_ms next = HM_NEVER;
     HM_EACH(collector->rounds, HM_COUNT(collector->rounds), round) {
         next = hm_min(next, advance_round(collector, ctx, round));
     }
+    next = hm_min(next, admit_readers(collector, ctx));
     return hm_min(next, answer_reader(collector, ctx));
 }
 
