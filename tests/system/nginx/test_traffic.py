@@ -1,5 +1,6 @@
 """Traffic figures, the problem and the events `service_errors`, and $hivemind_reason."""
 
+import concurrent.futures
 import json
 import re
 import subprocess
@@ -75,6 +76,30 @@ def test_failing_canary():
         with second.paused():
             until("the silent nginx is named", lambda: re.search(r"1 of 2 nginx.*incomplete: n2 (is unreachable|has failed)", cluster.run("traffic"), re.S))
             assert not cluster.get("/traffic")["complete"]
+
+
+def test_readers_of_many_services_wait_for_their_turn():
+    with TrafficCluster() as cluster, concurrent.futures.ThreadPoolExecutor(12) as pool:
+        names = [f"s{i}" for i in range(12)]
+        for name, port in zip(names, free_ports(len(names))):
+            cluster.run("announce", name, port)
+        assert list(pool.map(lambda name: cluster.get(f"/traffic/{name}")["service"], names)) == names
+
+
+@pytest.mark.full
+def test_limit_of_splits():
+    with TrafficCluster() as cluster, concurrent.futures.ThreadPoolExecutor(4) as pool:
+        names, port = [f"s{i}" for i in range(1024)], free_ports(1)[0]
+        cluster.add_node("h1", "host", "services:\n" + "".join(f"  - {{name: {name}, port: {port}, tags: [v1, v2], check: {{none: true}}}}\n" for name in names))
+        cluster.run("announce", "extra", cluster.api, "--tag", "v1")
+        until("the services are committed", lambda: cluster.control.cli("split", names[-1], "v1=100").returncode == 0)
+        list(pool.map(lambda name: cluster.run("split", name, "v1=100"), names))
+        refusal = cluster.control.cli("split", "extra", "v1=100").stderr
+        assert "at most 1024" in refusal and "--clear" in refusal and "quorum" not in refusal, refusal
+        assert len(cluster.get("/splits")) == 1024
+        cluster.run("split", "s0", "v2=100")
+        cluster.run("split", "s0", "--clear")
+        cluster.run("split", "extra", "v1=100")
 
 
 @pytest.mark.full
