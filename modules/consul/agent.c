@@ -15,7 +15,7 @@ static void replace_service(struct hm_http_call *call, const struct hm_message *
 {
     struct hm_http_instance before;
     const struct hm_name *name = &read->announce.service;
-    bool is_found = hm_http_instances_find(reply, read->id, &before) &&
+    bool is_found = hm_http_instances_find(reply, read->id, call->grant, &before) &&
                     (!hm_http_wins_id(name->text, before.instance->service.text, read->id) ||
                      hm_http_grant_covers(call->grant, before.instance->service.text));
     /* The permission check is repeated so that a denial is logged. */
@@ -58,7 +58,7 @@ static void drop_service(struct hm_http_call *call, const struct hm_message *rep
     if (!hm_consul_query_local_services(call, reply)) {
         return;
     }
-    if (!hm_http_instances_find(reply, id, &found)) {
+    if (!hm_http_instances_find(reply, id, call->grant, &found)) {
         hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, found.instance->service.text)) {
         hm_consul_add_step(call, hm_consul_step(found.instance, HM_WITHDRAW));
@@ -110,7 +110,7 @@ static void get_one(struct hm_http_call *call, const struct hm_message *reply)
     if (!hm_http_gets(call, reply, &HM_MSG(own_instances_query), HM_MSG_instances_reply)) {
         return;
     }
-    if (hm_http_instances_find(reply, id, &service)) {
+    if (hm_http_instances_find(reply, id, NULL, &service)) {
         hm_http_respond(call, 200, hm_consul_service_json(&service));
     } else {
         hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
@@ -127,7 +127,7 @@ static void set_maintenance(struct hm_http_call *call, const struct hm_message *
     if (!hm_consul_query_local_services(call, reply)) {
         return;
     }
-    if (id && !hm_http_instances_find(reply, id, &service)) {
+    if (id && !hm_http_instances_find(reply, id, call->grant, &service)) {
         hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, id ? service.instance->service.text : NULL)) {
         hm_consul_add_step(call, hm_consul_step(id ? service.instance : &all, what));

@@ -324,7 +324,7 @@ static void put_check(struct hm_http_call *call, const struct hm_message *reply)
     struct hm_http_instance service;
     json_auto_t *body = hm_consul_query_local_services(call, reply) ? hm_consul_body(call) : NULL;
     const char *id = hm_consul_text(body, "ServiceID", &refusal);
-    if (body && *id && hm_http_instances_find(reply, id, &service)) {
+    if (body && *id && hm_http_instances_find(reply, id, call->grant, &service)) {
         add_check(call, &service, body);
     } else if (body) {
         hm_http_refuse(call, 404,

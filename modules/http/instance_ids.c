@@ -63,8 +63,17 @@ bool hm_http_wins_id(const char *service, const char *holder, const char *id)
     return rank_claim(service, id) > rank_claim(holder, id);
 }
 
+static bool is_preferred(const char *service, const char *holder, const char *id,
+                         const struct hm_http_grant *grant)
+{
+    if (grant && hm_http_grant_covers(grant, service) != hm_http_grant_covers(grant, holder)) {
+        return hm_http_grant_covers(grant, service);
+    }
+    return hm_http_wins_id(service, holder, id);
+}
+
 bool hm_http_instances_find(const struct hm_message *reply, const char *id,
-                            struct hm_http_instance *out)
+                            const struct hm_http_grant *grant, struct hm_http_instance *out)
 {
     struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
     struct hm_http_instance service;
@@ -74,12 +83,21 @@ bool hm_http_instances_find(const struct hm_message *reply, const char *id,
             continue;
         }
         if (!found ||
-            hm_http_wins_id(service.instance->service.text, out->instance->service.text, id)) {
+            is_preferred(service.instance->service.text, out->instance->service.text, id, grant)) {
             *out = service;
         }
         found = true;
     }
     return found;
+}
+
+static bool is_renewal(const struct hm_http_call *call, const struct hm_message *reply,
+                       const struct hm_announce *announce, const char *id)
+{
+    struct hm_http_instance own;
+    return hm_http_instances_find(reply, id, call->grant, &own) &&
+           hm_name_equal(&own.instance->service, &announce->service) &&
+           own.instance->addr.port == announce->port;
 }
 
 bool hm_http_covers_id(struct hm_http_call *call, const struct hm_message *reply,
@@ -88,7 +106,8 @@ bool hm_http_covers_id(struct hm_http_call *call, const struct hm_message *reply
     char id[HM_HTTP_ID_MAX + 1];
     struct hm_http_instance holder;
     return !hm_http_tagged_id(announce->tags, announce->tags_count, id) ||
-           !hm_http_instances_find(reply, id, &holder) ||
+           is_renewal(call, reply, announce, id) ||
+           !hm_http_instances_find(reply, id, NULL, &holder) ||
            hm_http_wins_id(announce->service.text, holder.instance->service.text, id) ||
            hm_http_covers(call, holder.instance->service.text);
 }

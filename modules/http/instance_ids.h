@@ -28,9 +28,11 @@ bool hm_http_tagged_id(const struct hm_label *tags, uint32_t count, char *out);
  * The order is: the name that equals the ID; a name with which the ID does not begin, because no
  * scoped token can assign such an ID; and then the longer name. */
 bool hm_http_wins_id(const char *service, const char *holder, const char *id);
-/* Finds the service that wins this ID in an instances_reply for this host. */
+/* Finds the service that wins this ID in an instances_reply for this host. For a change, pass the
+ * token's `grant`: the services in its scope then come first, so that a team whose service has lost
+ * an ID can still change that service. For a read, pass NULL. */
 bool hm_http_instances_find(const struct hm_message *reply, const char *id,
-                            struct hm_http_instance *out);
+                            const struct hm_http_grant *grant, struct hm_http_instance *out);
 /* Checks that the token may use the ID in the announcement's tags. Reusing another service's ID
  * could redirect requests for that service. Returns false after rejecting the request. */
 bool hm_http_covers_id(struct hm_http_call *call, const struct hm_message *reply,

@@ -28,10 +28,19 @@ def test_the_longer_service_name_wins_an_id():
             return send(name, "PUT", "service/register", {"Name": name, "ID": instance_id, "Port": port})
 
         assert register("web", "web2-1", 1) == register("web2", "web2-1", 2) == 200
-        assert register("web", "web2-1", 1) == 403
+        assert register("web", "web2-1", 1) == 200, "a renewal by the service that lost the ID"
         assert register("web2", "web2-1", 1) == 403, "the port of web; the old instance stays"
         assert send("db", "GET", "service/web2-1")["Port"] == send("db", "GET", "services")["web2-1"]["Port"] == 2
         assert send("web2", "PUT", "service/deregister/web2-1") == 200
         assert send("db", "GET", "service/web2-1")["Service"] == "web"
+
+        # The winner cannot keep the other team from changing its own instance.
+        assert register("web2", "web2-1", 2) == 200
+        assert send("web", "PUT", "check/register", {"ID": "alive", "Name": "alive", "ServiceID": "web2-1", "TTL": "30s"}) == 200
+        assert send("web", "PUT", "service/maintenance/web2-1?enable=true") == 200
+        assert send("web", "PUT", "service/deregister/web2-1") == 200
+        assert send("web", "PUT", "service/deregister/web2-1") == register("web", "web2-1", 1) == 403
+        assert [check["ServiceName"] for check in send("db", "GET", "checks").values()] == ["web2"]
+
         assert register("db", "web-db", 3) == 200
         assert register("web", "web-db", 4) == 403, "an ID that an administrator has assigned"
