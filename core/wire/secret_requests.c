@@ -7,6 +7,7 @@ static const struct {
     uint32_t number;
 } secret_requests[] = {
     {"nginx", HM_SECRET_NGINX_PUBLIC_KEY},      {"nginx", HM_SECRET_NGINX_CERTIFICATE},
+    {"nginx", HM_SECRET_NGINX_EXPORT},          {"nginx", HM_SECRET_NGINX_BINDING_PREVIEW},
     {"nginx", HM_SECRET_NGINX_ACCOUNT_BINDING}, {"dns", HM_SECRET_DNS_TSIG_KEY},
     {"dns", HM_SECRET_DNS_DNSSEC_KEY},
 };

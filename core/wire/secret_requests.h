@@ -1,4 +1,4 @@
-/* The role requests that contain a secret, or that fetch the key which encrypts a secret. The node
+/* The role requests that contain a secret, or that fetch a secret or its encryption key. The node
  * that forwards such a request does not load the role's module, so the core lists the numbers. */
 #pragma once
 
@@ -6,7 +6,9 @@
 
 enum hm_secret_request {
     HM_SECRET_NGINX_PUBLIC_KEY = 3,
+    HM_SECRET_NGINX_EXPORT = 4,
     HM_SECRET_NGINX_CERTIFICATE = 5,
+    HM_SECRET_NGINX_BINDING_PREVIEW = 7,
     HM_SECRET_NGINX_ACCOUNT_BINDING = 8,
     HM_SECRET_DNS_TSIG_KEY = 16,
     HM_SECRET_DNS_DNSSEC_KEY = 20,

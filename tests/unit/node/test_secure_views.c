@@ -106,7 +106,9 @@ TEST(test_only_a_control_node_selects_the_receiver_of_a_secret)
     } requests[] = {
         {"nginx", HM_NGINX_REQUEST_CERTIFICATES, DNS, false},
         {"nginx", HM_NGINX_REQUEST_PUBLIC_KEY, DNS, true},
+        {"nginx", HM_NGINX_REQUEST_EXPORT, DNS, true},
         {"nginx", HM_NGINX_REQUEST_ADD, DNS, true},
+        {"nginx", HM_NGINX_REQUEST_SITES, DNS, true},
         {"nginx", HM_NGINX_REQUEST_SWITCH, DNS, true},
         {"dns", HM_DNS_REQUEST_KEY, OTHER, true},
         {"dns", HM_DNSSEC_REQUEST, OTHER, true},
