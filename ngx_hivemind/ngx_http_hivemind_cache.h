@@ -1,5 +1,6 @@
-/* Lets single requests bypass the caches of nginx, through an implicit `proxy_cache_bypass` in each
- * location that has a cache. */
+/* Lets single requests bypass the caches of nginx, through an implicit `proxy_cache_bypass` and
+ * `proxy_no_cache` in each location that has a cache. The subrequest of a login always bypasses a
+ * cache whose key is the URL. */
 #pragma once
 
 #include <ngx_config.h>
@@ -10,5 +11,6 @@
  * Returns NGX_CONF_ERROR if memory is exhausted. */
 char *ngx_http_hivemind_add_cache_condition(ngx_conf_t *cf, void *parent, void *child);
 
-/* Prevents cached responses for the request, its internal redirects and its subrequests. */
+/* Prevents the request, its internal redirects and its subrequests from reading and writing caches.
+ */
 void ngx_http_hivemind_bypass_cache(ngx_http_request_t *r);

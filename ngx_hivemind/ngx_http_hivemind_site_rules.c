@@ -139,6 +139,9 @@ static bool admits_by_route(ngx_http_request_t *r, const struct hm_site *site,
 {
     const struct hm_site *target = ngx_http_hivemind_find_service(service);
     if (target->status != HM_NOT_FOUND) {
+        if (hm_site_is_closed(target)) {
+            ngx_http_hivemind_bypass_cache(r); /* a cached page would outlast the route */
+        }
         return admits_client(r, target);
     }
     struct hm_name selected;

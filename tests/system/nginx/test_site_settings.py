@@ -625,6 +625,24 @@ def test_login_and_local_files():
 
 
 @pytest.mark.namespaces("net")
+def test_login_with_cache():
+    """The login in the manual of release 1.1 did not disable the cache for its subrequest."""
+    login = re.search(r"```nginx\n(.*?) *```", (ROOT / "docs/how-to/customize-nginx.md").read_text(), re.S)[1]
+    with Sites() as sites:
+        host, proxy = sites.hosts[0], sites.proxies[0]
+        announce(host, "login", start_application("login"))
+        announce(host, "wiki", start_application("wiki"), "--vhost", WIKI)
+        proxy.reload_with({"conf.d/wiki.conf": login.replace("proxy_cache off;", ""),
+                           "conf.d/cache.conf": f"proxy_cache_path {proxy.dir}/cache keys_zone=pages:1m;",
+                           "hivemind.d/cache.conf": "proxy_cache pages; proxy_cache_valid any 1h; "
+                                                    "add_header X-Cache $upstream_cache_status;"})
+        for cache_status in "MISS", "HIT":
+            page = proxy.get(WIKI, Cookie="user=alice"), proxy.headers["X-Cache"]
+            assert proxy.get(WIKI) == "401"
+            assert page == ("200 wiki /", cache_status)
+
+
+@pytest.mark.namespaces("net")
 def test_login_with_forged_headers():
     """Follows docs/how-to/customize-nginx.md."""
     received = {}

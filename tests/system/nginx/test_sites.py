@@ -536,6 +536,16 @@ def test_a_route_without_instances_bypasses_the_cache():
         sites.answer("200 admin", INTRA, "/cached")  # other requests still use the cache
 
 
+def test_restricted_pages_do_not_outlast_their_route():
+    with Sites() as sites:
+        host, shop = sites.hosts[0], start_application("shop")
+        announce(host, "admin", start_application("admin"), "--vhost", INTRA, "--internal")
+        announce(host, "shop", shop, "--vhost", SHOP, "--route", "/cached=admin")
+        sites.answer("200 admin", SHOP, "/cached")
+        announce(host, "shop", shop, "--vhost", SHOP)
+        assert sites.proxies[0].get(SHOP, "/cached", VISITOR) == "200 shop"
+
+
 def test_rules_outlast_a_restore():
     """nginx keeps the rules that are younger than the backup, and gives them back to the cluster."""
     with Sites() as sites:
