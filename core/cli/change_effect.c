@@ -145,6 +145,36 @@ static void add_instance(const struct hm_instance_view *instance, const struct h
     }
 }
 
+/* Adds the splits and ranks that a listing of release 1.1 lacks. The splits are allocated in
+ * `arena`. Returns false if a query fails. */
+static bool add_missing_splits(struct hm_client *client, struct hm_instances_reply *list,
+                               struct hm_arena *arena)
+{
+    const uint32_t timeout_ms = hm_min(client->timeout_ms, QUERY_MS);
+    const struct hm_name *queried = NULL;
+    struct hm_message reply = {.kind = HM_MSG_NONE};
+    struct hm_split split = {0};
+    HM_EACH(list->instances, list->instances_count, instance) {
+        if (instance->rank != HM_RANK_UNKNOWN) {
+            continue;
+        }
+        if (!queried || !hm_name_equal_nocase(queried, &instance->service)) {
+            queried = &instance->service;
+            const struct hm_message query = hm_split_query(queried, timeout_ms / 2, arena);
+            if (hm_control_request(&client->control, &query, timeout_ms, HM_MSG_answer, arena,
+                                   &reply) != HM_OK ||
+                reply.answer.status != HM_OK) {
+                return false;
+            }
+            (void)hm_split_read(reply.answer.data, &split, NULL);
+        }
+        const struct hm_instance_facts facts = hm_instance_facts_of_view(instance);
+        instance->split = reply.answer.data;
+        instance->rank = (uint8_t)hm_instance_rank(&facts, &split, (struct hm_bytes){0});
+    }
+    return true;
+}
+
 static void describe_loss(const struct hm_name *service, const struct hm_loss *loss,
                           struct hm_buf *out)
 {
@@ -214,7 +244,10 @@ void hm_change_effect_measure(struct hm_change_effect *effect, struct hm_client 
         }
     }
     struct hm_instances_reply all = {0};
-    if (changed->services_count && !query_instances(client, &query, &arena, &all)) {
+    if (changed->services_count &&
+        (!query_instances(client, &query, &arena, &all) ||
+         !add_missing_splits(client, &all, &arena) ||
+         !add_missing_splits(client, &effect->after, &effect->after_arena))) {
         return;
     }
     effect->losses = json_array();

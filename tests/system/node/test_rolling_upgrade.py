@@ -230,6 +230,17 @@ def check_restore(cluster, backup, entry_count):
     check_announcements(cluster, "restored")
 
 
+def test_losses_with_a_node_of_the_previous_release():
+    with UpgradeCluster() as cluster:
+        cluster.join = cluster.join[:1]
+        node = cluster.add_machine("c1", "control, host", "control: {bootstrap: true}")
+        until("the node is healthy", node.start().is_healthy)
+        run_ok(node, "announce", "web", 8081, "--check", "none", "--tag", "v1")
+        run_ok(node, "split", "web", "v1=100")
+        done = hivemind("announce", "web", 8081, "--check", "none", "--tag", "v2", "--format", "json", "--socket", node.socket)
+        assert json.loads(done.stdout)["losses"] == [{"service": "web", "site": "", "cause": "split_excludes"}], done
+
+
 def test_rolling_upgrade():
     with UpgradeCluster() as cluster:
         cluster.start_previous_release()
