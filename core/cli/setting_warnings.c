@@ -191,10 +191,27 @@ static void warn_shared_port(struct hm_client *client, const struct hm_announce 
     }
 }
 
+static void warn_retained_rules(struct hm_client *client, const struct hm_announce *announce,
+                                uint64_t index)
+{
+    HM_LOCAL(hm_buf, body);
+    struct hm_service instance = {.name = announce->service,
+                                  .tags = announce->tags,
+                                  .tags_count = announce->tags_count,
+                                  .vhosts = announce->vhosts,
+                                  .vhosts_count = announce->vhosts_count};
+    hm_buf_printf(&body, "%llu\n", (unsigned long long)index);
+    hm_message_encode(&body, &HM_MSG(host_config, .services = &instance, .services_count = 1));
+    print_review(client, HM_RETAINED_REVIEW_REQUEST, hm_buf_view(&body));
+}
+
 bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
                                uint64_t index)
 {
     warn_shared_port(client, announce, index);
+    if (announce->vhosts_count && index) {
+        warn_retained_rules(client, announce, index);
+    }
     if (HM_FIND(announce->vhosts, announce->vhosts_count, vhost, vhost->name.data[0] == '*')) {
         warn_open_subdomains(client, &announce->service, index);
     }

@@ -5,7 +5,7 @@
 #include "core/cli/cli.h"
 
 /* Prints to standard error which settings of an announcement affect other versions of a split,
- * which public services share its port with a restricted service, and
+ * which public services share its port with a restricted service, which retained rules apply, and
  * which subdomains stay more open than an announced wildcard. `index` is the announcement's event,
  * or 0. A query that fails omits its warnings. Returns true if the versions of the split are known
  * to disagree on backend-https. */

@@ -12,3 +12,8 @@
  * The body is "HOST PORT INDEX". With port 0, the request reviews all ports of that host, and then
  * as many other hosts as its limit of work permits. */
 #define HM_SHARED_PORTS_REQUEST 17u
+
+/* Like HM_SETTING_REVIEW_REQUEST, for the retained rules that apply to the sites of an instance,
+ * and that the instance does not have. The body is the line "INDEX", followed by a host_config
+ * message with that instance. */
+#define HM_RETAINED_REVIEW_REQUEST 18u

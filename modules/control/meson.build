@@ -8,6 +8,7 @@ module = {
     'control_role.c',
     'control_settings.c',
     'nginx_fanout.c',
+    'retained_review.c',
     'setting_review.c',
     'shared_ports.c',
     'short_lived_tokens.c',

@@ -9,6 +9,7 @@
 #include "core/wire/feature.h"
 #include "core/wire/traffic_split.h"
 #include "modules/control/nginx_fanout.h"
+#include "modules/control/retained_review.h"
 #include "modules/control/setting_review.h"
 #include "modules/control/shared_ports.h"
 #include "modules/lib/nginx_protocol/requests.h"
@@ -272,6 +273,8 @@ void hm_split_requests_on_request(struct hm_module_ctx *ctx, const struct hm_rol
         get_split(ctx, request);
     } else if (request->number == HM_SETTING_REVIEW_REQUEST) {
         hm_setting_review_on_request(ctx, request);
+    } else if (request->number == HM_RETAINED_REVIEW_REQUEST) {
+        hm_retained_review_on_request(ctx, request);
     } else if (request->number == HM_SHARED_PORTS_REQUEST) {
         hm_shared_ports_on_request(ctx, request);
     } else {

@@ -1,0 +1,9 @@
+/* Finds the retained rules that override an announcement, or add to it. */
+#pragma once
+
+#include <hivemind/module.h>
+
+/* Replies to HM_RETAINED_REVIEW_REQUEST (core/wire/setting_review.h). The node must have the
+ * cluster's state. */
+void hm_retained_review_on_request(struct hm_module_ctx *ctx,
+                                   const struct hm_role_request *request);
