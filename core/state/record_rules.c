@@ -339,7 +339,6 @@ void hm_decide_emit(struct hm_state *state, const struct hm_request_emit *reques
                     struct hm_outcome *out)
 {
     const struct hm_member *origin = hm_members_find(&state->view.members, &state->origin);
-    bool forgets = hm_text_is(request->name, HM_FORGET_EVENT);
     if (!origin) {
         hm_state_refuse(out, HM_REMOVED, "only a cluster member can emit events");
     } else if (request->name.size == 0 || request->name.size > HM_USER_EVENT_NAME_BYTES_MAX) {
@@ -356,11 +355,10 @@ void hm_decide_emit(struct hm_state *state, const struct hm_request_emit *reques
                         "event data is limited to %u bytes, but this event has %zu; emit a "
                         "reference to the data instead",
                         HM_USER_EVENT_DATA_BYTES_MAX, request->data.size);
-    } else if (!forgets || !hm_retention_refuses_forget(state, origin, request->data, out)) {
+    } else if (hm_text_is(request->name, HM_FORGET_EVENT)) {
+        hm_decide_forget(state, origin, request, out);
+    } else {
         hm_state_emit(state, &HM_MSG(user_event, .name = request->name, .data = request->data),
                       out);
-        if (forgets) {
-            hm_retention_forget(state, request->data, out);
-        }
     }
 }

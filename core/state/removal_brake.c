@@ -377,6 +377,40 @@ void hm_state_release_revoked(struct hm_state *state, struct hm_outcome *out)
     }
 }
 
+/* Finds the host with this name that the brake holds. */
+static bool find_held_host(const struct hm_state *state, struct hm_bytes text, struct hm_id *host,
+                           struct hm_braked *braked)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_name name;
+    struct hm_bytes *keys;
+    if (text.size == 0 || !hm_name_set(&name, (const char *)text.data, text.size)) {
+        return false;
+    }
+    name = hm_name_lower(&name);
+    return hm_lookups_find(state, HM_SCOPE_BRAKED, name.text, &arena, &keys) > 0 &&
+           hm_id_parse((const char *)keys->data, keys->size, host) &&
+           hm_view_braked(&state->view, host, braked);
+}
+
+void hm_decide_forget(struct hm_state *state, const struct hm_member *origin,
+                      const struct hm_request_emit *request, struct hm_outcome *out)
+{
+    struct hm_id host = {{0}};
+    struct hm_braked braked = {0};
+    bool is_held = hm_state_feature(state) >= HM_FEATURE_1_2 &&
+                   find_held_host(state, request->data, &host, &braked);
+    if (hm_retention_refuses_forget(state, origin, request->data, is_held ? &host : NULL, out)) {
+        return;
+    }
+    if (is_held) {
+        release_host(state, &host, &braked.name, out);
+        hm_state_forget_recent_failure(state, &host); /* the brake must not restore the host */
+    }
+    hm_state_emit(state, &HM_MSG(user_event, .name = request->name, .data = request->data), out);
+    hm_retention_forget(state, request->data, out);
+}
+
 void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,
                       struct hm_outcome *out)
 {
@@ -400,6 +434,8 @@ void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,
             continue;
         }
         if (hm_id_equal(&host, &member->id)) {
+            /* The host may return without some instances, such as those with a TTL. */
+            hm_retention_begin(state, &host, &braked.name, out);
             unmark_braked(state, &host, out);
         } else {
             release_host(state, &host, &braked.name, out);

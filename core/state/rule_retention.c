@@ -1,9 +1,13 @@
 #include "core/state/rule_retention.h"
 
 #include "core/base/memory.h"
+#include "core/base/search.h"
 #include "core/state/name_lists.h"
 #include "core/state/rule_sets.h"
 #include "core/state/state_internal.h"
+#include "core/wire/lost_instance.h"
+
+#include <string.h>
 
 #define RETAINED_RECORDS_MAX 16384u
 /* Records are evicted in batches of this size, because selecting them requires a full scan. */
@@ -74,12 +78,17 @@ static size_t count_room(const struct hm_state *state, const struct hm_name *nam
     return hm_min(HM_RETAINED_RECORDS_PER_HOST_MAX - own, RETAINED_RECORDS_MAX - total);
 }
 
+/* Returns a key without its host. This avoids parsing, because every failure scans a full table. */
+static struct hm_bytes strip_host(struct hm_bytes key)
+{
+    const uint8_t *space = key.size ? memrchr(key.data, ' ', key.size) : NULL;
+    return (struct hm_bytes){key.data, space ? (size_t)(space - key.data) : key.size};
+}
+
 static bool has_same_effect(const struct hm_record *a, const struct hm_record *b)
 {
-    struct hm_retained_key first = hm_retained_key_parse(a->key);
-    struct hm_retained_key second = hm_retained_key_parse(b->key);
-    return hm_bytes_equal(first.site, second.site) &&
-           hm_name_equal(&first.service, &second.service) && hm_bytes_equal(a->value, b->value);
+    return hm_bytes_equal(strip_host(a->key), strip_host(b->key)) &&
+           hm_bytes_equal(a->value, b->value);
 }
 
 /* Deletes records that have ended, or that repeat the rules of the preceding host. */
@@ -131,16 +140,12 @@ static struct hm_bytes find_config(const struct hm_state *state, const struct hm
                                                                : (struct hm_bytes){0};
 }
 
-void hm_retention_begin(struct hm_state *state, const struct hm_id *host,
-                        const struct hm_name *name, struct hm_outcome *out)
+/* Adds the rules of a config's instances to the records of their host. */
+static void retain_instances(struct hm_state *state, const struct hm_host_config *config,
+                             const struct hm_name *name, struct hm_outcome *out)
 {
-    if (hm_state_feature(state) < HM_FEATURE_1_2) {
-        return;
-    }
-    HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_records, sets);
-    struct hm_host_config config = decode_config(find_config(state, host, &arena), &arena);
-    hm_rule_sets_collect(&sets, &config, name, &state->view.records);
+    hm_rule_sets_collect(&sets, config, name, &state->view.records);
     if (HM_SUM(sets.items, sets.count, one, (*one)->value.size > 0) > count_room(state, name)) {
         evict_records(state, out);
     }
@@ -148,11 +153,79 @@ void hm_retention_begin(struct hm_state *state, const struct hm_id *host,
     for (size_t i = 0; i < sets.count; i++) {
         const struct hm_record *current = sets.items[i];
         HM_LOCAL(hm_buf, set);
+        struct hm_bytes earlier = hm_rule_sets_find(&state->view.records, current->key);
         hm_buf_set(&set, current->value);
-        hm_rule_set_add_ended(&set, hm_rule_sets_find(&state->view.records, current->key),
-                              current->value);
+        hm_rule_set_add(&set, earlier);
+        hm_rule_set_add_ended(&set, earlier, current->value);
         write_within_limit(state, current->key, hm_buf_view(&set), &room, out);
     }
+}
+
+void hm_retention_begin(struct hm_state *state, const struct hm_id *host,
+                        const struct hm_name *name, struct hm_outcome *out)
+{
+    if (hm_state_feature(state) >= HM_FEATURE_1_2) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_host_config config = decode_config(find_config(state, host, &arena), &arena);
+        retain_instances(state, &config, name, out);
+    }
+}
+
+/* ---- instances ---- */
+
+/* Returns a config, in `arena`, with either the lost instances or the other instances. */
+static struct hm_host_config select_instances(const struct hm_host_config *config, bool is_lost,
+                                              struct hm_arena *arena)
+{
+    struct hm_host_config selected = {
+        .services = hm_arena_alloc(arena, config->services_count + 1, sizeof *config->services)};
+    HM_EACH(config->services, config->services_count, instance) {
+        if (hm_instance_is_lost(instance) == is_lost) {
+            selected.services[selected.services_count++] = *instance;
+        }
+    }
+    return selected;
+}
+
+/* Encodes an instance without the state that changes between announcements. */
+static struct hm_bytes encode_instance(struct hm_service instance, struct hm_arena *arena)
+{
+    HM_LOCAL(hm_buf, bytes);
+    instance.checked = false;
+    instance.health = HM_HEALTH_UNKNOWN;
+    instance.draining = false;
+    hm_message_encode(&bytes, &HM_MSG(host_config, .services = &instance, .services_count = 1));
+    return hm_arena_copy(arena, hm_buf_view(&bytes));
+}
+
+/* Returns a config, in `arena`, with the live instances that are new or have changed. */
+static struct hm_host_config select_new_instances(const struct hm_host_config *config,
+                                                  const struct hm_host_config *previous,
+                                                  struct hm_arena *arena)
+{
+    struct hm_bytes *known = hm_arena_alloc(arena, previous->services_count + 1, sizeof *known);
+    for (uint32_t i = 0; i < previous->services_count; i++) {
+        known[i] = encode_instance(previous->services[i], arena);
+    }
+    size_t count = hm_bytes_sort_unique(known, previous->services_count);
+    struct hm_host_config live = select_instances(config, false, arena);
+    struct hm_host_config added = {.services = live.services};
+    HM_EACH(live.services, live.services_count, instance) {
+        struct hm_bytes encoded = encode_instance(*instance, arena);
+        size_t i = HM_SEARCH(count, at, hm_bytes_compare(known[at], encoded) < 0);
+        if (i == count || !hm_bytes_equal(known[i], encoded)) {
+            added.services[added.services_count++] = *instance;
+        }
+    }
+    return added;
+}
+
+/* Returns true if the config has an instance of the service in a record's key. */
+static bool has_service(const struct hm_host_config *config, struct hm_bytes key)
+{
+    struct hm_name service = hm_retained_key_parse(key).service;
+    return HM_FIND(config->services, config->services_count, instance,
+                   hm_name_equal_nocase(&instance->name, &service));
 }
 
 /* ---- a host announces ---- */
@@ -162,6 +235,9 @@ struct announcement {
     const struct hm_id *host;
     struct hm_records before; /* the rule sets of the previous config */
     struct hm_records after;
+    /* These two fields are set only if the host has records. */
+    struct hm_records live;      /* the sets that a failure of the live instances would retain */
+    struct hm_host_config added; /* see select_new_instances */
     size_t examined_bytes;
     size_t room; /* see count_room */
 };
@@ -170,6 +246,7 @@ static void announcement_fini(struct announcement *announcement)
 {
     hm_records_fini(&announcement->before);
     hm_records_fini(&announcement->after);
+    hm_records_fini(&announcement->live);
 }
 
 /* Returns true if the host had another value of the rule's setting, and has dropped that value. */
@@ -284,26 +361,41 @@ static void end_changed_settings(struct announcement *announcement, const struct
     }
 }
 
-/* Ends a record of the announcing host. While the site has retained rules, the record lists the
- * rules that the host has dropped, because a container that restarts is withdrawn in between. */
+/* Appends the rules of the announcing host's record that keep applying. A new instance of the
+ * service ends all of the rules. An instance that was running already takes over only the rules
+ * that it has itself. */
+static void list_remaining_rules(const struct announcement *announcement, struct hm_bytes key,
+                                 struct hm_buf *set)
+{
+    if (has_service(&announcement->added, key)) {
+        return;
+    }
+    struct hm_bytes live = hm_rule_sets_find(&announcement->live, key);
+    struct hm_bytes rest = hm_rule_sets_find(&announcement->state->view.records, key);
+    for (struct hm_bytes rule; hm_retained_next_rule(&rest, &rule);) {
+        if (!hm_rule_set_has(live, rule)) {
+            hm_buf_printf(set, "%.*s\n", HM_TEXT(rule));
+        }
+    }
+}
+
+/* Updates a record of the announcing host. While the site has retained rules, the record lists the
+ * rules that the host has dropped, because an instance that restarts may be withdrawn in between.
+ */
 static void update_own_record(struct announcement *announcement, struct hm_bytes key,
                               struct hm_outcome *out)
 {
     const struct hm_records *records = &announcement->state->view.records;
     struct hm_bytes after = hm_rule_sets_find(&announcement->after, key);
-    HM_LOCAL(hm_buf, dropped);
-    hm_rule_set_add_ended(&dropped, hm_rule_sets_find(&announcement->before, key), after);
-    hm_rule_set_add_ended(&dropped, hm_rule_sets_find(records, key), after);
-    if (dropped.size && !has_other_host_rules(records, key)) {
-        hm_buf_clear(&dropped);
+    HM_LOCAL(hm_buf, set);
+    list_remaining_rules(announcement, key, &set);
+    bool is_active = set.size > 0;
+    hm_rule_set_add_ended(&set, hm_rule_sets_find(&announcement->before, key), after);
+    hm_rule_set_add_ended(&set, hm_rule_sets_find(records, key), after);
+    if (!is_active && set.size && !has_other_host_rules(records, key)) {
+        hm_buf_clear(&set);
     }
-    write_within_limit(announcement->state, key, hm_buf_view(&dropped), &announcement->room, out);
-}
-
-static bool has_service(const struct hm_host_config *config, const struct hm_name *service)
-{
-    return HM_FIND(config->services, config->services_count, instance,
-                   hm_name_equal_nocase(&instance->name, service));
+    write_within_limit(announcement->state, key, hm_buf_view(&set), &announcement->room, out);
 }
 
 /* Returns true if a host that has the service of its record must still announce the site to end the
@@ -316,40 +408,57 @@ static bool awaits_site(const struct announcement *announcement,
     if (hm_records_of(&announcement->after, HM_SCOPE_RETAINED_RULES, key)) {
         return false;
     }
-    bool was_waiting = has_service(previous, &parts.service) &&
-                       hm_rule_set_is_active(hm_rule_sets_find(records, key));
+    bool was_waiting =
+        has_service(previous, key) && hm_rule_set_is_active(hm_rule_sets_find(records, key));
     return was_waiting || hm_retained_site_is_lost(records, parts.site);
+}
+
+static void end_replaced_rules(struct hm_state *state, const struct hm_id *host,
+                               const struct hm_name *name, struct hm_bytes before,
+                               const struct hm_host_config *config, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(announcement, announcement);
+    announcement =
+        (struct announcement){.state = state, .host = host, .room = count_room(state, name)};
+    struct hm_host_config previous = decode_config(before, &arena);
+    struct hm_host_config live = select_instances(config, false, &arena);
+    hm_rule_sets_collect(&announcement.before, &previous, name, NULL);
+    hm_rule_sets_collect(&announcement.after, config, name, NULL);
+    HM_EACH(announcement.after.items, announcement.after.count, set) {
+        end_changed_settings(&announcement, *set, out);
+    }
+    struct hm_bytes *keys;
+    size_t count = find_host_keys(state, name, &arena, &keys);
+    if (count) {
+        hm_rule_sets_collect(&announcement.live, &live, name, &state->view.records);
+        announcement.added = select_new_instances(config, &previous, &arena);
+    }
+    HM_EACH(keys, count, key) {
+        if (has_service(&live, *key) && !awaits_site(&announcement, &previous, *key)) {
+            update_own_record(&announcement, *key, out);
+        }
+    }
+    HM_EACH(announcement.before.items, announcement.before.count, set) {
+        update_own_record(&announcement, (*set)->key, out);
+    }
 }
 
 void hm_retention_apply_config(struct hm_state *state, const struct hm_id *host,
                                const struct hm_name *name, struct hm_bytes before,
                                struct hm_outcome *out)
 {
-    if (count_records(state) == 0) {
+    if (hm_state_feature(state) < HM_FEATURE_1_2) {
         return;
     }
     HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(announcement, announcement);
-    announcement =
-        (struct announcement){.state = state, .host = host, .room = count_room(state, name)};
-    struct hm_host_config previous = decode_config(before, &arena);
     struct hm_host_config config = decode_config(find_config(state, host, &arena), &arena);
-    hm_rule_sets_collect(&announcement.before, &previous, name, NULL);
-    hm_rule_sets_collect(&announcement.after, &config, name, NULL);
-    HM_EACH(announcement.after.items, announcement.after.count, set) {
-        end_changed_settings(&announcement, *set, out);
+    struct hm_host_config lost = select_instances(&config, true, &arena);
+    if (count_records(state)) {
+        end_replaced_rules(state, host, name, before, &config, out);
     }
-    /* After a reboot, the node can return before its containers do. */
-    struct hm_bytes *keys;
-    size_t count = find_host_keys(state, name, &arena, &keys);
-    HM_EACH(keys, count, key) {
-        struct hm_name service = hm_retained_key_parse(*key).service;
-        if (has_service(&config, &service) && !awaits_site(&announcement, &previous, *key)) {
-            update_own_record(&announcement, *key, out);
-        }
-    }
-    HM_EACH(announcement.before.items, announcement.before.count, set) {
-        update_own_record(&announcement, (*set)->key, out);
+    if (lost.services_count) {
+        retain_instances(state, &lost, name, out);
     }
 }
 
@@ -444,8 +553,10 @@ static size_t find_forgotten_keys(const struct hm_state *state, struct hm_bytes 
     return count;
 }
 
-bool hm_retention_refuses_forget(const struct hm_state *state, const struct hm_member *origin,
-                                 struct hm_bytes name, struct hm_outcome *out)
+/* Returns true if `origin` could announce the instances of a held host, which may be NULL, and the
+ * rules that forgetting `name` ends. */
+static bool may_forget(const struct hm_state *state, const struct hm_member *origin,
+                       struct hm_bytes name, const struct hm_id *held)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_name_list list;
@@ -458,15 +569,31 @@ bool hm_retention_refuses_forget(const struct hm_state *state, const struct hm_m
         struct hm_bytes rest = hm_rule_sets_find(&state->view.records, *key);
         for (struct hm_bytes rule; hm_retained_next_rule(&rest, &rule);) {
             if (!may_announce || (has_list && is_forbidden(&list, *key, rule))) {
-                hm_state_refuse(out, HM_DENIED,
-                                "cannot forget %.*s: this machine may not change its retained "
-                                "access rules. Run the command on a control node",
-                                HM_TEXT(name));
-                return true;
+                return false;
             }
         }
     }
-    return false;
+    if (!held) {
+        return true;
+    }
+    struct hm_host_config config = decode_config(find_config(state, held, &arena), &arena);
+    return may_announce &&
+           !HM_FIND(config.services, config.services_count, instance,
+                    has_list && hm_name_list_forbids_service(&list, instance, NULL));
+}
+
+bool hm_retention_refuses_forget(const struct hm_state *state, const struct hm_member *origin,
+                                 struct hm_bytes name, const struct hm_id *held,
+                                 struct hm_outcome *out)
+{
+    if (may_forget(state, origin, name, held)) {
+        return false;
+    }
+    hm_state_refuse(out, HM_DENIED,
+                    "cannot forget %.*s: this machine may not change its retained "
+                    "access rules or instances. Run the command on a control node",
+                    HM_TEXT(name));
+    return true;
 }
 
 void hm_retention_forget(struct hm_state *state, struct hm_bytes name, struct hm_outcome *out)

@@ -13,9 +13,10 @@
 void hm_retention_begin(struct hm_state *state, const struct hm_id *host,
                         const struct hm_name *name, struct hm_outcome *out);
 
-/* Ends the host's own rules for the services that it announces, and the rules of other hosts for
- * the settings that it has changed. Call this after the host's new config and claims were applied.
- * `before` is the previous encoded config, or empty. */
+/* Ends the host's own rules for the services that have a new or changed instance, and the rules of
+ * other hosts for the settings that the host has changed. Then retains the rules of its lost
+ * instances (core/wire/lost_instance.h). Call this after the host's new config and claims were
+ * applied. `before` is the previous encoded config, or empty. */
 void hm_retention_apply_config(struct hm_state *state, const struct hm_id *host,
                                const struct hm_name *name, struct hm_bytes before,
                                struct hm_outcome *out);
@@ -30,8 +31,10 @@ void hm_retention_apply_name_list(struct hm_state *state, const struct hm_name_l
                                   struct hm_outcome *out);
 
 /* Returns true, with the refusal in `out`, if hm_retention_forget would end a rule that `origin`
- * could not announce itself. */
+ * could not announce itself. The same applies to the instances of `held`, the host with this name
+ * that the removal brake holds (NULL: none). */
 bool hm_retention_refuses_forget(const struct hm_state *state, const struct hm_member *origin,
-                                 struct hm_bytes name, struct hm_outcome *out);
+                                 struct hm_bytes name, const struct hm_id *held,
+                                 struct hm_outcome *out);
 /* Ends the rules of the host with this name or, if that host has no record, of the service. */
 void hm_retention_forget(struct hm_state *state, struct hm_bytes name, struct hm_outcome *out);

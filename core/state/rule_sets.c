@@ -69,10 +69,10 @@ void hm_rule_set_add_ended(struct hm_buf *set, struct hm_bytes source, struct hm
     }
 }
 
-static void add_rules(struct hm_buf *set, struct hm_bytes rules)
+void hm_rule_set_add(struct hm_buf *set, struct hm_bytes rules)
 {
     const struct hm_bytes deny_all = hm_bytes_of_text(HM_ALLOW_TAG);
-    for (struct hm_bytes rule; hm_text_line(&rules, &rule);) {
+    for (struct hm_bytes rule; hm_retained_next_rule(&rules, &rule);) {
         if (hm_rule_set_has(hm_buf_view(set), rule)) {
             continue;
         }
@@ -121,7 +121,7 @@ static void merge_set(struct hm_records *sets, const struct hm_retained_key *par
     HM_LOCAL(hm_buf, set);
     hm_buf_printf(&key, "%.*s %s %s", HM_TEXT(parts->site), parts->service.text, parts->host.text);
     hm_buf_set(&set, hm_rule_sets_find(sets, hm_buf_view(&key)));
-    add_rules(&set, rules);
+    hm_rule_set_add(&set, rules);
     hm_records_load(sets, &(struct hm_record){.scope = hm_name_of(HM_SCOPE_RETAINED_RULES),
                                               .key = hm_buf_view(&key),
                                               .value = hm_buf_view(&set)});

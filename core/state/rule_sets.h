@@ -17,6 +17,8 @@ bool hm_rule_set_has(struct hm_bytes set, struct hm_bytes rule);
 bool hm_rule_set_mentions(struct hm_bytes set, struct hm_bytes rule);
 /* Returns true if the set has a rule that has not ended. */
 bool hm_rule_set_is_active(struct hm_bytes set);
+/* Adds the `rules` that have not ended. A set that exceeds its limit denies all clients. */
+void hm_rule_set_add(struct hm_buf *set, struct hm_bytes rules);
 /* Adds the rules of `source` as ended rules, as far as they fit. Skips the rules of `except`, and
  * HM_RULE_PUBLIC, which is a change each time that it is announced. */
 void hm_rule_set_add_ended(struct hm_buf *set, struct hm_bytes source, struct hm_bytes except);

@@ -198,6 +198,10 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
  * and removes what the brake held for an earlier member with the same name. */
 void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,
                       struct hm_outcome *out);
+/* Applies the event of `hivemind forget`: removes the named host if the removal brake holds it,
+ * emits the event, and ends the retained rules. A refusal changes nothing. */
+void hm_decide_forget(struct hm_state *state, const struct hm_member *origin,
+                      const struct hm_request_emit *request, struct hm_outcome *out);
 /* Removes the hosts with revoked keys that the removal brake holds. */
 void hm_state_release_revoked(struct hm_state *state, struct hm_outcome *out);
 /* Handles a lite client's expired lease. Returns true if the removal brake holds the client as

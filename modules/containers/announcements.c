@@ -64,6 +64,19 @@ static bool is_gone(const struct target *target, const struct hm_host_service *o
                          (item->service.name.size == 0 && item->service.draining)));
 }
 
+/* Returns true if a newer container of the service remains, as in a rolling deployment. Any other
+ * container that is gone may have failed: the list omits a crashed container that ran with --rm,
+ * and a container that has not started since a reboot. */
+static bool has_successor(const struct target *target, const struct hm_host_service *own,
+                          const struct hm_containers *all)
+{
+    const struct hm_host_services *services = &target->host->settings.services;
+    return HM_FIND(services->items, services->count, other,
+                   (*other)->announced_at > own->announced_at &&
+                       hm_name_equal_nocase(&(*other)->service.name, &own->service.name) &&
+                       hm_host_container(*other) && !is_gone(target, *other, all));
+}
+
 /* Announces a container's service, or returns false. `why` receives the error, or a warning
  * about an omitted site, followed by a semicolon and the remedy. */
 static bool announce_service(const struct target *target, const struct hm_container_service *item,
@@ -142,6 +155,9 @@ static bool replace_services(const struct target *target, const struct hm_contai
     for (size_t i = services->count; i-- > 0;) {
         struct hm_host_service *own = services->items[i];
         if (is_gone(target, own, all)) {
+            if (!has_successor(target, own, all)) {
+                target->functions->add_lost(target->host, &own->service);
+            }
             target->functions->remove(target->host, own);
             changed = true;
         }

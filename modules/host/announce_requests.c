@@ -126,8 +126,11 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
         return NULL;
     }
     hm_host_carry_over(host, before, own);
+    own->announced_at = before ? before->announced_at : hm_module_now(host->ctx);
     if (before) {
         hm_host_service_free(before);
+    } else {
+        hm_host_replace_lost(host, &own->service);
     }
     hm_host_services_add(services, own);
     return own;

@@ -25,6 +25,7 @@ void hm_host_keep(struct hm_host *host)
             saved->services[saved->services_count++].draining = false;
         }
     }
+    hm_host_keep_lost(host);
     hm_host_store(host, ANNOUNCEMENTS_FILE, &message, &host->announced);
     hm_free(saved->services);
 }
@@ -90,6 +91,7 @@ bool hm_host_expire(struct hm_host *host, hm_ms now)
             hm_module_log(host->ctx, HM_LOG_WARN, "announcement expired", "service=%s port=%u",
                           own->service.name.text, own->service.port);
             has_persistent = has_persistent || own->expires == HM_NEVER;
+            hm_host_add_lost(host, &own->service);
             hm_host_services_take(services, own);
             hm_host_service_free(own);
             changed = true;

@@ -77,13 +77,15 @@ uint64_t hm_host_publish(struct hm_host *host)
         return FIRST_VERSION; /* the first version will contain every change made until then */
     }
     const struct hm_host_services *services = &host->settings.services;
-    HM_AUTO_FREE struct hm_service *list = hm_alloc(services->count + 1, sizeof *list);
+    HM_AUTO_FREE struct hm_service *list =
+        hm_alloc(services->count + host->lost.count + 1, sizeof *list);
     uint32_t count = 0;
     HM_EACH(services->items, services->count, own) {
         if (!hm_host_is_withheld(host, &(*own)->service)) {
             list[count++] = describe_service(*own);
         }
     }
+    hm_host_list_lost(host, list, &count);
     host->feature_poll_at =
         hm_host_awaits_feature(host) ? hm_module_now(host->ctx) + FEATURE_POLL_MS : HM_NEVER;
     struct hm_message config =
@@ -101,6 +103,7 @@ void hm_host_wake(struct hm_host *host)
     hm_ms soonest = hm_checks_deadline(&host->checks);
     soonest = hm_min(hm_host_health_waits_deadline(host), soonest);
     soonest = hm_min(host->feature_poll_at, soonest);
+    soonest = hm_min(hm_host_lost_deadline(host), soonest);
     soonest = host->undecided ? hm_min(hm_module_now(host->ctx) + UNDECIDED_MS, soonest) : soonest;
 
     for (size_t i = 0; i < host->settings.services.count; i++) {
@@ -181,6 +184,7 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
     }
     hm_host_extension_start(host);
     hm_host_load_drains(host);
+    hm_host_load_lost(host);
     for (size_t i = 0; i < host->settings.services.count; i++) {
         struct hm_host_service *own = host->settings.services.items[i];
         own->service.draining = hm_host_is_drained(host, own);
@@ -269,7 +273,9 @@ static void run_timers(struct hm_module_ctx *ctx, hm_ms now)
     struct hm_host *host = hm_module_state(ctx);
     bool changed = host->undecided || now >= host->feature_poll_at;
     changed = hm_checks_tick(&host->checks, now) || changed;
+    changed = hm_host_expire_lost(host, now) || changed;
     changed = hm_host_expire(host, now) || changed;
+    hm_host_keep_lost(host);
     if (hm_host_decide_passed(host) && changed) {
         hm_host_publish(host);
     }
@@ -522,6 +528,7 @@ static void fini_host(struct hm_module_ctx *ctx)
 {
     struct hm_host *host = hm_module_state(ctx);
     hm_host_settings_fini(&host->settings);
+    hm_host_services_fini(&host->lost);
     hm_checks_fini(&host->checks);
     hm_buf_fini(&host->passed);
     hm_buf_fini(&host->temporary);

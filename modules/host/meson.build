@@ -17,6 +17,7 @@ module = {
     'grpc_health.c',
     'health_waits.c',
     'host_role.c',
+    'lost_instances.c',
     'port_scanner.c',
     'run_checks.c',
     'services.c',

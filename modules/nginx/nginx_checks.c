@@ -331,7 +331,7 @@ static void note_retained_rules(struct hm_doctor *doctor, const json_t *entry)
     }
     hm_doctor_note(
         doctor,
-        "%s has failed or stopped, and its rules for %s (service %s) still apply. To end "
+        "an instance on %s is gone, and its rules for %s (service %s) still apply. To end "
         "them, run `hivemind forget %s`. The rules are:%s",
         host, *site ? site : "a rejected virtual host", hm_json_text_at(entry, "service"), host,
         hm_buf_text(&rules));

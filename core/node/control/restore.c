@@ -6,6 +6,7 @@
 #include "core/state/authorization.h"
 #include "core/wire/format_file.h"
 #include "core/wire/lost_check.h"
+#include "core/wire/lost_instance.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -294,7 +295,8 @@ struct hm_node_announcements hm_restore_list_services(const struct hm_restore_co
     list.services =
         hm_arena_alloc(arena, served.host_config.services_count + 1, sizeof *list.services);
     HM_EACH(served.host_config.services, served.host_config.services_count, service) {
-        if (!is_declared(config->declared, config->declared_count, &service->name)) {
+        if (!hm_instance_is_lost(service) &&
+            !is_declared(config->declared, config->declared_count, &service->name)) {
             list.services[list.services_count] = *service;
             list.services[list.services_count++].draining = false;
         }

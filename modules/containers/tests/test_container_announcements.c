@@ -105,6 +105,45 @@ TEST(a_list_of_containers_replaces_the_last_one)
     fixture_fini(&ctx);
 }
 
+TEST(a_container_with_rules_is_lost_unless_it_is_replaced)
+{
+    struct hm_module_ctx ctx, restarted;
+    struct hm_label tags[2][2];
+    struct hm_address at[2];
+    struct hm_domain site = {hm_bytes_of_text("a.example")};
+    struct hm_container_service items[] = {container("a", tags[0], &at[0], "0.0.0.0", 81),
+                                           container("b", tags[1], &at[1], "0.0.0.0", 82)};
+    HM_EACH(items, HM_COUNT(items), item) {
+        item->service.tags[item->service.tags_count++].name = hm_name_of("route=/admin=admin");
+        item->service.vhosts = &site;
+        item->service.vhosts_count = 1;
+    }
+    start(&ctx, NEEDED);
+    /* A rolling deployment, and then a replacement in one step. */
+    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 1});
+    fixture_advance(&ctx, ctx.now + 10);
+    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
+    send_list(&ctx, &(struct hm_containers){.services = items + 1, .services_count = 1});
+    expect_services(&ctx, "shop:82 a.example +");
+    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 1});
+    expect_services(&ctx, "shop:81 a.example +");
+    /* The lost instance stays until the commit, even across a restart. */
+    send_list(&ctx, &(struct hm_containers){0});
+    fixture_advance(&ctx, ctx.now + 2000);
+    fixture_advance(&ctx, ctx.now + 2000);
+    expect_services(&ctx, "shop:81 a.example x * weighs 0");
+    fixture_init(&restarted, &hm_host_module, true);
+    hm_buf_set(&restarted.lost, hm_buf_view(&ctx.lost));
+    assert_int_equal(fixture_start(&restarted, NEEDED, &(struct hm_buf){0}), HM_OK);
+    expect_services(&restarted, "shop:81 a.example x * weighs 0");
+    fixture_fini(&restarted);
+    ctx.committed_seq = ctx.seq;
+    fixture_advance(&ctx, ctx.now + 2000);
+    fixture_advance(&ctx, ctx.now + 2000);
+    expect_services(&ctx, "");
+    fixture_fini(&ctx);
+}
+
 /* The previous container is gone, so rejecting all sites would also take its allowed sites
  * offline. */
 TEST(a_site_that_is_not_allowed_costs_a_container_no_other_one)

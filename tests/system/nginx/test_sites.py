@@ -523,6 +523,27 @@ def test_rules_of_a_failed_host_keep_applying():
         sites.answer("200 app", WWW)
 
 
+def test_rules_of_an_expired_instance_keep_applying():
+    with Sites() as sites:
+        (one, two), app = sites.hosts, start_application("app")
+        shop = "shop", start_application("app"), "--vhost", SHOP
+        announce(two, "admin", start_application("admin"), "--vhost", INTRA, f"--allow-from={OFFICE}")
+        announce(two, "shop", app, "--vhost", SHOP)
+        announce(one, *shop, "--route", "/admin=admin", "--ttl", "2s")
+
+        def is_removed():
+            assert [proxy.get(SHOP, "/admin", VISITOR) for proxy in sites.proxies] == ["403", "403"]
+            return "h0" not in sites.control.cli("services", "shop").stdout
+
+        until("the instance is removed", is_removed)
+        assert "route=/admin=admin. To end them, run `hivemind forget h0`" in announce(two, "shop", app, "--vhost", SHOP)
+        assert "retained" not in announce(two, "shop", app, "--vhost", SHOP, "--route", "/admin=admin")
+        announce(two, "shop", app, "--vhost", SHOP)
+        assert is_removed()
+        assert "retained" not in announce(one, *shop)
+        sites.answer("200 app", SHOP, "/admin", source=VISITOR)
+
+
 def test_a_route_without_instances_bypasses_the_cache():
     with Sites() as sites:
         host = sites.hosts[0]

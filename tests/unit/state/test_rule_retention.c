@@ -2,6 +2,7 @@
 #include "core/state/rule_retention.h"
 #include "core/state/rule_sets.h"
 #include "core/wire/host_config.h"
+#include "core/wire/lost_instance.h"
 #include "tests/unit/state/admission_world.h"
 
 enum { FIRST = 2, SECOND, THIRD }; /* the keys of the hosts */
@@ -228,16 +229,70 @@ TEST(name_lists_and_revocation_end_rules)
     ASSERT_RULES("");
 }
 
-TEST(rules_outlast_the_removal_brake)
+TEST(the_rules_of_a_lost_instance_stay_until_a_new_instance_is_announced)
 {
     HM_LOCAL(world, world);
     begin_with_hosts(&world);
+    struct hm_service instances[] = {instance_of(&world, "wiki", WIDE),
+                                     instance_of(&world, "wiki", WIDE " " ROUTE)};
+    instances[1].port++;
+    commit(&world, FIRST, instances, 2);
+    commit(&world, FIRST, instances, 1);
+    ASSERT_RULES(""); /* withdrawn */
+    hm_instance_mark_lost(&instances[1]);
+    commit(&world, FIRST, instances, 2);
+    commit(&world, FIRST, instances, 1);
+    instances[0].health = HM_HEALTH_FAILING;
+    commit(&world, FIRST, instances, 1);
+    ASSERT_RULES(ROUTE);
+    fail_host(&world, FIRST, 0);
+    ASSERT_RULES(WIDE " " ROUTE);
+    rejoin(&world, FIRST);
+    announce(&world, FIRST, "");
+    assert_int_equal(count_records(&world), 0);
+}
+
+static void begin_with_brake(struct world *world)
+{
+    begin_with_hosts(world);
     for (uint16_t key = FIRST; key <= THIRD; key++) {
-        announce(&world, key, key == FIRST ? NARROW : WIDE);
+        announce(world, key, key == FIRST ? NARROW : WIDE);
     }
     for (uint16_t key = FIRST; key <= THIRD; key++) {
-        fail_host(&world, key, 60000);
+        fail_host(world, key, 60000);
     }
+}
+
+TEST(a_held_host_that_returns_without_an_instance_retains_its_rules)
+{
+    HM_LOCAL(world, world);
+    begin_with_brake(&world);
+    rejoin(&world, FIRST);
+    commit(&world, FIRST, NULL, 0);
+    rejoin(&world, SECOND);
+    announce(&world, SECOND, WIDE);
+    ASSERT_RULES(NARROW);
+}
+
+TEST(forget_releases_a_held_host)
+{
+    HM_LOCAL(world, world);
+    begin_with_brake(&world);
+    struct hm_id first = id_of(&world, FIRST);
+    rejoin(&world, THIRD);
+    restrict_host(&world, THIRD, "shop");
+    assert_int_equal(forget(&world, THIRD, "h1"), HM_DENIED);
+    assert_int_equal(forget(&world, LEADER, "H1"), HM_OK);
+    assert_null(hm_records_of_host(&view_of(&world)->records, HM_SCOPE_HOSTS, &first));
+    world.now_ms += 120000;
+    assert_int_equal(apply(&world, &HM_MSG(request_release, .until_ms = UINT64_MAX)), HM_OK);
+    ASSERT_RULES(WIDE);
+}
+
+TEST(rules_outlast_the_removal_brake)
+{
+    HM_LOCAL(world, world);
+    begin_with_brake(&world);
     ASSERT_RULES(""); /* the brake holds the instances themselves */
     world.now_ms += 120000;
     assert_int_equal(apply(&world, &HM_MSG(request_release, .until_ms = UINT64_MAX)), HM_OK);
