@@ -1,4 +1,5 @@
 /* `hivemind announce`: announces a service of this host, and waits until DNS and nginx serve it. */
+#include "core/base/words.h"
 #include "core/cli/declared_services.h"
 #include "core/cli/health_wait.h"
 #include "core/cli/propagation_output.h"
@@ -42,12 +43,15 @@ enum {
     KEY_UDP
 };
 
+#define CHECK_COMMANDS_MAX 16u
+
 struct arguments {
     struct hm_announce announce;
     struct hm_label tags[HM_TAGS_MAX];
     struct hm_domain vhosts[HM_VHOSTS_MAX];
-    uint32_t redirects;  /* number of --redirect names, which are the last entries of `vhosts` */
-    const char *command; /* the --check command; NULL: none */
+    uint32_t redirects; /* number of --redirect names, which are the last entries of `vhosts` */
+    const char *commands[CHECK_COMMANDS_MAX]; /* the values of --check that are commands */
+    uint32_t command_count;
     bool takes;
 };
 
@@ -165,7 +169,13 @@ static void add_check(struct arguments *own, const char *text, struct argp_state
                    text);
     }
     if (!is_valid || check.what == HM_CHECK_REPORTED || is_program(text)) {
-        own->command = text;
+        if (own->command_count == CHECK_COMMANDS_MAX) {
+            argp_error(state,
+                       "a service can have at most %u check commands; combine them in a script",
+                       CHECK_COMMANDS_MAX);
+            return;
+        }
+        own->commands[own->command_count++] = text;
         return;
     }
     HM_LOCAL(hm_buf, tag);
@@ -179,6 +189,19 @@ static void put_item(struct hm_buf *out, const char *before, struct hm_bytes val
     snprintf(text, sizeof text, "%.*s", HM_TEXT(value));
     hm_buf_append_text(out, before);
     hm_conf_put_value(HM_CONF_YAML, text, out);
+}
+
+/* Appends one shell command that succeeds if all check commands succeed. */
+static void join_commands(const struct arguments *own, struct hm_buf *out)
+{
+    if (own->command_count == 1) {
+        hm_buf_append_text(out, own->commands[0]);
+        return;
+    }
+    for (uint32_t i = 0; i < own->command_count; i++) {
+        hm_buf_append_text(out, i ? " && /bin/sh -c " : "/bin/sh -c ");
+        hm_text_put_word(out, own->commands[i]);
+    }
 }
 
 /* Appends the service as YAML configuration. */
@@ -200,7 +223,9 @@ static void put_service(const struct arguments *own, struct hm_buf *out)
         put_item(out, i ? "\n      - " : "\n    vhosts:\n      - ", own->vhosts[i].name);
     }
     hm_buf_append_text(out, "\n    check:\n      command: ");
-    hm_conf_put_value(HM_CONF_YAML, own->command, out);
+    HM_LOCAL(hm_buf, command);
+    join_commands(own, &command);
+    hm_conf_put_value(HM_CONF_YAML, hm_buf_text(&command), out);
 }
 
 /* Adds a service with a check command to the configuration. Commands are accepted only from the
@@ -220,7 +245,7 @@ static int declare_service(const struct hm_invocation *invocation)
         "can add a check command, on a node that runs as the systemd unit hivemind. Add "
         "these lines to the node's configuration and reload the node:\n"
         "%s",
-        own->command, hm_buf_text(&lines));
+        own->commands[0], hm_buf_text(&lines));
     return EXIT_USAGE;
 }
 
@@ -347,15 +372,15 @@ static void check_announce(struct hm_invocation *invocation, struct argp_state *
     if (own->takes && own->announce.vhosts_count == 0) {
         argp_error(state, "--take-over needs --vhost to specify the virtual hosts to take over");
     }
-    if (own->announce.port == 0 &&
-        (own->announce.tags_count || own->announce.weight || own->announce.ttl_s || own->command)) {
+    if (own->announce.port == 0 && (own->announce.tags_count || own->announce.weight ||
+                                    own->announce.ttl_s || own->command_count)) {
         argp_error(
             state,
             "PORT 0 only takes over the virtual hosts and does not announce an instance. Use other "
             "options, such as --internal, on the machines that announce the service");
     }
     struct hm_addr address = hm_tags_address(own->tags, own->announce.tags_count);
-    if (own->command && (own->announce.ttl_s || !hm_addr_is_none(&address))) {
+    if (own->command_count && (own->announce.ttl_s || !hm_addr_is_none(&address))) {
         argp_error(state, "--ttl and --address cannot be combined with a check command");
     }
 }
@@ -593,7 +618,7 @@ static bool report_name_conflicts(struct hm_invocation *invocation,
 static int write_label(const struct arguments *own)
 {
     HM_LOCAL(hm_buf, bytes);
-    if (own->takes || own->command || own->announce.ttl_s) {
+    if (own->takes || own->command_count || own->announce.ttl_s) {
         hm_print_error(
             "--take-over, --ttl and check commands are not supported in container labels");
         return EXIT_USAGE;
@@ -662,7 +687,7 @@ static int announce_instance(struct hm_invocation *invocation)
                 instance->addr.port == own->announce.port);
     struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
     struct hm_message reply;
-    if (own->command) {
+    if (own->command_count) {
         int code = declare_service(invocation);
         if (code != EXIT_OK) {
             return code;
@@ -677,7 +702,7 @@ static int announce_instance(struct hm_invocation *invocation)
     if (code != EXIT_OK) {
         return code;
     }
-    if (hm_invocation_option(invocation, KEY_PUBLIC) && !own->command &&
+    if (hm_invocation_option(invocation, KEY_PUBLIC) && !own->command_count &&
         hm_change_is_made(&reply)) {
         remove_public_tag(invocation, &request, reply.change_report.status);
     }

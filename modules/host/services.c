@@ -3,6 +3,7 @@
 #include "core/base/hash.h"
 #include "core/conf/networks.h"
 #include "core/conf/value.h"
+#include "core/wire/lost_check.h"
 #include "core/wire/service_rules.h"
 #include "core/wire/tags.h"
 
@@ -53,6 +54,11 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service,
     const char *host =
         is_named ? (const char *)copy->vhosts[0].name.data : NULL; /* NUL-terminated */
     own->plan = plan ? hm_check_plan_copy(plan) : hm_check_plan_of_tags(service, host);
+    if (own->plan.command && hm_service_has_tag_check(service)) {
+        /* `hivemind announce` writes the checks that accompany a command as tags. */
+        own->plan.next = hm_alloc(1, sizeof *own->plan.next);
+        *own->plan.next = hm_check_plan_of_tags(service, host);
+    }
     bool is_udp =
         HM_FIND(copy->tags, copy->tags_count, tag, hm_name_is(&tag->name, HM_UDP_TAG)) != NULL;
     for (struct hm_check_plan *check = &own->plan; check; check = check->next) {

@@ -41,6 +41,23 @@ def test_status_follows_the_first_check():
             expect_report(node, f"announce slow {unresponsive.getsockname()[1]} --check /", "NOT_READY", "timed out")
 
 
+def test_check_commands_combine_with_other_checks():
+    with single_node() as node:
+        port = serve_plain()
+        checks = {"passes": ["tcp", "exit 0 # it's fine", "true"], "bad-page": ["/missing", "true"],
+                  "bad-first": ["false", "true"], "bad-last": ["tcp", "exit 0", "false"]}
+        services = "services:\n"
+        for name, values in checks.items():
+            refusal = node.cli("announce", name, port, *(f"--check={value}" for value in values))
+            services += refusal.stderr.split("services:\n")[1]
+        node.stop()
+        node.file.write_text(node.text + services)
+        until("the node is healthy", node.start().is_healthy)
+        expect_report(node, "undrain passes --wait-healthy", "OK")
+        for name in "bad-page", "bad-first", "bad-last":
+            expect_report(node, f"undrain {name}", "NOT_READY", "status")
+
+
 def test_wait_healthy():
     with single_node() as node:
         port, = free_ports(1)
