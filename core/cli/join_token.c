@@ -285,15 +285,14 @@ static void visit_removal(struct machine_history *history, const struct hm_messa
 }
 
 /* Visits the retained events, the oldest first. */
-static int read_events(struct hm_invocation *invocation,
+static int read_events(struct hm_client *client,
                        void (*visit)(struct machine_history *, const struct hm_message *body),
                        struct machine_history *history)
 {
     struct hm_message reply;
     struct hm_message query = HM_MSG(events_query, .max_count = PAGE_EVENTS);
     int code;
-    while ((code = hm_client_request(&invocation->client, &query, 0, HM_MSG_events_reply,
-                                     &reply)) == EXIT_OK &&
+    while ((code = hm_client_request(client, &query, 0, HM_MSG_events_reply, &reply)) == EXIT_OK &&
            reply.events_reply.events_count > 0) {
         HM_EACH(reply.events_reply.events, reply.events_reply.events_count, event) {
             HM_LOCAL(hm_arena, arena);
@@ -307,6 +306,11 @@ static int read_events(struct hm_invocation *invocation,
     return code;
 }
 
+int hm_token_copy_past_roles(struct hm_client *client, const char *name, struct hm_token_spec *spec)
+{
+    return read_events(client, visit_roles, &(struct machine_history){spec, name});
+}
+
 /* Finds a machine's roles in the member list or, for a former member, in the events. */
 static int find_roles(struct hm_invocation *invocation, const char *name,
                       struct hm_token_spec *spec)
@@ -318,7 +322,7 @@ static int find_roles(struct hm_invocation *invocation, const char *name,
         hm_token_copy_roles(spec, name, &reply.members_reply.members[i].member);
     }
     if (code == EXIT_OK && spec->role_count == 0) {
-        code = read_events(invocation, visit_roles, &(struct machine_history){spec, name});
+        code = hm_token_copy_past_roles(&invocation->client, name, spec);
     }
     if (code == EXIT_OK && spec->role_count == 0) {
         hm_print_error(
@@ -357,7 +361,7 @@ static int find_names(struct hm_invocation *invocation, const char *name,
         return EXIT_OK;
     }
     struct machine_history history = {spec, name};
-    code = code == EXIT_OK ? read_events(invocation, visit_removal, &history) : code;
+    code = code == EXIT_OK ? read_events(&invocation->client, visit_removal, &history) : code;
     if (code == EXIT_OK && history.status == MACHINE_REMOVED_WITH_LIST) {
         hm_print_error("cannot copy the name list of %s: the list was deleted when the machine was "
                        "revoked or expired. Specify the list with --names",
@@ -429,7 +433,7 @@ static void print_services(struct hm_invocation *invocation, const char *name)
     struct hm_message config;
     /* Prefer the config from the events, which shows which services have configured checks. */
     struct machine_history history = {invocation->own, name, &bytes};
-    if (read_events(invocation, visit_config, &history) == EXIT_OK &&
+    if (read_events(&invocation->client, visit_config, &history) == EXIT_OK &&
         hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_host_config, &arena, &config) == HM_OK) {
         HM_EACH(config.host_config.services, config.host_config.services_count, service) {
             put_announce(service, &lines);

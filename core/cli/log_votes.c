@@ -1,5 +1,7 @@
 #include "core/cli/log_votes.h"
 
+#include "core/cli/join_token.h"
+
 #include <hivemind/system.h>
 
 #include <poll.h>
@@ -38,6 +40,19 @@ static bool send_request(struct vote_survey *survey, const struct hm_message *re
                               &survey->arena, reply) == HM_OK;
 }
 
+/* The event log replaces a failed voter, but a named log without a quorum still needs that voter.
+ */
+static bool find_former_control_node(struct vote_survey *survey, const struct hm_name *name)
+{
+    struct hm_token_spec machine = {0};
+    if (hm_token_copy_past_roles(survey->client, name->text, &machine) != EXIT_OK) {
+        return false;
+    }
+    survey->target = (struct hm_control_node){.id = machine.like, .name = *name};
+    return HM_FIND(machine.roles, machine.role_count, role, hm_name_is(&role->name, "control")) !=
+           NULL;
+}
+
 /* Uses only the local node, so that the revocation of any other machine waits for nothing. */
 static bool find_target(struct vote_survey *survey, const struct hm_name *name)
 {
@@ -46,16 +61,18 @@ static bool find_target(struct vote_survey *survey, const struct hm_name *name)
                       HM_MSG_members_reply, &reply) ||
         !hm_client_find_self(&reply.members_reply) ||
         !send_request(survey, &HM_MSG(control_query, .local = true), HM_MSG_control_reply,
-                      &reply)) {
+                      &reply) ||
+        reply.control_reply.status == HM_NO_QUORUM) {
         return false;
     }
     const struct hm_control_node *target =
         HM_FIND(reply.control_reply.nodes, reply.control_reply.nodes_count, node,
                 hm_name_equal_nocase(&node->name, name));
-    if (target) {
-        survey->target = *target;
+    if (!target) {
+        return find_former_control_node(survey, name);
     }
-    return target && !target->leads && reply.control_reply.status != HM_NO_QUORUM;
+    survey->target = *target;
+    return !target->leads;
 }
 
 static bool is_responsive(const struct vote_survey *survey, const struct hm_id *id)

@@ -54,3 +54,18 @@ def test_forced_revocation_of_an_offline_voter():
         until("the node is removed", lambda: target.name not in first.members())
         output = run_ok(first, "revoke", target.name, "--force")
         assert f"Revoked {target.name}" in output and "quorum: audit." in output and "hivemind control recover" in output
+
+
+def test_revoke_checks_a_voter_that_the_event_log_has_removed():
+    with Secure() as cluster:
+        first, target, third = start_control_nodes(cluster)
+        host = cluster.admit("h1", "host")
+        create_log(first, "audit", target, [third])
+        cluster.admit("c4", "control")
+        run_ok(first, "log remove", "audit", "c4")
+        until("the log has two voters", lambda: list_replicas(first, "audit", "voter") == sorted([first.name, target.name]))
+        target.kill()
+        host.kill()
+        until("the voter is replaced", lambda: "c4" in voters(first) and f"\n{target.name} " not in run_ok(first, "control status"), 90)
+        assert "without its vote: audit." in run_refused(first, "revoke", target.name)
+        run_ok(first, "revoke", host.name)
