@@ -282,6 +282,24 @@ bool hm_key_reader_list_members(const struct hm_key_reader *reader, const struct
     return true;
 }
 
+bool hm_key_reader_list_instances(const struct hm_key_reader *reader, struct hm_arena *arena,
+                                  struct hm_instances_reply *out)
+{
+    struct hm_control_client client;
+    struct hm_message reply;
+    if (!connect_to_node(reader, &client)) {
+        return false;
+    }
+    enum hm_status status = hm_control_request(&client, &HM_MSG(instances_page_query), LIST_MS,
+                                               HM_MSG_instances_reply, arena, &reply);
+    hm_control_close(&client);
+    if (status != HM_OK || reply.instances_reply.status != HM_OK) {
+        return false;
+    }
+    *out = reply.instances_reply;
+    return true;
+}
+
 bool hm_key_reader_restart(const struct hm_key_reader *reader, struct hm_buf *error)
 {
     /* A reload replaces the node in nginx, and loses no request. */

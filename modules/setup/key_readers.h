@@ -66,6 +66,11 @@ struct hm_key_reader_status hm_key_reader_query(const struct hm_key_reader *read
 HM_MUST_USE bool hm_key_reader_list_members(const struct hm_key_reader *reader,
                                             const struct hm_message *query, struct hm_arena *arena,
                                             struct hm_members_reply *out);
+/* Lists all service instances through a daemon or nginx. `out` uses the memory of `arena`. Returns
+ * false if the node provides no complete list. */
+HM_MUST_USE bool hm_key_reader_list_instances(const struct hm_key_reader *reader,
+                                              struct hm_arena *arena,
+                                              struct hm_instances_reply *out);
 /* Makes systemd restart or reload the reader's unit, and does not wait for a daemon. Returns false
  * with a message in `error` on failure. */
 HM_MUST_USE bool hm_key_reader_restart(const struct hm_key_reader *reader, struct hm_buf *error);

@@ -4,6 +4,8 @@
 #include "core/cli/cli.h"
 #include "modules/lib/common/key_probe.h"
 
+#include <jansson.h>
+
 #define PROBE_MS  2400u
 #define NAMES_MAX 20u /* names in one message */
 
@@ -32,7 +34,38 @@ static const char *finish_names(struct name_list *list)
     return hm_buf_text(&list->text);
 }
 
-/* Lists the members to check, without the node that provides the list. */
+/* A lite client answers no probe. On a control node, `members` is complete, so every other host of
+ * an instance is a lite client. */
+static void warn_of_lite_clients(const struct hm_key_readers *readers,
+                                 const struct hm_members_reply *members)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(name_list, clients);
+    struct hm_instances_reply listing = {0};
+    if (!HM_FIND(readers->items, readers->count, reader,
+                 hm_key_reader_is_control(reader) &&
+                     hm_key_reader_list_instances(reader, &arena, &listing))) {
+        return;
+    }
+    json_t *seen = json_object();
+    HM_EACH(members->members, members->members_count, view) {
+        json_object_set_new(seen, view->member.name.text, json_true());
+    }
+    HM_EACH(listing.instances, listing.instances_count, instance) {
+        if (!json_object_get(seen, instance->host.text)) {
+            json_object_set_new(seen, instance->host.text, json_true());
+            add_name(&clients, &instance->host);
+        }
+    }
+    json_decref(seen);
+    if (clients.count) {
+        hm_print_error("warning: cannot check the keys of lite clients: %s. The services of a lite "
+                       "client that misses a round are removed until the client catches up",
+                       finish_names(&clients));
+    }
+}
+
+/* Lists the members to check, including the node that provides the list. */
 static bool list_peers(const struct hm_key_readers *readers, struct hm_arena *arena,
                        struct hm_members_reply *out)
 {
@@ -41,14 +74,15 @@ static bool list_peers(const struct hm_key_readers *readers, struct hm_arena *ar
     const struct hm_message query = checks_all
                                         ? HM_MSG(members_query, .all = true)
                                         : HM_MSG(members_query, .role = hm_name_of("control"));
-    if (!HM_FIND(readers->items, readers->count, reader,
-                 hm_key_reader_list_members(reader, &query, arena, out))) {
-        return false;
-    }
-    const struct hm_member_view *self = hm_client_find_self(out);
+    return HM_FIND(readers->items, readers->count, reader,
+                   hm_key_reader_list_members(reader, &query, arena, out)) != NULL;
+}
+
+static void remove_self(struct hm_members_reply *peers)
+{
+    const struct hm_member_view *self = hm_client_find_self(peers);
     const struct hm_id own_id = self ? self->member.id : (struct hm_id){{0}};
-    HM_FILTER(out->members, out->members_count, view, !hm_id_equal(&view->member.id, &own_id));
-    return true;
+    HM_FILTER(peers->members, peers->members_count, view, !hm_id_equal(&view->member.id, &own_id));
 }
 
 /* Judges a member that has answered a probe whose first key is the first key of `stage`. */
@@ -103,6 +137,8 @@ bool hm_rotation_check_peers(const struct hm_rotation *rotation,
                        "this machine is a running member");
         return true;
     }
+    warn_of_lite_clients(readers, &peers);
+    remove_self(&peers);
     struct hm_key_probe *probes = hm_arena_alloc(&arena, peers.members_count, sizeof *probes);
     for (size_t i = 0; i < peers.members_count; i++) {
         const struct hm_member *member = &peers.members[i].member;

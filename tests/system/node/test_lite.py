@@ -281,6 +281,22 @@ def test_a_refused_virtual_host_is_reported():
             cluster.answers("video", HERE)
 
 
+def test_key_rotation_warns_of_lite_clients():
+    with Secure() as cluster:
+        control = cluster.found("control, host")
+        secure.run_ok(control, "allow", "--all", "lite")
+        secure.run_ok(control, "announce", "web", "80")
+        keys = cluster.dir / "new-keys"
+        assert hivemind("keygen", "--cluster", keys).returncode == 0
+        assert hivemind("rotate-keys", "add", keys, "--config", control.file).returncode == 0
+        control.stop()
+        until("the node is healthy", control.start().is_healthy)
+        with Lite(cluster, "Cam", "--join", f"127.0.0.1:{control.port}", "--service", "video:80", "--service", "audio:81"):
+            until("the client is registered", lambda: control.json("services", "video"))
+            result = hivemind("rotate-keys", "use", keys, "--config", control.file)
+            assert result.returncode == 0 and "keys of lite clients: Cam. " in result.stderr, result
+
+
 def test_lite_clients_need_authorization():
     with Secure() as cluster:
         c1 = cluster.found()
