@@ -1,6 +1,7 @@
 /* Handles the announce, withdraw and drain requests from local users and scripts. */
 #include "core/roles/host_calls.h"
 #include "core/wire/dropped_settings.h"
+#include "core/wire/lost_check.h"
 #include "core/wire/name_list.h"
 #include "core/wire/tags.h"
 #include "modules/host/extension.h"
@@ -150,6 +151,25 @@ static struct hm_announce announcement_of(const struct hm_host_service *instance
                                 .ttl_s = instance->ttl_s};
 }
 
+/* Appends a warning about the settings of `before` that the announcement omits, if there are any.
+ */
+static void describe_dropped_settings(const struct hm_host_service *before,
+                                      const struct hm_announce *requested, struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, settings);
+    const struct hm_announce previous = announcement_of(before);
+    hm_dropped_settings_describe(&previous, requested, &settings);
+    if (hm_service_has_lost_check(&before->service) &&
+        !HM_FIND(requested->tags, requested->tags_count, tag,
+                 hm_check_tag_has_prefix(tag->name.text))) {
+        hm_buf_printf(out,
+                      "%s on port %u now receives traffic without the health check that it had "
+                      "before the restore. Announce it again with --check%s",
+                      requested->service.text, requested->port, settings.size ? "; " : "");
+    }
+    hm_buf_append_text(out, hm_buf_text(&settings));
+}
+
 static enum hm_status handle_announce(struct hm_host *host, const struct hm_host_request *request,
                                       const struct hm_announce *requested)
 {
@@ -167,8 +187,7 @@ static enum hm_status handle_announce(struct hm_host *host, const struct hm_host
     enum hm_status status;
     struct hm_host_service *before = hm_host_services_find(&host->settings.services, &service);
     if (before && !before->config_origin) {
-        const struct hm_announce previous = announcement_of(before);
-        hm_dropped_settings_describe(&previous, requested, &dropped);
+        describe_dropped_settings(before, requested, &dropped);
     } else if (before && before->dropped_ttl_s) {
         hm_buf_printf(&dropped,
                       "%s on port %u has lost --ttl %us and no longer expires, because the "

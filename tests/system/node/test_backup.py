@@ -388,13 +388,14 @@ def test_an_instance_whose_check_is_lost_is_not_served():
         services = f"""services:
           - {{name: db, port: {port}, tags: [replica], check: {{command: "test -n secret-argument"}}}}
           - {{name: both, port: {port}, tags: [check=tcp], check: {{command: "true"}}}}
+          - {{name: cache, port: {port}, check: {{command: "false"}}}}
           - {{name: plain, port: {port}}}
 """
         node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n" + services).start()
         file = cluster.dir / "backup"
 
         def await_served(*names):
-            expected = {name: name in names for name in ("db", "both", "plain", "web")}
+            expected = {name: name in names for name in ("db", "both", "cache", "plain", "web")}
             until(f"only {names} are served", lambda: {one["service"]: one["served"] for one in node.json("services") or []} == expected)
 
         until("the node is ready", node.is_healthy)
@@ -408,7 +409,7 @@ def test_an_instance_whose_check_is_lost_is_not_served():
             shutil.rmtree(node.data)
             node.file.write_text(node.text.replace(services, ""))
             done = restore(node, file, "--yes")
-            assert command in done.stdout and done.stdout.count("--check CHECK") == 2, done
+            assert command in done.stdout and done.stdout.count("--check CHECK") == 3, done
             until("the node is ready", node.start().is_healthy)
             await_served("plain", "web")
             run_ok(node, "announce", "web", port, "--check", "tcp")  # rewrites the saved announcements
@@ -419,8 +420,10 @@ def test_an_instance_whose_check_is_lost_is_not_served():
         report = hivemind("doctor", "-c", node.file)
         assert report.returncode == 1 and command in report.stdout, report
         done = node.cli("announce", "both", port, "--check", "tcp", "--wait-healthy")
-        assert done.returncode == 0 and "drops settings" not in done.stderr, done
+        assert done.returncode == 0 and "drops settings" not in done.stderr and "restore" not in done.stderr, done
         await_served("both", "plain", "web")
+        assert "without the health check" in node.cli("announce", "cache", port).stderr
+        run_ok(node, "drain", "cache")
         node.file.write_text(node.text)
         node.signal(signal.SIGHUP)
         await_served("db", "both", "plain", "web")
