@@ -191,7 +191,8 @@ restore_rows() {
         touch "$begun"
         gzip -dc "$file" | hivemind store import "$dataset" >/dev/null || fail "dataset $dataset was only partly restored. Repeat this command."
         rm "$begun"
-        echo "  restored dataset $dataset from the backup of $(date -r "$file" '+%F %R')" || true # continue with the other datasets
+        echo "  restored dataset $dataset from the backup of $(date -r "$file" '+%F %R');" \
+            "the dataset is no longer lost, so do not drop it" || true # continue with the other datasets
     done
 }
 

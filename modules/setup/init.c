@@ -140,9 +140,10 @@ static int read_key(struct init *init, const char *file, const char *backup)
 {
     HM_LOCAL(hm_buf, error);
     uint32_t wanted = init->backup.file.head.key;
-    enum hm_status status = file && strcmp(file, "-") == 0
-                                ? prompt_for_key(&init->key, &error)
-                                : hm_key_file_read(file ? file : HM_SETUP_KEY, &init->key, &error);
+    const char *path = file ? file : HM_SETUP_KEY;
+    bool prompts = strcmp(path, "-") == 0;
+    enum hm_status status =
+        prompts ? prompt_for_key(&init->key, &error) : hm_key_file_read(path, &init->key, &error);
     if (status == HM_NOT_FOUND && !file) {
         hm_print_error(
             "cannot restore: " HM_SETUP_KEY
@@ -156,7 +157,7 @@ static int read_key(struct init *init, const char *file, const char *backup)
             "cannot restore: %s contains cluster key %08x, but the backup %s requires key "
             "%08x. Specify the correct key with `--key KEYFILE`. If the keys were rotated "
             "after the backup, see `hivemind help restore`",
-            file ? file : HM_SETUP_KEY, hm_key_id(&init->key), backup, wanted);
+            prompts ? "your input" : path, hm_key_id(&init->key), backup, wanted);
         status = HM_DENIED;
     }
     return hm_status_exit_code(status);

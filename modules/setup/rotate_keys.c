@@ -339,10 +339,10 @@ static void print_result(const struct round *round)
             "When all machines have completed it, revoke the old join tokens. See `hivemind help "
             "cluster-key`.\n");
     } else if (round->stage == HM_STAGE_OLD) {
-        printf("To add other keys, continue with `hivemind rotate-keys add`.\n");
+        printf("To add other keys, continue with `hivemind rotate-keys add DIR`.\n");
     } else {
-        printf("When all machines have completed it, continue with `hivemind rotate-keys %s`.\n",
-               round_names[round->stage + 1]);
+        printf("When all machines have completed it, continue with `hivemind rotate-keys %s %s`.\n",
+               round_names[round->stage + 1], round->rotation.directory);
     }
 }
 
