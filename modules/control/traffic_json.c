@@ -192,7 +192,7 @@ static void add_sources(const struct listing *listing, json_t *out)
     const struct hm_traffic_round *round = listing->round;
     json_auto_t *failed = hm_nginx_list_failed(listing->ctx);
     json_t *nodes = json_array(), *name;
-    bool is_complete = !round->sums.is_truncated && json_array_size(failed) == 0;
+    bool is_complete = !round->sums.is_truncated;
     size_t i;
     for (i = 0; i < round->fanout.count; i++) {
         const struct hm_traffic_source *source = &round->sources[i];
@@ -203,8 +203,13 @@ static void add_sources(const struct listing *listing, json_t *out)
         is_complete &= source->state == HM_TRAFFIC_OK;
     }
     json_array_foreach(failed, i, name) {
-        json_array_append_new(
-            nodes, json_pack("{s:O, s:s, s:n}", "node", name, "state", "failed", "window_ms"));
+        /* A node that was removed after the round began is already listed. */
+        if (!HM_FIND(round->fanout.targets, round->fanout.count, target,
+                     hm_name_is(&target->name, json_string_value(name)))) {
+            json_array_append_new(
+                nodes, json_pack("{s:O, s:s, s:n}", "node", name, "state", "failed", "window_ms"));
+            is_complete = false;
+        }
     }
     json_object_set_new(out, "complete", json_boolean(is_complete));
     json_object_set_new(out, "overflow", json_boolean(round->sums.is_truncated));

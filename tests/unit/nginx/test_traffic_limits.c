@@ -12,6 +12,7 @@
 #define START_MS    1000u
 #define ROUND_INDEX 5u
 
+static const char *failed_nginx;
 static struct hm_buf last_reply;
 static struct hm_module_record split; /* of every service */
 
@@ -42,7 +43,7 @@ void hm_module_reply(struct hm_module_ctx *, uint64_t, const struct hm_reply *re
 
 json_t *hm_nginx_list_failed(const struct hm_module_ctx *)
 {
-    return json_array();
+    return failed_nginx ? json_pack("[s]", failed_nginx) : json_array();
 }
 
 static struct hm_endpoint_counts *create_counts(void)
@@ -139,4 +140,17 @@ TEST(test_version_of_a_newer_split_is_unknown)
     split = (struct hm_module_record){0};
     assert_true(json_is_integer(get_from_first(current, "versions", "requests")));
     assert_true(json_is_null(get_from_first(outdated, "versions", "requests")));
+}
+
+TEST(test_nginx_that_fails_during_a_round_is_listed_once)
+{
+    HM_AUTO_FREE struct hm_endpoint_counts *counts = create_counts();
+    failed_nginx = "n1";
+    json_auto_t *during = collect_figures(counts, "", 60000);
+    failed_nginx = "n2";
+    json_auto_t *before = collect_figures(counts, "", 60000);
+    failed_nginx = NULL;
+    assert_int_equal(json_array_size(json_object_get(during, "nginx")), 1);
+    assert_int_equal(json_array_size(json_object_get(before, "nginx")), 2);
+    assert_true(json_is_false(json_object_get(before, "complete")));
 }
