@@ -4,6 +4,7 @@
 #include "core/base/memory.h"
 #include "core/state/members.h"
 #include "core/state/view.h"
+#include "core/wire/traffic_split.h"
 
 static struct hm_event_host *find_host(const struct hm_event_hosts *hosts, const struct hm_id *id)
 {
@@ -122,8 +123,8 @@ static void learn_config(struct hm_event_hosts *hosts, const struct hm_id *id,
     }
 }
 
-/* Marks the service to which a virtual host is granted, or for which it is reserved. */
-static void learn_vhost(struct hm_event_hosts *hosts, const struct hm_change *change)
+/* Marks the service of a split, or the service for which a virtual host is granted or reserved. */
+static void learn_record(struct hm_event_hosts *hosts, const struct hm_change *change)
 {
     struct hm_vacant_vhost vacant;
     struct hm_name owner = {0};
@@ -132,6 +133,8 @@ static void learn_vhost(struct hm_event_hosts *hosts, const struct hm_change *ch
     } else if (hm_name_is(&change->scope, "vhosts_reserved") &&
                hm_view_read_reserved(change->value, &vacant)) {
         owner = vacant.service;
+    } else if (hm_name_is(&change->scope, HM_SCOPE_SPLITS)) {
+        (void)!hm_name_set(&owner, (const char *)change->key.data, change->key.size);
     }
     if (owner.size) {
         add_concerned(hosts, hm_hash_name_nocase(&owner));
@@ -150,11 +153,11 @@ void hm_event_hosts_learn(struct hm_event_hosts *hosts, const struct hm_message 
     hosts->concerned_count = 0;
     switch ((int)body->kind) {
     case HM_MSG_record_changed:
-        learn_vhost(hosts, &body->record_changed.change);
+        learn_record(hosts, &body->record_changed.change);
         break;
     case HM_MSG_records_changed:
         for (uint32_t i = 0; i < body->records_changed.changes_count; i++) {
-            learn_vhost(hosts, &body->records_changed.changes[i]);
+            learn_record(hosts, &body->records_changed.changes[i]);
         }
         break;
     case HM_MSG_host_changed:

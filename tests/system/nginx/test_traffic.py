@@ -42,6 +42,8 @@ def test_failing_canary():
         assert cluster.get("/traffic/idle")["requests_per_second"] is None
         first, second = proxies = [cluster.add_proxy(name) for name in ("n1", "n2")]
         errors = start_canary(cluster, proxies)
+        assert "v1=50 v2=50" in cluster.run("events", "--service", "Shop")
+        assert "v1=50 v2=50" not in cluster.run("events", "--service", "idle")
         first.get(SHOP, "/absent")
         first.get(SHOP, "/named?service=invented")
         first.get(SHOP, "/?tag=invented")
