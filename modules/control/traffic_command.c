@@ -51,6 +51,10 @@ static void add_figure_cells(struct hm_cli *cli, const json_t *row)
             separator = ", ";
         }
     }
+    long long instances = read_integer(row, "instances_with_errors");
+    if (instances && !is_failing(row)) {
+        hm_buf_printf(&note, "errors on %lld instance%s", instances, instances == 1 ? "" : "s");
+    }
     long long unserved = read_integer(row, "unserved");
     if (unserved) {
         hm_buf_printf(&note, "%sno instance for %lld request%s", note.size ? "; " : "", unserved,
@@ -170,7 +174,10 @@ static int run_traffic(struct hm_cli *cli)
     long limit = limit_text ? strtol(limit_text, &end, 10) : HM_TRAFFIC_LIMIT_DEFAULT;
     struct hm_name name;
     if (service && !(hm_name_set(&name, service, strlen(service)) && hm_name_is_service(&name))) {
-        return hm_cli_usage_error(cli, "'%s' is not a service name", service);
+        return hm_cli_usage_error(cli,
+                                  "'%s' is not a service name. To list the services and their "
+                                  "virtual hosts, run `hivemind services`",
+                                  service);
     }
     if (limit < 1 || limit > HM_TRAFFIC_LIMIT_MAX || (end && *end)) {
         return hm_cli_usage_error(cli, "--limit must be a number from 1 to %d",

@@ -61,7 +61,8 @@ static double compute_error_ratio(const struct hm_traffic_counts *counts)
     return counts->requests ? (double)counts->errors / (double)counts->requests : 0;
 }
 
-/* Orders by level, then by error ratio, then by the number of requests, and then by name. */
+/* Orders by level, presence of instances with errors, error ratio, total response time, number of
+ * requests, and name. */
 static int compare_entries(const void *left, const void *right)
 {
     const struct entry *a = left, *b = right;
@@ -70,8 +71,14 @@ static int compare_entries(const void *left, const void *right)
     if (a->sum->level != b->sum->level) {
         return a->sum->level > b->sum->level ? -1 : 1;
     }
+    if ((a->sum->instances_with_errors > 0) != (b->sum->instances_with_errors > 0)) {
+        return a->sum->instances_with_errors ? -1 : 1;
+    }
     if (difference != 0) {
         return difference > 0 ? -1 : 1;
+    }
+    if (of_a->first_byte_ms != of_b->first_byte_ms) {
+        return of_a->first_byte_ms > of_b->first_byte_ms ? -1 : 1;
     }
     if (of_a->requests != of_b->requests) {
         return of_a->requests > of_b->requests ? -1 : 1;
@@ -167,6 +174,7 @@ static json_t *describe_service(struct listing *listing, const struct hm_name *s
         json_array_append_new(versions, add_figures(find_sum(listing, &key), version));
     }
     json_object_set_new(out, "unserved", make_count(sum, sum->row.counts.unserved));
+    json_object_set_new(out, "instances_with_errors", make_count(sum, sum->instances_with_errors));
     json_object_set_new(out, "versions", versions);
     return out;
 }

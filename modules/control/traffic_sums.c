@@ -1,7 +1,6 @@
 #include "modules/control/traffic_sums.h"
 
 #include "core/base/hash.h"
-#include "core/wire/traffic_requests.h"
 
 /* More than one reply can have, so that one compromised nginx cannot displace all other rows. */
 #define SUMS_MAX         (2 * HM_TRAFFIC_REPLY_ROWS_MAX)
@@ -36,7 +35,7 @@ struct hm_traffic_sum *hm_traffic_sums_find(const struct hm_traffic_sums *sums,
 static enum hm_error_level classify_errors(const struct hm_traffic_counts *counts)
 {
     double percent = counts->errors ? 100 * (double)counts->errors / (double)counts->requests : 0;
-    if (counts->errors >= FAILING_ERRORS_MIN && percent >= HM_TRAFFIC_FAILING_PERCENT) {
+    if (counts->errors >= FAILING_ERRORS_MIN && hm_traffic_has_high_error_ratio(counts)) {
         return HM_ERRORS_FAILING;
     }
     return percent >= ELEVATED_PERCENT ? HM_ERRORS_ELEVATED : HM_ERRORS_LOW;
@@ -63,6 +62,7 @@ static void add_row(struct hm_traffic_sums *sums, const struct hm_traffic_row *r
     }
     hm_traffic_counts_add(&sum->row.counts, &row->counts);
     sum->rate += 1000 * (double)row->counts.requests / hm_max(window_ms, HM_TRAFFIC_WINDOW_MS_MIN);
+    sum->has_high_error_ratio |= hm_traffic_has_high_error_ratio(&row->counts);
     /* The requests of other nginx nodes, which may be forged, must not hide these errors. */
     if (row->counts.errors >= FAILING_ERRORS_MIN) {
         raise_level(sum, classify_errors(&row->counts));
@@ -100,13 +100,15 @@ void hm_traffic_sums_finish(struct hm_traffic_sums *sums)
 {
     HM_EACH(sums->items, sums->count, sum) {
         raise_level(sum, classify_errors(&sum->row.counts));
-        if (sum->row.tag.size == 0) {
+        if (sum->row.tag.size == 0 && hm_addr_is_none(&sum->row.addr)) {
             continue;
         }
         struct hm_traffic_sum *service =
             hm_traffic_sums_find(sums, &(struct hm_traffic_row){.service = sum->row.service});
-        if (service) {
+        if (service && sum->row.tag.size) {
             raise_level(service, sum->level);
+        } else if (service && sum->has_high_error_ratio) {
+            service->instances_with_errors++;
         }
     }
 }

@@ -46,14 +46,16 @@ static const struct hm_conf_key keys[] = {
 #define EXAMPLE_FIGURES                                                                        \
     "\"requests\": 750, \"errors\": 75, \"requests_per_second\": 12.5, \"error_ratio\": 0.1, " \
     "\"mean_response_ms\": 12.5, \"failing\": true"
-#define EXAMPLE_SERVICE                      \
-    "\"service\": \"web\", " EXAMPLE_FIGURES \
-    ", \"unserved\": 0, \"versions\": [{\"tag\": \"v2\", \"share\": 100, " EXAMPLE_FIGURES "}]"
+#define EXAMPLE_SERVICE                                                                  \
+    "\"service\": \"web\", " EXAMPLE_FIGURES                                             \
+    ", \"unserved\": 0, \"instances_with_errors\": 1, \"versions\": [{\"tag\": \"v2\", " \
+    "\"share\": 100, " EXAMPLE_FIGURES "}]"
 #define EXAMPLE_COVERAGE                                                               \
     "\"omitted\": 0, \"complete\": true, \"overflow\": false, \"nginx\": [{\"node\": " \
     "\"edge-nginx\", \"state\": \"ok\", \"window_ms\": 60000}]"
-#define NULLABLE_KEYS \
-    "requests errors unserved requests_per_second error_ratio mean_response_ms window_ms host"
+#define NULLABLE_KEYS                                                                 \
+    "requests errors unserved instances_with_errors requests_per_second error_ratio " \
+    "mean_response_ms window_ms host"
 
 const struct hm_http_route hm_http_get_traffic = {
     .method = "GET",
@@ -62,10 +64,11 @@ const struct hm_http_route hm_http_get_traffic = {
     .help =
         "list the services that had HTTP requests in the last minute, worst first, summed over all "
         "nginx nodes. An unknown figure is null. `unserved` counts the errors for which nginx had "
-        "no instance, and `omitted` the services beyond the limit. The `state` of an nginx is "
-        "`ok`, `starting`, `unsupported` (release 1.1), `unreachable` or `failed`. `complete` is "
-        "false if a state is not `ok`, or if `overflow` reports too many services or instances to "
-        "count. The status is 501 if the control node runs release 1.1",
+        "no instance, and `omitted` the services beyond the limit. `instances_with_errors` counts "
+        "the instances that failed at least 5% of the attempts of an nginx. The `state` of an "
+        "nginx is `ok`, `starting`, `unsupported` (release 1.1), `unreachable` or `failed`. "
+        "`complete` is false if a state is not `ok`, or if `overflow` reports too many services or "
+        "instances to count. The status is 501 if the control node runs release 1.1",
     .parameters = {keys, 1, "The list."},
     .handle = get_traffic,
     .example = "$URL/traffic",

@@ -7,6 +7,8 @@
 
 /* Leaves room for the header and one more row. */
 #define ROWS_BYTES_MAX (HM_MODULE_REQUEST_BYTES_MAX - 1024)
+/* Limits the report on all services, so that an outage does not multiply its size. */
+#define INSTANCES_WITH_ERRORS_MAX 256u
 
 struct report {
     const struct hm_module_ctx *ctx;
@@ -70,12 +72,17 @@ static void add_version_rows(struct report *report, const struct hm_name *servic
     }
 }
 
+/* The report on all services includes only the instances that have a high error ratio. Retries can
+ * hide their errors from the figures of the service. */
 static void add_table_rows(struct report *report, const struct hm_counter_table *table)
 {
-    for (uint32_t i = 0; i < hm_counter_table_size(table); i++) {
+    bool needs_errors = report->service.size == 0 && table == &report->counts->endpoints;
+    size_t rows_max = needs_errors ? report->row_count + INSTANCES_WITH_ERRORS_MAX : SIZE_MAX;
+    for (uint32_t i = 0; i < hm_counter_table_size(table) && report->row_count < rows_max; i++) {
         struct hm_counter_reading reading;
         if (!hm_counter_table_read(table, i, report->sample, &reading) ||
-            reading.counts.requests == 0) {
+            reading.counts.requests == 0 ||
+            (needs_errors && !hm_traffic_has_high_error_ratio(&reading.counts))) {
             continue;
         }
         struct hm_name service = hm_name_lower(&reading.service);
@@ -123,9 +130,7 @@ void hm_traffic_report_reply(struct hm_module_ctx *ctx, const struct hm_role_req
         return;
     }
     add_table_rows(&report, &counts->services);
-    if (report.service.size) {
-        add_table_rows(&report, &counts->endpoints);
-    }
+    add_table_rows(&report, &counts->endpoints);
     HM_LOCAL(hm_buf, rows);
     HM_LOCAL(hm_buf, body);
     size_t written = 0;

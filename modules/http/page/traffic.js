@@ -1,6 +1,7 @@
 /* The traffic of the last minute for each service, its versions and its instances. */
 
 const TRAFFIC_HISTORY_MS = 15 * 60000;
+const HIGH_ERROR_RATIO = .05;
 
 /* `least` is the lowest top of a chart, so that noise does not look like an incident. */
 const FIGURES = [
@@ -84,7 +85,7 @@ function makeFigures(row, service = null) {
 function makeTrafficMark(row) {
     if (row.failing) return mark("doubt", "returns errors");
     if (!row.requests) return mark("rest", row.requests === null ? "no figures" : "no requests");
-    return row.errors === row.requests ? mark("doubt", "returns errors") : mark("ok", "serves requests");
+    return row.error_ratio >= HIGH_ERROR_RATIO || row.instances_with_errors ? mark("doubt", "returns errors") : mark("ok", "serves requests");
 }
 
 function makeVersion(service, version) {
@@ -117,13 +118,20 @@ function createTrafficRow({service: {service}}) {
     return make("li", {}, make("div", {class: "figures"}, subject), make("ul", {class: "versions"}), make("ul", {class: "backends"}));
 }
 
+function describeTrafficErrors(service) {
+    const notes = [];
+    if (service.instances_with_errors && !service.failing) notes.push(`errors on ${count(service.instances_with_errors, "instance")}`);
+    if (service.unserved) notes.push(`no instance for ${count(service.unserved, "request")}`);
+    return notes.join("; ");
+}
+
 function updateTrafficRow(row, {service, details}) {
     const [figures, versions, instances] = row.children;
     const [subject, ...outdated] = figures.children;
     const [symbol, , button, remark] = subject.children;
     symbol.replaceWith(makeTrafficMark(service));
     button.setAttribute("aria-expanded", Boolean(details));
-    remark.textContent = service.unserved ? `no instance for ${count(service.unserved, "request")}` : "";
+    remark.textContent = describeTrafficErrors(service);
     outdated.forEach(figure => figure.remove());
     figures.append(...makeFigures(service, service));
     versions.replaceChildren(...service.versions.map(version => makeVersion(service, version)));

@@ -235,6 +235,16 @@ def test_failing_canary(node, browser):
 
 
 @with_page(company)
+def test_errors_below_the_alert_threshold(node, browser):
+    browser.until("!$('traffic').hidden")
+    node.traffic["services"] = [{**make_figures(17, 7, 5, service="web", versions=[]), "failing": False},
+                                make_figures(100, 0, 5, service="api", versions=[], instances_with_errors=1)]
+    browser.run("READERS.traffic.read()")
+    browser.until("$('traffic-list').innerText.includes('errors on 1 instance')")
+    assert browser.run("document.querySelectorAll('#traffic-list .doubt').length") == 2
+
+
+@with_page(company)
 def test_no_traffic_and_no_nginx(node, browser):
     browser.until("!$('traffic').hidden && $('traffic').innerText.includes('No HTTP requests')")
     node.members = [member for member in node.members if "nginx" not in member["roles"]]

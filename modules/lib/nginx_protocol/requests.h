@@ -22,7 +22,7 @@ enum hm_nginx_request {
      * workers apply that split, and otherwise HM_BUSY. */
     HM_NGINX_REQUEST_SPLIT,
     /* Returns the traffic of the last minute (traffic_rows.h), and requires the privilege to run
-     * commands. Body: empty for all services and their versions, or the name of a service for that
-     * service, its versions and its instances. */
+     * commands. Body: empty for all services, their versions and their instances with errors, or
+     * the name of a service for that service, its versions and its instances. */
     HM_NGINX_REQUEST_TRAFFIC,
 };

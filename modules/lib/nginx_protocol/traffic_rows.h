@@ -2,6 +2,8 @@
  * the length of the window, so the clocks of the nodes need not agree. */
 #pragma once
 
+#include "core/wire/traffic_requests.h"
+
 #include <hivemind/codec.h>
 
 #define HM_TRAFFIC_REPLY_ROWS_MAX 32768u
@@ -26,6 +28,13 @@ struct hm_traffic_row {
     struct hm_addr addr;    /* none except for an instance */
     struct hm_traffic_counts counts;
 };
+
+/* Returns true if the error ratio reaches the threshold for failing, however few the errors are. */
+static inline bool hm_traffic_has_high_error_ratio(const struct hm_traffic_counts *counts)
+{
+    return counts->errors &&
+           100 * (double)counts->errors >= HM_TRAFFIC_FAILING_PERCENT * (double)counts->requests;
+}
 
 /* Returns the sum, or the greatest integer that JSON parsers read exactly. */
 static inline uint64_t hm_traffic_add_saturating(uint64_t a, uint64_t b)

@@ -80,6 +80,17 @@ def test_failing_canary():
             assert not cluster.get("/traffic")["complete"]
 
 
+def test_retries_do_not_hide_a_broken_instance():
+    with TrafficCluster() as cluster:
+        proxy = cluster.add_proxy("n1", "access_log off; proxy_next_upstream error http_500;")
+        for name, port in (("busy", proxy.good), ("mail", proxy.good), ("mail", proxy.bad)):
+            cluster.run("announce", name, port)
+        assert {proxy.get(SHOP, f"/named?service={name}")[0] for name in ["busy", "busy", "mail"] * 30} == {200}
+        until("the service is first", lambda: re.search(r"NOTE\nmail +\S+ +0% .* errors on 1 instance\nbusy .* ms *\n", cluster.run("traffic")))
+        assert cluster.get("/traffic/mail")["instances_with_errors"] == 1
+        assert "service_errors" not in [one["kind"] for one in cluster.get("/problems")]
+
+
 def test_readers_of_many_services_wait_for_their_turn():
     with TrafficCluster() as cluster, concurrent.futures.ThreadPoolExecutor(12) as pool:
         names = [f"s{i}" for i in range(12)]

@@ -154,3 +154,16 @@ TEST(test_nginx_that_fails_during_a_round_is_listed_once)
     assert_int_equal(json_array_size(json_object_get(before, "nginx")), 2);
     assert_true(json_is_false(json_object_get(before, "complete")));
 }
+
+TEST(test_slow_service_precedes_a_busier_service)
+{
+    HM_AUTO_FREE struct hm_endpoint_counts *counts = create_counts();
+    const struct hm_name name = hm_name_of("slow");
+    add_service(counts, 0, 0);
+    struct hm_counter_slot *slot =
+        hm_counter_table_allocate(&counts->services, 2, &name, &(struct hm_addr){0}, START_MS + 1);
+    hm_counter_slot_add(slot, &(struct hm_traffic_counts){.requests = 1, .first_byte_ms = 900},
+                        START_MS + 1);
+    json_auto_t *figures = collect_figures(counts, "", 60000);
+    assert_string_equal(json_string_value(get_from_first(figures, "services", "service")), "slow");
+}
