@@ -31,7 +31,7 @@ static const char *parse_share(const struct hm_split *split, struct hm_bytes tex
     }
     struct hm_bytes tag = {text.data, (size_t)(equals - text.data)};
     if (!parse_percent((struct hm_bytes){equals + 1, text.size - tag.size - 1}, &out->percent)) {
-        return "the percentage must be a whole number from 0 to 100";
+        return "the percentage must be a whole number from 0 to 100, without a percent sign";
     }
     if (!hm_tag_is_valid(tag) || !hm_name_set(&out->tag, (const char *)tag.data, tag.size)) {
         return "the tag must be 1 to 63 bytes of text without control characters";
