@@ -12,6 +12,8 @@
 /* The node that answers may not have seen the change yet. Each pause is TRY_MS longer. */
 #define TRIES  6
 #define TRY_MS 50
+/* An instance whose new check has failed stays healthy until the check has failed three times. */
+#define FAILING_CHECK_TRIES 12
 
 /* ---- the instances of this host ---- */
 
@@ -79,7 +81,11 @@ static bool query_result(struct hm_change_effect *effect, struct hm_client *clie
 {
     const struct hm_change_instance selector = hm_change_selector(request, report);
     const struct hm_message query = HM_MSG(own_instances_query, .service = effect->service);
-    for (int tries = 0; tries < TRIES; tries++) {
+    bool may_fail_soon = request->kind == HM_MSG_announce && report->status == HM_NOT_READY &&
+                         HM_FIND(effect->before.instances, effect->before.instances_count, instance,
+                                 instance->passing && hm_change_selects(&selector, instance));
+    int tries_max = may_fail_soon ? FAILING_CHECK_TRIES : TRIES;
+    for (int tries = 0; tries < tries_max; tries++) {
         (void)poll(NULL, 0, tries * TRY_MS);
         hm_arena_clear(&effect->after_arena);
         if (!query_instances(client, &query, &effect->after_arena, &effect->after)) {
