@@ -120,8 +120,9 @@ static void describe_exclusions(const struct hm_service_availability *service, j
     json_t *excluded = json_array();
     HM_EACH(service->sites, service->site_count, site) {
         bool is_site = site->is_granted && !site->is_redirect;
-        if (is_site && json_array_size(excluded) < EXCLUDED_VHOSTS_MAX &&
-            hm_instance_set_has_passing(&site->announced) &&
+        bool has_healthy = hm_instance_set_has_passing(&site->announced) ||
+                           hm_instance_set_has_passing(&service->without_vhost);
+        if (is_site && has_healthy && json_array_size(excluded) < EXCLUDED_VHOSTS_MAX &&
             hm_cause_is_split(hm_service_availability_of(service, site->vhost).cause)) {
             json_array_append_new(excluded, hm_json_text(site->vhost));
         }
