@@ -66,6 +66,12 @@ def alerted_sites(state):
     return {site for site, cause in unavailable_sites(state).items() if cause not in ("site_unlisted", "drained")}
 
 
+def excluded_sites(state, service):
+    """Returns the sites whose healthy instances are all unlisted."""
+    return {site for site in sites_of(state, service) if cause_of(state, service, site) != "none"
+            and WORKING & set(map(state.condition, Pool(state, service, site).instances))}
+
+
 def problems(state):
     """Returns a set of (kind, subject, severity) for PROBLEM_KINDS."""
     found = {("site_unavailable", site, "critical" if site in alerted_sites(state) else "warning")
@@ -76,8 +82,7 @@ def problems(state):
             found.add(("service_down", service, "critical"))
         if working_instances(state, service) and set(map(state.condition, state.instances(service))) & {"failing", "closed"}:
             found.add(("service_degraded", service, "warning"))
-        site_causes = {cause_of(state, service, site) for site in sites_of(state, service)}
-        if cause != "split_excludes" and (Pool(state, service).empty_shares() or site_causes & {"site_unlisted", "split_excludes"}):
+        if cause != "split_excludes" and (Pool(state, service).empty_shares() or excluded_sites(state, service)):
             found.add(("split_degraded", service, "warning"))
         sources = [instance.service for instance in state.instances() for route in instance.routes if route.target == service]
         if sources and cause in ("no_instance", "drained"):

@@ -207,6 +207,7 @@ class State:
             self.drained |= {instance.key for instance in self.select(host, service, port)}
         else:
             self.drained_hosts.add(host)
+        self.undraining -= {instance.key for instance in self.select(host, service, port)}
 
     def undrain(self, host, service=None, port=None):
         for instance in self.select(host, service, port):
@@ -254,7 +255,8 @@ class State:
         self.hosts[host] = "crashed"
         for instance in instances:
             self.committed.retained |= instance.rules()
-            self.passed.discard(instance.key)
+            if instance.has_active_check:
+                self.passed.discard(instance.key)
             self.undraining.discard(instance.key)
             if not self.instances(instance.service):
                 self.committed.lost[instance.service] = host
@@ -276,6 +278,12 @@ class State:
                 committed.lost.pop(site, None)
         for instance in self.select(host):
             self.end_rules_of_returned_service(instance)
+
+    def restart(self, host):
+        """An undrained instance that has not passed a check yet starts like a new instance."""
+        held = self.undraining & {instance.key for instance in self.select(host)}
+        self.passed -= {key for key in held if self.registrations[key].has_active_check}
+        self.undraining -= held
 
     def forget(self, host):
         committed = self.committed

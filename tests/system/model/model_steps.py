@@ -98,7 +98,7 @@ def apply_announcement(state, step):
     instance = step.registration()
     if instance.service == INTRUDER:
         require(all(map(state.announcers, instance.sites)), "the site would be granted")
-        state.announce(instance._replace(vhosts=(), routes=()))
+        state.announce(instance._replace(vhosts=()))
         return
     foreign = {site for other in state.registrations.values() if other.service != instance.service for site in other.sites}
     require(not foreign & set(instance.sites), "another service announces the site")
@@ -127,7 +127,7 @@ def apply_host_step(state, step):
      "start": lambda: state.start(host),
      "pause": lambda: state.hosts.update({host: "paused"}),
      "resume": lambda: state.hosts.update({host: "running"}),
-     "restart": lambda: None}[step.verb]()
+     "restart": lambda: state.restart(host)}[step.verb]()
 
 
 def apply_control_step(state, step):
