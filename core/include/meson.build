@@ -5,6 +5,7 @@ subdir('hivemind')
 plugin_headers = files(
   'hivemind/abi.h',
   'hivemind/admin.h',
+  'hivemind/availability.h',
   'hivemind/base.h',
   'hivemind/codec.h',
   'hivemind/command.h',

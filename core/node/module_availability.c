@@ -1,4 +1,4 @@
-/* Implements core/roles/availability_calls.h. */
+/* Implements <hivemind/availability.h> and core/roles/availability_calls.h. */
 #include "core/node/catalog/catalog.h"
 #include "core/node/catalog/service_index.h"
 #include "core/node/modules.h"
@@ -66,4 +66,9 @@ bool hm_module_is_site_unhealthy(const struct hm_module_ctx *ctx, const struct h
     const struct hm_site_instances *site = hm_service_availability_find(availability, vhost);
     return !(site && site->is_redirect) &&
            hm_service_availability_of(availability, vhost).best_rank >= HM_RANK_LAST_RESORT;
+}
+
+bool hm_module_is_split_change(const struct hm_change_note *note)
+{
+    return note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, HM_SCOPE_SPLITS);
 }

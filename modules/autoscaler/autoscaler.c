@@ -5,9 +5,9 @@
  * Each pool has a record with its latest *order*, a start or stop action. All autoscalers see the
  * same records and committed hosts, and write orders with compare-and-swap. The node that wrote an
  * order runs its command after the commit, so only one command runs, and none without a quorum. */
-#include "core/roles/availability_calls.h"
 #include "modules/autoscaler/messages.def"
 
+#include <hivemind/availability.h>
 #include <hivemind/control.h>
 #include <hivemind/host_requests.h>
 #include <hivemind/records.h>

@@ -3,8 +3,7 @@
  * step is a conditional write of the federation record, so concurrent steps are safe. */
 #include "modules/dc/gips.h"
 
-#include "core/wire/traffic_split.h"
-
+#include <hivemind/availability.h>
 #include <hivemind/sites.h>
 
 #include <stdio.h>
@@ -121,10 +120,9 @@ static bool is_input_service(const struct hm_gips *gips, const struct hm_name *s
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     const struct hm_dc *dc = hm_module_state(ctx);
-    bool is_input_scope = hm_name_is(&note->scope, HM_DC_SCOPE) ||
-                          hm_name_is(&note->scope, HM_GIP_SCOPE) ||
-                          hm_name_is(&note->scope, HM_SCOPE_SPLITS) ||
-                          hm_name_is(&note->scope, HM_DC_LOCAL_CHALLENGES_SCOPE);
+    bool is_input_scope =
+        hm_name_is(&note->scope, HM_DC_SCOPE) || hm_name_is(&note->scope, HM_GIP_SCOPE) ||
+        hm_module_is_split_change(note) || hm_name_is(&note->scope, HM_DC_LOCAL_CHALLENGES_SCOPE);
     if ((note->kind == HM_CHANGE_SERVICE && is_input_service(&dc->gips, &note->name)) ||
         (note->kind == HM_CHANGE_RECORD && is_input_scope)) {
         hm_module_wake(ctx, hm_module_now(ctx));

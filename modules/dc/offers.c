@@ -2,8 +2,7 @@
  * at which a GIP's service is healthy. */
 #include "modules/dc/gips.h"
 
-#include "core/roles/availability_calls.h"
-
+#include <hivemind/availability.h>
 #include <hivemind/dns_requests.h>
 #include <hivemind/dns_zones.h>
 #include <hivemind/sites.h>
