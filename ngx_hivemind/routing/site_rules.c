@@ -105,6 +105,9 @@ struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
     HM_EACH(draft->settings.items, draft->settings.count, setting) {
         hm_buf_printf(&draft->text, "\n%s", setting->tag);
     }
+    if (draft->has_failed_instances) {
+        hm_buf_append_text(&draft->text, HM_RULE_FAILED_INSTANCES);
+    }
     if (draft->has_unlisted_https) {
         hm_buf_append_text(&draft->text, "\n" HM_RULE_UNLISTED_HTTPS);
     }

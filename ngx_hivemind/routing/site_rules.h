@@ -22,6 +22,10 @@
  * request for a tag can reach that instance, and must not do so in cleartext. */
 #define HM_RULE_UNLISTED_HTTPS "unlisted-https"
 
+/* A line in the rules of a service: a failed instance, whose address is no longer known, had an
+ * allowlist. */
+#define HM_RULE_FAILED_INSTANCES "\nfailed-instances"
+
 /* ---- the node ---- */
 
 /* Accumulates one site's rules from the instances of a service. Zero-initialize and set `site`. */
@@ -37,6 +41,7 @@ struct hm_rules_draft {
     uint64_t history;       /* hash of the history of the records, which changes at a recovery */
     const struct hm_split *split; /* of the service, if `site` is empty; may be NULL */
     bool has_unlisted_https;      /* see HM_RULE_UNLISTED_HTTPS */
+    bool has_failed_instances;    /* see HM_RULE_FAILED_INSTANCES */
     struct hm_site_settings settings;
     struct hm_buf text;
 };

@@ -2,6 +2,8 @@
 
 #include "core/base/hash.h"
 
+#include <string.h>
+
 /* ---- applications ---- */
 
 static bool find_service(const struct hm_table_reading *reading, const struct hm_name *name,
@@ -10,6 +12,13 @@ static bool find_service(const struct hm_table_reading *reading, const struct hm
     struct hm_route_key key;
     return hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(name)) &&
            hm_table_find(reading, &key, out);
+}
+
+static bool has_failed_instances(const struct hm_route *service)
+{
+    struct hm_bytes rules = hm_route_rules(service);
+    return rules.size && memmem(rules.data, rules.size, HM_RULE_FAILED_INSTANCES,
+                                strlen(HM_RULE_FAILED_INSTANCES));
 }
 
 static enum hm_application_match compare_endpoints(const struct hm_table_reading *reading,
@@ -32,7 +41,7 @@ static enum hm_application_match compare_endpoints(const struct hm_table_reading
             return HM_APPLICATION_SAME;
         }
     }
-    return HM_APPLICATION_DIFFERENT;
+    return has_failed_instances(&second) ? HM_APPLICATION_UNKNOWN : HM_APPLICATION_DIFFERENT;
 }
 
 static struct hm_name read_target(const struct hm_path_route *route)

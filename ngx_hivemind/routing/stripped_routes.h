@@ -12,7 +12,7 @@
 
 enum hm_application_match {
     HM_APPLICATION_DIFFERENT,
-    HM_APPLICATION_UNKNOWN, /* the other service has no endpoint to compare */
+    HM_APPLICATION_UNKNOWN, /* the other service has no endpoint, or has lost one */
     HM_APPLICATION_SAME,
 };
 

@@ -546,6 +546,12 @@ def test_allowlists_after_prefix_removal():
                                ("//raw//x", "api /raw//x"), ("/%2f/raw/x?a", "api /raw/x?a")):
             assert proxy.get(SHOP, path) == f"200 {expected}", path
 
+        announce(sites.hosts[1], "keys", files, "--vhost", "keys.corp.internal", "--allow-from", "192.0.2.1")
+        assert proxy.get(SHOP, "/files/keys") == "403"
+        sites.hosts[1].kill()
+        until("nginx has removed the only shared instance", lambda: '"h1"' not in proxy.get("hivemind.localhost"))
+        assert proxy.get(SHOP, "/files/keys") == "403"
+
 
 @pytest.mark.namespaces("net")
 def test_file_server_below_prefix(tmp_path):
