@@ -17,3 +17,7 @@
  * and that the instance does not have. The body is the line "INDEX", followed by a host_config
  * message with that instance. */
 #define HM_RETAINED_REVIEW_REQUEST 18u
+
+/* A request to the role `control`, without a body. Returns the line "SITE SERVICE HOST TAG" for
+ * each retained route that nginx applies, up to a limit. Release 1.1 refuses the request. */
+#define HM_RETAINED_ROUTES_REQUEST 19u

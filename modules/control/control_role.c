@@ -21,6 +21,7 @@ static const struct hm_request_type request_types[] = {
     {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SHARED_PORTS_REQUEST, "review ports", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_RETAINED_REVIEW_REQUEST, "review retained rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_RETAINED_ROUTES_REQUEST, "list retained routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SETTING_REVIEW_REQUEST, "review settings", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     /* The handler applies HM_ACCESS_COMMAND, and also admits the role http. */
     {HM_TRAFFIC_REQUEST_FIGURES, "traffic", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},

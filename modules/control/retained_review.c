@@ -6,7 +6,8 @@
 
 #include <stdlib.h>
 
-#define WARNINGS_MAX 16u
+#define WARNINGS_MAX     16u
+#define ROUTES_BYTES_MAX (256u << 10)
 /* Limits the comparison of rule sets: the sum of the products of their sizes in bytes. */
 #define COMPARISON_WORK_MAX (256u << 20)
 
@@ -88,4 +89,37 @@ void hm_retained_review_on_request(struct hm_module_ctx *ctx, const struct hm_ro
     }
     hm_module_reply(ctx, request->token,
                     &(struct hm_reply){.status = status, .body = hm_buf_view(&warnings)});
+}
+
+static void list_routes(const struct hm_module_record *record, struct hm_buf *out)
+{
+    struct hm_bytes rest = record->value;
+    for (struct hm_bytes rule;
+         out->size < ROUTES_BYTES_MAX && hm_retained_next_rule(&rest, &rule);) {
+        struct hm_label tags[HM_TAGS_MAX];
+        struct hm_service instance = {.tags = tags};
+        char tag[HM_TAG_BYTES_MAX + 1];
+        hm_retained_route_to_tags(rule, &instance);
+        if (hm_tags_next(tags, instance.tags_count, &(uint32_t){0}, tag)) {
+            hm_buf_printf(out, "%.*s %s\n", HM_TEXT(record->key), tag);
+        }
+    }
+}
+
+void hm_retained_routes_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    HM_LOCAL(hm_buf, routes);
+    struct hm_bytes listed = {0}; /* most hosts have the same rules as their predecessor */
+    const struct hm_module_record *record;
+    for (size_t cursor = 0;
+         (record = hm_role_next_record(ctx, HM_SCOPE_RETAINED_RULES, &cursor));) {
+        struct hm_retained_key key = hm_retained_key_parse(record->key);
+        struct hm_name owner;
+        if (!hm_bytes_equal(record->value, listed) && hm_module_vhost(ctx, key.site, &owner) &&
+            hm_name_equal_nocase(&owner, &key.service)) {
+            list_routes(record, &routes);
+            listed = record->value;
+        }
+    }
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&routes)});
 }

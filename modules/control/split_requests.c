@@ -276,6 +276,8 @@ void hm_split_requests_on_request(struct hm_module_ctx *ctx, const struct hm_rol
         hm_setting_review_on_request(ctx, request);
     } else if (request->number == HM_RETAINED_REVIEW_REQUEST) {
         hm_retained_review_on_request(ctx, request);
+    } else if (request->number == HM_RETAINED_ROUTES_REQUEST) {
+        hm_retained_routes_on_request(ctx, request);
     } else if (request->number == HM_SHARED_PORTS_REQUEST) {
         hm_shared_ports_on_request(ctx, request);
     } else {

@@ -96,6 +96,7 @@ static void check_queries(struct report *report)
         [HM_SURVEY_SERVICES] = "services",
         [HM_SURVEY_EVENTS] = "event log",
         [HM_SURVEY_TOKENS] = "join tokens",
+        [HM_SURVEY_RETAINED_ROUTES] = "routes of failed hosts",
         [HM_SURVEY_TOKEN_LIFETIMES] = "lifetimes of the join tokens",
         [HM_SURVEY_SPLITS] = "traffic splits",
         [HM_SURVEY_TRAFFIC] = "traffic figures",

@@ -4,6 +4,7 @@
 #include "core/base/words.h"
 #include "core/show/service_errors.h"
 #include "core/state/members.h"
+#include "core/wire/setting_review.h"
 #include "core/wire/traffic_split.h"
 
 #include <hivemind/sites.h>
@@ -93,6 +94,10 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
         *query = HM_MSG(role_call, .role = hm_name_of("control"),
                         .number = HM_SHORT_LIVED_TOKENS_REQUEST, .timeout_ms = ROLE_TIMEOUT_MS);
         return survey->tokens.tokens_count && !hm_cluster_survey_lacks_quorum(survey);
+    case HM_SURVEY_RETAINED_ROUTES:
+        *query = HM_MSG(role_call, .role = hm_name_of("control"),
+                        .number = HM_RETAINED_ROUTES_REQUEST, .timeout_ms = ROLE_TIMEOUT_MS);
+        return reaches_control && !hm_cluster_survey_lacks_quorum(survey);
     case HM_SURVEY_SPLITS:
         *query = HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SPLIT_REQUEST_LIST,
                         .timeout_ms = ROLE_TIMEOUT_MS);
@@ -160,19 +165,20 @@ static bool record_events(struct hm_cluster_survey *survey, const struct hm_even
            ++survey->event_pages < EVENT_PAGES_MAX;
 }
 
+static const enum hm_message_kind reply_kinds[HM_SURVEY_DONE] = {
+    [HM_SURVEY_STATUS] = HM_MSG_status_reply,    [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
+    [HM_SURVEY_MEMBERS] = HM_MSG_members_reply,  [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
+    [HM_SURVEY_EVENTS] = HM_MSG_events_reply,    [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
+    [HM_SURVEY_RETAINED_ROUTES] = HM_MSG_answer, [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer,
+    [HM_SURVEY_SPLITS] = HM_MSG_answer,          [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
+    [HM_SURVEY_ROLES] = HM_MSG_answer,           [HM_SURVEY_SITES] = HM_MSG_instances_reply,
+};
+
 void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
                                     const struct hm_message *reply)
 {
-    static const enum hm_message_kind expected[HM_SURVEY_DONE] = {
-        [HM_SURVEY_STATUS] = HM_MSG_status_reply,    [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
-        [HM_SURVEY_MEMBERS] = HM_MSG_members_reply,  [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
-        [HM_SURVEY_EVENTS] = HM_MSG_events_reply,    [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
-        [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer, [HM_SURVEY_SPLITS] = HM_MSG_answer,
-        [HM_SURVEY_TRAFFIC] = HM_MSG_answer,         [HM_SURVEY_ROLES] = HM_MSG_answer,
-        [HM_SURVEY_SITES] = HM_MSG_instances_reply,
-    };
     HM_ASSERT(survey->step < HM_SURVEY_DONE);
-    if (reply->kind != expected[survey->step]) {
+    if (reply->kind != reply_kinds[survey->step]) {
         if (reply->kind != HM_MSG_answer ||
             check_status(survey, reply->answer.status, reply->answer.reason)) {
             *find_error(survey) = "the node sent no valid reply";
@@ -211,6 +217,9 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
         break;
     case HM_SURVEY_TOKENS:
         survey->tokens = copy_reply(survey, reply).tokens_reply;
+        break;
+    case HM_SURVEY_RETAINED_ROUTES: /* release 1.1 refuses the request, and retains no routes */
+        hm_service_survey_add_retained_routes(&survey->services, reply->answer.data);
         break;
     case HM_SURVEY_TOKEN_LIFETIMES: /* after a failure, all tokens count as long-lived */
         survey->short_lived_tokens = hm_arena_copy(&survey->arena, reply->answer.data);

@@ -45,23 +45,29 @@ static void count_instance(struct hm_service_summary *summary,
     }
 }
 
+static void add_route(struct hm_service_survey *survey, const struct hm_instance_view *instance,
+                      const char *tag)
+{
+    const char *text = hm_path_route_service(tag);
+    struct hm_name target;
+    if (text && hm_name_set(&target, text, strlen(text)) &&
+        add_name(&survey->route_targets, &target)) {
+        HM_APPEND(survey->routes, survey->route_count) = (struct hm_route_summary){
+            .target = target,
+            .service = instance->service,
+            .host = instance->host,
+            .tag = hm_arena_text(&survey->arena, tag, strlen(tag)),
+            .vhost = hm_arena_copy(&survey->arena, instance->vhosts->name)};
+    }
+}
+
 static void add_routes(struct hm_service_survey *survey, const struct hm_instance_view *instance)
 {
     char tag[HM_TAG_BYTES_MAX + 1];
     uint32_t cursor = 0;
     while (instance->vhosts_count &&
            hm_tags_next(instance->tags, instance->tags_count, &cursor, tag)) {
-        const char *text = hm_path_route_service(tag);
-        struct hm_name target;
-        if (text && hm_name_set(&target, text, strlen(text)) &&
-            add_name(&survey->route_targets, &target)) {
-            HM_APPEND(survey->routes, survey->route_count) = (struct hm_route_summary){
-                .target = target,
-                .service = instance->service,
-                .host = instance->host,
-                .tag = hm_arena_text(&survey->arena, tag, strlen(tag)),
-                .vhost = hm_arena_copy(&survey->arena, instance->vhosts->name)};
-        }
+        add_route(survey, instance, tag);
     }
 }
 
@@ -87,6 +93,19 @@ void hm_service_survey_add_page(struct hm_service_survey *survey,
         count_instance(find_summary(survey, instance), instance);
         (void)add_name(&survey->host_names, &instance->host);
         add_routes(survey, instance);
+    }
+}
+
+void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, struct hm_bytes lines)
+{
+    for (struct hm_bytes line; hm_text_line(&lines, &line);) {
+        struct hm_domain site = {hm_text_word(&line)};
+        struct hm_instance_view instance = {.vhosts = &site, .vhosts_count = 1};
+        char tag[HM_TAG_BYTES_MAX + 1];
+        if (hm_text_name(&line, &instance.service) && hm_text_name(&line, &instance.host) &&
+            hm_text_copy(hm_text_word(&line), tag, sizeof tag)) {
+            add_route(survey, &instance, tag);
+        }
     }
 }
 

@@ -50,6 +50,8 @@ struct hm_service_survey {
 /* Adds a page, and copies what it needs. The instances of a service must be consecutive. */
 void hm_service_survey_add_page(struct hm_service_survey *survey,
                                 const struct hm_instances_reply *page);
+/* Adds the routes of failed hosts from the reply to HM_RETAINED_ROUTES_REQUEST. */
+void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, struct hm_bytes lines);
 /* Copies the unavailable sites from the response to an outages_query. */
 void hm_service_survey_add_outages(struct hm_service_survey *survey,
                                    const struct hm_instances_reply *reply);

@@ -3,6 +3,7 @@
 from model_balancing import Pool, working_instances
 from model_names import SERVICES
 from model_routing import redirect_target
+from model_state import Route
 
 WORKING = {"healthy", "suspect"}
 PROBLEM_KINDS = ("service_down", "service_degraded", "site_unavailable", "split_degraded", "route_broken")
@@ -16,6 +17,14 @@ def listed_sites(state, instance):
     """An instance without virtual hosts lists the sites that no other instance lists."""
     return [site for site in sites_of(state, instance.service)
             if site in instance.sites or not instance.sites and not state.announcers(site)]
+
+
+def route_sources(state, target):
+    """Returns the services with a route to the target: first those of live instances, then those of retained rules."""
+    live = [instance.service for instance in state.instances() for route in instance.routes if route.target == target]
+    retained = [(rule.site, rule.service) for rule in state.committed.retained
+                if isinstance(rule.value, Route) and rule.value.target == target and state.committed.owners.get(rule.site) == rule.service]
+    return sorted(live) + [service for _, service in sorted(retained)]
 
 
 def cause_of(state, service, site=None):
@@ -84,9 +93,9 @@ def problems(state):
             found.add(("service_degraded", service, "warning"))
         if cause != "split_excludes" and (Pool(state, service).empty_shares() or excluded_sites(state, service)):
             found.add(("split_degraded", service, "warning"))
-        sources = [instance.service for instance in state.instances() for route in instance.routes if route.target == service]
+        sources = route_sources(state, service)
         if sources and cause in ("no_instance", "drained"):
-            found.add(("route_broken", min(sources), "warning" if cause == "drained" else "critical"))
+            found.add(("route_broken", sources[0], "warning" if cause == "drained" else "critical"))
     return found
 
 

@@ -129,6 +129,17 @@ def test_route_to_an_unknown_service():
         observer.expect()
 
 
+def test_retained_route_to_an_unknown_service():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        observer.add("h1", "host", "services: [{name: shop, port: 1, vhosts: [shop.test]}]\n")
+        host = observer.add("h2", "host", "services: [{name: shop, port: 2, vhosts: [shop.test], routes: ['/a=api,strip']}]\n")
+        observer.expect(("route_broken", "shop"))
+        host.kill()
+        until("the instance is removed", lambda: len(observer.node.json("services", "shop")) == 1)
+        until("the route is reported", lambda: "route_broken" in [problem["kind"] for problem in observer.problems()])
+
+
 def test_expiring_token():
     with Cluster() as cluster:
         observer = Observer(cluster)
