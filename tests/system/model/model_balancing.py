@@ -133,5 +133,6 @@ def dns_instances(state, service):
 def is_split_accepted(state, service, shares, force):
     pool = Pool(state, service)
     pool.split = shares
-    schemes = {instance.https for instance in pool.instances if pool.is_listed(instance)}
+    versions = [[instance for instance in pool.instances if tag in instance.tags] for tag in shares]
+    schemes = {any(instance.https for instance in version) for version in versions if version}
     return not pool.empty_shares() and (force or len(schemes) < 2)
