@@ -236,6 +236,16 @@ static uint32_t read_key_id(const struct hm_status_reply *reply, const char *key
     return is_present ? (uint32_t)strtoul(digits, NULL, 16) : 0;
 }
 
+static struct hm_id read_node_id(const struct hm_status_reply *reply)
+{
+    const struct hm_pair *field =
+        HM_FIND(reply->details, reply->details_count, one, hm_text_is(one->key, "id"));
+    struct hm_id id;
+    return field && hm_id_parse((const char *)field->value.data, field->value.size, &id)
+               ? id
+               : (struct hm_id){{0}};
+}
+
 struct hm_key_reader_status hm_key_reader_query(const struct hm_key_reader *reader)
 {
     HM_LOCAL(hm_arena, arena);
@@ -250,6 +260,7 @@ struct hm_key_reader_status hm_key_reader_query(const struct hm_key_reader *read
     hm_control_close(&client);
     if (status.responds) {
         status.is_healthy = reply.status_reply.status == HM_OK;
+        status.id = read_node_id(&reply.status_reply);
         status.key_id = read_key_id(&reply.status_reply, "cluster_key");
         status.second_key_id = read_key_id(&reply.status_reply, "cluster_key.second");
         snprintf(status.summary, sizeof status.summary, "%.*s",

@@ -78,11 +78,13 @@ static bool list_peers(const struct hm_key_readers *readers, struct hm_arena *ar
                    hm_key_reader_list_members(reader, &query, arena, out)) != NULL;
 }
 
-static void remove_self(struct hm_members_reply *peers)
+/* The round gives the same keys to all readers, so it cannot separate them. */
+static void remove_local_nodes(const struct hm_key_readers *readers, struct hm_members_reply *peers)
 {
-    const struct hm_member_view *self = hm_client_find_self(peers);
-    const struct hm_id own_id = self ? self->member.id : (struct hm_id){{0}};
-    HM_FILTER(peers->members, peers->members_count, view, !hm_id_equal(&view->member.id, &own_id));
+    HM_EACH(readers->items, readers->count, reader) {
+        const struct hm_id id = hm_key_reader_query(reader).id;
+        HM_FILTER(peers->members, peers->members_count, view, !hm_id_equal(&view->member.id, &id));
+    }
 }
 
 /* Judges a member that has answered a probe whose first key is the first key of `stage`. */
@@ -138,7 +140,7 @@ bool hm_rotation_check_peers(const struct hm_rotation *rotation,
         return true;
     }
     warn_of_lite_clients(readers, &peers);
-    remove_self(&peers);
+    remove_local_nodes(readers, &peers);
     struct hm_key_probe *probes = hm_arena_alloc(&arena, peers.members_count, sizeof *probes);
     for (size_t i = 0; i < peers.members_count; i++) {
         const struct hm_member *member = &peers.members[i].member;
