@@ -67,6 +67,7 @@ class Application:
                     return
                 if path == BROKEN_PAGE:
                     self.broken_requests += 1
+                    connection.sendall(b"HTTP/1.1 ")  # nginx counts no failure if a reused connection closes without data
                     return
                 status = "503 Sick" if path == "/health" and self.mode == "sick" else "200 OK"
                 caching = "max-age=3600" if path.endswith("/cached") else "no-store"
@@ -107,7 +108,7 @@ class Clients:
         stream = self.streams[source]
         headers = {"Host": request.domain, "Cookie": cookie, "X-Preview": request.preview,
                    "X-Forwarded-For": ",".join(forwarded_for), "X-Forwarded-Host": request.forwarded_host}
-        lines = [f"GET {request.path} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items() if value), "", ""]
+        lines = [f"{request.method} {request.path} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items() if value), "", ""]
         stream.write("\r\n".join(lines).encode())
         stream.flush()
         status, headers = read_head(stream)

@@ -118,9 +118,12 @@ def check_broken_page(run):
         return
     for application in run.cluster.applications.values():
         application.broken_requests = 0
-    proxy.send(request)
-    for other in admitted_requests(run) * 8:
-        compare_response(proxy, other, proxy.send(other), run.expect(other))
+    others = admitted_requests(run) * 8
+    # The retries of a GET request also mark the backups, which hides a wrong failover. nginx does not retry a POST request.
+    for method in "POST", "GET":
+        proxy.send(request._replace(method=method))
+        for other in others:
+            compare_response(proxy, other, proxy.send(other), run.expect(other))
     reached = set()
     if pool.ranked("zero_share"):
         reached = {proxy.send(other).endpoint for other in [request] * 3 + [request._replace(path="/")] * 8} - {None}
@@ -230,6 +233,8 @@ def open_alerts(events, subject, begin, end):
 def check_alerts(run):
     state, events = run.state, run.cluster.events()
     compare("service_down without service_up", open_alerts(events, "service", "service_down", "service_up"), reports.down_services(state))
+    compare("site_unavailable for an intended state",
+            [event for event in events if event["kind"] == "site_unavailable" and event["cause"] in reports.INTENDED_CAUSES], [])
     # An alert stays open while its site is unavailable for any cause, or while the whole service is down.
     required = reports.alerted_sites(state)
     pending = {event["site"] for event in events

@@ -6,6 +6,7 @@ from model_routing import redirect_target
 from model_state import Route
 
 WORKING = {"healthy", "suspect"}
+INTENDED_CAUSES = ("site_unlisted", "drained")  # a site that is unavailable for these causes raises no alert
 PROBLEM_KINDS = ("service_down", "service_degraded", "site_unavailable", "split_degraded", "route_broken")
 
 
@@ -72,7 +73,7 @@ def unavailable_sites(state):
 
 
 def alerted_sites(state):
-    return {site for site, cause in unavailable_sites(state).items() if cause not in ("site_unlisted", "drained")}
+    return {site for site, cause in unavailable_sites(state).items() if cause not in INTENDED_CAUSES}
 
 
 def excluded_sites(state, service):

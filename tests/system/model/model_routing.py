@@ -14,6 +14,7 @@ class Request(typing.NamedTuple):
     path: str = "/"
     preview: str = ""
     forwarded_host: str = ""
+    method: str = "GET"
 
     def __str__(self):
         headers = "".join(f", {name} {getattr(self, name)}" for name in ("preview", "forwarded_host") if getattr(self, name))

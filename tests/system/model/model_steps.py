@@ -7,7 +7,7 @@
     c1: hivemind announce SERVICE 0 --vhost SITE --take-over
     c1: restart|backup|restore
     nginx: reload|restart|replace                   a replaced nginx has no saved state
-    CLIENT: broken-page DOMAIN                      requests that every backend closes without a response"""
+    CLIENT: broken-page DOMAIN                      requests that every backend closes without a complete response"""
 
 import argparse
 import shlex
