@@ -2,6 +2,7 @@
 
 #include "core/service/availability_text.h"
 #include "core/service/instance_pager.h"
+#include "core/wire/check_tag.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -57,6 +58,29 @@ void hm_change_effect_begin(struct hm_change_effect *effect, struct hm_client *c
         client, &HM_MSG(own_instances_query, .service = *service), &effect->arena, &effect->before);
 }
 
+static bool has_new_check(const struct hm_announce *announce, const struct hm_instance_view *old)
+{
+    HM_EACH(announce->tags, announce->tags_count, tag) {
+        if (hm_check_tag_has_prefix(tag->name.text) &&
+            !hm_name_is(&tag->name, HM_CHECK_TAG "none") &&
+            !HM_FIND(old->tags, old->tags_count, known, hm_name_equal(&known->name, &tag->name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true if an instance that passed before the request may be about to fail its check. Any
+ * other error, such as a rejected virtual host, hides the status HM_NOT_READY. */
+static bool may_start_failing(const struct hm_instance_view *old, const struct hm_message *request,
+                              const struct hm_change_report *report)
+{
+    if (request->kind != HM_MSG_announce || report->status == HM_OK || !old->passing) {
+        return false;
+    }
+    return report->status == HM_NOT_READY || has_new_check(&request->announce, old);
+}
+
 /* Returns true if a selected instance is not yet in the state that the request leads to. */
 static bool is_outdated(const struct hm_instance_view *instance, const struct hm_message *request,
                         const struct hm_change_report *report)
@@ -81,9 +105,9 @@ static bool query_result(struct hm_change_effect *effect, struct hm_client *clie
 {
     const struct hm_change_instance selector = hm_change_selector(request, report);
     const struct hm_message query = HM_MSG(own_instances_query, .service = effect->service);
-    bool may_fail_soon = request->kind == HM_MSG_announce && report->status == HM_NOT_READY &&
-                         HM_FIND(effect->before.instances, effect->before.instances_count, instance,
-                                 instance->passing && hm_change_selects(&selector, instance));
+    bool may_fail_soon = HM_FIND(effect->before.instances, effect->before.instances_count, instance,
+                                 hm_change_selects(&selector, instance) &&
+                                     may_start_failing(instance, request, report));
     int tries_max = may_fail_soon ? FAILING_CHECK_TRIES : TRIES;
     for (int tries = 0; tries < tries_max; tries++) {
         (void)poll(NULL, 0, tries * TRY_MS);
@@ -93,7 +117,8 @@ static bool query_result(struct hm_change_effect *effect, struct hm_client *clie
         }
         if (!HM_FIND(effect->after.instances, effect->after.instances_count, instance,
                      hm_change_selects(&selector, instance) &&
-                         is_outdated(instance, request, report))) {
+                         ((may_fail_soon && instance->passing) ||
+                          is_outdated(instance, request, report)))) {
             break;
         }
     }
