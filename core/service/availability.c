@@ -284,12 +284,15 @@ void hm_availability_losses(const struct hm_service_availability *before,
         if (!site->is_granted || site->is_redirect || (successor && successor->is_redirect)) {
             continue;
         }
-        /* The grant ends with the last announcement, so no other instance can take over. */
-        bool is_released = is_announced(site) && !is_announced(successor);
-        add_loss(before, site->vhost,
-                 is_released ? HM_CAUSE_NO_INSTANCE
-                             : hm_service_availability_of(after, site->vhost).cause,
-                 out);
+        /* The grant ends with the last announcement, so no other instance can take over. Only the
+         * failure of a host leaves a grant without an announcement. */
+        enum hm_cause cause = hm_service_availability_of(after, site->vhost).cause;
+        if (is_announced(site) && !is_announced(successor)) {
+            cause = HM_CAUSE_NO_INSTANCE;
+        } else if (cause == HM_CAUSE_NO_INSTANCE) {
+            cause = HM_CAUSE_HOST_FAILED;
+        }
+        add_loss(before, site->vhost, cause, out);
     }
 }
 

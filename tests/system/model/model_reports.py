@@ -107,6 +107,8 @@ def losses(before, after, services):
         for site in ("", *sites_of(before, service)):
             is_gone = site and site not in after.committed.owners
             cause = "no_instance" if is_gone else cause_of(after, service, site)
+            if site and not is_gone and cause == "no_instance":
+                cause = "host_failed"  # even if the host is forgotten
             if cause_of(before, service, site) == "none" and cause != "none" and not redirect_target(after, site):
                 found.add((service, site, cause))
     return found

@@ -113,6 +113,7 @@ TEST(losses_are_what_worked_before)
         {"failing v1 @a", "", ""},
         {"healthy v1 @a\nhealthy v1", "healthy v1", "a:no_instance "},
         {"healthy v1 @a\nhealthy v1", "healthy v1 @a\ndraining v1", "b:drained "},
+        {"healthy v1 @a\nhealthy v1", "healthy v1 @a", "b:host_failed "},
     };
     HM_EACH(rows, HM_COUNT(rows), row) {
         HM_LOCAL(example, before);
