@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import copy
+import pathlib
 import time
 
 import model_invariants as invariants
@@ -15,6 +16,7 @@ from model_routing import Request, Router, redirect_target
 from model_state import State
 from model_steps import Step, apply_step
 
+SAVED_SCENARIOS = sorted(pathlib.Path(__file__).with_name("scenarios").glob("*.txt"))
 SETTLE_S = 30
 LINGER_S = 12  # a running nginx keeps a withdrawn site for 10 seconds
 ROUTED_PATHS = ("/admin", "/admin/help", "/administrator", "/ADMIN/users", "/admin;x/help", "//admin/users", "/v1/page",
@@ -197,3 +199,8 @@ def find_violation(lines, enabled=invariants.NAMES, settle_s=SETTLE_S, verbose=F
         for node in run.cluster.nodes.nodes.values() if verbose else ():
             print(f"---- {node.name}\n{node.log.read_text()[-2000:]}")
         return violation
+
+
+def run_scenario(lines):
+    if violation := find_violation(lines, verbose=True):
+        raise violation

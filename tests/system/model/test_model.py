@@ -1,20 +1,18 @@
 """Compares a real cluster with a model of the manual. CONTRIBUTING.md explains how to search with new seeds."""
 
 import functools
-import pathlib
 import re
 
 import pytest
 
 from cluster import hivemind
-from model_runner import find_violation
+from model_runner import SAVED_SCENARIOS, run_scenario
 from model_steps import ANNOUNCE_OPTIONS, IRRELEVANT_OPTIONS, read_scenario
 
 pytestmark = [pytest.mark.plain, pytest.mark.slow, pytest.mark.needs("root", "nginx", "nginx_module")]
 
 SEED = 1
 SCENARIO_COUNT = 2
-SAVED_SCENARIOS = sorted(pathlib.Path(__file__).with_name("scenarios").glob("*.txt"))
 
 
 @functools.cache
@@ -24,19 +22,9 @@ def generated_scenarios():
     return generate_scenarios(SEED)[:SCENARIO_COUNT]
 
 
-def run_scenario(lines):
-    if violation := find_violation(lines, verbose=True):
-        raise violation
-
-
 @pytest.mark.parametrize("number", range(SCENARIO_COUNT))
 def test_generated_scenario(number):
     run_scenario(generated_scenarios()[number])
-
-
-@pytest.mark.parametrize("file", SAVED_SCENARIOS, ids=lambda file: file.stem)
-def test_saved_scenario(file):
-    run_scenario(read_scenario(file))
 
 
 def test_every_option_of_announce_is_covered():
