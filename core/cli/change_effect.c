@@ -6,6 +6,7 @@
 
 #include <poll.h>
 #include <stdio.h>
+#include <string.h>
 #include <strings.h>
 
 /* Limits how long an unreachable control plane delays a change. */
@@ -251,6 +252,89 @@ static void add_losses(struct hm_change_effect *effect, const struct hm_name *se
     }
 }
 
+/* ---- names that a new site takes from a wildcard ---- */
+
+static bool announces_vhost(const struct hm_instance_view *instance, struct hm_bytes vhost)
+{
+    return HM_FIND(instance->vhosts, instance->vhosts_count, own, hm_bytes_equal(own->name, vhost));
+}
+
+static bool is_below_wildcard(struct hm_bytes vhost, struct hm_bytes wildcard)
+{
+    if (wildcard.size < 2 || wildcard.data[0] != '*' || vhost.size < wildcard.size ||
+        hm_bytes_equal(vhost, wildcard)) {
+        return false;
+    }
+    size_t size = wildcard.size - 1;
+    return memcmp(vhost.data + vhost.size - size, wildcard.data + 1, size) == 0;
+}
+
+/* Returns true if a working wildcard would serve `vhost` without the host of `own`. */
+static bool hides_working_wildcard(const struct hm_instance_view *own, struct hm_bytes vhost,
+                                   const struct hm_instances_reply *all)
+{
+    const struct hm_site_view *closest = NULL;
+    HM_EACH(all->instances, all->instances_count, instance) {
+        if (!hm_id_equal(&instance->host_id, &own->host_id) && announces_vhost(instance, vhost)) {
+            return false;
+        }
+        HM_EACH(instance->sites, instance->sites_count, site) {
+            if (is_below_wildcard(vhost, site->vhost) &&
+                (!closest || site->vhost.size > closest->vhost.size)) {
+                closest = site;
+            }
+        }
+    }
+    return closest && closest->verdict != HM_VERDICT_UNAVAILABLE;
+}
+
+static bool has_loss(const struct hm_change_effect *effect, struct hm_bytes vhost)
+{
+    const json_t *loss;
+    size_t i;
+    json_array_foreach(effect->losses, i, loss) {
+        if (hm_bytes_equal(hm_bytes_of_text(hm_json_text_at(loss, "site")), vhost)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds the new, unavailable sites of this host that hide a working wildcard. Any service can own
+ * the wildcard, so all services are listed, but only if there is a new, unavailable site. Returns
+ * false if that query fails. */
+static bool add_wildcard_losses(struct hm_change_effect *effect, struct hm_client *client)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_instances_reply all = {0};
+    HM_EACH(effect->after.instances, effect->after.instances_count, own) {
+        const struct instance_range before = find_service(&effect->before, &own->service);
+        HM_EACH(own->sites, own->sites_count, site) {
+            if (site->verdict != HM_VERDICT_UNAVAILABLE || !announces_vhost(own, site->vhost) ||
+                HM_FIND(before.items, before.count, old, announces_vhost(old, site->vhost)) ||
+                has_loss(effect, site->vhost)) {
+                continue;
+            }
+            if (all.instances_count == 0 &&
+                !query_instances(client, &HM_MSG(instances_page_query), &arena, &all)) {
+                return false;
+            }
+            if (hides_working_wildcard(own, site->vhost, &all)) {
+                struct hm_loss loss = {site->vhost, (enum hm_cause)site->cause};
+                hm_show_losses(&own->service, &(struct hm_losses){&loss, 1}, effect->losses);
+                hm_buf_printf(&effect->warnings,
+                              "site %.*s takes precedence over a working wildcard, but is "
+                              "unavailable: %s. %s\n",
+                              HM_TEXT(site->vhost), hm_cause_text(loss.cause),
+                              hm_cause_remedy(loss.cause));
+            }
+        }
+    }
+    return true;
+}
+
+/* ---- the whole effect ---- */
+
 void hm_change_effect_measure(struct hm_change_effect *effect, struct hm_client *client,
                               const struct hm_message *request,
                               const struct hm_change_report *report)
@@ -284,6 +368,10 @@ void hm_change_effect_measure(struct hm_change_effect *effect, struct hm_client 
     effect->losses = json_array();
     HM_EACH(changed->services, changed->services_count, service) {
         add_losses(effect, &service->name, &all);
+    }
+    if (!add_wildcard_losses(effect, client)) {
+        json_decref(effect->losses);
+        effect->losses = NULL;
     }
 }
 

@@ -1,7 +1,7 @@
 """What commands, problems, metrics and alerts report, according to doctor.md, metrics.md and alerts.md."""
 
 from model_balancing import Pool, working_instances
-from model_names import SERVICES
+from model_names import SERVICES, SUBDOMAIN, WILDCARD
 from model_routing import redirect_target
 from model_state import Route
 
@@ -111,4 +111,8 @@ def losses(before, after, services):
                 cause = "host_failed"  # even if the host is forgotten
             if cause_of(before, service, site) == "none" and cause != "none" and not redirect_target(after, site):
                 found.add((service, site, cause))
+        if SUBDOMAIN in sites_of(after, service) and after.announcers(SUBDOMAIN) and not before.announcers(SUBDOMAIN):
+            cause, wildcard_owner = cause_of(after, service, SUBDOMAIN), after.committed.owners.get(WILDCARD)
+            if cause != "none" and wildcard_owner and cause_of(after, wildcard_owner, WILDCARD) == "none":
+                found.add((service, SUBDOMAIN, cause))
     return found
