@@ -102,6 +102,13 @@ class Router:
         return any(self.is_same_application(service, guarded)
                    for guarded in (route.target, shadowed.target if shadowed else self.owners[site]))
 
+    def stripping_guards(self, site, service, path):
+        """Returns the routes with `strip` that restrict all paths of a service's application, unless a route exempts `path`."""
+        routes = self.routes(site)
+        if any(route.target == service and not route.strip and has_prefix(path, route.prefix) for route in routes):
+            return []
+        return [route for route in routes if route.strip and self.is_same_application(service, route.target)]
+
     def access(self, request, site, route):
         """Returns all decisions that a request must pass."""
         decisions = [self.site_access(request.client, site)]
@@ -112,6 +119,7 @@ class Router:
             remainder = request.path.partition(route.prefix)[2]
             guards += [guard for guard in self.guarding_routes(site, remainder)
                        if self.guards_application(site, guard, route.target)]
+            guards += self.stripping_guards(site, route.target, remainder)
         for guard in guards:
             if guard.target == self.owners[site]:
                 continue
