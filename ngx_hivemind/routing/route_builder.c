@@ -319,7 +319,7 @@ static void add_retained_allowlists(struct service *service)
             .name = service->name, .vhosts = &site, .vhosts_count = 1};
         hm_rules_draft_add_retained_lists(&service->rules, records, site.name, &service->name);
         add_site_rules(service, &instance);
-        service->rules.has_failed_instances = true;
+        service->rules.has_failed_instances = service->rules.text.size > 0;
     }
 }
 
