@@ -123,8 +123,9 @@ static void record_revocation(struct hm_state *state, const struct hm_name *name
     hm_authorization_trim(state, "revoked", HM_AUTHORIZATIONS_MAX, out);
 }
 
-/* Revokes the machine with this name, if there is one, and the token that admitted it. */
-static void revoke_machine(struct hm_state *state, const struct hm_name *name,
+/* Revokes the machine with this name, if there is one, and the token that admitted it. With
+ * `defers_record`, the caller calls record_revocation. */
+static void revoke_machine(struct hm_state *state, const struct hm_name *name, bool defers_record,
                            struct report *report, struct hm_outcome *out)
 {
     struct hm_authorization machine;
@@ -142,7 +143,9 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
     hm_retention_end_host(state, &machine.name, out);
     note_roles(&machine, report);
     hm_authorization_remove_key(state, machine.key.id, HM_KEY_DENIED, out);
-    record_revocation(state, name, out);
+    if (!defers_record) {
+        record_revocation(state, name, out);
+    }
     if (hm_view_token(&state->view, machine.token, &report->arena, &token) &&
         !hm_token_end(&token, state->time_ms)) {
         (void)hm_state_revoke_token(state, machine.token, out);
@@ -173,9 +176,12 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
         hm_retention_end_host(state, name, out);
         hm_authorization_remove_key(state, authorization.key.id, HM_KEY_DENIED, out);
     } else {
-        revoke_machine(state, name, report, out);
-        revoke_machine(state, &nginx, report, out);
-        if (!is_bound && report->result.node_total) { /* only NAME-nginx was a machine */
+        /* A node that has the record must have removed the services of both machines. Without
+         * `is_bound`, only NAME-nginx is a machine. */
+        bool defers_record = !is_bound || hm_state_feature(state) >= HM_FEATURE_1_2;
+        revoke_machine(state, name, defers_record, report, out);
+        revoke_machine(state, &nginx, false, report, out);
+        if (defers_record && report->result.node_total) {
             record_revocation(state, name, out);
         }
     }
@@ -211,7 +217,7 @@ static void revoke_by_token(struct hm_state *state, uint32_t token, struct repor
         HM_APPEND(names, count) = machine.name;
     }
     HM_EACH(names, count, name) {
-        revoke_machine(state, name, report, out);
+        revoke_machine(state, name, false, report, out);
     }
 }
 
