@@ -29,7 +29,7 @@ class Pool:
         condition = self.state.condition(instance)
         if not self.is_listed(instance) or condition in ("closed", "waiting", "draining"):
             return "none"
-        if self.preview and condition == "failing" and working_instances(self.state, self.service):
+        if self.preview and condition == "failing" and "healthy" in map(self.state.condition, self.state.instances(self.service)):
             return "none"
         if condition != "healthy":
             return "last_resort"
