@@ -1,0 +1,51 @@
+/* Phrases that are wire format: nodes or commands of release 1.1 send them without a code, or
+ * search for them. They must not change while such a release is supported, and
+ * tests/unit/wire/test_legacy_phrases.c pins them.
+ *
+ * The producer of a text uses the macro. One decoder turns the phrase into a code where the text
+ * arrives, and all other logic reads the code. A new decision needs a code, not a phrase. */
+#pragma once
+
+#include "core/base/bytes.h"
+
+/* ---- refused joins ---- */
+
+/* The field `reason` of the message `joined` for a clone contains both phrases. The argument is the
+ * address of the original node. */
+#define HM_PHRASE_CLONE_REFUSED "does not admit a clone"
+#define HM_PHRASE_CLONE_OF                                                                    \
+    "a node with this identity is already running at %s; if this machine is a clone of that " \
+    "machine, give the clone a different `name` and an empty data directory"
+
+/* Commands of release 1.1 search the status summary of a joining node for these phrases. */
+#define HM_PHRASE_NOT_AUTHORIZED "this node is not authorized"
+#define HM_PHRASE_UNVERIFIED     "reason given, without proof of its origin: "
+
+/* Returns true if `reason` refuses a clone. The caller must authenticate the sender. */
+bool hm_phrase_refuses_clone(struct hm_bytes reason);
+/* Returns true if `reason` refuses a clone of the node at the address `original`. */
+bool hm_phrase_refuses_clone_of(struct hm_bytes reason, const char *original);
+
+/* ---- listings of instances ---- */
+
+/* The field `reason` of a legacy_instance_view begins with the condition of the instance. The
+ * decoder is hm_legacy_listing_decode. */
+#define HM_PHRASE_SUSPECT  "suspect"
+#define HM_PHRASE_BRAKED   "host failed, retained by the removal brake"
+#define HM_PHRASE_FAILING  "failing its health check"
+#define HM_PHRASE_CLOSED   "nothing listens on its port"
+#define HM_PHRASE_WAITING  "waiting for its health check to pass"
+#define HM_PHRASE_DRAINING "draining"
+
+/* ---- DNS records ---- */
+
+/* Part of a line in the response to an import: a generated record shadows a static record. */
+#define HM_PHRASE_GENERATED_NAME " of the cluster, which generates "
+
+/* Returns true if any line of such a response reports a generated record. */
+bool hm_phrase_reports_generated_name(struct hm_bytes lines);
+
+/* ---- certificate orders ---- */
+
+/* The end of the record of a running order. The decoder is hm_orders_is_running. */
+#define HM_PHRASE_ORDER_RUNNING " asks the authority "

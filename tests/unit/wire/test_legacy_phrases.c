@@ -1,0 +1,52 @@
+/* Pins the phrases that release 1.1 sends or expects. The literals are those of release 1.1.0: if a
+ * test fails, restore the phrase. */
+#include "core/wire/legacy_phrases.h"
+#include "tests/unit/test.h"
+
+TEST(test_the_phrases_of_refused_joins_are_unchanged)
+{
+    assert_string_equal(HM_PHRASE_CLONE_REFUSED, "does not admit a clone");
+    assert_string_equal(
+        HM_PHRASE_CLONE_OF,
+        "a node with this identity is already running at %s; if this machine is a clone of "
+        "that machine, give the clone a different `name` and an empty data directory");
+    assert_string_equal(HM_PHRASE_NOT_AUTHORIZED, "this node is not authorized");
+    assert_string_equal(HM_PHRASE_UNVERIFIED, "reason given, without proof of its origin: ");
+}
+
+TEST(test_the_refusal_of_a_clone_is_decoded)
+{
+    struct hm_bytes reason = hm_bytes_of_text(
+        "c1 at 10.0.0.1:7946 does not admit a clone: a node with this identity is already running "
+        "at 10.0.0.2:7946; if this machine is a clone of that machine, give the clone a different "
+        "`name` and an empty data directory");
+    assert_true(hm_phrase_refuses_clone(reason));
+    assert_true(hm_phrase_refuses_clone_of(reason, "10.0.0.2:7946"));
+    assert_false(hm_phrase_refuses_clone_of(reason, "10.0.0.2:794"));
+    assert_false(hm_phrase_refuses_clone_of(reason, "10.0.0.1:7946"));
+    assert_false(hm_phrase_refuses_clone(hm_bytes_of_text("permission denied")));
+    assert_false(hm_phrase_refuses_clone((struct hm_bytes){0}));
+}
+
+TEST(test_the_phrases_of_listings_are_unchanged)
+{
+    assert_string_equal(HM_PHRASE_SUSPECT, "suspect");
+    assert_string_equal(HM_PHRASE_BRAKED, "host failed, retained by the removal brake");
+    assert_string_equal(HM_PHRASE_FAILING, "failing its health check");
+    assert_string_equal(HM_PHRASE_CLOSED, "nothing listens on its port");
+    assert_string_equal(HM_PHRASE_WAITING, "waiting for its health check to pass");
+    assert_string_equal(HM_PHRASE_DRAINING, "draining");
+}
+
+TEST(test_the_phrase_of_a_generated_name_is_unchanged)
+{
+    assert_string_equal(HM_PHRASE_GENERATED_NAME, " of the cluster, which generates ");
+    assert_true(
+        hm_phrase_reports_generated_name(hm_bytes_of_text("a\nb" HM_PHRASE_GENERATED_NAME "c\n")));
+    assert_false(hm_phrase_reports_generated_name((struct hm_bytes){0}));
+}
+
+TEST(test_the_phrase_of_a_running_order_is_unchanged)
+{
+    assert_string_equal(HM_PHRASE_ORDER_RUNNING, " asks the authority ");
+}
