@@ -42,7 +42,7 @@ endforeach
 
 # A module resolves the node's functions in the program that loads it, so it takes only the core's headers.
 modules_dir = get_option('prefix') / 'lib/hivemind/modules'
-module_deps = [base, wire, service, conf]
+module_deps = [base, wire, service, crypto, conf]
 module_headers = []
 foreach dep : module_deps
   module_headers += dep.partial_dependency(compile_args: true, includes: true)

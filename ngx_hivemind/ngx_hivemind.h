@@ -7,7 +7,7 @@
 
 #include "core/base/ids.h"
 #include "core/node/node.h"
-#include "core/wire/seal.h"
+#include "core/crypto/seal.h"
 #include "ngx_hivemind/routing/endpoint_counts.h"
 #include "ngx_hivemind/routing/table_file_format.h"
 

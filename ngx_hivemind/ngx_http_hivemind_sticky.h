@@ -5,7 +5,7 @@
 #include <ngx_core.h>
 #include <ngx_http.h>
 
-#include "core/wire/site_settings.h"
+#include "core/service/site_settings.h"
 
 /* The cookie for one request. */
 struct ngx_http_hivemind_cookie {

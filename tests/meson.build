@@ -17,7 +17,7 @@ exe_wrapper = files('exe_wrapper.sh')
 #
 # Rows [name, sources, dependencies]; the program is build/tests/unit/test_NAME.
 unit_tests = []
-wire_vectors = declare_dependency(sources: files('unit/wire/vectors.c'), dependencies: sodium,
+wire_vectors = declare_dependency(sources: files('unit/crypto/vectors.c'), dependencies: sodium,
   compile_args: '-DSPECIFICATION="' + meson.project_source_root() / 'docs/internals/wire-format.md"')
 # Rows [name, sources, dependencies]; the program is build-fuzz/tests/fuzz/fuzz_NAME, its corpus NAME.tar.
 fuzzers = []
@@ -52,7 +52,7 @@ endif
 # A real leader with the dns role and thousands of hosts.
 large_cluster = declare_dependency(dependencies: [dns, node, io],
   link_with: static_library('large_cluster', 'unit/dns/large_cluster.c', dependencies: [dns, node, io]))
-wire_random = declare_dependency(dependencies: wire,
+wire_random = declare_dependency(dependencies: crypto,
   link_with: static_library('hm_wire_random', 'unit/message_generate.c', dependencies: wire, build_by_default: false))
 module_fixture = files('unit/module_fixture.c') # a simulated node for the unit test of one module
 # Sources with the bugs of sim/planted.txt, which tests have to notice.

@@ -5,7 +5,7 @@
 #include "core/base/hash.h"
 #include "core/node/node.h"
 #include "core/node/runtime/envelope.h"
-#include "core/wire/name_list.h"
+#include "core/service/name_list.h"
 
 #include <string.h>
 

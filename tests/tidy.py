@@ -73,7 +73,7 @@ FLOORS = {
     "modules/control": ADMIN + ["modules/modules.h"],
     **{"modules/lib/" + name: ADMIN for name in ("admin", "machine", "problems")},
     "modules/host/run_checks.c": ADMIN + ["modules/host/check_run.h"],
-    "modules/nginx/control_side.c": [ABI, "core/base", "core/wire/traffic_split.h", "modules/lib/nginx_protocol/local_config.h"],
+    "modules/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "modules/lib/nginx_protocol/local_config.h"],
     "modules/consul": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/show", "core/state", "modules/http"] + IO,
     "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/module_loader.h",
                      "core/io/netlink.h", "core/io/port_lookup.h", "core/io/socket_diag.h"],

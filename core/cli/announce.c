@@ -8,12 +8,12 @@
 #include "core/conf/quoting.h"
 #include "core/io/text_file.h"
 #include "core/machine/http_probe.h"
-#include "core/wire/check_tag.h"
-#include "core/wire/dropped_settings.h"
+#include "core/service/check_tag.h"
+#include "core/service/dropped_settings.h"
 #include "core/wire/feature.h"
 #include "core/wire/message.h"
-#include "core/wire/site_settings.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/site_settings.h"
+#include "core/service/traffic_split.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/sites.h>

@@ -2,7 +2,7 @@
 
 #include "core/service/availability_text.h"
 #include "core/service/instance_pager.h"
-#include "core/wire/check_tag.h"
+#include "core/service/check_tag.h"
 
 #include <poll.h>
 #include <stdio.h>

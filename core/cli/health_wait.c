@@ -5,7 +5,7 @@
 #include "core/io/socket.h"
 #include "core/machine/port_owner.h"
 #include "core/service/availability_text.h"
-#include "core/wire/tags.h"
+#include "core/service/tags.h"
 
 #include <hivemind/system.h>
 

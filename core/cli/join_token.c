@@ -12,9 +12,9 @@
 #include "core/service/availability.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/wire/lost_check.h"
+#include "core/service/lost_check.h"
 #include "core/wire/message.h"
-#include "core/wire/node_key.h"
+#include "core/crypto/node_key.h"
 
 #include <hivemind/control.h>
 #include <hivemind/sites.h>

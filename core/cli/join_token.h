@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/cli/cli.h"
-#include "core/wire/offline_token.h"
+#include "core/crypto/offline_token.h"
 
 #define HM_TOKEN_ROLES_MAX  16u
 #define HM_TOKEN_LINE_BYTES (HM_TOKEN_TEXT_BYTES + HM_ADDR_TEXT_BYTES)

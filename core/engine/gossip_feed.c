@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/engine/gossip_feed_links.h"
-#include "core/wire/signatures.h"
+#include "core/crypto/signatures.h"
 
 #define EARLY_MAX        64u         /* maximum number of buffered out-of-order events */
 #define EARLY_BYTES_MAX  (64u << 10) /* maximum size of one out-of-order event */

@@ -1,8 +1,8 @@
 #include "core/engine/lite_keepalive.h"
 
-#include "core/wire/host_config.h"
-#include "core/wire/service_rules.h"
-#include "core/wire/tags.h"
+#include "core/service/host_config.h"
+#include "core/service/service_rules.h"
+#include "core/service/tags.h"
 
 #define LEASE_MS_MIN 1000u
 

@@ -5,8 +5,8 @@
 #include "core/base/memory.h"
 #include "core/engine/lite_keepalive.h"
 #include "core/engine/lite_ranking.h"
-#include "core/wire/host_config.h"
-#include "core/wire/node_key.h"
+#include "core/service/host_config.h"
+#include "core/crypto/node_key.h"
 
 #include <stdio.h>
 #include <string.h>

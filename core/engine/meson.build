@@ -5,5 +5,5 @@ engine_sources = files(
   'journal.c', 'journal_invariants.c', 'journal_recovery.c', 'journal_replay.c', 'journal_reuse.c',
   'raft.c', 'raft_invariants.c', 'raft_log_time.c', 'raft_rollback_guard.c', 'raft_log.c', 'raft_peers.c', 'raft_persistence.c', 'raft_read.c', 'raft_replication.c',
   'raft_snapshot.c', 'raft_vote.c', 'raft_voters.c')
-engine_lib = static_library('hm_engine', engine_sources, dependencies: wire)
-engine = declare_dependency(link_with: engine_lib, dependencies: wire)
+engine_lib = static_library('hm_engine', engine_sources, dependencies: crypto)
+engine = declare_dependency(link_with: engine_lib, dependencies: crypto)

@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/wire/host_config.h"
+#include "core/service/host_config.h"
 
 #include <stdlib.h>
 

@@ -14,7 +14,7 @@
 #include "core/io/thread_queue.h"
 #include "core/io/transport.h"
 #include "core/state/authorization.h"
-#include "core/wire/token_text.h"
+#include "core/crypto/token_text.h"
 
 #include <hivemind/system.h>
 

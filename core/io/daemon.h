@@ -4,7 +4,7 @@
 
 #include "core/io/socket.h"
 #include "core/node/node.h"
-#include "core/wire/seal.h"
+#include "core/crypto/seal.h"
 
 #include <uv.h>
 

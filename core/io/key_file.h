@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/base/status.h"
-#include "core/wire/root_key.h"
+#include "core/crypto/root_key.h"
 
 /* Reads a key file, whose mode must be 0600 or stricter. A file with two keys is accepted with a
  * warning in `error`. On failure `error` has a message: HM_NOT_FOUND, HM_DENIED (others can read

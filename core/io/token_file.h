@@ -1,7 +1,7 @@
 /* Reads the file with a join token that `token_file` names, for the daemon and for nginx. */
 #pragma once
 
-#include "core/wire/offline_token.h"
+#include "core/crypto/offline_token.h"
 
 /* Reads a token, which the caller wipes. Unless `roots` is NULL, an offline token must be signed by
  * one of the roots. Expiry is not checked: a node that is authorized needs no valid token. On

@@ -10,7 +10,7 @@
 #include "core/base/ids.h"
 #include "core/io/socket.h"
 #include "core/wire/message.h"
-#include "core/wire/signed_stream.h"
+#include "core/crypto/signed_stream.h"
 
 #include <uv.h>
 

@@ -4,8 +4,8 @@
 #include "core/base/hash_index.h"
 #include "core/io/loop_handles.h"
 #include "core/io/transport.h"
-#include "core/wire/enroll_frames.h"
-#include "core/wire/peer_seal.h"
+#include "core/crypto/enroll_frames.h"
+#include "core/crypto/peer_seal.h"
 
 #include <sys/queue.h>
 

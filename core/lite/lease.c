@@ -1,7 +1,7 @@
 #include "core/lite/lease.h"
 
 #include "core/base/assert.h"
-#include "core/wire/host_config.h"
+#include "core/service/host_config.h"
 
 #include <stdio.h>
 #include <string.h>

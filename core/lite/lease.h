@@ -4,7 +4,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
-#include "core/wire/node_key.h"
+#include "core/crypto/node_key.h"
 
 #define LITE_TARGETS_MAX 16
 #define LITE_HOLDERS_MAX 3

@@ -5,7 +5,7 @@
 #include "core/io/process.h"
 #include "core/lite/address_monitor.h"
 #include "core/lite/options.h"
-#include "core/wire/seal.h"
+#include "core/crypto/seal.h"
 
 #include <hivemind/system.h>
 

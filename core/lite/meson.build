@@ -12,5 +12,5 @@ if lite_static
   lite_link += ['-static', '-s']
 endif
 lite = executable('hivemind-lite', lite_sources, include_directories: root,
-  c_args: lite_args, link_whole: [base_lite_lib, io_lite_lib, wire_lite_lib],
+  c_args: lite_args, link_whole: [base_lite_lib, io_lite_lib, crypto_lite_lib, wire_lite_lib],
   link_args: lite_link, dependencies: dependency('libsodium', static: lite_static), install: true)

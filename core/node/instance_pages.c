@@ -6,7 +6,7 @@
 #include "core/node/catalog/setting_conflicts.h"
 #include "core/node/listing_queue.h"
 #include "core/node/runtime/incoming_requests.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 
 #include <string.h>
 #include <strings.h>

@@ -18,7 +18,7 @@
 #include "core/node/runtime/roles.h"
 #include "core/roles/feature_gate.h"
 #include "core/roles/host_calls.h"
-#include "core/wire/host_config.h"
+#include "core/service/host_config.h"
 #include "core/wire/role_request.h"
 
 #include <stddef.h>

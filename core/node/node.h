@@ -9,7 +9,7 @@
 #include "core/base/ids.h"
 #include "core/engine/disk.h"
 #include "core/state/scopes.h"
-#include "core/wire/offline_token.h"
+#include "core/crypto/offline_token.h"
 
 struct hm_node;
 struct hm_module;

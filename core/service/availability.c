@@ -1,7 +1,7 @@
 #include "core/service/availability.h"
 
 #include "core/base/memory.h"
-#include "core/wire/site_settings.h"
+#include "core/service/site_settings.h"
 
 #define BIT(number) (1u << (number))
 #define WORKING     (BIT(HM_CONDITION_HEALTHY) | BIT(HM_CONDITION_SUSPECT))

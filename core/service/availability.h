@@ -4,7 +4,7 @@
 #pragma once
 
 #include "core/base/hash_index.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 
 /* ---- one instance ---- */
 

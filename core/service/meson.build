@@ -1,3 +1,18 @@
-service_lib = static_library('hm_service', 'availability.c', 'availability_text.c', 'instance_pager.c', 'legacy_listing.c',
-  dependencies: wire)
+service_sources = files(
+  'availability.c',
+  'availability_text.c',
+  'check_tag.c',
+  'dropped_settings.c',
+  'host_config.c',
+  'instance_pager.c',
+  'legacy_listing.c',
+  'lost_check.c',
+  'name_list.c',
+  'service_rules.c',
+  'site_settings.c',
+  'split_protocols.c',
+  'tags.c',
+  'traffic_split.c',
+)
+service_lib = static_library('hm_service', service_sources, dependencies: wire)
 service = declare_dependency(link_with: service_lib, dependencies: wire)

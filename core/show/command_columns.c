@@ -4,8 +4,8 @@
 #include "core/show/column_printer.h"
 #include "core/show/metrics_json.h"
 #include "core/show/show.h"
-#include "core/wire/name_list.h"
-#include "core/wire/tags.h"
+#include "core/service/name_list.h"
+#include "core/service/tags.h"
 
 #include <strings.h>
 #include <time.h>

@@ -4,7 +4,7 @@
 #include "core/base/memory.h"
 #include "core/state/members.h"
 #include "core/state/view.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 
 static struct hm_event_host *find_host(const struct hm_event_hosts *hosts, const struct hm_id *id)
 {

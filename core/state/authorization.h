@@ -14,7 +14,7 @@
 #pragma once
 
 #include "core/state/state.h"
-#include "core/wire/node_key.h"
+#include "core/crypto/node_key.h"
 
 #define HM_ROLE_LITE  "lite"  /* the argument of `hivemind allow` for lite clients */
 #define HM_ROLE_STATE "state" /* the pseudo-role of a plain host that carries feed `state` */

@@ -4,7 +4,7 @@
 #include "core/state/authorization_rules.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/state_internal.h"
-#include "core/wire/offline_token.h"
+#include "core/crypto/offline_token.h"
 
 #include <stdio.h>
 #include <stdlib.h>

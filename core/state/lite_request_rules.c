@@ -5,7 +5,7 @@
 #include "core/state/rule_retention.h"
 #include "core/state/state_internal.h"
 
-#include "core/wire/host_config.h"
+#include "core/service/host_config.h"
 
 static bool same_lite(const struct hm_lite *a, const struct hm_lite *b)
 {

@@ -5,8 +5,8 @@
 #include "core/state/join_token_rules.h"
 #include "core/state/rule_retention.h"
 #include "core/state/state_internal.h"
-#include "core/wire/host_config.h"
-#include "core/wire/service_rules.h"
+#include "core/service/host_config.h"
+#include "core/service/service_rules.h"
 
 #include <hivemind/sites.h>
 

@@ -1,4 +1,4 @@
-/* The stored name lists (core/wire/name_list.h). They are records of scope permits, whose values
+/* The stored name lists (core/service/name_list.h). They are records of scope permits, whose values
  * are messages `name_list`:
  *
  *   names/host/NAME   the list of a machine and its nginx instance, or of a lite client
@@ -14,7 +14,7 @@
 #pragma once
 
 #include "core/state/authorization.h"
-#include "core/wire/name_list.h"
+#include "core/service/name_list.h"
 
 #define HM_NAME_LISTS_PREFIX "names/"
 /* The keys after that prefix. */

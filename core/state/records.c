@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/base/search.h"
-#include "core/wire/host_config.h"
+#include "core/service/host_config.h"
 
 #include <hivemind/module.h>
 #include <string.h>

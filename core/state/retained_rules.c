@@ -1,6 +1,6 @@
 #include "core/state/retained_rules.h"
 
-#include "core/wire/site_settings.h"
+#include "core/service/site_settings.h"
 
 #include <hivemind/module.h>
 

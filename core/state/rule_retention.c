@@ -5,7 +5,7 @@
 #include "core/state/name_lists.h"
 #include "core/state/rule_sets.h"
 #include "core/state/state_internal.h"
-#include "core/wire/lost_instance.h"
+#include "core/service/lost_instance.h"
 
 #include <string.h>
 

@@ -15,7 +15,7 @@ void hm_retention_begin(struct hm_state *state, const struct hm_id *host,
 
 /* Ends the host's own rules for the services that have a new or changed instance, and the rules of
  * other hosts for the settings that the host has changed. Then retains the rules of its lost
- * instances (core/wire/lost_instance.h). Call this after the host's new config and claims were
+ * instances (core/service/lost_instance.h). Call this after the host's new config and claims were
  * applied. `before` is the previous encoded config, or empty. */
 void hm_retention_apply_config(struct hm_state *state, const struct hm_id *host,
                                const struct hm_name *name, struct hm_bytes before,

@@ -1,6 +1,6 @@
 #include "core/state/rule_sets.h"
 
-#include "core/wire/site_settings.h"
+#include "core/service/site_settings.h"
 
 #include <hivemind/module.h>
 

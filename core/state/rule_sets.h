@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/state/retained_rules.h"
-#include "core/wire/tags.h"
+#include "core/service/tags.h"
 
 #define HM_RULE_PUBLIC HM_ALLOW_TAG HM_ALLOW_ANY
 /* Twice the size of all tags of an instance. */

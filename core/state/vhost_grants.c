@@ -15,7 +15,7 @@
 #include "core/base/memory.h"
 #include "core/base/search.h"
 #include "core/state/state_internal.h"
-#include "core/wire/tags.h"
+#include "core/service/tags.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include "dns_processor/adapter/catalog_sync.h"
 
 #include "core/base/assert.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/adapter/role_records.h"

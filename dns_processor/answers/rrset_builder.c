@@ -3,7 +3,7 @@
 #include "dns_processor/dnssec/key.h"
 
 #include "core/base/memory.h"
-#include "core/wire/tags.h"
+#include "core/service/tags.h"
 
 #include <string.h>
 

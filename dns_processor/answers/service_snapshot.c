@@ -2,7 +2,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/wire/tags.h"
+#include "core/service/tags.h"
 #include "dns_processor/answers/rrset_builder.h"
 
 #include <stdio.h>

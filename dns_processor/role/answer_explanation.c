@@ -2,7 +2,7 @@
  * dns query`. */
 
 #include "core/base/memory.h"
-#include "core/wire/site_settings.h"
+#include "core/service/site_settings.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/adapter/role_records.h"

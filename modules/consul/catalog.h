@@ -2,7 +2,7 @@
  * `http: {consul: yes}`. */
 #pragma once
 
-#include "core/wire/check_tag.h"
+#include "core/service/check_tag.h"
 #include "modules/http/instance_ids.h"
 #include "modules/http/router.h"
 

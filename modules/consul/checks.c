@@ -2,7 +2,7 @@
  * service tags; the output of a failing check is fetched from its host. */
 #include "modules/http/checks.h"
 #include "core/service/availability.h"
-#include "core/wire/check_tag.h"
+#include "core/service/check_tag.h"
 #include "modules/consul/changes.h"
 #include "modules/consul/consul.h"
 

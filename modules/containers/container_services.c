@@ -6,7 +6,7 @@
 #include "core/base/words.h"
 #include "core/io/port_lookup.h"
 #include "core/machine/program.h"
-#include "core/wire/check_tag.h"
+#include "core/service/check_tag.h"
 #include "modules/host/container_check.h"
 
 #include <poll.h>

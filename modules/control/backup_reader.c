@@ -3,7 +3,7 @@
 #include "core/cli/cli.h"
 #include "core/node/control/restore.h"
 #include "core/show/column_printer.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 
 #include <errno.h>
 #include <fcntl.h>

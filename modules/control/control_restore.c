@@ -10,7 +10,7 @@
 #include "core/node/control/restore.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/state/authorization.h"
-#include "core/wire/lost_check.h"
+#include "core/service/lost_check.h"
 #include "modules/control/backup_reader.h"
 #include "modules/control/commands.h"
 #include "modules/lib/common/connection_probe.h"

@@ -2,7 +2,7 @@
 
 #include "core/conf/networks.h"
 #include "core/node/catalog/module_hosts.h"
-#include "core/wire/split_protocols.h"
+#include "core/service/split_protocols.h"
 
 #include <hivemind/records.h>
 

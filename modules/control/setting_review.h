@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/wire/setting_review.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 
 #include <hivemind/module.h>
 

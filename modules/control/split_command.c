@@ -1,6 +1,6 @@
 /* `hivemind split`: shows, sets or ends the traffic split of a service. */
 #include "core/cli/module_commands.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 #include "modules/control/commands.h"
 
 #include <hivemind/json.h>

@@ -7,7 +7,7 @@
 #include "core/service/availability.h"
 #include "core/show/show.h"
 #include "core/wire/feature.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 #include "modules/control/nginx_fanout.h"
 #include "modules/control/retained_review.h"
 #include "modules/control/setting_review.h"

@@ -1,4 +1,4 @@
-/* The control role's requests about traffic splits (core/wire/traffic_split.h). A control node
+/* The control role's requests about traffic splits (core/service/traffic_split.h). A control node
  * validates a split, commits its record, and then polls each nginx node until that node applies the
  * split. */
 #pragma once

@@ -1,6 +1,6 @@
 #include "modules/control/traffic_json.h"
 
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 
 #include <hivemind/records.h>
 

@@ -5,7 +5,7 @@
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
 #include "core/io/text_file.h"
-#include "core/wire/node_key.h"
+#include "core/crypto/node_key.h"
 
 #include <errno.h>
 #include <fcntl.h>

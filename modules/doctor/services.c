@@ -5,9 +5,9 @@
 #include "core/io/interface_addresses.h"
 #include "core/machine/systemd.h"
 #include "core/service/availability.h"
-#include "core/wire/lost_check.h"
+#include "core/service/lost_check.h"
 #include "core/wire/role_request.h"
-#include "core/wire/tags.h"
+#include "core/service/tags.h"
 #include "modules/lib/problems/problem_query.h"
 #include "modules/setup/setup.h"
 

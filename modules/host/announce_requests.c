@@ -1,9 +1,9 @@
 /* Handles the announce, withdraw and drain requests from local users and scripts. */
 #include "core/roles/host_calls.h"
-#include "core/wire/dropped_settings.h"
-#include "core/wire/lost_check.h"
-#include "core/wire/name_list.h"
-#include "core/wire/tags.h"
+#include "core/service/dropped_settings.h"
+#include "core/service/lost_check.h"
+#include "core/service/name_list.h"
+#include "core/service/tags.h"
 #include "modules/host/extension.h"
 #include "modules/host/host.h"
 

@@ -5,8 +5,8 @@
  * ignored if the previous run did not write it, because services may have been withdrawn during
  * that run. */
 #include "core/roles/host_calls.h"
-#include "core/wire/service_rules.h"
-#include "core/wire/tags.h"
+#include "core/service/service_rules.h"
+#include "core/service/tags.h"
 #include "modules/host/host.h"
 
 #define ANNOUNCEMENTS_FILE "announcements"

@@ -1,6 +1,6 @@
 #include "modules/host/check.h"
 
-#include "core/wire/check_tag.h"
+#include "core/service/check_tag.h"
 #include "modules/host/check_command.h"
 #include "modules/host/port_scanner.h"
 

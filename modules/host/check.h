@@ -56,7 +56,7 @@ extern const struct hm_conf_schema hm_check_schema;
 /* Reads a plan from a service's configuration section. The plan borrows the section's strings. */
 void hm_check_plan_read(const struct hm_conf_node *service, struct hm_check_plan *out,
                         struct hm_conf_errors *errors);
-/* Builds the plan of an announced service from its tags (core/wire/check_tag.h). `host` is the
+/* Builds the plan of an announced service from its tags (core/service/check_tag.h). `host` is the
  * HTTP Host header, or NULL. Free the plan with hm_check_plan_fini. */
 struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, const char *host);
 /* Returns a deep copy of a plan. Free it with hm_check_plan_fini. */

@@ -3,7 +3,7 @@
  * learns only after its join that older members exist, and then does not publish the service. */
 #include "core/conf/error_list.h"
 #include "core/roles/feature_gate.h"
-#include "core/wire/site_settings.h"
+#include "core/service/site_settings.h"
 #include "modules/host/host.h"
 
 #include <stdio.h>

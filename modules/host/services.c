@@ -3,9 +3,9 @@
 #include "core/base/hash.h"
 #include "core/conf/networks.h"
 #include "core/conf/value.h"
-#include "core/wire/lost_check.h"
-#include "core/wire/service_rules.h"
-#include "core/wire/tags.h"
+#include "core/service/lost_check.h"
+#include "core/service/service_rules.h"
+#include "core/service/tags.h"
 
 #include <ctype.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* The services of this host, both configured and announced. */
 #pragma once
 
-#include "core/wire/service_rules.h"
+#include "core/service/service_rules.h"
 #include "modules/host/check.h"
 
 #define HM_HOST_WEIGHT_DEFAULT 100u

@@ -1,7 +1,7 @@
 #include "modules/host/settings.h"
 
-#include "core/wire/lost_check.h"
-#include "core/wire/site_settings.h"
+#include "core/service/lost_check.h"
+#include "core/service/site_settings.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 #include "modules/http/route_table.h"
 
 #include "core/show/show.h"
-#include "core/wire/site_settings.h"
+#include "core/service/site_settings.h"
 #include "modules/http/instance_ids.h"
 
 static uint32_t read_tags(struct hm_http_call *call, struct hm_label **out)

@@ -3,8 +3,8 @@
 #include "modules/http/api.h"
 
 #include "core/io/interface_addresses.h"
-#include "core/wire/check_tag.h"
-#include "core/wire/site_settings.h"
+#include "core/service/check_tag.h"
+#include "core/service/site_settings.h"
 #include "modules/host/container_check.h"
 #include "modules/http/instance_ids.h"
 #include "modules/http/request_target.h"

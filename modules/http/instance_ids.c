@@ -1,6 +1,6 @@
 #include "modules/http/instance_ids.h"
 
-#include "core/wire/tags.h"
+#include "core/service/tags.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #include "core/base/words.h"
 #include "core/conf/plain_file.h"
 #include "core/conf/similar_words.h"
-#include "core/wire/name_list.h"
+#include "core/service/name_list.h"
 
 #include <errno.h>
 #include <sodium.h>

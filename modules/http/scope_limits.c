@@ -3,8 +3,8 @@
 #include "core/base/memory.h"
 #include "core/roles/host_services.h"
 #include "core/wire/limits.h"
-#include "core/wire/service_rules.h"
-#include "core/wire/tags.h"
+#include "core/service/service_rules.h"
+#include "core/service/tags.h"
 #include "modules/http/request_context.h"
 
 enum resource { SERVICES, CLAIMS, VHOSTS, BYTES, RESOURCES };

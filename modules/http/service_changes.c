@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/service/instance_pager.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 
 #include <hivemind/system.h>
 

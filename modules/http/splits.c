@@ -1,7 +1,7 @@
 /* /splits: the traffic splits of services, as in `hivemind split`. A control node handles them. */
 #include "modules/http/route_table.h"
 
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 
 /* Responds with the JSON of a control node. The status is 202 if it lists nginx nodes that have not
  * applied a change. */

@@ -1,8 +1,8 @@
 /* The control side of the nginx role. The records are described in
  * ngx_hivemind/https/certificate_records.h, modules/lib/nginx_protocol/local_config.h,
- * core/wire/traffic_split.h and hivemind/sites.h. */
+ * core/service/traffic_split.h and hivemind/sites.h. */
 #include "core/base/words.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 #include "modules/lib/nginx_protocol/local_config.h"
 #include <hivemind/records.h>
 

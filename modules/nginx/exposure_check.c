@@ -4,7 +4,7 @@
 
 #include "core/conf/networks.h"
 #include "core/io/interface_addresses.h"
-#include "core/wire/site_settings.h"
+#include "core/service/site_settings.h"
 #include "modules/lib/nginx_protocol/requests.h"
 
 #include <hivemind/json.h>

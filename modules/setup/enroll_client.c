@@ -4,9 +4,9 @@
 
 #include "core/base/memory.h"
 #include "core/base/words.h"
-#include "core/wire/enroll_frames.h"
+#include "core/crypto/enroll_frames.h"
 #include "core/wire/message.h"
-#include "core/wire/signatures.h"
+#include "core/crypto/signatures.h"
 
 #include <hivemind/system.h>
 

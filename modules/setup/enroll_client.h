@@ -1,9 +1,9 @@
-/* Enrollment: a machine presents a join token (core/wire/token_text.h) to a member, and receives
+/* Enrollment: a machine presents a join token (core/crypto/token_text.h) to a member, and receives
  * the cluster key. See docs/internals/wire-format.md. This code writes no files; the caller
  * writes the configuration. */
 #pragma once
 
-#include "core/wire/token_text.h"
+#include "core/crypto/token_text.h"
 
 #define HM_ENROLL_CONTROLS_MAX 8
 #define HM_ENROLL_ZONES_MAX    8

@@ -4,7 +4,7 @@
  * without secrets to `error`. */
 #pragma once
 
-#include "core/wire/root_key.h"
+#include "core/crypto/root_key.h"
 #include "modules/setup/key_readers.h"
 
 /* The lines of a cluster key file. A node encrypts with the first key, and accepts both keys. */

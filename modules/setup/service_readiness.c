@@ -5,7 +5,7 @@
 #include "core/io/text_file.h"
 #include "core/machine/http_probe.h"
 #include "core/machine/program.h"
-#include "core/wire/node_key.h"
+#include "core/crypto/node_key.h"
 #include "modules/lib/machine/dns_probe.h"
 
 #include <hivemind/system.h>

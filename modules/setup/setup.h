@@ -5,7 +5,7 @@
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
 #include "core/cli/installation.h"
-#include "core/wire/root_key.h"
+#include "core/crypto/root_key.h"
 
 #include <unistd.h>
 

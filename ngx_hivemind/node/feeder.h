@@ -4,7 +4,7 @@
 #pragma once
 
 #include "core/node/node.h"
-#include "core/wire/seal.h"
+#include "core/crypto/seal.h"
 #include "ngx_hivemind/routing/endpoint_counts.h"
 #include "ngx_hivemind/routing/table_writer.h"
 

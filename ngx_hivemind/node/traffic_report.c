@@ -1,7 +1,7 @@
 #include "ngx_hivemind/node/traffic_report.h"
 
 #include "core/base/hash.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 
 #include <hivemind/records.h>
 

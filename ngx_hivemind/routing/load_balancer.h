@@ -27,7 +27,7 @@
 #pragma once
 
 #include "core/base/random.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 #include "ngx_hivemind/routing/router_scores.h"
 #include "ngx_hivemind/routing/table.h"
 

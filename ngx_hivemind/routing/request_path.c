@@ -1,6 +1,6 @@
 #include "ngx_hivemind/routing/request_path.h"
 
-#include "core/wire/tags.h"
+#include "core/service/tags.h"
 
 #include <ctype.h>
 #include <locale.h>

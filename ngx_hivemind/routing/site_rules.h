@@ -1,16 +1,16 @@
-/* Site rules (allowlists and redirects), derived from instance tags (core/wire/tags.h). A route
+/* Site rules (allowlists and redirects), derived from instance tags (core/service/tags.h). A route
  * stores them as text, each preceded by a newline: "\nonly=private\nredirect=shop.example". A
  * client must match every only= line. A service's route has the only= lines of all its sites,
  * because an upstream with service= cannot tell which site a request is for. An internal-only
  * site also has a line "history=N", which detects that the records were since recovered or
  * restored.
  *
- * The site settings in effect (core/wire/site_settings.h) follow as further lines, each of which is
+ * The site settings in effect (core/service/site_settings.h) follow as further lines, each of which is
  * a tag: path routes for a site, and sticky and backend-https for a service. */
 #pragma once
 
-#include "core/wire/site_settings.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/site_settings.h"
+#include "core/service/traffic_split.h"
 #include "ngx_hivemind/routing/request_path.h"
 #include "ngx_hivemind/routing/table.h"
 

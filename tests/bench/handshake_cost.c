@@ -1,7 +1,7 @@
 /* Prints the cost of a signed stream handshake: the microseconds at the accepting and at the
  * connecting end, and the additional bytes. */
 #include "core/base/assert.h"
-#include "core/wire/signed_stream.h"
+#include "core/crypto/signed_stream.h"
 
 #include <hivemind/system.h>
 

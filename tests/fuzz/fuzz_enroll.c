@@ -5,7 +5,7 @@
 #include "core/log/replica.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/wire/enroll_frames.h"
+#include "core/crypto/enroll_frames.h"
 #include "tests/test_keys.h"
 
 #include <string.h>

@@ -4,8 +4,8 @@
  * the response to a stream's preamble, which requires the key, and both signatures of a
  * handshake. */
 #include "core/base/assert.h"
-#include "core/wire/signed_stream.h"
-#include "tests/unit/wire/peer_world.h"
+#include "core/crypto/signed_stream.h"
+#include "tests/unit/crypto/peer_world.h"
 
 #include <string.h>
 

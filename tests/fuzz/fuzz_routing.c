@@ -1,7 +1,7 @@
 /* Fuzzes the parsers of traffic splits and route options, and the removal of a route's prefix from
  * a request. For the removal, the first line of the input is the prefix. */
-#include "core/wire/site_settings.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/site_settings.h"
+#include "core/service/traffic_split.h"
 #include "ngx_hivemind/routing/prefix_removal.h"
 
 #include <hivemind/base.h>

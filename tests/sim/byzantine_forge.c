@@ -4,7 +4,7 @@
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/wire/fields.h"
 #include "core/wire/message.h"
-#include "core/wire/signatures.h"
+#include "core/crypto/signatures.h"
 #include "tests/node_inside.h"
 #include "tests/sim/byzantine.h"
 #include "tests/test_keys.h"

@@ -4,7 +4,7 @@ sim_sources = files('byzantine.c', 'byzantine_check.c', 'byzantine_forge.c', 'by
   'members.c', 'net.c', 'operator.c', 'backup_restore.c', 'scale.c', 'scale_check.c', 'scale_events.c',
   'scenario.c', 'scenario_cluster.c', 'scenario_returns.c', 'signature_cache.c', 'suites.c', 'bugs.c', 'world.c', 'log_client.c', '../../core/lite/lease.c')
 sim_deps = [wire_random]
-sim_planted_sources = [engine_sources, log_sources, state_sources, node_sources, files('../../core/wire/name_list.c')]
+sim_planted_sources = [engine_sources, log_sources, state_sources, node_sources, files('../../core/service/name_list.c')]
 suite_list = []
 module_seeds = {}
 module_runs = []

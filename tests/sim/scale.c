@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/engine/datagram_batch.h"
-#include "core/wire/peer_seal.h"
+#include "core/crypto/peer_seal.h"
 #include "tests/authorized_joins.h"
 #include "tests/sim/plant.h"
 

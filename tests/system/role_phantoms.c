@@ -8,7 +8,7 @@
 #include "core/node/control/member_removal.h"
 #include "core/node/control/proposals.h"
 #include "core/wire/feature.h"
-#include "core/wire/node_key.h"
+#include "core/crypto/node_key.h"
 
 #include <hivemind/module.h>
 

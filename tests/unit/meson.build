@@ -2,7 +2,19 @@
 unit_test = declare_dependency(dependencies: cmocka,
   link_with: static_library('unit_test', 'test.c', dependencies: [base, cmocka]))
 
-foreach subject : ['base', 'wire', 'service', 'engine', 'log', 'state', 'node', 'io', 'dns', 'nginx']
+foreach subject : [
+  'base',
+  'wire',
+  'service',
+  'crypto',
+  'engine',
+  'log',
+  'state',
+  'node',
+  'io',
+  'dns',
+  'nginx',
+]
   subdir(subject)
 endforeach
 

@@ -9,7 +9,7 @@
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
 #include "core/wire/limits.h"
-#include "core/wire/signatures.h"
+#include "core/crypto/signatures.h"
 #include "tests/node_inside.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"

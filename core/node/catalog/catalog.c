@@ -11,9 +11,9 @@
 #include "core/state/authorization.h"
 #include "core/state/name_lists.h"
 #include "core/state/retained_rules.h"
-#include "core/wire/host_config.h"
-#include "core/wire/service_rules.h"
-#include "core/wire/signatures.h"
+#include "core/service/host_config.h"
+#include "core/service/service_rules.h"
+#include "core/crypto/signatures.h"
 
 #include <string.h>
 

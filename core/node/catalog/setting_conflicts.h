@@ -1,9 +1,9 @@
 /* Finds the instances of a service that disagree with the site settings in effect
- * (core/wire/site_settings.h), for `hivemind services`. */
+ * (core/service/site_settings.h), for `hivemind services`. */
 #pragma once
 
 #include "core/base/hash_index.h"
-#include "core/wire/site_settings.h"
+#include "core/service/site_settings.h"
 
 struct hm_vhost_routes {
     struct hm_bytes vhost; /* borrowed from an instance */

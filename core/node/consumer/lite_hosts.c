@@ -8,7 +8,7 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/peers.h"
-#include "core/wire/host_config.h"
+#include "core/service/host_config.h"
 
 void hm_lite_hosts_refresh_candidates(struct hm_node *node)
 {

@@ -7,8 +7,8 @@
 #include "core/node/runtime/policy.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
-#include "core/wire/host_config.h"
-#include "core/wire/signatures.h"
+#include "core/service/host_config.h"
+#include "core/crypto/signatures.h"
 
 void hm_pushed_services_on_message(struct hm_node *node, const struct hm_sender *sender,
                                    const struct hm_message *message)

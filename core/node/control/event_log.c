@@ -21,7 +21,7 @@
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
-#include "core/wire/signatures.h"
+#include "core/crypto/signatures.h"
 
 #define SILENCE_MS       3000u
 #define VOTER_SILENCE_MS 1000u

@@ -11,7 +11,7 @@
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/wire/enroll_frames.h"
+#include "core/crypto/enroll_frames.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/node/runtime/node_struct.h"
-#include "core/wire/enroll_frames.h"
+#include "core/crypto/enroll_frames.h"
 
 /* The recipient of the response to a request that awaits its commit. */
 struct hm_pending {

@@ -5,8 +5,8 @@
 #include "core/node/runtime/data_format.h"
 #include "core/state/authorization.h"
 #include "core/wire/format_file.h"
-#include "core/wire/lost_check.h"
-#include "core/wire/lost_instance.h"
+#include "core/service/lost_check.h"
+#include "core/service/lost_instance.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -9,9 +9,9 @@
 #include "core/roles/host_calls.h"
 #include "core/roles/host_services.h"
 #include "core/state/name_lists.h"
-#include "core/wire/host_config.h"
-#include "core/wire/service_rules.h"
-#include "core/wire/signatures.h"
+#include "core/service/host_config.h"
+#include "core/service/service_rules.h"
+#include "core/crypto/signatures.h"
 
 #include <stdio.h>
 

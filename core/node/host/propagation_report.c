@@ -11,7 +11,7 @@
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/roles.h"
-#include "core/wire/host_config.h"
+#include "core/service/host_config.h"
 
 #include <stdio.h>
 #include <string.h>

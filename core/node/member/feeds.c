@@ -9,7 +9,7 @@
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/policy.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/wire/signatures.h"
+#include "core/crypto/signatures.h"
 
 #define LEAP_EVENTS   1000u /* a node that lags by more member events fetches a new slice */
 #define REQUEST_MS    1000u /* interval between pulls of rejected events from control nodes */

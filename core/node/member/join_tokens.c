@@ -6,7 +6,7 @@
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/wire/enroll_frames.h"
+#include "core/crypto/enroll_frames.h"
 
 #define ENROLL_MS        4000u /* the joining machine waits a few seconds longer */
 #define REFUSAL_EVERY_MS 60000u

@@ -3,7 +3,7 @@
 #include "core/node/runtime/envelope.h"
 
 #include "core/node/runtime/node_struct.h"
-#include "core/wire/seal.h"
+#include "core/crypto/seal.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
  * full-size packets. They do not need a running node on this machine. */
 #pragma once
 
-#include "core/wire/seal.h"
+#include "core/crypto/seal.h"
 
 enum hm_connection_result {
     HM_CONNECTION_ACCEPTED,  /* connected; without a key nothing more is known */

@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/io/key_file.h"
-#include "core/wire/peer_seal.h"
+#include "core/crypto/peer_seal.h"
 
 #include <hivemind/base.h>
 #include <hivemind/system.h>

@@ -1,10 +1,10 @@
 /* Determines which cluster keys other nodes have loaded. A node answers a hello datagram
- * (core/wire/peer_seal.h) only if it accepts the hello's key, and encrypts the answer with its own
+ * (core/crypto/peer_seal.h) only if it accepts the hello's key, and encrypts the answer with its own
  * first key. The probe works with every 1.x release, needs no running node on this machine, and
  * changes no state of the probed nodes. */
 #pragma once
 
-#include "core/wire/seal.h"
+#include "core/crypto/seal.h"
 
 enum hm_key_probe_result {
     HM_KEY_PROBE_SILENT,      /* the node is unreachable, or accepts neither key */

@@ -5,7 +5,7 @@
 #include "core/show/service_errors.h"
 #include "core/state/members.h"
 #include "core/wire/setting_review.h"
-#include "core/wire/traffic_split.h"
+#include "core/service/traffic_split.h"
 
 #include <hivemind/sites.h>
 

@@ -1,7 +1,7 @@
 #include "modules/lib/problems/service_survey.h"
 
 #include "core/base/memory.h"
-#include "core/wire/site_settings.h"
+#include "core/service/site_settings.h"
 
 #include <string.h>
 

@@ -6,8 +6,8 @@
 #include "core/node/catalog/service_counts.h"
 #include "core/node/modules.h"
 #include "core/node/runtime/module_internal.h"
-#include "core/wire/site_settings.h"
-#include "core/wire/tags.h"
+#include "core/service/site_settings.h"
+#include "core/service/tags.h"
 #include "tests/unit/dns/large_cluster.h"
 #include "tests/unit/test.h"
 

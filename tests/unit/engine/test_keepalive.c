@@ -1,6 +1,6 @@
 /* Tests which keepalives a lease holder accepts from lite clients. */
 #include "core/engine/lite_leases.h"
-#include "core/wire/node_key.h"
+#include "core/crypto/node_key.h"
 #include "tests/unit/engine/net.h"
 #include "tests/unit/test.h"
 

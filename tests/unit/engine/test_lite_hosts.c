@@ -5,7 +5,7 @@
 #include "core/lite/lease.h"
 #include "core/log/replica.h"
 #include "core/state/state.h"
-#include "core/wire/host_config.h"
+#include "core/service/host_config.h"
 #include "tests/authorized_joins.h"
 #include "tests/unit/engine/net.h"
 #include "tests/unit/test.h"

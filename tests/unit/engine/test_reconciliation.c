@@ -4,7 +4,7 @@
 #include "core/base/hash_index.h"
 #include "core/engine/push_replication.h"
 #include "core/engine/reconciliation.h"
-#include "core/wire/host_config.h"
+#include "core/service/host_config.h"
 #include "tests/unit/engine/net.h"
 #include "tests/unit/test.h"
 

@@ -7,7 +7,7 @@
 #include "core/node/consumer/state_cache.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/state/state.h"
-#include "core/wire/signatures.h"
+#include "core/crypto/signatures.h"
 #include "tests/test_keys.h"
 #include "tests/unit/test.h"
 

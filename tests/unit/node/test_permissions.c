@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/wire/node_key.h"
-#include "core/wire/signatures.h"
+#include "core/crypto/node_key.h"
+#include "core/crypto/signatures.h"
 #include "tests/node_inside.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"

@@ -1,6 +1,6 @@
 /* The definition of availability. */
 #include "core/service/availability_text.h"
-#include "core/wire/site_settings.h"
+#include "core/service/site_settings.h"
 #include "tests/unit/test.h"
 
 #include <string.h>

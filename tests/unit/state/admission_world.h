@@ -5,8 +5,8 @@
 #include "core/log/replica.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/wire/enroll_frames.h"
-#include "core/wire/offline_token.h"
+#include "core/crypto/enroll_frames.h"
+#include "core/crypto/offline_token.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "core/base/random.h"
 #include "core/log/replica.h"
 #include "core/state/state.h"
-#include "core/wire/host_config.h"
+#include "core/service/host_config.h"
 #include "tests/authorized_joins.h"
 #include "tests/unit/test.h"
 

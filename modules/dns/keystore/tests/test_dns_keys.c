@@ -4,7 +4,7 @@
 #include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"
-#include "tests/unit/wire/vectors.h"
+#include "tests/unit/crypto/vectors.h"
 
 #include <sodium.h>
 #include <string.h>

@@ -1,0 +1,196 @@
+#include "core/service/dropped_settings.h"
+
+#include "core/base/words.h"
+#include "core/service/lost_check.h"
+#include "core/service/site_settings.h"
+#include "core/service/tags.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+/* Leaves space for the other parts of a change report's reason. */
+#define OPTIONS_BYTES_MAX (HM_WIRE_TEXT_BYTES_MAX - 1400u)
+#define WEIGHT_UNIT       100u /* the wire value of --weight 1, which is the default */
+
+struct option_list {
+    struct hm_buf text;
+    unsigned omitted_count;
+};
+
+/* The options that are stored as tags. The first matching row applies. A `tag` that ends with "="
+ * is a prefix, and the rest of the tag is the option's value. A health check is listed as a tag:
+ * root may copy the list, and --check could run another user's tag as a command. */
+static const struct {
+    const char *tag;
+    const char *option;
+} tag_options[] = {
+    {HM_ALLOW_TAG "private", "--internal"},
+    {HM_ALLOW_TAG, "--allow-from "},
+    {HM_BACKEND_HTTPS_TAG, "--backend-https"},
+    {HM_PATH_ROUTE_TAG, "--route "},
+    {HM_REDIRECT_TAG, "--redirect "},
+    {HM_STICKY_TAG, "--sticky"},
+    {HM_STICKY_TAG "=", "--sticky="},
+    {HM_UDP_TAG, "--udp"},
+    {HM_BACKUP_TAG, "--backup"},
+};
+
+static bool has_prefix(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static void add_option(struct option_list *list, const char *option, const char *value)
+{
+    HM_LOCAL(hm_buf, item);
+    hm_buf_printf(&item, " %s", option);
+    if (*value) {
+        hm_text_put_word(&item, value);
+    }
+    if (list->text.size + item.size > OPTIONS_BYTES_MAX) {
+        list->omitted_count++;
+        return;
+    }
+    hm_buf_append(&list->text, item.data, item.size);
+}
+
+static void add_tag_option(struct option_list *list, const char *tag)
+{
+    for (size_t i = 0; i < HM_COUNT(tag_options); i++) {
+        const char *pattern = tag_options[i].tag;
+        size_t size = strlen(pattern);
+        bool takes_value = pattern[size - 1] == '=';
+        if (has_prefix(tag, pattern) && takes_value == (tag[size] != '\0')) {
+            add_option(list, tag_options[i].option, tag + size);
+            return;
+        }
+    }
+    add_option(list, "--tag ", tag);
+}
+
+/* Returns the part of a tag that identifies its setting. An instance has only one sticky cookie,
+ * and one route for each path; all other tags accumulate. */
+static struct hm_bytes setting_key(const char *tag)
+{
+    struct hm_bytes key = hm_bytes_of_text(tag);
+    if (has_prefix(tag, HM_STICKY_TAG "=")) {
+        key.size = strlen(HM_STICKY_TAG);
+    } else if (has_prefix(tag, HM_PATH_ROUTE_TAG)) {
+        key.size = (size_t)(strrchr(tag, '=') - tag);
+    }
+    return key;
+}
+
+static bool has_vhost(const struct hm_announce *announce, const char *name)
+{
+    size_t size = strlen(name);
+    return HM_FIND(announce->vhosts, announce->vhosts_count, vhost,
+                   vhost->name.size == size &&
+                       strncasecmp((const char *)vhost->name.data, name, size) == 0);
+}
+
+/* Returns true if `next` repeats the setting in `tag`, or explicitly gives it another value. */
+static bool specifies_setting(const struct hm_announce *next, const char *tag)
+{
+    char next_tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(next->tags, next->tags_count, &at, next_tag);) {
+        /* A plain --sticky drops the cookie attributes of --sticky=COOKIE. */
+        bool replaces =
+            strchr(next_tag, '=') && hm_bytes_equal(setting_key(tag), setting_key(next_tag));
+        bool makes_public =
+            has_prefix(tag, HM_ALLOW_TAG) && strcmp(next_tag, HM_ALLOW_TAG HM_ALLOW_ANY) == 0;
+        if (strcmp(tag, next_tag) == 0 || replaces || makes_public) {
+            return true;
+        }
+    }
+    return has_prefix(tag, HM_REDIRECT_TAG) && has_vhost(next, tag + strlen(HM_REDIRECT_TAG));
+}
+
+/* Lists a route that `next` omits, or whose prefix `next` no longer removes. */
+static void add_dropped_route(struct option_list *list, const struct hm_announce *previous,
+                              const struct hm_announce *next, const char *tag)
+{
+    const char *route = tag + strlen(HM_PATH_ROUTE_TAG);
+    struct hm_bytes prefix = {(const uint8_t *)route, (size_t)(strrchr(route, '=') - route)};
+    bool strips = hm_tags_strip_prefix(previous->tags, previous->tags_count, prefix);
+    if (!specifies_setting(next, tag) ||
+        (strips && !hm_tags_strip_prefix(next->tags, next->tags_count, prefix))) {
+        HM_LOCAL(hm_buf, value);
+        hm_buf_printf(&value, "%s%s", route, strips ? HM_STRIP_OPTION : "");
+        add_option(list, "--route ", hm_buf_text(&value));
+    }
+}
+
+static void list_dropped_options(const struct hm_announce *previous, const struct hm_announce *next,
+                                 struct option_list *list)
+{
+    char text[HM_TAG_BYTES_MAX + 1];
+    HM_EACH(previous->vhosts, previous->vhosts_count, vhost) {
+        snprintf(text, sizeof text, "%.*s", HM_TEXT(vhost->name));
+        if (!has_vhost(next, text) &&
+            !hm_tags_redirect(previous->tags, previous->tags_count, vhost->name)) {
+            add_option(list, "--vhost ", text);
+        }
+    }
+    for (uint32_t at = 0; hm_tags_next(previous->tags, previous->tags_count, &at, text);) {
+        /* --public is an action that need not be repeated, and a route lists its own option. */
+        bool is_listed = strcmp(text, HM_ALLOW_TAG HM_ALLOW_ANY) != 0 &&
+                         !has_prefix(text, HM_STRIP_PREFIX_TAG) && !hm_lost_check_is_marker(text);
+        if (hm_path_route_service(text) && strchr(text + strlen(HM_PATH_ROUTE_TAG), '=')) {
+            add_dropped_route(list, previous, next, text);
+        } else if (is_listed && !specifies_setting(next, text)) {
+            add_tag_option(list, text);
+        }
+    }
+    if (previous->weight > WEIGHT_UNIT && next->weight == 0) {
+        snprintf(text, sizeof text, "%u", previous->weight / WEIGHT_UNIT);
+        add_option(list, "--weight ", text);
+    }
+    if (previous->ttl_s && next->ttl_s == 0) {
+        snprintf(text, sizeof text, "%us", previous->ttl_s);
+        add_option(list, "--ttl ", text);
+    }
+}
+
+static enum hm_audience audience_of(const struct hm_announce *announce)
+{
+    HM_LOCAL(hm_buf, networks);
+    return hm_tags_only(announce->tags, announce->tags_count, &networks);
+}
+
+/* Returns a remark about an omitted allowlist, or "". The allowlist belongs to the virtual hosts.
+ */
+static const char *describe_allowlist(const struct hm_announce *previous,
+                                      const struct hm_announce *next)
+{
+    if (audience_of(previous) != HM_FOR_LISTED || audience_of(next) != HM_FOR_UNSAID) {
+        return "";
+    }
+    HM_EACH(previous->vhosts, previous->vhosts_count, vhost) {
+        char name[HM_TAG_BYTES_MAX + 1];
+        snprintf(name, sizeof name, "%.*s", HM_TEXT(vhost->name));
+        if (has_vhost(next, name)) {
+            return " (the IP allowlist stays in effect)";
+        }
+    }
+    return " (its IP allowlist no longer protects routes to the service)";
+}
+
+void hm_dropped_settings_describe(const struct hm_announce *previous,
+                                  const struct hm_announce *next, struct hm_buf *out)
+{
+    struct option_list list = {0};
+    list_dropped_options(previous, next, &list);
+    if (list.text.size) {
+        hm_buf_printf(out,
+                      "this announcement drops settings of %s on port %u%s. To keep the settings, "
+                      "announce again and add:%.*s",
+                      next->service.text, next->port, describe_allowlist(previous, next),
+                      HM_TEXT(list.text));
+    }
+    if (list.omitted_count) {
+        hm_buf_printf(out, " (and %u more)", list.omitted_count);
+    }
+    hm_buf_fini(&list.text);
+}

@@ -1,0 +1,93 @@
+/* Site settings: the tags with which a service instance configures the reverse proxy.
+ *
+ *     sticky, sticky=COOKIE     sticky sessions
+ *     backend-https             the proxy connects to the instances with TLS
+ *     route=/PREFIX=SERVICE     another service receives the requests for a path
+ *     hivemind.strip-prefix=/PREFIX   the route with this prefix removes the prefix from the path
+ *
+ * One rule resolves conflicts: a setting applies as soon as one instance has it, and of two values
+ * for the same setting, the tag that sorts first in byte order applies. The result does not depend
+ * on the order, the names or the health of the instances. */
+#pragma once
+
+#include "core/service/tags.h"
+
+#define HM_STICKY_TAG        "sticky"
+#define HM_BACKEND_HTTPS_TAG "backend-https"
+#define HM_PATH_ROUTE_TAG    "route="
+#define HM_STRIP_PREFIX_TAG  HM_RESERVED_TAG_PREFIX "strip-prefix="
+/* The option of --route and `routes` that adds HM_STRIP_PREFIX_TAG. */
+#define HM_STRIP_OPTION ",strip"
+
+/* The tag of a standby instance, which nginx and DNS use only while no other instance is healthy.
+ * Unlike a site setting, it applies only to its own instance. */
+#define HM_BACKUP_TAG HM_RESERVED_TAG_PREFIX "backup"
+bool hm_tags_have_backup(const struct hm_label *tags, uint32_t count);
+
+/* ---- single settings ---- */
+
+/* The attributes of a sticky cookie. The views point into the parsed tag. */
+struct hm_sticky_cookie {
+    struct hm_bytes name;   /* at most HM_NAME_MAX bytes; empty: derived from the service name */
+    struct hm_bytes domain; /* empty: the cookie is for the requested host only */
+    struct hm_bytes path;
+    const char *same_site; /* "Lax", "Strict" or "None" */
+};
+
+/* Parses "sticky", or "sticky=" and a comma-separated list: an optional cookie name, followed by
+ * any of samesite=lax|strict|none, domain=DOMAIN and path=PATH (RFC 6265, section 4.1.1). Returns
+ * NULL, or a static error message; `out` is then undefined. */
+HM_MUST_USE const char *hm_sticky_cookie_parse(struct hm_bytes tag, struct hm_sticky_cookie *out);
+
+/* Returns NULL if `route` is a valid "/PREFIX=SERVICE", and otherwise a static error message. The
+ * last equals sign separates the two parts. */
+HM_MUST_USE const char *hm_path_route_error(struct hm_bytes route);
+/* Converts "/PREFIX=SERVICE", optionally followed by HM_STRIP_OPTION, to tags. Appends the route's
+ * tag to `route_tag` and, with the option, the second tag to `strip_tag`. Returns NULL, or a static
+ * error message. */
+HM_MUST_USE const char *hm_path_route_make_tags(const char *text, struct hm_buf *route_tag,
+                                                struct hm_buf *strip_tag);
+/* Returns the service of a route tag, as a pointer into `tag`, or NULL for any other tag. */
+const char *hm_path_route_service(const char *tag);
+/* Returns true if the tags remove this prefix. */
+bool hm_tags_strip_prefix(const struct hm_label *tags, uint32_t count, struct hm_bytes prefix);
+/* Returns true if `prefix`, which is not empty, matches whole segments at the start of `path`
+ * (RFC 6265, section 5.1.4). */
+bool hm_path_has_prefix(struct hm_bytes path, struct hm_bytes prefix);
+
+/* Returns true if the settings in the instance's tags are valid, do not contradict each other and
+ * can take effect. Otherwise appends the reason to `why`. */
+HM_MUST_USE bool hm_site_settings_are_valid(const struct hm_service *instance, struct hm_buf *why);
+
+/* ---- the settings of several instances ---- */
+
+/* The maximum number of settings in a set, and so of routes for one virtual host. */
+#define HM_SITE_SETTINGS_MAX HM_TAGS_MAX
+
+enum hm_setting_scope {
+    HM_SETTINGS_OF_SERVICE, /* sticky and backend-https, which apply to the whole service */
+    HM_SETTINGS_OF_VHOST,   /* routes and their options, which apply to the instance's virtual hosts
+                             */
+};
+
+struct hm_site_setting {
+    char tag[HM_TAG_BYTES_MAX + 1]; /* valid, and so free of control characters */
+};
+
+/* A set of settings. A zeroed struct is a valid empty set. */
+struct hm_site_settings {
+    struct hm_site_setting *items; /* sorted, with one tag for each setting */
+    size_t count;                  /* at most HM_SITE_SETTINGS_MAX */
+};
+
+/* Merges an instance's settings of one scope into the set. The tags are untrusted: invalid tags are
+ * ignored. A full set keeps the tags that sort first. */
+void hm_site_settings_merge(struct hm_site_settings *settings, enum hm_setting_scope scope,
+                            const struct hm_service *instance);
+/* Merges another set into the set, by the same rule, without parsing the tags again. */
+void hm_site_settings_merge_set(struct hm_site_settings *settings,
+                                const struct hm_site_settings *other);
+/* Returns a tag of `settings` that is not in `other`, or NULL. */
+const char *hm_site_settings_find_extra(const struct hm_site_settings *settings,
+                                        const struct hm_site_settings *other);
+void hm_site_settings_fini(struct hm_site_settings *settings);

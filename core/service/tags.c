@@ -1,0 +1,128 @@
+#include "core/service/tags.h"
+
+#include "core/base/renamed_names.h"
+#include "core/base/utf8.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+/* The continuation marker. A long tag is split into labels: every label except the last ends
+ * with the marker, and every label except the first begins with it, so no part equals another
+ * tag. */
+#define CUT       "…"
+#define CUT_BYTES (sizeof CUT - 1)
+
+bool hm_tag_is_valid(struct hm_bytes tag)
+{
+    return tag.size > 0 && tag.size <= HM_TAG_BYTES_MAX && hm_utf8_is_plain(tag) &&
+           !hm_bytes_has_prefix(tag, hm_bytes_of_text(CUT));
+}
+
+bool hm_tags_add(struct hm_label *tags, uint32_t *count, const char *text)
+{
+    size_t left = strlen(text);
+    uint32_t used = *count;
+    const char *before = "";
+    while (left > 0 && used < HM_TAGS_MAX) {
+        char label[HM_NAME_MAX + 1];
+        size_t room = HM_NAME_MAX - strlen(before);
+        size_t part = left <= room ? left : room - CUT_BYTES;
+        while (part < left && ((unsigned char)text[part] & 0xc0) == 0x80) {
+            part--; /* do not split a UTF-8 character */
+        }
+        snprintf(label, sizeof label, "%s%.*s%s", before, (int)part, text, part < left ? CUT : "");
+        tags[used++].name = hm_name_of(label);
+        text += part;
+        left -= part;
+        before = CUT;
+    }
+    *count = left > 0 ? *count : used;
+    return left == 0;
+}
+
+struct hm_addr hm_tags_address(const struct hm_label *tags, uint32_t count)
+{
+    const size_t prefix = strlen(HM_ADDRESS_TAG);
+    struct hm_addr addr;
+    for (uint32_t i = 0; i < count; i++) {
+        const char *text = tags[i].name.text;
+        if (strncmp(text, HM_ADDRESS_TAG, prefix) == 0 && hm_addr_parse(text + prefix, 0, &addr) &&
+            addr.port == 0 && hm_addr_is_unicast(&addr)) {
+            return addr;
+        }
+    }
+    return (struct hm_addr){0};
+}
+
+bool hm_tags_next(const struct hm_label *tags, uint32_t count, uint32_t *at,
+                  char out[HM_TAG_BYTES_MAX + 1])
+{
+    size_t size = 0;
+    bool has_more = *at < count;
+    bool found = has_more;
+    while (has_more) {
+        struct hm_bytes part = hm_name_bytes(&tags[(*at)++].name);
+        size_t skipped = size ? CUT_BYTES : 0;
+        has_more = *at < count &&
+                   hm_bytes_has_prefix(hm_name_bytes(&tags[*at].name), hm_bytes_of_text(CUT));
+        part.size -= has_more && part.size >= skipped + CUT_BYTES ? CUT_BYTES : 0;
+        size_t more = hm_min(part.size - skipped, HM_TAG_BYTES_MAX - size);
+        memcpy(out + size, part.data + skipped, more);
+        size += more;
+    }
+    out[size] = '\0';
+    return found;
+}
+
+bool hm_tags_redirect(const struct hm_label *tags, uint32_t count, struct hm_bytes vhost)
+{
+    const size_t prefix = strlen(HM_REDIRECT_TAG);
+    char tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
+        size_t size = strlen(tag), end = prefix + vhost.size;
+        if ((size == end || (size == end + 1 && tag[end] == '.')) &&
+            strncmp(tag, HM_REDIRECT_TAG, prefix) == 0 &&
+            strncasecmp(tag + prefix, (const char *)vhost.data, vhost.size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *hm_tag_renamed_error(struct hm_bytes tag)
+{
+    const uint8_t *equals = tag.size ? memchr(tag.data, '=', tag.size) : NULL;
+    const struct hm_bytes prefix = {tag.data, equals ? (size_t)(equals + 1 - tag.data) : 0};
+    const struct hm_renamed *renamed = hm_renamed_find(HM_RENAMED_TAG, "", prefix);
+    return renamed ? renamed->message : NULL;
+}
+
+const char *hm_tags_renamed_error(const struct hm_label *tags, uint32_t count)
+{
+    const char *error = NULL;
+    for (uint32_t i = 0; i < count && !error; i++) {
+        error = hm_tag_renamed_error(hm_name_bytes(&tags[i].name));
+    }
+    return error;
+}
+
+enum hm_audience hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list)
+{
+    char tag[HM_TAG_BYTES_MAX + 1];
+    bool found = false;
+    hm_buf_clear(list);
+    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
+        if (strncmp(tag, HM_ALLOW_TAG, strlen(HM_ALLOW_TAG)) == 0) {
+            hm_buf_printf(list, "%s%s", found ? "," : "", tag + strlen(HM_ALLOW_TAG));
+            found = true;
+        } else if (hm_tag_renamed_error(hm_bytes_of_text(tag))) {
+            /* Appends the obsolete tag whole, so that it is rejected as an invalid network. */
+            hm_buf_printf(list, "%s%s", found ? "," : "", tag);
+            found = true;
+        }
+    }
+    return !found                                         ? HM_FOR_UNSAID
+           : strcmp(hm_buf_text(list), HM_ALLOW_ANY) == 0 ? HM_FOR_ANYBODY
+                                                          : HM_FOR_LISTED;
+}
