@@ -333,7 +333,7 @@ def nginx_layout(tree):
 
 
 def engine_of(path):
-    """core/engine/raft_vote.c and core/engine/raft/vote.c are both of the engine raft."""
+    """core/log/raft/raft_vote.c and core/engine/raft/vote.c are both of the engine raft."""
     return re.split(r"[/_.]", path[len("core/engine/"):])[0]
 
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/base/status.h"
-#include "core/engine/disk.h"
+#include "core/effects/disk.h"
 
 #include <sys/types.h>
 

@@ -5,7 +5,7 @@
 #include "core/io/text_file.h"
 #include "core/node/runtime/data_format.h"
 #include "core/wire/feature.h"
-#include "core/wire/format_file.h"
+#include "core/log/format_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

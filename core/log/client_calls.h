@@ -14,7 +14,7 @@
 #pragma once
 
 #include "core/base/bytes.h"
-#include "core/engine/effect.h"
+#include "core/effects/effect.h"
 #include "core/log/client_sessions.h"
 
 /* A call. Pointers to a call stay valid until it is removed. */

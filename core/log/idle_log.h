@@ -1,8 +1,8 @@
 /* An idle log is stored in the journal but currently has no participant in this process. */
 #pragma once
 
-#include "core/engine/journal.h"
-#include "core/engine/raft.h"
+#include "core/log/journal/journal.h"
+#include "core/log/raft/raft.h"
 
 /* To initialize, zero the struct and set `id`. */
 struct hm_idle_log {

@@ -2,7 +2,7 @@
  * I/O. */
 #pragma once
 
-#include "core/engine/journal.h"
+#include "core/log/journal/journal.h"
 #include "core/log/participant.h"
 
 #define HM_LOGS_MAX 65u /* log 0 and the named logs */

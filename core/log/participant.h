@@ -6,7 +6,7 @@
  * next. Between HM_LOG_APPLIED and the next call, the state machine reflects exactly that entry. */
 #pragma once
 
-#include "core/engine/raft.h"
+#include "core/log/raft/raft.h"
 #include "core/log/replica.h"
 
 struct hm_participant;

@@ -20,5 +20,5 @@ node_sources = files(
   'member/readiness.c', 'member/known_members.c', 'member/join_tokens.c', 'member/name_list_requests.c',
   'instance_listing.c', 'instance_pages.c', 'listing_queue.c', 'member_listing.c',
   'check_status_query.c', 'query_handlers.c', 'health_text.c', 'dispatch.c', 'event_dispatch.c', 'lifecycle.c', 'metrics.c', 'module_availability.c', 'module_cluster.c', 'module_requests.c', 'modules.c', 'subsystems.c', 'connectivity.c', 'request_table.c', 'role_messages.c', 'startup.c')
-node_lib = static_library('hm_node', node_sources, dependencies: [state, service, engine, conf])
-node = declare_dependency(link_with: node_lib, dependencies: [state, service, engine, conf])
+node_lib = static_library('hm_node', node_sources, dependencies: [state, service, conf])
+node = declare_dependency(link_with: node_lib, dependencies: [state, service, conf])

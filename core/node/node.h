@@ -7,7 +7,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
-#include "core/engine/disk.h"
+#include "core/effects/disk.h"
 #include "core/state/scopes.h"
 #include "core/crypto/offline_token.h"
 

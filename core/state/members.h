@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/base/hash_index.h"
-#include "core/engine/rings.h"
+#include "core/gossip/rings.h"
 #include "core/wire/message.h"
 
 struct hm_members_chunk;

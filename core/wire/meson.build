@@ -2,7 +2,6 @@ sodium = dependency('libsodium', version: '>=1.0.18')
 wire_sources = files(
   'consumer_record.c',
   'fields.c',
-  'format_file.c',
   'message.c',
   'message_plain.c',
   'message_printer.c',

@@ -5,7 +5,7 @@ benches = [
   executable('dns_serve', 'dns_serve.c', 'dns_services.c', dependencies: [dns, io]),
   executable('dns_load', 'dns_load.c', 'dns_services.c', dependencies: [dns]),
   executable('dns_echo', 'dns_echo.c'),
-  executable('raft_cost', 'raft_cost.c', dependencies: [engine]),
+  executable('raft_cost', 'raft_cost.c', dependencies: [log]),
   executable('handshake_cost', 'handshake_cost.c', dependencies: [io]),
 ]
 foreach row : bench_programs

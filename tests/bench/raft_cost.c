@@ -3,9 +3,9 @@
  * Run it under an instruction counter to measure the engines alone. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/engine/journal.h"
-#include "core/engine/raft.h"
-#include "tests/unit/engine/raft_snapshot.h"
+#include "core/log/journal/journal.h"
+#include "core/log/raft/raft.h"
+#include "tests/unit/log/raft/raft_snapshot.h"
 
 #include <stdio.h>
 #include <stdlib.h>

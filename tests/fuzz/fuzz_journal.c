@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/engine/journal_format.h"
+#include "core/log/journal/journal_format.h"
 
 #include <stdio.h>
 #include <string.h>

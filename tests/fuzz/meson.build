@@ -1,6 +1,6 @@
 # Every fuzz_NAME.c here is the libFuzzer program NAME over the inputs in NAME.tar. Modules add their own fuzzers to
 # the list. `./build.sh fuzz NAME` runs one fuzzer, and the tests run all.
-fuzz_deps = [ldns, cmocka, jansson, base, wire, wire_random, engine, state, node, conf, io, embed, modules, dns,
+fuzz_deps = [ldns, cmocka, jansson, base, wire, wire_random, state, node, conf, io, embed, modules, dns,
   show, machine, machine_inspection, ngx_table]
 fuzz_more = {
   'data_directory': files('../unit/journal_disk.c'),

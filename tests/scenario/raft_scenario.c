@@ -22,8 +22,8 @@
  *
  * Messages between two nodes are queued in order, and only commands deliver them. */
 #include "core/base/memory.h"
-#include "core/engine/raft.h"
-#include "tests/unit/engine/raft_snapshot.h"
+#include "core/log/raft/raft.h"
+#include "tests/unit/log/raft/raft_snapshot.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
-#include "core/engine/partial_view.h"
+#include "core/gossip/partial_view.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/state/state.h"

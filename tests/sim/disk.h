@@ -2,7 +2,7 @@
  * power cut loses data that was not synced, by whole writes or by sectors. */
 #pragma once
 
-#include "core/engine/disk.h"
+#include "core/effects/disk.h"
 #include "tests/sim/world.h"
 
 #define SIM_FILES_MAX   64

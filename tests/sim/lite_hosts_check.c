@@ -1,6 +1,6 @@
 /* Checks the invariants of lite hosts. */
 #include "core/base/assert.h"
-#include "core/engine/lite_leases.h"
+#include "core/push/lite_leases.h"
 #include "tests/node_inside.h"
 #include "tests/sim/cluster.h"
 

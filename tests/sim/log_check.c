@@ -1,8 +1,8 @@
 /* Checks the invariants of a replicated log after every step. */
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/engine/journal_format.h"
-#include "core/engine/raft_internal.h"
+#include "core/log/journal/journal_format.h"
+#include "core/log/raft/raft_internal.h"
 #include "tests/sim/replicated_log.h"
 
 #include <stdlib.h>

@@ -4,7 +4,7 @@ sim_sources = files('byzantine.c', 'byzantine_check.c', 'byzantine_forge.c', 'by
   'members.c', 'net.c', 'operator.c', 'backup_restore.c', 'scale.c', 'scale_check.c', 'scale_events.c',
   'scenario.c', 'scenario_cluster.c', 'scenario_returns.c', 'signature_cache.c', 'suites.c', 'bugs.c', 'world.c', 'log_client.c', '../../core/lite/lease.c')
 sim_deps = [wire_random]
-sim_planted_sources = [engine_sources, log_sources, state_sources, node_sources, files('../../core/service/name_list.c')]
+sim_planted_sources = [gossip_sources, push_sources, log_sources, state_sources, node_sources, files('../../core/service/name_list.c')]
 suite_list = []
 module_seeds = {}
 module_runs = []
@@ -59,7 +59,7 @@ test('sim_fleet_figures', files('fleet_test.py'), args: [fleet], suite: 'plain_s
 
 # Membership only, in large clusters.
 scale_sources = files('scale.c', 'scale_check.c', 'scale_main.c', 'scale_events.c')
-scale = executable('scale', scale_sources, dependencies: [state, engine])
+scale = executable('scale', scale_sources, dependencies: [state])
 quick_tests += [sim, scale]
 foreach experiment, nodes : {'churn': '200', 'stalls': '200', 'cycles': '200', 'flips': '300', 'law': '1000', 'far': '300',
     'events': '100', 'bootstrap': '2000', 'kill90': '1000'}
@@ -77,7 +77,7 @@ endforeach
 if get_option('b_sanitize') != 'none'
   subdir_done()
 endif
-sim_planted = executable('sim_planted', sim_sources, 'planted.c', '../unit/engine/raft_cluster.c',
+sim_planted = executable('sim_planted', sim_sources, 'planted.c', '../unit/log/raft/raft_cluster.c',
   planted.process(sim_planted_sources, preserve_path_from: meson.project_source_root()),
   c_args: '-DHM_PLANTED', link_args: sim_link, dependencies: [state, conf, show, sim_deps])
 plain_tests += [sim, sim_planted, scale]

@@ -2,7 +2,7 @@
  * bug. */
 #include "tests/sim/plant.h"
 #include "tests/sim/run.h"
-#include "tests/unit/engine/raft_cluster.h"
+#include "tests/unit/log/raft/raft_cluster.h"
 
 #include <stdio.h>
 #include <stdlib.h>

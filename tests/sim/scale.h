@@ -5,11 +5,11 @@
 #pragma once
 
 #include "core/base/random.h"
-#include "core/engine/failure_decision.h"
-#include "core/engine/gossip_feed.h"
-#include "core/engine/join_batch.h"
-#include "core/engine/partial_view.h"
-#include "core/engine/swim.h"
+#include "core/gossip/failure_decision.h"
+#include "core/gossip/gossip_feed.h"
+#include "core/gossip/join_batch.h"
+#include "core/gossip/partial_view.h"
+#include "core/gossip/swim.h"
 #include "core/log/replica.h"
 #include "core/state/state.h"
 

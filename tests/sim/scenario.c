@@ -1,6 +1,6 @@
 /* Named scenarios of a replicated log, step by step. The engines themselves decide how to react. */
 #include "tests/sim/scenario.h"
-#include "core/engine/raft_internal.h"
+#include "core/log/raft/raft_internal.h"
 #include "tests/sim/replicated_log.h"
 #include "tests/sim/run.h"
 

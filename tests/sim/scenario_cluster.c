@@ -2,7 +2,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
-#include "core/engine/swim_internal.h"
+#include "core/gossip/swim_internal.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/module_internal.h"

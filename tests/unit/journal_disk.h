@@ -3,7 +3,7 @@
 
 #include "core/base/memory.h"
 #include "core/base/random.h"
-#include "core/engine/journal.h"
+#include "core/log/journal/journal.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

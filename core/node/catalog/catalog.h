@@ -2,7 +2,7 @@
  * pushed or committed. Services, instances and virtual hosts are derived from these configs. */
 #pragma once
 
-#include "core/engine/reconciliation.h"
+#include "core/push/reconciliation.h"
 #include "core/node/catalog/instances.h"
 #include "core/node/catalog/lost_sites.h"
 #include "core/state/view.h"
@@ -68,7 +68,7 @@ void hm_catalog_disown(struct hm_catalog *catalog, const struct hm_id *host);
 void hm_catalog_fail(struct hm_catalog *catalog, const struct hm_id *host, uint64_t unix_ms);
 
 /* The versions that are shared with other consumers. These functions implement the host table of
- * core/engine/reconciliation.h. */
+ * core/push/reconciliation.h. */
 bool hm_catalog_find_version(const struct hm_catalog *catalog, const struct hm_id *host,
                              struct hm_reconcile_host *out);
 bool hm_catalog_next_shared(const struct hm_catalog *catalog, size_t *cursor,

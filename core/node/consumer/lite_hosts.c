@@ -1,4 +1,4 @@
-/* Lite clients (hivemind-lite): connects the lease engine (core/engine/lite_leases.h) to the
+/* Lite clients (hivemind-lite): connects the lease engine (core/push/lite_leases.h) to the
  * node. Consumers hold the leases, so that they can serve lite clients without a quorum. In a
  * cluster without consumers, the control nodes hold the leases. */
 #include "core/node/consumer/lite_hosts.h"

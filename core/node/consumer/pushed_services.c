@@ -1,6 +1,6 @@
 /* Host configs that are pushed to a consumer. The configs go into the catalog, which compares
  * them with the committed configs, and reach the other consumers through reconciliation
- * (core/engine/reconciliation.h). */
+ * (core/push/reconciliation.h). */
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/io_queue.h"

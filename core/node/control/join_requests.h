@@ -2,7 +2,7 @@
  * it as a member. */
 #pragma once
 
-#include "core/engine/join_batch.h"
+#include "core/gossip/join_batch.h"
 #include "core/node/control/join_reachability.h"
 #include "core/node/failure_handling/failure_handling.h"
 #include "core/node/runtime/node_struct.h"

@@ -1,5 +1,5 @@
 /* Removes failed members: passes reports to the decision engine
- * (core/engine/failure_decision.h), and proposes its decisions to the log. */
+ * (core/gossip/failure_decision.h), and proposes its decisions to the log. */
 #include "core/node/control/member_removal.h"
 
 #include "core/base/hash.h"

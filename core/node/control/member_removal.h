@@ -2,7 +2,7 @@
  * removal. */
 #pragma once
 
-#include "core/engine/failure_decision.h"
+#include "core/gossip/failure_decision.h"
 #include "core/node/runtime/node_struct.h"
 
 /* Returns true if the timer of the removal brake is paused. A leader that has lost all other

@@ -4,7 +4,7 @@
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/data_format.h"
 #include "core/state/authorization.h"
-#include "core/wire/format_file.h"
+#include "core/log/format_file.h"
 #include "core/service/lost_check.h"
 #include "core/service/lost_instance.h"
 

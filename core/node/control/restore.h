@@ -3,7 +3,7 @@
  * from the result without any special handling. */
 #pragma once
 
-#include "core/engine/disk.h"
+#include "core/effects/disk.h"
 #include "core/node/logs/backup_check.h"
 #include "core/node/runtime/data_directory.h"
 

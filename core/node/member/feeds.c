@@ -1,7 +1,7 @@
 /* The feeds: ordered streams of log events that this node receives and forwards by gossip. */
 #include "core/node/member/feeds.h"
 
-#include "core/engine/datagram_batch.h"
+#include "core/gossip/datagram_batch.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/member/known_members.h"
 #include "core/node/runtime/generation.h"

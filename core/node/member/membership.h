@@ -1,4 +1,4 @@
-/* Failure detection: connects the SWIM engine (core/engine/swim.h) to the node. */
+/* Failure detection: connects the SWIM engine (core/gossip/swim.h) to the node. */
 #pragma once
 
 #include "core/node/runtime/node_struct.h"

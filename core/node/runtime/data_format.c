@@ -3,7 +3,7 @@
 #include "core/base/release.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/node_struct.h"
-#include "core/wire/format_file.h"
+#include "core/log/format_file.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* The envelope: the prefix of every payload between nodes, which identifies the sender. */
 #pragma once
 
-#include "core/engine/effect.h"
+#include "core/effects/effect.h"
 #include "core/node/node.h"
 
 /* Appends this node's envelope to `out`. Only the envelope for a stream contains the address. */

@@ -2,7 +2,7 @@
  * generations. Each recovery or restore starts a new generation. */
 #pragma once
 
-#include "core/engine/effect.h"
+#include "core/effects/effect.h"
 #include "core/node/node.h"
 
 /* Returns the number for the unencrypted header of each frame, which is derived from the cluster

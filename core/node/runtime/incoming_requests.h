@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/base/hash_index.h"
-#include "core/engine/effect.h"
+#include "core/effects/effect.h"
 #include "core/node/node.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/node/runtime/sender.h"

@@ -2,7 +2,7 @@
  * adapter to perform. */
 #pragma once
 
-#include "core/engine/effect.h"
+#include "core/effects/effect.h"
 #include "core/node/node.h"
 
 struct hm_queued_io_action {

@@ -3,12 +3,12 @@
 #pragma once
 
 #include "core/base/memory.h"
-#include "core/engine/gossip_feed.h"
-#include "core/engine/lite_leases.h"
-#include "core/engine/partial_view.h"
-#include "core/engine/push_replication.h"
-#include "core/engine/reconciliation.h"
-#include "core/engine/swim.h"
+#include "core/gossip/gossip_feed.h"
+#include "core/push/lite_leases.h"
+#include "core/gossip/partial_view.h"
+#include "core/push/push_replication.h"
+#include "core/push/reconciliation.h"
+#include "core/gossip/swim.h"
 #include "core/log/logs.h"
 #include "core/node/runtime/callbacks.h"
 #include "core/node/runtime/data_directory.h"

@@ -2,7 +2,7 @@
  * passes the result to the handler of each message in the frame. */
 #pragma once
 
-#include "core/engine/effect.h"
+#include "core/effects/effect.h"
 #include "core/wire/message.h"
 
 enum hm_sender_class {
