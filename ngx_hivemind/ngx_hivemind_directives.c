@@ -4,8 +4,8 @@
 #include "core/base/socket_address.h"
 #include "core/conf/similar_words.h"
 #include "core/conf/value.h"
-#include "core/io/disk.h"
-#include "core/io/token_file.h"
+#include "core/io/disk/disk.h"
+#include "core/io/disk/token_file.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 
 #include <hivemind/sites.h>

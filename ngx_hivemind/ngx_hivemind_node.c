@@ -1,10 +1,10 @@
 /* The node's process: a child of nginx's master that runs a libuv loop. It starts as root, waits
  * for the previous node to release the table and the data directory, takes over the files, and
  * drops privileges before it reads from the network. */
-#include "core/io/control_socket.h"
-#include "core/io/disk.h"
-#include "core/io/loop_handles.h"
-#include "core/io/process.h"
+#include "core/io/control_socket/control_socket.h"
+#include "core/io/disk/disk.h"
+#include "core/io/os/loop_handles.h"
+#include "core/io/os/process.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_hivemind_watchdog.h"
 #include "ngx_hivemind/node/feeder.h"

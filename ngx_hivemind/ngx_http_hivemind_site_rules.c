@@ -1,6 +1,6 @@
 /* Applies the rules of sites (site_rules.h) to requests. */
 #include "core/base/words.h"
-#include "core/io/default_gateways.h"
+#include "core/io/os/default_gateways.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_cache.h"
 #include "ngx_hivemind/ngx_http_hivemind_outcome.h"

@@ -18,7 +18,7 @@ BELOW_NODE = CORE[:6] + [ABI, "core/conf", "core/roles"]
 ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
 # What a module may include of core/io: functions that are whole in their header, hm_disk_do, and the machine's addresses.
-IO = ["core/io/library_loader.h", "core/io/disk.h", "core/io/interface_addresses.h", "core/io/address_cache.h"]
+IO = ["core/io/os/library_loader.h", "core/io/disk/disk.h", "core/io/os/interface_addresses.h", "core/io/os/address_cache.h"]
 DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles", "modules/lib/common", "modules/lib/dns_protocol"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "dnssec", "answers", "server", "settings", "role", "commands")]
 DNS_ADAPTER = "dns_processor/adapter"  # in the layer of role/, whose state it shares
@@ -76,7 +76,7 @@ FLOORS = {
     "modules/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "modules/lib/nginx_protocol/local_config.h"],
     "modules/consul": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/show", "core/state", "modules/http"] + IO,
     "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/module_loader.h",
-                     "core/io/netlink.h", "core/io/port_lookup.h", "core/io/socket_diag.h"],
+                     "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
     "modules/containers": [ABI, "core/base", "core/wire", "core/cli", "core/io", "core/machine", "modules/host"],
     "modules/static": [ABI, "core/cli", "modules"],
     "docs/examples": [],  # as somebody outside would write it: <hivemind/module.h>, <hivemind/log.h>

@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/utf8.h"
 #include "core/base/words.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 
 #include <stdarg.h>
 #include <stdio.h>

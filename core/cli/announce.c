@@ -6,7 +6,7 @@
 #include "core/cli/setting_warnings.h"
 #include "core/conf/networks.h"
 #include "core/conf/quoting.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/http_probe.h"
 #include "core/service/check_tag.h"
 #include "core/service/dropped_settings.h"

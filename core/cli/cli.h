@@ -1,7 +1,7 @@
 /* Shared by all commands: the command table, common options, requests to a node, and output. */
 #pragma once
 
-#include "core/io/control_socket.h"
+#include "core/io/control_socket/control_socket.h"
 #include "core/show/show.h"
 #include "core/wire/message.h"
 

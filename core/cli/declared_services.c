@@ -2,7 +2,7 @@
 
 #include "core/cli/installation.h"
 #include "core/cli/settings_reader.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/generated_file.h"
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"

@@ -1,8 +1,8 @@
 #include "core/cli/health_wait.h"
 
 #include "core/cli/propagation_output.h"
-#include "core/io/interface_addresses.h"
-#include "core/io/socket.h"
+#include "core/io/os/interface_addresses.h"
+#include "core/io/os/socket.h"
 #include "core/machine/port_owner.h"
 #include "core/service/availability_text.h"
 #include "core/service/tags.h"

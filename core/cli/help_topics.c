@@ -5,7 +5,7 @@
 #include "core/base/words.h"
 #include "core/cli/cli.h"
 #include "core/cli/markdown.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/program.h"
 
 #include <ctype.h>

@@ -3,7 +3,7 @@
 #include "core/base/memory.h"
 #include "core/cli/installation.h"
 #include "core/cli/node_paths.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 
 #include <glob.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* The program `hivemind`: the table of its commands, and main(). */
 #include "core/base/release.h"
 #include "core/cli/cli.h"
-#include "core/io/process.h"
+#include "core/io/os/process.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 #include "core/cli/module_loader.h"
 
 #include "core/base/memory.h"
-#include "core/io/directory_listing.h"
+#include "core/io/os/directory_listing.h"
 #include "core/machine/program.h"
 
 #include <dlfcn.h>

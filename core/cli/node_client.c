@@ -4,7 +4,7 @@
 #include "core/cli/cli.h"
 #include "core/cli/installation.h"
 #include "core/cli/machine_daemons.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/show/request_builder.h"
 
 #include <stdio.h>

@@ -15,7 +15,7 @@ struct hm_node_location {
  * three times. The directory itself may be a mount point, which cannot be renamed. */
 #define HM_QUARANTINE "mkdir -pm 700 %s.old && mv --backup=t %s/* %s.old"
 
-/* Predicts the address, without a port, that a node will select (core/io/address_monitor.c).
+/* Predicts the address, without a port, that a node will select (core/io/daemon/address_monitor.c).
  * `last` is the node's previous address, which is considered if this machine still has it, or
  * NULL. `family` is 4, 6, or 0 for any. */
 struct hm_addr hm_node_paths_address(const char *const *join, size_t join_count,

@@ -4,7 +4,7 @@
 #include "core/base/release.h"
 #include "core/base/secrets.h"
 #include "core/base/utf8.h"
-#include "core/io/journald.h"
+#include "core/io/os/journald.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/conf/node_settings.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

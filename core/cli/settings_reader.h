@@ -5,7 +5,7 @@
 #include "core/cli/module_loader.h"
 #include "core/conf/parser.h"
 #include "core/conf/printer.h"
-#include "core/io/key_file.h"
+#include "core/io/disk/key_file.h"
 
 #include <hivemind/base.h>
 

@@ -5,9 +5,9 @@
 #pragma once
 
 #include "core/include/hivemind/log.h"
-#include "core/io/disk.h"
-#include "core/io/loop_handles.h"
-#include "core/io/transport.h"
+#include "core/io/disk/disk.h"
+#include "core/io/os/loop_handles.h"
+#include "core/io/transport/transport.h"
 #include "core/log/client_calls.h"
 #include "core/log/logs.h"
 

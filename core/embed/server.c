@@ -3,7 +3,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/io/key_file.h"
+#include "core/io/disk/key_file.h"
 
 #include <sodium.h>
 #include <stdio.h>

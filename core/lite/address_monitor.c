@@ -1,7 +1,7 @@
 #include "core/lite/address_monitor.h"
 
-#include "core/io/interface_addresses.h"
-#include "core/io/socket.h"
+#include "core/io/os/interface_addresses.h"
+#include "core/io/os/socket.h"
 
 #include <sys/socket.h>
 

@@ -1,7 +1,7 @@
 /* The command line of hivemind-lite. */
 #pragma once
 
-#include "core/io/journald.h"
+#include "core/io/os/journald.h"
 #include "core/lite/lease.h"
 #include "core/lite/lookup.h"
 

@@ -1,7 +1,7 @@
 #include "core/machine/generated_file.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 #include "core/machine/http_probe.h"
-#include "core/io/socket.h"
+#include "core/io/os/socket.h"
 
 #include <errno.h>
 #include <stdio.h>

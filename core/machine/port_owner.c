@@ -1,7 +1,7 @@
 #include "core/machine/port_owner.h"
 
-#include "core/io/interface_addresses.h"
-#include "core/io/text_file.h"
+#include "core/io/os/interface_addresses.h"
+#include "core/io/os/text_file.h"
 
 #include <string.h>
 

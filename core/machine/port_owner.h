@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/base/bytes.h"
-#include "core/io/port_lookup.h"
+#include "core/io/os/port_lookup.h"
 
 #define HM_PORT_OWNERS_MAX 32
 #define HM_UNIT_BYTES      128

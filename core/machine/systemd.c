@@ -1,5 +1,5 @@
 #include "core/machine/systemd.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/program.h"
 
 #include <stdlib.h>

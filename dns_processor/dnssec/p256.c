@@ -2,7 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/io/library_loader.h"
+#include "core/io/os/library_loader.h"
 
 #include <gnutls/abstract.h>
 #include <gnutls/crypto.h>

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/base/ids.h"
-#include "core/io/address_cache.h"
+#include "core/io/os/address_cache.h"
 
 /* Lists the addresses of this machine's interfaces that are up, sorted, IPv4 first, each once, with
  * `port`. Without link-local addresses and those of the interface `lo`. Returns their number, at

@@ -1,5 +1,5 @@
 /* Checks that no other process uses the addresses of the node's DNS server. */
-#include "core/io/interface_addresses.h"
+#include "core/io/os/interface_addresses.h"
 #include "modules/dns_admin/admin.h"
 #include "modules/lib/machine/known_resolvers.h"
 

@@ -2,7 +2,7 @@
  * accept the answers. */
 #include "modules/dns_admin/admin.h"
 
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/state/members.h"
 #include "core/wire/message.h"
 #include "modules/lib/machine/dns_probe.h"

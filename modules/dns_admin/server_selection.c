@@ -1,7 +1,7 @@
 #include "modules/dns_admin/server_selection.h"
 
 #include "core/base/hash.h"
-#include "core/io/control_socket.h"
+#include "core/io/control_socket/control_socket.h"
 #include "core/wire/message.h"
 #include "modules/lib/machine/dns_probe.h"
 #include "modules/setup/config_generator.h"

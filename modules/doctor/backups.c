@@ -1,5 +1,5 @@
 /* Check for the daily backup of a control node (modules/setup/backup.sh). */
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/systemd.h"
 #include "modules/doctor/doctor.h"
 #include "modules/setup/setup.h"

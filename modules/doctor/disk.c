@@ -1,5 +1,5 @@
 /* Checks of the file system with the data directory: space, write access, and latency. */
-#include "core/io/directory_listing.h"
+#include "core/io/os/directory_listing.h"
 #include "modules/doctor/doctor.h"
 
 #include <fcntl.h>

@@ -1,10 +1,10 @@
 /* Checks of the node's files: its configuration, the cluster key, and the data directory. */
 #include "modules/doctor/doctor.h"
 
-#include "core/io/directory_listing.h"
-#include "core/io/interface_addresses.h"
-#include "core/io/key_file.h"
-#include "core/io/text_file.h"
+#include "core/io/os/directory_listing.h"
+#include "core/io/os/interface_addresses.h"
+#include "core/io/disk/key_file.h"
+#include "core/io/os/text_file.h"
 #include "core/crypto/node_key.h"
 
 #include <errno.h>

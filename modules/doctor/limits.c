@@ -2,8 +2,8 @@
  * the kernel's neighbor tables. */
 #include "modules/doctor/doctor.h"
 
-#include "core/io/text_file.h"
-#include "core/io/transport.h"
+#include "core/io/os/text_file.h"
+#include "core/io/transport/transport.h"
 #include "modules/doctor/neighbor_table.h"
 
 #include <dirent.h>

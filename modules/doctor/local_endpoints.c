@@ -1,8 +1,8 @@
 /* Checks of this machine's addresses, ports and names. */
 #include "modules/doctor/doctor.h"
 
-#include "core/io/daemon.h"
-#include "core/io/interface_addresses.h"
+#include "core/io/daemon/daemon.h"
+#include "core/io/os/interface_addresses.h"
 
 #include <netdb.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "modules/doctor/neighbor_table.h"
 
 #include "core/base/search.h"
-#include "core/io/netlink.h"
+#include "core/io/os/netlink.h"
 #include "modules/doctor/doctor.h"
 
 #include <linux/neighbour.h>

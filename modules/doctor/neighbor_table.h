@@ -3,7 +3,7 @@
  * table has gc_thresh3 entries, the kernel drops packets to further neighbors. */
 #pragma once
 
-#include "core/io/interface_addresses.h"
+#include "core/io/os/interface_addresses.h"
 #include "core/wire/message.h"
 
 struct hm_neighbor_table {

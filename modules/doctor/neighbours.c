@@ -2,9 +2,9 @@
  * own tests (core/node/connectivity.h), and from test connections. */
 #include "modules/doctor/doctor.h"
 
-#include "core/io/daemon.h"
-#include "core/io/interface_addresses.h"
-#include "core/io/key_file.h"
+#include "core/io/daemon/daemon.h"
+#include "core/io/os/interface_addresses.h"
+#include "core/io/disk/key_file.h"
 #include "core/node/connectivity.h"
 #include "core/state/view.h"
 

@@ -3,8 +3,8 @@
 
 #include "core/base/memory.h"
 #include "core/cli/machine_daemons.h"
-#include "core/io/directory_listing.h"
-#include "core/io/text_file.h"
+#include "core/io/os/directory_listing.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/systemd.h"
 #include "core/wire/message.h"
 

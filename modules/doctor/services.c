@@ -2,7 +2,7 @@
  * roles of modules work. */
 #include "modules/doctor/doctor.h"
 
-#include "core/io/interface_addresses.h"
+#include "core/io/os/interface_addresses.h"
 #include "core/machine/systemd.h"
 #include "core/service/availability.h"
 #include "core/service/lost_check.h"

@@ -1,7 +1,7 @@
 #include "modules/host/check_tls.h"
 
 #include "core/base/memory.h"
-#include "core/io/library_loader.h"
+#include "core/io/os/library_loader.h"
 
 #include <errno.h>
 #include <openssl/err.h>

@@ -3,7 +3,7 @@
  * for its memory. */
 #pragma once
 
-#include "core/io/library_loader.h"
+#include "core/io/os/library_loader.h"
 
 #include <nghttp2/nghttp2.h>
 

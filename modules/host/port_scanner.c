@@ -1,8 +1,8 @@
 #include "modules/host/port_scanner.h"
 
 #include "core/base/memory.h"
-#include "core/io/netlink.h"
-#include "core/io/socket_diag.h"
+#include "core/io/os/netlink.h"
+#include "core/io/os/socket_diag.h"
 
 #include <hivemind/system.h>
 

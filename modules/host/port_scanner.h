@@ -3,7 +3,7 @@
  * duration depends on the machine, so the scan runs in a separate thread. */
 #pragma once
 
-#include "core/io/port_lookup.h"
+#include "core/io/os/port_lookup.h"
 
 struct hm_port_scanner;
 

@@ -6,7 +6,7 @@
 #include "core/base/pidfd.h"
 #include "core/cli/cli.h"
 #include "core/cli/settings_reader.h"
-#include "core/io/interface_addresses.h"
+#include "core/io/os/interface_addresses.h"
 #include "modules/host/check_run.h"
 
 #include <fcntl.h>

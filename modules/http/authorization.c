@@ -2,7 +2,7 @@
  * requests. */
 #include "modules/http/api.h"
 
-#include "core/io/interface_addresses.h"
+#include "core/io/os/interface_addresses.h"
 #include "core/service/check_tag.h"
 #include "core/service/site_settings.h"
 #include "modules/host/container_check.h"

@@ -3,7 +3,7 @@
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/cli/module_commands.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/program.h"
 #include "modules/lib/nginx_protocol/requests.h"
 

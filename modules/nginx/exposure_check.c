@@ -3,7 +3,7 @@
 #include "modules/nginx/admin.h"
 
 #include "core/conf/networks.h"
-#include "core/io/interface_addresses.h"
+#include "core/io/os/interface_addresses.h"
 #include "core/service/site_settings.h"
 #include "modules/lib/nginx_protocol/requests.h"
 

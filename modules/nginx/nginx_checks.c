@@ -3,7 +3,7 @@
 #include "modules/setup/setup.h"
 
 #include "core/base/words.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/program.h"
 #include "core/wire/message.h"
 #include "modules/lib/machine/nginx_includes.h"

@@ -1,8 +1,8 @@
 #include "modules/nginx/worker_usage.h"
 
 #include "core/base/memory.h"
-#include "core/io/directory_listing.h"
-#include "core/io/text_file.h"
+#include "core/io/os/directory_listing.h"
+#include "core/io/os/text_file.h"
 #include "modules/lib/machine/process_age.h"
 
 #include <fcntl.h>

@@ -5,7 +5,7 @@
 #include "core/cli/run.h"
 #include "core/conf/quoting.h"
 #include "core/conf/value.h"
-#include "core/io/socket.h"
+#include "core/io/os/socket.h"
 #include "core/machine/generated_file.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/dev_nginx.h"

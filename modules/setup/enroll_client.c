@@ -1,6 +1,6 @@
 /* The enrollment client of `hivemind join TOKEN`, which requests the cluster key from members. */
 #include "modules/setup/enroll_client.h"
-#include "core/io/socket.h"
+#include "core/io/os/socket.h"
 
 #include "core/base/memory.h"
 #include "core/base/words.h"

@@ -2,7 +2,7 @@
  * restored cluster. */
 #include "core/base/memory.h"
 #include "core/cli/join_token.h"
-#include "core/io/key_file.h"
+#include "core/io/disk/key_file.h"
 #include "modules/control/backup_reader.h"
 #include "modules/control/control_restore.h"
 #include "modules/lib/problems/problem_query.h"

@@ -1,8 +1,8 @@
 #include "modules/setup/key_readers.h"
 
 #include "core/cli/node_paths.h"
-#include "core/io/control_socket.h"
-#include "core/io/text_file.h"
+#include "core/io/control_socket/control_socket.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/systemd.h"
 #include "modules/lib/machine/nginx_install.h"
 #include "modules/lib/nginx_config/config_tree.h"

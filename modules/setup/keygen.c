@@ -4,7 +4,7 @@
 
 #include "core/cli/cli.h"
 #include "core/cli/join_token.h"
-#include "core/io/key_file.h"
+#include "core/io/disk/key_file.h"
 #include "modules/setup/commands.h"
 
 #include <errno.h>

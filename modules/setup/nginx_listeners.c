@@ -1,7 +1,7 @@
 #include "modules/setup/nginx_listeners.h"
 
 #include "core/base/memory.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "modules/lib/nginx_config/config_tree.h"
 
 #include <stdlib.h>

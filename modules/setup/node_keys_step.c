@@ -2,10 +2,10 @@
  * cluster admits them (docs/security/node-keys.md). Other users own the data directories, so
  * root follows no symlink there. */
 #include "core/cli/cli.h"
-#include "core/io/disk.h"
-#include "core/io/key_file.h"
-#include "core/io/process.h"
-#include "core/io/text_file.h"
+#include "core/io/disk/disk.h"
+#include "core/io/disk/key_file.h"
+#include "core/io/os/process.h"
+#include "core/io/os/text_file.h"
 #include "core/node/runtime/data_directory.h"
 #include "modules/lib/nginx_config/node_user.h"
 #include "modules/setup/service_readiness.h"

@@ -1,7 +1,7 @@
 /* Step that starts the node, and waits until it answers. */
 #include "core/base/words.h"
 #include "core/cli/cli.h"
-#include "core/io/daemon.h"
+#include "core/io/daemon/daemon.h"
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"
 #include "modules/lib/machine/process_age.h"

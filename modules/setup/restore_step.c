@@ -1,5 +1,5 @@
 /* Step that restores the control plane from a backup, before the node starts. */
-#include "core/io/disk.h"
+#include "core/io/disk/disk.h"
 #include "modules/control/control_restore.h"
 #include "modules/setup/steps.h"
 

@@ -2,9 +2,9 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/io/disk.h"
-#include "core/io/key_file.h"
-#include "core/io/text_file.h"
+#include "core/io/disk/disk.h"
+#include "core/io/disk/key_file.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/generated_file.h"
 #include "core/node/node.h"
 

@@ -4,7 +4,7 @@
 #include "core/base/assert.h"
 #include "core/cli/propagation_output.h"
 #include "core/conf/value.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/program.h"
 #include "modules/lib/machine/nginx_includes.h"
 #include "modules/setup/config_generator.h"

@@ -5,7 +5,7 @@
 #include "core/base/hash.h"
 #include "core/base/utf8.h"
 #include "core/base/words.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "modules/lib/nginx_protocol/requests.h"
 
 #include <hivemind/dns_requests.h>

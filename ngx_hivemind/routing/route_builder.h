@@ -1,7 +1,7 @@
 /* Translates the catalog of the node into the routing table. */
 #pragma once
 
-#include "core/io/interface_addresses.h"
+#include "core/io/os/interface_addresses.h"
 #include "core/node/catalog/catalog.h"
 #include "ngx_hivemind/routing/load_balancer.h"
 #include "ngx_hivemind/routing/retained_sites.h"

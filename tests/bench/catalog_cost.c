@@ -8,7 +8,7 @@
  * OPTIONS are YAML settings of the zone, such as "compat: consul". */
 #include "core/base/memory.h"
 #include "core/base/random.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/modules.h"
 #include "tests/unit/dns/large_cluster.h"

@@ -22,7 +22,7 @@
 #define SYNC_MAX_US       4000u
 #define DISK_BYTES_PER_US 200u
 
-/* The transport's budgets in one turn (core/io/datagram.c, stream_in.c). A key agreement counts as
+/* The transport's budgets in one turn (core/io/transport/datagram.c, stream_in.c). A key agreement counts as
  * several datagrams. */
 #define TURN_DATAGRAMS      256u
 #define AGREEMENT_DATAGRAMS 4u

@@ -1,5 +1,5 @@
 /* A crowd: thousands of whole nodes in one process. Each node runs the event loop of the daemon
- * (core/io/daemon.c) on a model of the transport (crowd_net.c). The world's clock counts
+ * (core/io/daemon/daemon.c) on a model of the transport (crowd_net.c). The world's clock counts
  * microseconds.
  *
  * A turn of a *timed* node takes simulated time: the thread's CPU time, if the crowd measures it,

@@ -1,7 +1,7 @@
 /* The nodes of the fleet, their roles, and the changes that the hosts make. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/io/key_file.h"
+#include "core/io/disk/key_file.h"
 #include "modules/modules.h"
 #include "tests/conf_parse.h"
 #include "tests/node_inside.h"

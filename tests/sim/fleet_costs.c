@@ -2,7 +2,7 @@
  * each end is charged half of the CPU time, which includes the kernel's time. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/io/transport.h"
+#include "core/io/transport/transport.h"
 #include "tests/sim/fleet.h"
 
 #include <hivemind/system.h>

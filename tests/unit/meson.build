@@ -15,7 +15,11 @@ foreach subject : [
   'log',
   'state',
   'node',
-  'io',
+  'io/os',
+  'io/disk',
+  'io/transport',
+  'io/control_socket',
+  'io/daemon',
   'dns',
   'nginx',
 ]

@@ -2,7 +2,7 @@
  * the program compares the two instead. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/node/runtime/policy.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Generates docs/internals/protocol.md from the message table. Given the path of that file as an
  * argument, checks that the file is up to date instead. */
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/wire/message.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/conf/plain_file.h"
-#include "core/io/disk.h"
+#include "core/io/disk/disk.h"
 #include "dns_processor/answers/map_writer.h"
 #include "modules/dns/secondary/received_zone.h"
 

@@ -2,7 +2,7 @@
  * may fill them or change their limits. */
 #include "modules/doctor/neighbor_table.h"
 
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "tests/unit/test.h"
 
 #include <stdlib.h>

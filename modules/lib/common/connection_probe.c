@@ -1,8 +1,8 @@
 #include "modules/lib/common/connection_probe.h"
 
 #include "core/base/memory.h"
-#include "core/io/key_file.h"
-#include "core/io/socket.h"
+#include "core/io/disk/key_file.h"
+#include "core/io/os/socket.h"
 
 #include <errno.h>
 #include <linux/sockios.h>

@@ -1,7 +1,7 @@
 #include "modules/lib/common/key_probe.h"
 
 #include "core/base/memory.h"
-#include "core/io/key_file.h"
+#include "core/io/disk/key_file.h"
 #include "core/crypto/peer_seal.h"
 
 #include <hivemind/base.h>

@@ -1,7 +1,7 @@
 #include "modules/lib/machine/dns_probe.h"
 
 #include "core/base/memory.h"
-#include "core/io/socket.h"
+#include "core/io/os/socket.h"
 
 #include <hivemind/system.h>
 

@@ -1,8 +1,8 @@
 #include "modules/lib/machine/known_resolvers.h"
 
 #include "core/base/assert.h"
-#include "core/io/interface_addresses.h"
-#include "core/io/text_file.h"
+#include "core/io/os/interface_addresses.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/port_owner.h"
 
 #include <stdio.h>

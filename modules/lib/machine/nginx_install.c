@@ -1,6 +1,6 @@
 #include "modules/lib/machine/nginx_install.h"
 #include "core/base/memory.h"
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "modules/lib/machine/package_manager.h"
 #include "modules/lib/nginx_config/config_tree.h"
 #include "modules/lib/nginx_protocol/local_config.h"

@@ -1,6 +1,6 @@
 #include "modules/lib/machine/process_age.h"
-#include "core/io/directory_listing.h"
-#include "core/io/text_file.h"
+#include "core/io/os/directory_listing.h"
+#include "core/io/os/text_file.h"
 
 #include <hivemind/system.h>
 

@@ -1,7 +1,7 @@
 /* Fetches the list of cluster problems through a node's control socket. */
 #pragma once
 
-#include "core/io/control_socket.h"
+#include "core/io/control_socket/control_socket.h"
 
 #include <jansson.h>
 

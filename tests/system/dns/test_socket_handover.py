@@ -11,7 +11,7 @@ from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 from dnsquery import serial
 
 SO_TIMESTAMP = 29
-BARRIER_S, CLOSING_S = 0.5, 0.1  # the timeouts in core/io/socket_handover.c
+BARRIER_S, CLOSING_S = 0.5, 0.1  # the timeouts in core/io/os/socket_handover.c
 
 
 def receive(manager, stack):

@@ -5,8 +5,8 @@
  * service: `SERVICE PORT VHOST`, where "-" means no virtual host. */
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
-#include "core/io/daemon.h"
-#include "core/io/key_file.h"
+#include "core/io/daemon/daemon.h"
+#include "core/io/disk/key_file.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/module_internal.h"
 #include "tests/publish_config.h"

@@ -1,5 +1,5 @@
 /* Tests the parsers for system information in core/machine. */
-#include "core/io/text_file.h"
+#include "core/io/os/text_file.h"
 #include "core/machine/generated_file.h"
 #include "core/machine/http_probe.h"
 #include "core/machine/port_owner.h"

@@ -1,5 +1,5 @@
 /* Checks streams, datagrams, enrollment and federation against the specification's test vectors. */
-#include "core/io/transport_internal.h"
+#include "core/io/transport/transport_internal.h"
 #include "core/crypto/enroll_frames.h"
 #include "core/crypto/signed_stream.h"
 #include "tests/unit/test.h"
