@@ -61,7 +61,7 @@ FLOORS = {
     "modules/store": [ABI],
     "modules/names": [ABI, "core/name_registry", "core/show", "core/cli", "modules/modules.h"],
     "modules/http": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/show",
-                     "core/cli/module_loader.h", "modules/lib/problems", "modules/lib/dns_protocol/messages.h",
+                     "core/cli/framework/module_loader.h", "modules/lib/problems", "modules/lib/dns_protocol/messages.h",
                      "core/roles/host_services.h", "modules/host/container_check.h"] + IO,
     **{floor: NGINX_BELOW + NGINX[:i] for i, floor in enumerate(NGINX)},
     "ngx_hivemind": NGINX_BELOW,
@@ -75,7 +75,7 @@ FLOORS = {
     "modules/host/run_checks.c": ADMIN + ["modules/host/check_run.h"],
     "modules/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "modules/lib/nginx_protocol/local_config.h"],
     "modules/consul": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/show", "core/state", "modules/http"] + IO,
-    "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/module_loader.h",
+    "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/framework/module_loader.h",
                      "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
     "modules/containers": [ABI, "core/base", "core/wire", "core/cli", "core/io", "core/machine", "modules/host"],
     "modules/static": [ABI, "core/cli", "modules"],
@@ -148,7 +148,7 @@ PROTOCOL_NAME = re.compile(r"^(?:## (?:\d+ )?`|\| )(\w+)", re.M)
 # The security texts, which are not rewritten yet. Delete each entry when its text is rewritten.
 DIALECT_EXEMPT = [
     "docs/security",
-    "core/cli/join_token.c", "core/cli/authorization_commands.c", "core/node/control/key_commands.c",
+    "core/cli/commands/authorization/join_token.c", "core/cli/commands/authorization/authorization_commands.c", "core/node/control/key_commands.c",
     "core/state/authorization_rules.c", "core/state/revoke_rules.c",
 ]
 

@@ -1,6 +1,6 @@
 /* The program `hivemind`: the table of its commands, and main(). */
 #include "core/base/release.h"
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "core/io/os/process.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* The state of containers in the label reader (engine_client.c). */
 #pragma once
 
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "modules/containers/messages.def"
 #include <hivemind/json.h>
 

@@ -1,6 +1,6 @@
 #include "modules/control/backup_reader.h"
 
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "core/node/control/restore.h"
 #include "core/show/column_printer.h"
 #include "core/service/traffic_split.h"

@@ -1,7 +1,7 @@
 /* The command `hivemind control` and its subcommands, `hivemind split` and `hivemind traffic`. */
 #pragma once
 
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 
 #include <hivemind/command.h>
 

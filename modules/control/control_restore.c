@@ -2,8 +2,8 @@
  * control nodes have lost their data. */
 #include "modules/control/control_restore.h"
 #include "core/base/memory.h"
-#include "core/cli/installation.h"
-#include "core/cli/node_paths.h"
+#include "core/cli/framework/installation.h"
+#include "core/cli/framework/node_paths.h"
 #include "core/io/disk/disk.h"
 #include "core/io/disk/key_file.h"
 #include "core/io/os/text_file.h"

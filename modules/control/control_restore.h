@@ -2,7 +2,7 @@
  * and `hivemind init --restore`. */
 #pragma once
 
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "core/conf/value.h"
 #include "core/node/logs/backup_check.h"
 

@@ -1,6 +1,6 @@
 /* Step that lets the resolvers of this machine forward the cluster's zones: to the node if it has
  * role dns, and otherwise to DNS servers on other machines. */
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/machine/systemd.h"
 #include "modules/dns_admin/admin.h"

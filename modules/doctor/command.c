@@ -1,6 +1,6 @@
 /* `hivemind doctor`: runs the table of checks, and prints their findings. */
 #include "core/base/words.h"
-#include "core/cli/help_topics.h"
+#include "core/cli/framework/help_topics.h"
 #include "modules/doctor/doctor.h"
 #include "modules/lib/admin/extension.h"
 

@@ -2,10 +2,10 @@
  * Checks never change anything. */
 #pragma once
 
-#include "core/cli/admin_hooks.h"
-#include "core/cli/cli.h"
-#include "core/cli/node_paths.h"
-#include "core/cli/settings_reader.h"
+#include "core/cli/framework/admin_hooks.h"
+#include "core/cli/framework/cli.h"
+#include "core/cli/framework/node_paths.h"
+#include "core/cli/framework/settings_reader.h"
 #include "core/machine/port_owner.h"
 #include "modules/lib/common/connection_probe.h"
 

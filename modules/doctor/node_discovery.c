@@ -2,7 +2,7 @@
 #include "modules/doctor/doctor.h"
 
 #include "core/base/memory.h"
-#include "core/cli/machine_daemons.h"
+#include "core/cli/framework/machine_daemons.h"
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"
 #include "core/machine/systemd.h"

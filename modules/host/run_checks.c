@@ -4,8 +4,8 @@
  * attacker who compromises the node cannot choose a command, an argument or a variable. */
 #include "core/base/child_process.h"
 #include "core/base/pidfd.h"
-#include "core/cli/cli.h"
-#include "core/cli/settings_reader.h"
+#include "core/cli/framework/cli.h"
+#include "core/cli/framework/settings_reader.h"
 #include "core/io/os/interface_addresses.h"
 #include "modules/host/check_run.h"
 

@@ -1,5 +1,5 @@
 /* `hivemind names`: registers, checks and releases unique names for applications. */
-#include "core/cli/log.h"
+#include "core/cli/commands/logs/log.h"
 #include "modules/names/columns.h"
 
 #include <hivemind/command.h>

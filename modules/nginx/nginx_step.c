@@ -1,6 +1,6 @@
 /* Step that configures and starts nginx; the texts of its files are in config_generator.c. If
  * the step fails, the previous files are restored, since nginx must keep serving its own sites. */
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/text_file.h"
 #include "core/machine/http_probe.h"

@@ -1,5 +1,5 @@
 /* `hivemind backup`: runs the daily backup (modules/setup/backup.sh) now. */
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/script_runner.h"
 

@@ -1,7 +1,7 @@
 #include "modules/setup/dev_nginx.h"
 
 #include "core/base/memory.h"
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "modules/lib/machine/nginx_install.h"
 
 #include <errno.h>

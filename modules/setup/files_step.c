@@ -1,6 +1,6 @@
 /* Steps that create this machine's user, cluster key, bootstrap marker and configuration. */
 #include "core/base/memory.h"
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "core/io/disk/disk.h"
 #include "core/io/disk/key_file.h"
 #include "core/io/os/process.h"

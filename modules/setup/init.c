@@ -1,7 +1,7 @@
 /* `hivemind init` and `hivemind restore`: set up this machine as the first node of a new or a
  * restored cluster. */
 #include "core/base/memory.h"
-#include "core/cli/join_token.h"
+#include "core/cli/commands/authorization/join_token.h"
 #include "core/io/disk/key_file.h"
 #include "modules/control/backup_reader.h"
 #include "modules/control/control_restore.h"

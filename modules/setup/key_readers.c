@@ -1,6 +1,6 @@
 #include "modules/setup/key_readers.h"
 
-#include "core/cli/node_paths.h"
+#include "core/cli/framework/node_paths.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/os/text_file.h"
 #include "core/machine/systemd.h"

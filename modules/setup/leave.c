@@ -1,8 +1,8 @@
 /* `hivemind leave`: removes a node from the cluster, and stops it. */
 #include "modules/setup/leave.h"
 #include "core/base/memory.h"
-#include "core/cli/admin_hooks.h"
-#include "core/cli/cli.h"
+#include "core/cli/framework/admin_hooks.h"
+#include "core/cli/framework/cli.h"
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"
 #include "modules/setup/commands.h"

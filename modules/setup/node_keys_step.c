@@ -1,7 +1,7 @@
 /* Steps that create the keys of this machine's nodes, and the signed letters with which the
  * cluster admits them (docs/security/node-keys.md). Other users own the data directories, so
  * root follows no symlink there. */
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "core/io/disk/disk.h"
 #include "core/io/disk/key_file.h"
 #include "core/io/os/process.h"

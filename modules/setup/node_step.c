@@ -1,6 +1,6 @@
 /* Step that starts the node, and waits until it answers. */
 #include "core/base/words.h"
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "core/io/daemon/daemon.h"
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"

@@ -2,8 +2,8 @@
  * this machine. Changes nothing. */
 #pragma once
 
-#include "core/cli/node_paths.h"
-#include "core/cli/settings_reader.h"
+#include "core/cli/framework/node_paths.h"
+#include "core/cli/framework/settings_reader.h"
 #include "core/machine/port_owner.h"
 #include "modules/lib/machine/known_resolvers.h"
 #include "modules/lib/machine/nginx_install.h"

@@ -1,7 +1,7 @@
 /* `hivemind role` and `hivemind forget`: a shell script (role.sh) does the work. */
-#include "core/cli/cli.h"
-#include "core/cli/node_paths.h"
-#include "core/cli/settings_reader.h"
+#include "core/cli/framework/cli.h"
+#include "core/cli/framework/node_paths.h"
+#include "core/cli/framework/settings_reader.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/script_runner.h"
 #include "modules/setup/setup.h"

@@ -2,7 +2,7 @@
  * (docs/security/rotate-cluster-key.md). A round first checks everything, then edits the files, and
  * then restarts the programs whose keys differ from the files. Each step compares the actual state
  * with the round's result, so repeating a round completes an interrupted round. */
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "core/conf/error_list.h"
 #include "core/machine/systemd.h"
 #include "modules/lib/machine/process_age.h"

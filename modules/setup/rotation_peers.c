@@ -1,7 +1,7 @@
 #include "modules/setup/rotation_peers.h"
 
 #include "core/base/memory.h"
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "modules/lib/common/key_probe.h"
 
 #include <jansson.h>

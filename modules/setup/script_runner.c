@@ -1,6 +1,6 @@
 #include "modules/setup/script_runner.h"
 
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "core/machine/program.h"
 
 #include <errno.h>

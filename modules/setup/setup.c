@@ -2,7 +2,7 @@
 #include "modules/setup/setup.h"
 
 #include "core/base/assert.h"
-#include "core/cli/propagation_output.h"
+#include "core/cli/commands/services/propagation_output.h"
 #include "core/conf/value.h"
 #include "core/io/os/text_file.h"
 #include "core/machine/program.h"

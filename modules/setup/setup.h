@@ -4,7 +4,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
-#include "core/cli/installation.h"
+#include "core/cli/framework/installation.h"
 #include "core/crypto/root_key.h"
 
 #include <unistd.h>

@@ -1,5 +1,5 @@
 /* Prints the result of a setup, and suggests the next steps. */
-#include "core/cli/propagation_output.h"
+#include "core/cli/commands/services/propagation_output.h"
 #include "modules/setup/setup.h"
 #include "modules/setup/steps.h"
 

@@ -4,7 +4,7 @@
  * (u8) and raw bytes. The node closes the connection after the last response. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/cli/cli.h"
+#include "core/cli/framework/cli.h"
 #include "modules/control/commands.h"
 
 #include <hivemind/command.h>

@@ -20,6 +20,7 @@ foreach subject : [
   'io/transport',
   'io/control_socket',
   'io/daemon',
+  'cli',
   'dns',
   'nginx',
 ]

@@ -1,0 +1,39 @@
+/* `hivemind schema`: prints the JSON Schema of the configuration, or its manual. */
+#include "core/cli/framework/cli.h"
+#include "core/cli/framework/settings_reader.h"
+#include "core/conf/printer.h"
+
+#include <stdio.h>
+
+static const struct argp_option options[] = {
+    {"manual", 'm', NULL, 0, "Print the configuration reference in Markdown instead of the schema"},
+    {0},
+};
+
+static int run_schema(struct hm_invocation *invocation)
+{
+    HM_LOCAL(hm_loader, loader);
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, text);
+    hm_loader_add_defaults(&loader);
+    const struct hm_conf_schema *schema = hm_settings_schema(&arena, &loader);
+    if (hm_invocation_option(invocation, 'm')) {
+        hm_conf_print_manual(schema, "Configuration", &text);
+    } else {
+        json_auto_t *json = hm_show_settings_schema(schema, "Hivemind configuration");
+        hm_json_append(json, JSON_COMPACT, &text);
+        hm_buf_append_text(&text, "\n");
+    }
+    fwrite(text.data, 1, text.size, stdout);
+    return EXIT_OK;
+}
+
+const struct hm_command hm_command_schema = {
+    .name = "schema",
+    .help = "print the JSON Schema or the reference of the configuration",
+    .doc =
+        "Print the JSON Schema of the configuration, including the keys of all installed modules.",
+    .alone = true,
+    .options = options,
+    .run = run_schema,
+};
