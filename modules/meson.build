@@ -110,7 +110,7 @@ essential_dependencies = []
 foreach name : essential_modules
   essential_dependencies += module_dependency[name]
 endforeach
-modules = declare_dependency(dependencies: essential_dependencies + [node, show, declare_dependency(link_with: io_lib)])
+modules = declare_dependency(dependencies: essential_dependencies + [node, output, declare_dependency(link_with: io_lib)])
 
 # The program loads whatever is in build/modules, so remove the modules that an earlier configuration built.
 # The links of `layout` are created again afterwards.

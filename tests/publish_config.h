@@ -1,7 +1,7 @@
 /* Publishes a host's services from a test role. */
 #pragma once
 
-#include "core/roles/host_calls.h"
+#include "core/private_api/host_calls.h"
 #include "core/wire/message.h"
 
 #include <hivemind/module.h>

@@ -14,19 +14,19 @@ CORE = ["core/base", "core/wire", "core/engine", "core/log", "core/state", "core
 ABI = "core/include"
 NODE = "core/node"
 # What every room of a node may include: what lies below the node, its face, and what its parts share.
-BELOW_NODE = CORE[:6] + [ABI, "core/conf", "core/roles"]
+BELOW_NODE = CORE[:6] + [ABI, "core/conf", "core/private_api"]
 ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
 # What a module may include of core/io: functions that are whole in their header, hm_disk_do, and the machine's addresses.
 IO = ["core/io/os/library_loader.h", "core/io/disk/disk.h", "core/io/os/interface_addresses.h", "core/io/os/address_cache.h"]
-DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles", "modules/lib/common", "modules/lib/dns_protocol"] + IO
+DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/private_api", "modules/lib/common", "modules/lib/dns_protocol"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "dnssec", "answers", "server", "settings", "role", "commands")]
 DNS_ADAPTER = "dns_processor/adapter"  # in the layer of role/, whose state it shares
 DNS_PLUGIN_ROWS = ["dns_processor/plugins.h", "dns_processor/plugin_rows.def"]
 # What the commands that administer a machine may include: the private headers of the program.
-ADMIN = CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine", "core/cli", "modules/lib"]
+ADMIN = CORE + [ABI, "core/private_api", "core/output", "core/conf", "core/io", "core/machine", "core/cli", "modules/lib"]
 RESTORE = ["modules/control/backup_reader.h", "modules/control/control_restore.h"]
-NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/roles", "modules/lib/common", "modules/lib/nginx_config",
+NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/private_api", "modules/lib/common", "modules/lib/nginx_config",
                       "modules/lib/nginx_protocol"]
 NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]
 FLOORS = {
@@ -37,9 +37,9 @@ FLOORS = {
     "core/log": CORE[:3],
     "core/name_registry": CORE[:2] + ["core/log"],
     "core/state": CORE[:4],
-    "core/show": ["core/base", "core/wire", "core/service", "core/state", "core/conf", ABI],
+    "core/output": ["core/base", "core/wire", "core/service", "core/state", "core/conf", ABI],
     "core/conf": ["core/base"],
-    "core/roles": [ABI, "core/base", "core/wire", "core/service"],
+    "core/private_api": [ABI, "core/base", "core/wire", "core/service"],
     ABI: [],  # what a module is written with, and nothing else
     CATALOG: CORE[:6],
     "core/node/runtime": BELOW_NODE + ["core/node/node.h"],
@@ -52,17 +52,17 @@ FLOORS = {
                                 "core/node/failure_handling", "core/node/control"],
     "core/node": BELOW_NODE,
     "core/io": CORE + [ABI, "core/conf"],
-    "core/embed": CORE[:4] + [ABI, "core/name_registry", "core/io"],
+    "core/libhivemind": CORE[:4] + [ABI, "core/name_registry", "core/io"],
     "core/machine": ["core/base", "core/wire", "core/io"],
-    "core/cli": CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine"],
+    "core/cli": CORE + [ABI, "core/private_api", "core/output", "core/conf", "core/io", "core/machine"],
     "core/lite": ["core/base", "core/wire", "core/io"],
-    "modules": [ABI, "core/base", "core/roles", "core/wire", "core/service", "core/name_registry", "core/conf", IO[0]],
+    "modules": [ABI, "core/base", "core/private_api", "core/wire", "core/service", "core/name_registry", "core/conf", IO[0]],
     "dns_processor": DNS_BELOW,
     "modules/store": [ABI],
-    "modules/names": [ABI, "core/name_registry", "core/show", "core/cli", "modules/modules.h"],
-    "modules/http": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/show",
+    "modules/names": [ABI, "core/name_registry", "core/output", "core/cli", "modules/modules.h"],
+    "modules/http": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/output",
                      "core/cli/framework/module_loader.h", "modules/lib/problems", "modules/lib/dns_protocol/messages.h",
-                     "core/roles/host_services.h", "modules/host/container_check.h"] + IO,
+                     "core/private_api/host_services.h", "modules/host/container_check.h"] + IO,
     **{floor: NGINX_BELOW + NGINX[:i] for i, floor in enumerate(NGINX)},
     "ngx_hivemind": NGINX_BELOW,
     **{floor: ADMIN + RESTORE + ["modules/setup"] for floor in ("modules/setup", "modules/doctor")},
@@ -74,8 +74,8 @@ FLOORS = {
     **{"modules/lib/" + name: ADMIN for name in ("admin", "machine", "problems")},
     "modules/host/run_checks.c": ADMIN + ["modules/host/check_run.h"],
     "modules/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "modules/lib/nginx_protocol/local_config.h"],
-    "modules/consul": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/show", "core/state", "modules/http"] + IO,
-    "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/framework/module_loader.h",
+    "modules/consul": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/output", "core/state", "modules/http"] + IO,
+    "modules/host": [ABI, "core/base", "core/private_api", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/framework/module_loader.h",
                      "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
     "modules/containers": [ABI, "core/base", "core/wire", "core/cli", "core/io", "core/machine", "modules/host"],
     "modules/static": [ABI, "core/cli", "modules"],
@@ -97,7 +97,7 @@ CALLS_DOWN = ["core/node"]
 ENGINE_COMMON = ["effect.h", "outbox.h", "disk.h", "rings.h"]
 
 # Banned calls: name of the group, where (folders), except (files), the functions.
-PURE = CORE + ["core/name_registry", "core/show"]
+PURE = CORE + ["core/name_registry", "core/output"]
 BANNED = [
     ("clock", PURE, [], "time clock clock_gettime gettimeofday timespec_get nanosleep sleep usleep"),
     ("network", PURE, [], "socket bind listen accept accept4 connect send sendto sendmsg sendmmsg"
@@ -169,7 +169,7 @@ PLUGIN_WORD_EXCEPTIONS = {
     ("core/node", "nginx"): "the node in nginx holds the catalog without a quorum, and is installed by a package, not as a role",
     ("core/node/member", "nginx"): "the advice after a refused join depends on which of the machine's two keys was refused",
     ("core/node/runtime", "store"): "a node orders its writes to the store even if it does not load the module",
-    ("core/show", "nginx"): "a failed machine and its node NAME-nginx are reported as one failure",
+    ("core/output", "nginx"): "a failed machine and its node NAME-nginx are reported as one failure",
     ("core/cli", "nginx"): "commands distinguish a machine's two nodes, and `announce` explains virtual hosts",
     ("core/io", "nginx"): "the control socket of the node in nginx is recognized by the name of its process",
     ("core/state", "nginx"): "an authorization record has a second key for the machine's nginx, whose name ends in -nginx",

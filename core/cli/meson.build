@@ -59,7 +59,7 @@ cli_files = files(
 # The program. Modules resolve the node's functions in the program, so the lower layers are linked whole.
 hivemind = executable('hivemind', cli_files,
   include_directories: [root, public_headers],
-  link_whole: [base_lib, crypto_lib, service_lib, wire_lib, push_lib, gossip_lib, effects_lib, log_lib, state_lib, show_lib, conf_lib, node_lib, io_lib, machine_lib],
-  dependencies: [io, machine, show, meson.get_compiler('c').find_library('dl')],
+  link_whole: [base_lib, crypto_lib, service_lib, wire_lib, push_lib, gossip_lib, effects_lib, log_lib, state_lib, output_lib, conf_lib, node_lib, io_lib, machine_lib],
+  dependencies: [io, machine, output, meson.get_compiler('c').find_library('dl')],
   link_args: hivemind_link,
   export_dynamic: true, install: true)

@@ -49,7 +49,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/policy.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/roles/host_services.h"
+#include "core/private_api/host_services.h"
 #include "core/state/authorization.h"
 #include "core/wire/role_request.h"
 #include "core/wire/secret_requests.h"

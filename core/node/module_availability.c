@@ -1,9 +1,9 @@
-/* Implements <hivemind/availability.h> and core/roles/availability_calls.h. */
+/* Implements <hivemind/availability.h> and core/private_api/availability_calls.h. */
 #include "core/node/catalog/catalog.h"
 #include "core/node/catalog/service_index.h"
 #include "core/node/modules.h"
 #include "core/node/runtime/node_struct.h"
-#include "core/roles/availability_calls.h"
+#include "core/private_api/availability_calls.h"
 
 static const struct hm_offer *find_offer(const struct hm_module_ctx *ctx,
                                          const struct hm_name *service)

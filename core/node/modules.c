@@ -16,8 +16,8 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/roles.h"
-#include "core/roles/feature_gate.h"
-#include "core/roles/host_calls.h"
+#include "core/private_api/feature_gate.h"
+#include "core/private_api/host_calls.h"
 #include "core/service/host_config.h"
 #include "core/wire/role_request.h"
 

@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/base/words.h"
-#include "core/roles/availability_calls.h"
+#include "core/private_api/availability_calls.h"
 #include "dns_processor/adapter/cluster_view.h"
 
 #include <string.h>

@@ -2,7 +2,7 @@
 #include "modules/consul/catalog.h"
 
 #include "core/base/release.h"
-#include "core/show/show.h"
+#include "core/output/show.h"
 #include "modules/http/checks.h"
 
 #include <stdio.h>

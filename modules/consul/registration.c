@@ -2,7 +2,7 @@
 
 #include "core/conf/networks.h"
 #include "core/conf/value.h"
-#include "core/show/show.h"
+#include "core/output/show.h"
 
 #include <math.h>
 #include <stdio.h>

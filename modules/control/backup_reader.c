@@ -2,7 +2,7 @@
 
 #include "core/cli/framework/cli.h"
 #include "core/node/control/restore.h"
-#include "core/show/column_printer.h"
+#include "core/output/column_printer.h"
 #include "core/service/traffic_split.h"
 
 #include <errno.h>

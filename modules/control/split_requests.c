@@ -2,10 +2,10 @@
 
 #include "core/base/memory.h"
 #include "core/node/role_messages.h"
-#include "core/roles/availability_calls.h"
-#include "core/roles/feature_gate.h"
+#include "core/private_api/availability_calls.h"
+#include "core/private_api/feature_gate.h"
 #include "core/service/availability.h"
-#include "core/show/show.h"
+#include "core/output/show.h"
 #include "core/wire/feature.h"
 #include "core/service/traffic_split.h"
 #include "modules/control/nginx_fanout.h"

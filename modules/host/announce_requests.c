@@ -1,5 +1,5 @@
 /* Handles the announce, withdraw and drain requests from local users and scripts. */
-#include "core/roles/host_calls.h"
+#include "core/private_api/host_calls.h"
 #include "core/service/dropped_settings.h"
 #include "core/service/lost_check.h"
 #include "core/service/name_list.h"

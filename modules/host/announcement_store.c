@@ -4,7 +4,7 @@
  * member, because the application keeps running. A refresh causes no disk write. The file is
  * ignored if the previous run did not write it, because services may have been withdrawn during
  * that run. */
-#include "core/roles/host_calls.h"
+#include "core/private_api/host_calls.h"
 #include "core/service/service_rules.h"
 #include "core/service/tags.h"
 #include "modules/host/host.h"

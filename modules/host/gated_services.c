@@ -2,7 +2,7 @@
  * the host refuses to announce or reload such a service. A node that starts with such a service
  * learns only after its join that older members exist, and then does not publish the service. */
 #include "core/conf/error_list.h"
-#include "core/roles/feature_gate.h"
+#include "core/private_api/feature_gate.h"
 #include "core/service/site_settings.h"
 #include "modules/host/host.h"
 

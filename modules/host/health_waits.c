@@ -1,6 +1,6 @@
 /* Delays the reports of announce and undrain until the health checks of the affected instances have
  * a result, so that a report is OK only if the instances receive traffic. */
-#include "core/roles/host_calls.h"
+#include "core/private_api/host_calls.h"
 #include "modules/host/host.h"
 
 /* Further requests are answered with the current health, without a wait. */

@@ -1,8 +1,8 @@
 /* Role host: publishes the services of this machine, and their health. */
 #include "core/base/assert.h"
 #include "core/base/words.h"
-#include "core/roles/host_calls.h"
-#include "core/roles/host_services.h"
+#include "core/private_api/host_calls.h"
+#include "core/private_api/host_services.h"
 #include "core/service/lost_check.h"
 #include "core/service/name_list.h"
 #include "core/service/tags.h"

@@ -1,7 +1,7 @@
 /* Keeps lost instances (core/service/lost_instance.h) in the host config until their rules are
  * retained. nginx receives a config before the config is committed, and even without a quorum, so
  * removing such an instance at once would suspend its rules. */
-#include "core/roles/host_calls.h"
+#include "core/private_api/host_calls.h"
 #include "core/service/lost_instance.h"
 #include "core/service/site_settings.h"
 #include "modules/host/host.h"

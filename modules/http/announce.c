@@ -1,7 +1,7 @@
 /* POST /services: announces a service of this host. */
 #include "modules/http/route_table.h"
 
-#include "core/show/show.h"
+#include "core/output/show.h"
 #include "core/service/site_settings.h"
 #include "modules/http/instance_ids.h"
 

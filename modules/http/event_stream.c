@@ -2,7 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/show/show.h"
+#include "core/output/show.h"
 #include "modules/http/api.h"
 #include "modules/http/request_context.h"
 

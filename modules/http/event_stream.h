@@ -8,7 +8,7 @@
 #pragma once
 
 #include "core/base/ids.h"
-#include "core/show/event_hosts.h"
+#include "core/output/event_hosts.h"
 #include "modules/http/server.h"
 
 #include <hivemind/http.h>

@@ -2,7 +2,7 @@
 #include "modules/http/route_table.h"
 
 #include "core/base/memory.h"
-#include "core/show/show.h"
+#include "core/output/show.h"
 #include "modules/http/api.h"
 
 #include <hivemind/system.h>

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/service/instance_pager.h"
-#include "core/show/json_printer.h"
+#include "core/output/json_printer.h"
 #include "modules/http/request_context.h"
 
 enum hm_http_listing_stage {

@@ -1,11 +1,11 @@
-/* The routes that are also CLI commands, generated from core/show/operations.def. */
+/* The routes that are also CLI commands, generated from core/output/operations.def. */
 #include "modules/http/route_table.h"
 
 #include "core/base/assert.h"
 #include "core/conf/similar_words.h"
 #include "core/conf/tree.h"
-#include "core/show/request_builder.h"
-#include "core/show/show.h"
+#include "core/output/request_builder.h"
+#include "core/output/show.h"
 #include "modules/http/listing.h"
 
 /* ---- building queries ---- */
@@ -161,5 +161,5 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
         .help = help_, .example = example_, .answer = answer_, .question = &operation##_question,  \
         .reply = (enum hm_message_kind)operation##_answer,                                         \
         .parameters = {operation##_keys, HM_COUNT(operation##_keys), "Request parameters."}, __VA_ARGS__};
-#include "core/show/operations.def"
+#include "core/output/operations.def"
 /* clang-format on */

@@ -11,7 +11,7 @@
  * occurrences are replaced by a number, which counts the earlier distinct texts.
  */
 #include "core/service/availability_text.h"
-#include "core/show/show.h"
+#include "core/output/show.h"
 #include "modules/http/api.h"
 #include "modules/http/route_table.h"
 

@@ -5,7 +5,7 @@
 #include "core/base/memory.h"
 #include "core/base/utf8.h"
 #include "core/service/legacy_listing.h"
-#include "core/show/request_builder.h"
+#include "core/output/request_builder.h"
 #include "modules/http/api.h"
 #include "modules/http/listing.h"
 #include "modules/http/router.h"

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/conf/parser.h"
-#include "core/show/json.h"
+#include "core/output/json.h"
 #include "core/wire/message.h"
 #include "modules/http/permissions.h"
 #include "modules/http/server.h"

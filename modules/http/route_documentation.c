@@ -2,8 +2,8 @@
 
 #include "core/base/release.h"
 #include "core/conf/printer.h"
-#include "core/show/column_printer.h"
-#include "core/show/show.h"
+#include "core/output/column_printer.h"
+#include "core/output/show.h"
 #include "modules/http/api.h"
 #include "modules/http/route_table.h"
 

@@ -1,7 +1,7 @@
 #include "modules/http/scope_limits.h"
 
 #include "core/base/memory.h"
-#include "core/roles/host_services.h"
+#include "core/private_api/host_services.h"
 #include "core/wire/limits.h"
 #include "core/service/service_rules.h"
 #include "core/service/tags.h"

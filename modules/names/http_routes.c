@@ -1,5 +1,5 @@
 /* The HTTP routes for unique names, equivalent to `hivemind names`. */
-#include "core/show/json.h"
+#include "core/output/json.h"
 #include "modules/names/columns.h"
 
 #include <hivemind/http.h>

@@ -14,7 +14,7 @@
 #include "core/node/runtime/envelope.h"
 #include "core/node/runtime/inbound_policy.h"
 #include "core/node/runtime/module_internal.h"
-#include "core/roles/host_calls.h"
+#include "core/private_api/host_calls.h"
 #include "core/state/authorization.h"
 #include "core/state/state.h"
 #include "core/state/view.h"

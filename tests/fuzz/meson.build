@@ -1,7 +1,7 @@
 # Every fuzz_NAME.c here is the libFuzzer program NAME over the inputs in NAME.tar. Modules add their own fuzzers to
 # the list. `./build.sh fuzz NAME` runs one fuzzer, and the tests run all.
 fuzz_deps = [ldns, cmocka, jansson, base, wire, wire_random, state, node, conf, io, embed, modules, dns,
-  show, machine, machine_inspection, ngx_table]
+  output, machine, machine_inspection, ngx_table]
 fuzz_more = {
   'data_directory': files('../unit/journal_disk.c'),
   'lite': files('../../core/lite/lease.c'),

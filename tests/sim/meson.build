@@ -51,7 +51,7 @@ endforeach
 fleet = executable('fleet', 'fleet_cluster.c', 'fleet_costs.c', 'fleet_main.c', 'fleet_nginx.c', 'fleet_scenarios.c',
   'fleet_views.c', objects: sim.extract_objects('crowd.c', 'crowd_net.c', 'disk.c', 'signature_cache.c', 'world.c'),
   link_args: [sim_link, '-Wl,--wrap=hm_dns_map_put,--wrap=hm_dns_map_remove', '-lm'],
-  dependencies: [dns, modules, ngx_table, io, show])
+  dependencies: [dns, modules, ngx_table, io, output])
 quick_tests += fleet
 test('sim_fleet', fleet, args: ['--deterministic', '--hosts', '40', '--dns', '1', '--nginx', '1', '--rate', '5'], suite: 'sim',
   timeout: 240)
@@ -79,7 +79,7 @@ if get_option('b_sanitize') != 'none'
 endif
 sim_planted = executable('sim_planted', sim_sources, 'planted.c', '../unit/log/raft/raft_cluster.c',
   planted.process(sim_planted_sources, preserve_path_from: meson.project_source_root()),
-  c_args: '-DHM_PLANTED', link_args: sim_link, dependencies: [state, conf, show, sim_deps])
+  c_args: '-DHM_PLANTED', link_args: sim_link, dependencies: [state, conf, output, sim_deps])
 plain_tests += [sim, sim_planted, scale]
 test('sim_planted', sim_planted, suite: 'plain_simulations', timeout: 240,
   args: ['--planted', '--seeds', '400', 'journal_without_sync', 'quorum_of_half', 'feed_skips_gap',

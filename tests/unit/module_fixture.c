@@ -1,8 +1,8 @@
 #include "tests/unit/module_fixture.h"
 
 #include "core/base/memory.h"
-#include "core/roles/host_calls.h"
-#include "core/roles/host_services.h"
+#include "core/private_api/host_calls.h"
+#include "core/private_api/host_services.h"
 #include "core/wire/feature.h"
 #include "modules/host/port_scanner.h"
 #include "tests/conf_parse.h"

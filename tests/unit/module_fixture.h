@@ -7,8 +7,8 @@
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/module_internal.h"
-#include "core/roles/feature_gate.h"
-#include "core/roles/host_calls.h"
+#include "core/private_api/feature_gate.h"
+#include "core/private_api/host_calls.h"
 #include "core/state/feature_gate.h"
 
 #include <poll.h>

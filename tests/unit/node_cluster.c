@@ -1,5 +1,5 @@
 #include "tests/unit/node_cluster.h"
-#include "core/roles/host_calls.h"
+#include "core/private_api/host_calls.h"
 #include "core/wire/message.h"
 
 #include "core/base/memory.h"

@@ -1,10 +1,10 @@
-/* The commands of core/show/operations.def, which are also routes of the HTTP API. */
+/* The commands of core/output/operations.def, which are also routes of the HTTP API. */
 #include "core/base/assert.h"
 #include "core/base/utf8.h"
 #include "core/cli/commands/services/declared_services.h"
 #include "core/cli/commands/services/health_wait.h"
 #include "core/cli/commands/services/propagation_output.h"
-#include "core/show/request_builder.h"
+#include "core/output/request_builder.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -189,7 +189,7 @@ static int run_control_status(struct hm_invocation *invocation)
 #define HM_QUERY(...)
 #define HM_COMMAND(...)
 #define HM_ROUTE(...)
-#include "core/show/operations.def"
+#include "core/output/operations.def"
 
 #define HM_OPERATION(operation, request_message, reply_kind, ...)                                               \
     static const struct hm_operation operation##_operation = {                                    \
@@ -203,5 +203,5 @@ static int run_control_status(struct hm_invocation *invocation)
         .options = operation_##_options, .operation = &operation_##_operation,                    \
         .context_bytes = sizeof(struct hm_message), .check = hm_operation_read_parameters, .run = run_};
 #define HM_ROUTE(...)
-#include "core/show/operations.def"
+#include "core/output/operations.def"
 /* clang-format on */

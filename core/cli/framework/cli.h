@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/io/control_socket/control_socket.h"
-#include "core/show/show.h"
+#include "core/output/show.h"
 #include "core/wire/message.h"
 
 #include <hivemind/base.h>
@@ -90,7 +90,7 @@ struct hm_invocation {
     void *own; /* the command's private state: `context_bytes` bytes, initially zero */
 };
 
-/* The request that a command from core/show/operations.def sends. */
+/* The request that a command from core/output/operations.def sends. */
 struct hm_operation {
     struct hm_message question; /* the request to send, before the parameters are filled in */
     enum hm_message_kind answer;

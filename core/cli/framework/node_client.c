@@ -5,7 +5,7 @@
 #include "core/cli/framework/installation.h"
 #include "core/cli/framework/machine_daemons.h"
 #include "core/io/os/text_file.h"
-#include "core/show/request_builder.h"
+#include "core/output/request_builder.h"
 
 #include <stdio.h>
 #include <stdlib.h>

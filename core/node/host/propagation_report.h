@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/node/runtime/node_struct.h"
-#include "core/roles/host_calls.h"
+#include "core/private_api/host_calls.h"
 
 /* Responds to `token` with a change report when all consumers serve the change, or at the timeout.
  * `write` is the sequence number of the file write that persists the change (see

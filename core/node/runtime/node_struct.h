@@ -19,7 +19,7 @@
 #include "core/node/runtime/provenance.h"
 #include "core/node/runtime/sender.h"
 #include "core/node/runtime/subsystem.h"
-#include "core/roles/host_calls.h"
+#include "core/private_api/host_calls.h"
 #include "core/state/feature_gate.h"
 #include "core/state/state.h"
 

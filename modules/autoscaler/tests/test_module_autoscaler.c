@@ -1,6 +1,6 @@
 /* Tests the autoscaler role in virtual time. Each test sets the load of the simulated hosts. */
 #include "core/base/memory.h"
-#include "core/roles/availability_calls.h"
+#include "core/private_api/availability_calls.h"
 #include "modules/autoscaler/messages.def"
 #include "modules/modules.h"
 #include "tests/unit/module_fixture.h"

@@ -1,4 +1,4 @@
-consul = declare_dependency(dependencies: [module_dependency['consul'], module_dependency['http'], node, show, io])
+consul = declare_dependency(dependencies: [module_dependency['consul'], module_dependency['http'], node, output, io])
 
 unit_tests += [
   ['consul_requests', files('test_consul_requests.c'), [consul]],

@@ -1,4 +1,4 @@
-http = declare_dependency(dependencies: [module_dependency['http'], show, io])
+http = declare_dependency(dependencies: [module_dependency['http'], output, io])
 
 unit_tests += [
   ['http_limits', files('test_http_limits.c'), [http]],

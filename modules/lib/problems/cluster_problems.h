@@ -3,7 +3,7 @@
  * hm_problem_source), not in one of them. */
 #pragma once
 
-#include "core/show/problem_list.h"
+#include "core/output/problem_list.h"
 #include "modules/lib/problems/cluster_survey.h"
 
 /* Returns the problems that a complete survey shows at `now_ms` (Unix milliseconds), as a JSON

@@ -2,7 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/words.h"
-#include "core/show/service_errors.h"
+#include "core/output/service_errors.h"
 #include "core/state/members.h"
 #include "core/wire/setting_review.h"
 #include "core/service/traffic_split.h"

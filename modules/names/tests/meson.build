@@ -1,5 +1,5 @@
 unit_tests += [
-  ['names_columns', files('test_names_columns.c'), [module_dependency['names'], show]],
+  ['names_columns', files('test_names_columns.c'), [module_dependency['names'], output]],
   ['names', files('test_names.c'), [module_dependency['names'], modules]],
 ]
 

@@ -1,5 +1,5 @@
 /* Tests the table and JSON output for a page of names. */
-#include "core/show/json.h"
+#include "core/output/json.h"
 #include "modules/names/columns.h"
 #include "tests/unit/test.h"
 

@@ -1,4 +1,4 @@
-store = declare_dependency(dependencies: [module_dependency['store'], show])
+store = declare_dependency(dependencies: [module_dependency['store'], output])
 
 unit_tests += [
   ['row_merge', files('test_row_merge.c'), [store]],

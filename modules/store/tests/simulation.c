@@ -4,7 +4,7 @@
  * on the rows that result from all writes, except writes that existed only on a lost disk. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/show/json.h"
+#include "core/output/json.h"
 #include "modules/store/replica.h"
 #include "modules/store/row_merge.h"
 #include "modules/store/row_reader.h"

@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
-#include "core/roles/availability_calls.h"
+#include "core/private_api/availability_calls.h"
 #include "core/wire/message.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/role/zones/zone_servers.h"

@@ -1,7 +1,7 @@
 /* Tests name lists (guarantee G8) on the paths that bypass the log, and on the host itself. */
 #include "core/node/host/local_services.h"
 #include "core/node/runtime/outgoing_requests.h"
-#include "core/roles/host_calls.h"
+#include "core/private_api/host_calls.h"
 #include "core/state/name_lists.h"
 #include "tests/unit/secure_world.h"
 

@@ -1,6 +1,6 @@
 #include "core/cli/commands/events/error_watch.h"
 
-#include "core/show/service_errors.h"
+#include "core/output/service_errors.h"
 #include "core/wire/traffic_requests.h"
 
 #include <hivemind/system.h>

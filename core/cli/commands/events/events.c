@@ -6,8 +6,8 @@
 #include "core/cli/commands/events/service_watch.h"
 #include "core/machine/program.h"
 #include "core/service/availability_text.h"
-#include "core/show/request_builder.h"
-#include "core/show/service_errors.h"
+#include "core/output/request_builder.h"
+#include "core/output/service_errors.h"
 
 #include <hivemind/system.h>
 

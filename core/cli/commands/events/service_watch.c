@@ -1,6 +1,6 @@
 #include "core/cli/commands/events/service_watch.h"
 
-#include "core/show/request_builder.h"
+#include "core/output/request_builder.h"
 
 /* Returns false if the query fails. */
 static bool query_outages(struct hm_service_watch *watch, struct hm_client *client,

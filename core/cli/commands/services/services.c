@@ -1,5 +1,5 @@
 /* `hivemind services`: lists the instances of services, and why some are not served. Their columns,
- * and the order, are in core/show/command_columns.c. */
+ * and the order, are in core/output/command_columns.c. */
 #include "core/cli/framework/cli.h"
 
 #include <stdio.h>

@@ -1,0 +1,3 @@
+unit_tests += [
+  ['machine', files('test_machine.c'), [machine_inspection, machine]],
+]

@@ -1,0 +1,3 @@
+unit_tests += [
+  ['show', files('test_show.c'), [output, wire_random]],
+]
