@@ -2,7 +2,7 @@
  * result is traversed, compared and printed. */
 #include "core/base/assert.h"
 #include "core/conf/printer.h"
-#include "tests/unit/base/conf_example.h"
+#include "tests/unit/conf/conf_example.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
 #include "core/conf/similar_words.h"
 #include "core/output/show.h"
 #include "tests/conf_parse.h"
-#include "tests/unit/base/conf_fixture.h"
+#include "tests/unit/conf/conf_fixture.h"
 
 #include <stdio.h>
 #include <string.h>

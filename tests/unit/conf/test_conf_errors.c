@@ -1,7 +1,7 @@
 /* Tests every configuration error, including its position and message. */
 #include "core/conf/value.h"
 #include "tests/conf_parse.h"
-#include "tests/unit/base/conf_fixture.h"
+#include "tests/unit/conf/conf_fixture.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
  * unchanged, both by the node and by nginx. */
 #include "core/conf/quoting.h"
 #include "core/machine/program.h"
-#include "tests/unit/base/conf_fixture.h"
+#include "tests/unit/conf/conf_fixture.h"
 
 #include <stdio.h>
 #include <stdlib.h>

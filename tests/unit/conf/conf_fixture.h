@@ -3,7 +3,7 @@
 
 #include "core/base/memory.h"
 #include "tests/conf_parse.h"
-#include "tests/unit/base/conf_example.h"
+#include "tests/unit/conf/conf_example.h"
 #include "tests/unit/test.h"
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
