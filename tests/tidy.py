@@ -2,6 +2,7 @@
 
 import collections
 import concurrent.futures
+import fnmatch
 import os
 import re
 import shutil
@@ -10,38 +11,49 @@ import sys
 
 # Floors, lowest first: folder -> what it may include besides itself: folders, or a file. The longest
 # match counts.
-CORE = ["core/base", "core/wire", "core/engine", "core/log", "core/state", "core/service", "core/node"]
+WIRE = ["core/base", "core/wire"]
+FOUNDATION = WIRE + ["core/service", "core/crypto"]
+LOG = WIRE + ["core/effects", "core/log"]
+BELOW_STATE = FOUNDATION + ["core/effects", "core/gossip", "core/push", "core/log"]
+STATE = BELOW_STATE + ["core/state"]
+CORE = STATE + ["core/node"]
 ABI = "core/include"
 NODE = "core/node"
 # What every room of a node may include: what lies below the node, its face, and what its parts share.
-BELOW_NODE = CORE[:6] + [ABI, "core/conf", "core/private_api"]
+BELOW_NODE = STATE + [ABI, "core/conf", "core/private_api"]
 ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
 # What a module may include of core/io: functions that are whole in their header, hm_disk_do, and the machine's addresses.
 IO = ["core/io/os/library_loader.h", "core/io/disk/disk.h", "core/io/os/interface_addresses.h", "core/io/os/address_cache.h"]
-DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/private_api", "modules/lib/common", "modules/lib/dns_protocol"] + IO
+DNS_BELOW = FOUNDATION + [ABI, "core/conf", "core/private_api", "modules/lib/common", "modules/lib/dns_protocol"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "dnssec", "answers", "server", "settings", "role", "commands")]
 DNS_ADAPTER = "dns_processor/adapter"  # in the layer of role/, whose state it shares
 DNS_PLUGIN_ROWS = ["dns_processor/plugins.h", "dns_processor/plugin_rows.def"]
+BELOW_CLI = CORE + [ABI, "core/private_api", "core/output", "core/conf", "core/io", "core/machine"]
 # What the commands that administer a machine may include: the private headers of the program.
-ADMIN = CORE + [ABI, "core/private_api", "core/output", "core/conf", "core/io", "core/machine", "core/cli", "modules/lib"]
+ADMIN = BELOW_CLI + ["core/cli", "modules/lib"]
 RESTORE = ["modules/control/backup_reader.h", "modules/control/control_restore.h"]
 NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/private_api", "modules/lib/common", "modules/lib/nginx_config",
                       "modules/lib/nginx_protocol"]
 NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]
 FLOORS = {
     "core/base": [],
-    "core/wire": CORE[:1],
-    "core/service": CORE[:2],
-    "core/engine": CORE[:2],
-    "core/log": CORE[:3],
-    "core/name_registry": CORE[:2] + ["core/log"],
-    "core/state": CORE[:4],
-    "core/output": ["core/base", "core/wire", "core/service", "core/state", "core/conf", ABI],
+    "core/wire": ["core/base"],
+    "core/service": WIRE,
+    "core/crypto": WIRE + ["core/service/name_list.h"],
+    "core/effects": WIRE,
+    "core/gossip": WIRE + ["core/crypto", "core/effects"],
+    "core/push": FOUNDATION + ["core/effects"],
+    "core/log/raft": WIRE + ["core/effects"],
+    "core/log/journal": WIRE + ["core/effects"],
+    "core/log": LOG,
+    "core/name_registry": WIRE + ["core/log"],
+    "core/state": BELOW_STATE,
+    "core/output": FOUNDATION + ["core/state", "core/conf", ABI],
     "core/conf": ["core/base"],
-    "core/private_api": [ABI, "core/base", "core/wire", "core/service"],
+    "core/private_api": FOUNDATION + [ABI],
     ABI: [],  # what a module is written with, and nothing else
-    CATALOG: CORE[:6],
+    CATALOG: STATE,
     "core/node/runtime": BELOW_NODE + ["core/node/node.h"],
     "core/node/host": ROOM + [CATALOG],
     "core/node/consumer": ROOM + [CATALOG],
@@ -51,33 +63,38 @@ FLOORS = {
     "core/node/member": ROOM + [CATALOG, "core/node/host", "core/node/consumer",
                                 "core/node/failure_handling", "core/node/control"],
     "core/node": BELOW_NODE,
-    "core/io": CORE + [ABI, "core/conf"],
-    "core/libhivemind": CORE[:4] + [ABI, "core/name_registry", "core/io"],
-    "core/machine": ["core/base", "core/wire", "core/io"],
-    "core/cli": CORE + [ABI, "core/private_api", "core/output", "core/conf", "core/io", "core/machine"],
-    "core/lite": ["core/base", "core/wire", "core/io"],
-    "modules": [ABI, "core/base", "core/private_api", "core/wire", "core/service", "core/name_registry", "core/conf", IO[0]],
+    "core/io/os": WIRE + [ABI],
+    "core/io/disk": CORE + [ABI, "core/io/os"],
+    "core/io/transport": FOUNDATION + [ABI, "core/effects", "core/io/os"],
+    "core/io/control_socket": WIRE + [ABI, "core/io/os"],
+    "core/io/daemon": CORE + [ABI, "core/conf", "core/io"],
+    "core/libhivemind": LOG + [ABI, "core/crypto", "core/name_registry", "core/io"],
+    "core/machine": FOUNDATION + ["core/io"],
+    "core/cli/framework": BELOW_CLI,
+    "core/cli": BELOW_CLI,
+    "core/lite": FOUNDATION + ["core/io"],
+    "modules": FOUNDATION + [ABI, "core/private_api", "core/name_registry", "core/conf", IO[0]],
     "dns_processor": DNS_BELOW,
     "modules/store": [ABI],
     "modules/names": [ABI, "core/name_registry", "core/output", "core/cli", "modules/modules.h"],
-    "modules/http": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/output",
+    "modules/http": FOUNDATION + [ABI, "core/conf", "core/output",
                      "core/cli/framework/module_loader.h", "modules/lib/problems", "modules/lib/dns_protocol/messages.h",
                      "core/private_api/host_services.h", "modules/host/container_check.h"] + IO,
     **{floor: NGINX_BELOW + NGINX[:i] for i, floor in enumerate(NGINX)},
     "ngx_hivemind": NGINX_BELOW,
     **{floor: ADMIN + RESTORE + ["modules/setup"] for floor in ("modules/setup", "modules/doctor")},
     **{floor: ADMIN + RESTORE + ["modules/setup", "modules/doctor"] for floor in ("modules/dns_admin", "modules/nginx")},
-    "modules/lib": [ABI, "core/base", "core/wire"],
-    "modules/lib/common": [ABI, "core/base", "core/wire", "core/io"],
+    "modules/lib": FOUNDATION + [ABI],
+    "modules/lib/common": FOUNDATION + [ABI, "core/io"],
     "modules/lib/nginx_config": [ABI, "core/base", "core/io"],
     "modules/control": ADMIN + ["modules/modules.h"],
     **{"modules/lib/" + name: ADMIN for name in ("admin", "machine", "problems")},
     "modules/host/run_checks.c": ADMIN + ["modules/host/check_run.h"],
     "modules/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "modules/lib/nginx_protocol/local_config.h"],
-    "modules/consul": [ABI, "core/base", "core/wire", "core/service", "core/conf", "core/output", "core/state", "modules/http"] + IO,
-    "modules/host": [ABI, "core/base", "core/private_api", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/framework/module_loader.h",
+    "modules/consul": FOUNDATION + [ABI, "core/conf", "core/output", "core/state", "modules/http"] + IO,
+    "modules/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", "core/cli/framework/module_loader.h",
                      "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
-    "modules/containers": [ABI, "core/base", "core/wire", "core/cli", "core/io", "core/machine", "modules/host"],
+    "modules/containers": FOUNDATION + [ABI, "core/cli", "core/io", "core/machine", "modules/host"],
     "modules/static": [ABI, "core/cli", "modules"],
     "docs/examples": [],  # as somebody outside would write it: <hivemind/module.h>, <hivemind/log.h>
     "tests": ["core", "modules", "dns_processor", "ngx_hivemind"],
@@ -93,8 +110,9 @@ ADAPTER_README_LINES_MAX = 60
 # it; it includes the header of what it calls; and files do not call each other in circles.
 CALLS_DOWN = ["core/node"]
 
-# Engines do not see each other. These headers of core/engine are the common ones: anyone's.
-ENGINE_COMMON = ["effect.h", "outbox.h", "disk.h", "rings.h"]
+# These folders have several engines, which do not include each other. Any engine may include the common headers.
+ENGINE_FOLDERS = ["core/gossip", "core/push"]
+ENGINE_COMMON = ["core/gossip/rings.h"]
 
 # Banned calls: name of the group, where (folders), except (files), the functions.
 PURE = CORE + ["core/name_registry", "core/output"]
@@ -159,7 +177,7 @@ PLUGIN_WORDS = ("autoscaler consul container dc gip store vip nginx ngx"
                 " caddy certbot dnsmasq docker etcd grafana haproxy kubernetes podman sqlite traefik").split()
 # Two of these are also ordinary words. In a sentence, they count only as the name of a command or a role.
 ORDINARY_USE = re.compile(r'(?<!hivemind )(?<!role )(?<![-_./])(?!(?<=^")store )\b([Ss]tore|[Cc]ontainer)s?\b(?! role)')
-# (folder, word): why the word may appear in the files of that folder. Subfolders are not included.
+# (folder, word): why the word may appear in the files of that folder. Only a folder that ends in * includes its subfolders.
 PLUGIN_WORD_EXCEPTIONS = {
     ("core/base", "autoscaler"): "the table of names that 1.0 renamed has the role's former name",
     ("core/base", "store"): "the same table has two options of `hivemind store`",
@@ -170,11 +188,12 @@ PLUGIN_WORD_EXCEPTIONS = {
     ("core/node/member", "nginx"): "the advice after a refused join depends on which of the machine's two keys was refused",
     ("core/node/runtime", "store"): "a node orders its writes to the store even if it does not load the module",
     ("core/output", "nginx"): "a failed machine and its node NAME-nginx are reported as one failure",
-    ("core/cli", "nginx"): "commands distinguish a machine's two nodes, and `announce` explains virtual hosts",
-    ("core/io", "nginx"): "the control socket of the node in nginx is recognized by the name of its process",
+    ("core/cli/*", "nginx"): "commands distinguish a machine's two nodes, and `announce` explains virtual hosts",
+    ("core/io/control_socket", "nginx"): "the control socket of the node in nginx is recognized by the name of its process",
     ("core/state", "nginx"): "an authorization record has a second key for the machine's nginx, whose name ends in -nginx",
     ("core/include/hivemind", "vip"): "the interface label of floating addresses, which operators see in `ip address`",
-    ("core/wire", "nginx"): "the messages and the offline token carry that second key",
+    ("core/wire", "nginx"): "the messages carry that second key",
+    ("core/crypto", "nginx"): "the offline token carries that second key",
 }
 PLUGIN_WORD_EXCEPTIONS_MAX = 15
 
@@ -333,18 +352,18 @@ def nginx_layout(tree):
 
 
 def engine_of(path):
-    """core/log/raft/raft_vote.c and core/engine/raft/vote.c are both of the engine raft."""
-    return re.split(r"[/_.]", path[len("core/engine/"):])[0]
+    """Returns the first word of a file's name: swim.c and swim_sender.c both belong to the engine swim."""
+    return re.split(r"[_.]", os.path.basename(path))[0]
 
 
 def engines(tree):
     for path in tree.c:
-        if not is_under(path, "core/engine"):
+        folder = os.path.dirname(path)
+        if folder not in ENGINE_FOLDERS:
             continue
         for include in tree.includes[path]:
-            if is_under(include, "core/engine") and engine_of(include) != engine_of(path):
-                if include[len("core/engine/"):] not in ENGINE_COMMON:
-                    yield f"{path}: engine {engine_of(path)} may not see {include}"
+            if is_under(include, folder) and engine_of(include) != engine_of(path) and include not in ENGINE_COMMON:
+                yield f"{path}: engine {engine_of(path)} may not include {include}"
 
 
 def circles_of(graph):
@@ -513,7 +532,7 @@ def plugin_words(tree):
     for path, text in tree.text.items():
         if is_under(path, "core") and path.endswith((".c", ".h", ".def")):
             code = COMMENT_OR_TEXT.sub(drop_exempt_text, text)
-            allowed = {word for folder, word in PLUGIN_WORD_EXCEPTIONS if folder == os.path.dirname(path)}
+            allowed = {word for folder, word in PLUGIN_WORD_EXCEPTIONS if fnmatch.fnmatch(os.path.dirname(path), folder)}
             for match in words.finditer(code):
                 if match[1].lower() not in allowed:
                     yield f'{path}:{line_of(code, match.start())}: the core must not name "{match[1].lower()}"'

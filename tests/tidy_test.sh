@@ -10,7 +10,7 @@ seen=" "
 
 clean() {
     rm -rf "${tree:?}"/*
-    mkdir -p "$tree"/core/{base,wire,engine,conf,node/runtime,node/member} "$tree"/tests/unit \
+    mkdir -p "$tree"/core/{base,wire,gossip,conf,node/runtime,node/member} "$tree"/tests/unit \
         "$tree"/dns_processor/{records,server}
     cp "$here/../.clang-format" "$tree/"
     printf 'int low(void);\n' >"$tree/core/base/low.h"
@@ -18,10 +18,10 @@ clean() {
     printf '#include <ldns/ldns.h>\n' >"$tree/dns_processor/records/ldns_records.h"
     printf 'int high(void);\n' >"$tree/core/wire/high.h"
     printf '#include "core/base/low.h"\n' >"$tree/core/wire/high.c"
-    printf 'int out(void);\n' >"$tree/core/engine/outbox.h"
-    printf 'int raft(void);\n' >"$tree/core/engine/raft.h"
-    printf '#include "core/engine/outbox.h"\n#include "core/engine/raft.h"\n' \
-        >"$tree/core/engine/raft_vote.c"
+    printf 'int out(void);\n' >"$tree/core/gossip/rings.h"
+    printf 'int swim(void);\n' >"$tree/core/gossip/swim.h"
+    printf '#include "core/gossip/rings.h"\n#include "core/gossip/swim.h"\n' \
+        >"$tree/core/gossip/swim_sender.c"
     printf 'int shared(void);\n' >"$tree/core/node/runtime/shared.h"
     printf '#include "core/node/runtime/shared.h"\n\nint shared(void)\n{\n    return 1;\n}\n' \
         >"$tree/core/node/runtime/shared.c"
@@ -95,6 +95,7 @@ if [ -n "$found" ]; then
 fi
 
 planted floors core/base/up.c '#include "core/wire/high.h"\n'
+planted floors core/log/raft/up.c '#include "core/gossip/swim.h"\n'
 planted floors core/conf/up.c '#include "core/wire/high.h"\n'
 planted floors core/wire/beside.c '#include "high.h"\n'
 planted floors core/unknown/file.c 'int x;\n'
@@ -110,18 +111,18 @@ planted nginx-layout ngx_hivemind/ngx_table.c 'int x;\n'
 planted nginx-layout ngx_hivemind/routing/table.c 'ngx_int_t x;\n'
 planted nginx-layout ngx_hivemind/README.md '\x60moved.c\x60\n'
 planted nginx-layout ngx_hivemind/README.md "$(seq 100)"
-planted engines core/engine/swim.c '#include "core/engine/raft.h"\n'
+planted engines core/gossip/partial_view.c '#include "core/gossip/swim.h"\n'
 planted circles core/base/low.h '#include "core/base/other.h"\n'
 planted floors core/node/runtime/up.c '#include "core/node/member/member.h"\n'
 planted calls core/node/runtime/up.c "$(call 'member()')"
 planted calls core/node/runtime/shared.c "$(call 'acts()')"
 planted calls core/node/runtime/blind.c "$(call 'shared()')"
-planted banned-clock core/engine/clock.c "$(call 'time(0)')"
+planted banned-clock core/log/raft/clock.c "$(call 'time(0)')"
 planted banned-network core/node/net.c "$(call 'socket(1, 2, 3)')"
 planted banned-files core/wire/file.c "$(call 'fopen(a, b)')"
 planted banned-chance core/state/chance.c "$(call 'rand()')"
 planted banned-threads core/node/thread.c "$(call 'pthread_create(a, b, c, d)')"
-planted banned-heap core/engine/heap.c "$(call 'malloc(1)')"
+planted banned-heap core/push/heap.c "$(call 'malloc(1)')"
 planted banned-unbounded modules/text.c "$(call 'sprintf(a, b)')"
 planted ldns dns_processor/server/direct.c '#include <ldns/ldns.h>\n'
 planted ldns dns_processor/server/indirect.c '#include "dns_processor/records/ldns_records.h"\n'
@@ -137,7 +138,7 @@ planted paths build.sh "ls /""home/me\n"
 planted dialect docs/page.md 'The node is lost for\ngood.\n'
 planted dialect README.md 'Start the node anew.\n'
 planted dialect core/wire/text.c 'char *text = "the node is away";\n'
-planted dialect core/show/texts.def 'TEXT("the node is "\n     "away")\n'
+planted dialect core/output/texts.def 'TEXT("the node is "\n     "away")\n'
 planted plugin-words core/wire/scope.c 'int hm_vip_count;\n'
 planted plugin-words core/wire/limits.h 'enum { HM_DCS_MAX };\n'
 planted plugin-words core/wire/text.c 'char *text = "line\\nDocker";\n'
