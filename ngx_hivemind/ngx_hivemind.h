@@ -6,8 +6,8 @@
 #include <ngx_core.h>
 
 #include "core/base/ids.h"
-#include "core/node/node.h"
 #include "core/crypto/seal.h"
+#include "core/node/node.h"
 #include "ngx_hivemind/routing/endpoint_counts.h"
 #include "ngx_hivemind/routing/table_file_format.h"
 

@@ -1,4 +1,4 @@
-/* Primitives for sealing and opening frames. Internal to core/wire. */
+/* Primitives for sealing and opening frames. Internal to core/crypto. */
 #pragma once
 
 #include "core/crypto/seal.h"

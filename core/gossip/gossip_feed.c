@@ -2,8 +2,8 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/gossip/gossip_feed_links.h"
 #include "core/crypto/signatures.h"
+#include "core/gossip/gossip_feed_links.h"
 
 #define EARLY_MAX        64u         /* maximum number of buffered out-of-order events */
 #define EARLY_BYTES_MAX  (64u << 10) /* maximum size of one out-of-order event */

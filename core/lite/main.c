@@ -1,11 +1,11 @@
 /* hivemind-lite: announces a device or container to a cluster without being a member of it. It uses
  * one socket and one poll loop. */
-#include "core/io/os/interface_addresses.h"
+#include "core/crypto/seal.h"
 #include "core/io/disk/key_file.h"
+#include "core/io/os/interface_addresses.h"
 #include "core/io/os/process.h"
 #include "core/lite/address_monitor.h"
 #include "core/lite/options.h"
-#include "core/crypto/seal.h"
 
 #include <hivemind/system.h>
 

@@ -7,9 +7,9 @@
 
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
+#include "core/crypto/offline_token.h"
 #include "core/effects/disk.h"
 #include "core/state/scopes.h"
-#include "core/crypto/offline_token.h"
 
 struct hm_node;
 struct hm_module;

@@ -1,9 +1,9 @@
 /* Columns of all answers, for tables and JSON: heading, key and value. Scripts read both, so
  * columns and keys never change, and new ones come last. */
-#include "core/service/availability_text.h"
 #include "core/output/column_printer.h"
 #include "core/output/metrics_json.h"
 #include "core/output/show.h"
+#include "core/service/availability_text.h"
 #include "core/service/name_list.h"
 #include "core/service/tags.h"
 

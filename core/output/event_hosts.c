@@ -2,9 +2,9 @@
 
 #include "core/base/hash.h"
 #include "core/base/memory.h"
+#include "core/service/traffic_split.h"
 #include "core/state/members.h"
 #include "core/state/view.h"
-#include "core/service/traffic_split.h"
 
 static struct hm_event_host *find_host(const struct hm_event_hosts *hosts, const struct hm_id *id)
 {

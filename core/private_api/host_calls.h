@@ -12,9 +12,9 @@ uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config);
 bool hm_module_is_committed(const struct hm_module_ctx *ctx);
 
 struct hm_name_list;
-/* Finds this machine's name list (core/service/name_list.h), as the log has last reported it. Returns
- * false if no list is known. The list is valid until the hook returns. hm_module_publish omits the
- * services that the list forbids, and restores them when the list permits them. */
+/* Finds this machine's name list (core/service/name_list.h), as the log has last reported it.
+ * Returns false if no list is known. The list is valid until the hook returns. hm_module_publish
+ * omits the services that the list forbids, and restores them when the list permits them. */
 bool hm_module_name_list(const struct hm_module_ctx *ctx, struct hm_name_list *out);
 
 /* A published change of the host config. */

@@ -3,10 +3,10 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
+#include "core/crypto/node_key.h"
 #include "core/push/lite_keepalive.h"
 #include "core/push/lite_ranking.h"
 #include "core/service/host_config.h"
-#include "core/crypto/node_key.h"
 
 #include <stdio.h>
 #include <string.h>

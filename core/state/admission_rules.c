@@ -2,11 +2,11 @@
  *
  * Each admission is planned without changing the state, so that the leader can refuse it before it
  * reaches the log, and is then applied. */
+#include "core/crypto/offline_token.h"
 #include "core/state/authorization_rules.h"
 #include "core/state/join_token_rules.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/state_internal.h"
-#include "core/crypto/offline_token.h"
 
 /* A machine that was admitted as a control node counts as one for this long before it joins. */
 #define CONTROL_COMING_MS      (10u * 60u * 1000u)

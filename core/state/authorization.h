@@ -13,8 +13,8 @@
  * The records names/.. have another format (name_lists.h). */
 #pragma once
 
-#include "core/state/state.h"
 #include "core/crypto/node_key.h"
+#include "core/state/state.h"
 
 #define HM_ROLE_LITE  "lite"  /* the argument of `hivemind allow` for lite clients */
 #define HM_ROLE_STATE "state" /* the pseudo-role of a plain host that carries feed `state` */

@@ -1,10 +1,10 @@
 /* The rules that create, revoke and expire join tokens. */
 #include "core/state/join_token_rules.h"
 
+#include "core/crypto/offline_token.h"
 #include "core/state/authorization_rules.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/state_internal.h"
-#include "core/crypto/offline_token.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,12 +1,12 @@
 #include "core/state/name_list_rules.h"
 
+#include "core/service/host_config.h"
+#include "core/service/service_rules.h"
 #include "core/state/authorization_rules.h"
 #include "core/state/feature_gate.h"
 #include "core/state/join_token_rules.h"
 #include "core/state/rule_retention.h"
 #include "core/state/state_internal.h"
-#include "core/service/host_config.h"
-#include "core/service/service_rules.h"
 
 #include <hivemind/sites.h>
 

@@ -13,8 +13,8 @@
  * The text of a returned list points into its record, and is valid until the records change. */
 #pragma once
 
-#include "core/state/authorization.h"
 #include "core/service/name_list.h"
+#include "core/state/authorization.h"
 
 #define HM_NAME_LISTS_PREFIX "names/"
 /* The keys after that prefix. */

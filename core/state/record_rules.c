@@ -1,13 +1,13 @@
 /* The rules for requests that change host configs, write records and emit user events. */
 #include "core/base/memory.h"
 #include "core/base/words.h"
+#include "core/service/host_config.h"
+#include "core/service/service_rules.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/retained_rules.h"
 #include "core/state/rule_retention.h"
 #include "core/state/scopes.h"
 #include "core/state/state_internal.h"
-#include "core/service/host_config.h"
-#include "core/service/service_rules.h"
 
 #include <stdio.h>
 

@@ -2,10 +2,10 @@
 
 #include "core/base/memory.h"
 #include "core/base/search.h"
+#include "core/service/lost_instance.h"
 #include "core/state/name_lists.h"
 #include "core/state/rule_sets.h"
 #include "core/state/state_internal.h"
-#include "core/service/lost_instance.h"
 
 #include <string.h>
 

@@ -2,8 +2,8 @@
  * functions, so a change requires a new feature level. */
 #pragma once
 
-#include "core/state/retained_rules.h"
 #include "core/service/tags.h"
+#include "core/state/retained_rules.h"
 
 #define HM_RULE_PUBLIC HM_ALLOW_TAG HM_ALLOW_ANY
 /* Twice the size of all tags of an instance. */

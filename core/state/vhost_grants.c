@@ -14,8 +14,8 @@
  * A change of claims emits one event for each virtual host that changes its owner. */
 #include "core/base/memory.h"
 #include "core/base/search.h"
-#include "core/state/state_internal.h"
 #include "core/service/tags.h"
+#include "core/state/state_internal.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -2,8 +2,8 @@
 
 #include "core/base/words.h"
 #include "core/conf/networks.h"
-#include "core/wire/message.h"
 #include "core/service/site_settings.h"
+#include "core/wire/message.h"
 #include "dns_processor/adapter/role_records.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_blocks.h"

@@ -1,8 +1,8 @@
 /* The `control` role. The core implements the replicated log; this module defines the role's
  * configuration, changes traffic splits, and collects traffic figures. */
+#include "core/service/traffic_split.h"
 #include "core/wire/setting_review.h"
 #include "core/wire/traffic_requests.h"
-#include "core/service/traffic_split.h"
 #include "modules/control/control_settings.h"
 #include "modules/control/short_lived_tokens.h"
 #include "modules/control/split_requests.h"

@@ -2,8 +2,8 @@
  * their wildcard. */
 #pragma once
 
-#include "core/wire/setting_review.h"
 #include "core/service/traffic_split.h"
+#include "core/wire/setting_review.h"
 
 #include <hivemind/module.h>
 

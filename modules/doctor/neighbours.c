@@ -3,8 +3,8 @@
 #include "modules/doctor/doctor.h"
 
 #include "core/io/daemon/daemon.h"
-#include "core/io/os/interface_addresses.h"
 #include "core/io/disk/key_file.h"
+#include "core/io/os/interface_addresses.h"
 #include "core/node/connectivity.h"
 #include "core/state/view.h"
 

@@ -6,8 +6,8 @@
 #include "core/machine/systemd.h"
 #include "core/service/availability.h"
 #include "core/service/lost_check.h"
-#include "core/wire/role_request.h"
 #include "core/service/tags.h"
+#include "core/wire/role_request.h"
 #include "modules/lib/problems/problem_query.h"
 #include "modules/setup/setup.h"
 

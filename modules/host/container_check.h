@@ -3,6 +3,7 @@
  * that sets it. */
 #pragma once
 
-/* The ID prefix of the service's first check, which is reported externally (core/service/check_tag.h).
+/* The ID prefix of the service's first check, which is reported externally
+ * (core/service/check_tag.h).
  */
 #define HM_CHECK_CONTAINER "container "

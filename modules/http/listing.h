@@ -5,8 +5,8 @@
  * merged. All functions run on the HTTP thread. */
 #pragma once
 
-#include "core/service/instance_pager.h"
 #include "core/output/json_printer.h"
+#include "core/service/instance_pager.h"
 #include "modules/http/request_context.h"
 
 enum hm_http_listing_stage {

@@ -1,6 +1,6 @@
 /* Routes for Prometheus: the metrics of this node, and a list of targets. */
-#include "core/wire/metrics_text.h"
 #include "core/service/tags.h"
+#include "core/wire/metrics_text.h"
 
 #include "modules/http/listing.h"
 #include "modules/http/route_table.h"

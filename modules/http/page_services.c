@@ -10,8 +10,8 @@
  * the arguments of `hivemind split`, if any. Each of the two texts is sent only once. Later
  * occurrences are replaced by a number, which counts the earlier distinct texts.
  */
-#include "core/service/availability_text.h"
 #include "core/output/show.h"
+#include "core/service/availability_text.h"
 #include "modules/http/api.h"
 #include "modules/http/route_table.h"
 

@@ -2,9 +2,9 @@
 
 #include "core/base/memory.h"
 #include "core/private_api/host_services.h"
-#include "core/wire/limits.h"
 #include "core/service/service_rules.h"
 #include "core/service/tags.h"
+#include "core/wire/limits.h"
 #include "modules/http/request_context.h"
 
 enum resource { SERVICES, CLAIMS, VHOSTS, BYTES, RESOURCES };

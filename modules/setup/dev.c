@@ -1,8 +1,8 @@
 /* `hivemind dev`: runs a node with the usual roles on loopback, to try things out, with its files
  * in a temporary directory. */
+#include "core/cli/commands/run.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/module_loader.h"
-#include "core/cli/commands/run.h"
 #include "core/conf/quoting.h"
 #include "core/conf/value.h"
 #include "core/io/os/socket.h"

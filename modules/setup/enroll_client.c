@@ -5,8 +5,8 @@
 #include "core/base/memory.h"
 #include "core/base/words.h"
 #include "core/crypto/enroll_frames.h"
-#include "core/wire/message.h"
 #include "core/crypto/signatures.h"
+#include "core/wire/message.h"
 
 #include <hivemind/system.h>
 

@@ -1,9 +1,9 @@
 /* `hivemind join`: makes this machine a node of an existing cluster, with a join token. */
 #include "core/base/memory.h"
-#include "core/cli/framework/cli.h"
 #include "core/cli/commands/authorization/join_token.h"
-#include "core/io/os/interface_addresses.h"
+#include "core/cli/framework/cli.h"
 #include "core/io/disk/key_file.h"
+#include "core/io/os/interface_addresses.h"
 #include "core/io/os/text_file.h"
 #include "core/machine/generated_file.h"
 #include "core/state/authorization.h"

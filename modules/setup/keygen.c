@@ -2,8 +2,8 @@
 #include "modules/setup/keygen.h"
 #include "core/base/assert.h"
 
-#include "core/cli/framework/cli.h"
 #include "core/cli/commands/authorization/join_token.h"
+#include "core/cli/framework/cli.h"
 #include "core/io/disk/key_file.h"
 #include "modules/setup/commands.h"
 

@@ -1,11 +1,11 @@
 #include "modules/setup/service_readiness.h"
 #include "modules/setup/config_generator.h"
 
+#include "core/crypto/node_key.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/os/text_file.h"
 #include "core/machine/http_probe.h"
 #include "core/machine/program.h"
-#include "core/crypto/node_key.h"
 #include "modules/lib/machine/dns_probe.h"
 
 #include <hivemind/system.h>

@@ -3,8 +3,8 @@
  * process, on a libuv loop that nginx's event loop drives, and never blocks. */
 #pragma once
 
-#include "core/node/node.h"
 #include "core/crypto/seal.h"
+#include "core/node/node.h"
 #include "ngx_hivemind/routing/endpoint_counts.h"
 #include "ngx_hivemind/routing/table_writer.h"
 

@@ -5,8 +5,8 @@
  * site also has a line "history=N", which detects that the records were since recovered or
  * restored.
  *
- * The site settings in effect (core/service/site_settings.h) follow as further lines, each of which is
- * a tag: path routes for a site, and sticky and backend-https for a service. */
+ * The site settings in effect (core/service/site_settings.h) follow as further lines, each of which
+ * is a tag: path routes for a site, and sticky and backend-https for a service. */
 #pragma once
 
 #include "core/service/site_settings.h"

@@ -2,10 +2,10 @@
  * modified requests and responses, which must all be rejected; and random messages in a valid
  * request, which the replicated state then processes. */
 #include "core/base/assert.h"
+#include "core/crypto/enroll_frames.h"
 #include "core/log/replica.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/crypto/enroll_frames.h"
 #include "tests/test_keys.h"
 
 #include <string.h>

@@ -2,8 +2,8 @@
  * encoded host config or certificate. */
 #include "core/base/assert.h"
 #include "core/base/utf8.h"
-#include "core/state/name_lists.h"
 #include "core/crypto/offline_token.h"
+#include "core/state/name_lists.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,10 +1,10 @@
 /* The attacker's messages. Random values almost never pass a check, so each field gets a value that
  * has a meaning in the cluster: the id of a member, the current term, a role or a signed config. */
+#include "core/crypto/signatures.h"
 #include "core/node/runtime/envelope.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/wire/fields.h"
 #include "core/wire/message.h"
-#include "core/crypto/signatures.h"
 #include "tests/node_inside.h"
 #include "tests/sim/byzantine.h"
 #include "tests/test_keys.h"

@@ -22,8 +22,8 @@
 #define SYNC_MAX_US       4000u
 #define DISK_BYTES_PER_US 200u
 
-/* The transport's budgets in one turn (core/io/transport/datagram.c, stream_in.c). A key agreement counts as
- * several datagrams. */
+/* The transport's budgets in one turn (core/io/transport/datagram.c, stream_in.c). A key agreement
+ * counts as several datagrams. */
 #define TURN_DATAGRAMS      256u
 #define AGREEMENT_DATAGRAMS 4u
 #define TURN_HANDSHAKES     50u

@@ -1,4 +1,5 @@
-/* The model of the transport (core/io/transport/transport.h) in a crowd, and the event loop's side of it. */
+/* The model of the transport (core/io/transport/transport.h) in a crowd, and the event loop's side
+ * of it. */
 #pragma once
 
 #include "tests/sim/crowd.h"

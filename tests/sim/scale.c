@@ -2,8 +2,8 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/gossip/datagram_batch.h"
 #include "core/crypto/peer_seal.h"
+#include "core/gossip/datagram_batch.h"
 #include "tests/authorized_joins.h"
 #include "tests/sim/plant.h"
 

@@ -5,10 +5,10 @@
  * phantom, as the requests of a real host would, and discards all failure reports. On every node,
  * the role acknowledges the probes of phantoms, so that the node does not consider itself
  * partitioned. */
+#include "core/crypto/node_key.h"
 #include "core/node/control/member_removal.h"
 #include "core/node/control/proposals.h"
 #include "core/wire/feature.h"
-#include "core/crypto/node_key.h"
 
 #include <hivemind/module.h>
 

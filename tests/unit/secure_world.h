@@ -2,6 +2,7 @@
  * chooses the id and the source address of each frame, but can sign only with its own keys. */
 #pragma once
 
+#include "core/crypto/signatures.h"
 #include "core/node/member/joining.h"
 #include "core/node/runtime/envelope.h"
 #include "core/node/runtime/peers.h"
@@ -9,7 +10,6 @@
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
 #include "core/wire/limits.h"
-#include "core/crypto/signatures.h"
 #include "tests/node_inside.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"

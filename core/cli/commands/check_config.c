@@ -6,9 +6,9 @@
 #include "core/cli/framework/node_conflicts.h"
 #include "core/cli/framework/node_paths.h"
 #include "core/cli/framework/settings_reader.h"
+#include "core/io/disk/token_file.h"
 #include "core/io/os/systemd_notify.h"
 #include "core/io/os/text_file.h"
-#include "core/io/disk/token_file.h"
 #include "core/machine/systemd.h"
 #include "core/node/node.h"
 

@@ -7,18 +7,18 @@
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/node_paths.h"
 #include "core/cli/framework/settings_reader.h"
-#include "core/io/daemon/address_monitor.h"
 #include "core/io/control_socket/control_socket.h"
-#include "core/io/disk/disk.h"
-#include "core/io/os/journald.h"
-#include "core/io/disk/key_file.h"
+#include "core/io/daemon/address_monitor.h"
 #include "core/io/daemon/logger.h"
+#include "core/io/disk/disk.h"
+#include "core/io/disk/key_file.h"
+#include "core/io/disk/token_file.h"
+#include "core/io/os/journald.h"
 #include "core/io/os/process.h"
 #include "core/io/os/socket_handover.h"
 #include "core/io/os/systemd_notify.h"
 #include "core/io/os/systemd_watchdog.h"
 #include "core/io/os/text_file.h"
-#include "core/io/disk/token_file.h"
 
 #include <hivemind/system.h>
 

@@ -3,8 +3,8 @@
 #include "core/base/ports.h"
 #include "core/cli/framework/machine_daemons.h"
 #include "core/io/control_socket/control_socket.h"
-#include "core/io/os/directory_listing.h"
 #include "core/io/disk/disk.h"
+#include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"
 #include "core/machine/port_owner.h"
 

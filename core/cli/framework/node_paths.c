@@ -1,10 +1,10 @@
 #include "core/cli/framework/node_paths.h"
 
 #include "core/conf/value.h"
-#include "core/io/daemon/address_selection.h"
 #include "core/io/control_socket/control_socket.h"
-#include "core/io/os/directory_listing.h"
+#include "core/io/daemon/address_selection.h"
 #include "core/io/disk/disk.h"
+#include "core/io/os/directory_listing.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/text_file.h"
 #include "core/node/node.h"

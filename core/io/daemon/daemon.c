@@ -2,6 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
+#include "core/crypto/token_text.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/disk/disk.h"
 #include "core/io/disk/key_file.h"
@@ -14,7 +15,6 @@
 #include "core/io/os/thread_queue.h"
 #include "core/io/transport/transport.h"
 #include "core/state/authorization.h"
-#include "core/crypto/token_text.h"
 
 #include <hivemind/system.h>
 

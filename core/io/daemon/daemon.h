@@ -2,9 +2,9 @@
  * by `hivemind run` and by nginx. The caller handles configuration, modules and signals. */
 #pragma once
 
+#include "core/crypto/seal.h"
 #include "core/io/os/socket.h"
 #include "core/node/node.h"
-#include "core/crypto/seal.h"
 
 #include <uv.h>
 

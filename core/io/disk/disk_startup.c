@@ -1,11 +1,11 @@
 /* Opens the data directory at the start of a node: creates, locks and reads it. */
 #include "core/base/memory.h"
-#include "core/io/os/directory_listing.h"
 #include "core/io/disk/disk.h"
+#include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"
+#include "core/log/format_file.h"
 #include "core/node/runtime/data_format.h"
 #include "core/wire/feature.h"
-#include "core/log/format_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

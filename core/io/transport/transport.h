@@ -8,9 +8,9 @@
 
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
+#include "core/crypto/signed_stream.h"
 #include "core/io/os/socket.h"
 #include "core/wire/message.h"
-#include "core/crypto/signed_stream.h"
 
 #include <uv.h>
 

@@ -2,10 +2,10 @@
 #pragma once
 
 #include "core/base/hash_index.h"
-#include "core/io/os/loop_handles.h"
-#include "core/io/transport/transport.h"
 #include "core/crypto/enroll_frames.h"
 #include "core/crypto/peer_seal.h"
+#include "core/io/os/loop_handles.h"
+#include "core/io/transport/transport.h"
 
 #include <sys/queue.h>
 

@@ -3,17 +3,17 @@
 #include "core/node/catalog/catalog.h"
 
 #include "core/base/memory.h"
+#include "core/crypto/signatures.h"
 #include "core/node/catalog/host_table.h"
 #include "core/node/catalog/lost_services.h"
 #include "core/node/catalog/packed_services.h"
 #include "core/node/catalog/service_changes.h"
 #include "core/node/catalog/service_index.h"
+#include "core/service/host_config.h"
+#include "core/service/service_rules.h"
 #include "core/state/authorization.h"
 #include "core/state/name_lists.h"
 #include "core/state/retained_rules.h"
-#include "core/service/host_config.h"
-#include "core/service/service_rules.h"
-#include "core/crypto/signatures.h"
 
 #include <string.h>
 

@@ -2,9 +2,9 @@
  * pushed or committed. Services, instances and virtual hosts are derived from these configs. */
 #pragma once
 
-#include "core/push/reconciliation.h"
 #include "core/node/catalog/instances.h"
 #include "core/node/catalog/lost_sites.h"
+#include "core/push/reconciliation.h"
 #include "core/state/view.h"
 
 #include <hivemind/module.h> /* struct hm_change_note */

@@ -1,14 +1,14 @@
 /* Host configs that are pushed to a consumer. The configs go into the catalog, which compares
  * them with the committed configs, and reach the other consumers through reconciliation
  * (core/push/reconciliation.h). */
+#include "core/crypto/signatures.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/policy.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/authorization.h"
 #include "core/service/host_config.h"
-#include "core/crypto/signatures.h"
+#include "core/state/authorization.h"
 
 void hm_pushed_services_on_message(struct hm_node *node, const struct hm_sender *sender,
                                    const struct hm_message *message)

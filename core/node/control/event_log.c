@@ -5,6 +5,7 @@
 #include "core/node/control/member_removal.h"
 
 #include "core/base/assert.h"
+#include "core/crypto/signatures.h"
 #include "core/node/control/join_requests.h"
 #include "core/node/control/proposals.h"
 #include "core/node/control/recovery.h"
@@ -21,7 +22,6 @@
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
-#include "core/crypto/signatures.h"
 
 #define SILENCE_MS       3000u
 #define VOTER_SILENCE_MS 1000u

@@ -2,6 +2,7 @@
  * leader. */
 #include "core/node/control/proposals.h"
 
+#include "core/crypto/enroll_frames.h"
 #include "core/node/control/control_sides.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/incoming_requests.h"
@@ -11,7 +12,6 @@
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/crypto/enroll_frames.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
  * leader. */
 #pragma once
 
-#include "core/node/runtime/node_struct.h"
 #include "core/crypto/enroll_frames.h"
+#include "core/node/runtime/node_struct.h"
 
 /* The recipient of the response to a request that awaits its commit. */
 struct hm_pending {

@@ -1,12 +1,12 @@
 #include "core/node/control/restore.h"
 
+#include "core/log/format_file.h"
 #include "core/node/logs/named_logs.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/data_format.h"
-#include "core/state/authorization.h"
-#include "core/log/format_file.h"
 #include "core/service/lost_check.h"
 #include "core/service/lost_instance.h"
+#include "core/state/authorization.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Handles a control node whose data directory was rolled back, for example to a VM snapshot or
- * an older copy. core/log/raft/raft_rollback_guard.c explains the danger and updates the log, but the
- * node's past votes remain lost. The node retains its id, because leaving would withdraw its
+ * an older copy. core/log/raft/raft_rollback_guard.c explains the danger and updates the log, but
+ * the node's past votes remain lost. The node retains its id, because leaving would withdraw its
  * authorization for role control. Its log is complete as soon as it has caught up, and it does
  * not vote until the lost votes have expired. The same applies to the original of a clone, if
  * the clone has run under the same id in the meantime.

@@ -2,16 +2,16 @@
  * log. */
 #include "core/node/host/local_services.h"
 
+#include "core/crypto/signatures.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/private_api/host_calls.h"
 #include "core/private_api/host_services.h"
-#include "core/state/name_lists.h"
 #include "core/service/host_config.h"
 #include "core/service/service_rules.h"
-#include "core/crypto/signatures.h"
+#include "core/state/name_lists.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,7 @@
 /* The feeds: ordered streams of log events that this node receives and forwards by gossip. */
 #include "core/node/member/feeds.h"
 
+#include "core/crypto/signatures.h"
 #include "core/gossip/datagram_batch.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/member/known_members.h"
@@ -9,7 +10,6 @@
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/policy.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/crypto/signatures.h"
 
 #define LEAP_EVENTS   1000u /* a node that lags by more member events fetches a new slice */
 #define REQUEST_MS    1000u /* interval between pulls of rejected events from control nodes */

@@ -1,9 +1,9 @@
 #include "core/node/runtime/data_format.h"
 
 #include "core/base/release.h"
+#include "core/log/format_file.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/node_struct.h"
-#include "core/log/format_file.h"
 
 #include <string.h>
 

@@ -2,8 +2,8 @@
  * the source port of a connection is not the sender's listening port. */
 #include "core/node/runtime/envelope.h"
 
-#include "core/node/runtime/node_struct.h"
 #include "core/crypto/seal.h"
+#include "core/node/runtime/node_struct.h"
 
 #include <string.h>
 

@@ -4,10 +4,7 @@
 
 #include "core/base/memory.h"
 #include "core/gossip/gossip_feed.h"
-#include "core/push/lite_leases.h"
 #include "core/gossip/partial_view.h"
-#include "core/push/push_replication.h"
-#include "core/push/reconciliation.h"
 #include "core/gossip/swim.h"
 #include "core/log/logs.h"
 #include "core/node/runtime/callbacks.h"
@@ -20,6 +17,9 @@
 #include "core/node/runtime/sender.h"
 #include "core/node/runtime/subsystem.h"
 #include "core/private_api/host_calls.h"
+#include "core/push/lite_leases.h"
+#include "core/push/push_replication.h"
+#include "core/push/reconciliation.h"
 #include "core/state/feature_gate.h"
 #include "core/state/state.h"
 

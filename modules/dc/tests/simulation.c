@@ -295,8 +295,8 @@ static void hear_question(void *context, uint64_t number, struct hm_bytes bytes)
 }
 
 /* Each request uses a new connection, and is sent after two round trips
- * (core/io/transport/federation_client.c). During the fault phase, some requests are lost, delayed or
- * duplicated. */
+ * (core/io/transport/federation_client.c). During the fault phase, some requests are lost, delayed
+ * or duplicated. */
 static void send_cluster_request(struct node *from, const struct hm_io_action *action)
 {
     size_t number = fed.request_count;

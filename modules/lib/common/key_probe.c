@@ -1,8 +1,8 @@
 #include "modules/lib/common/key_probe.h"
 
 #include "core/base/memory.h"
-#include "core/io/disk/key_file.h"
 #include "core/crypto/peer_seal.h"
+#include "core/io/disk/key_file.h"
 
 #include <hivemind/base.h>
 #include <hivemind/system.h>

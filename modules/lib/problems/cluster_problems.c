@@ -2,9 +2,9 @@
 
 #include "core/base/utf8.h"
 #include "core/base/words.h"
-#include "core/service/availability_text.h"
 #include "core/output/json.h"
 #include "core/output/service_errors.h"
+#include "core/service/availability_text.h"
 #include "core/state/authorization.h"
 #include "core/wire/lost_services_text.h"
 

@@ -3,9 +3,9 @@
 #include "core/base/assert.h"
 #include "core/base/words.h"
 #include "core/output/service_errors.h"
+#include "core/service/traffic_split.h"
 #include "core/state/members.h"
 #include "core/wire/setting_review.h"
-#include "core/service/traffic_split.h"
 
 #include <hivemind/sites.h>
 

@@ -1,8 +1,8 @@
 /* Tests datagrams between nodes. A datagram is accepted only once, only by its intended
  * receiver, and only under its sender's identity. */
 #include "core/base/random.h"
-#include "tests/unit/test.h"
 #include "tests/unit/crypto/peer_world.h"
+#include "tests/unit/test.h"
 
 #define PEER(name, key_number, salt) \
     HM_LOCAL(peer, name);            \

@@ -1,10 +1,10 @@
 /* Checks streams, datagrams, enrollment and federation against the specification's test vectors. */
-#include "core/io/transport/transport_internal.h"
 #include "core/crypto/enroll_frames.h"
 #include "core/crypto/signed_stream.h"
-#include "tests/unit/test.h"
+#include "core/io/transport/transport_internal.h"
 #include "tests/unit/crypto/peer_world.h"
 #include "tests/unit/crypto/vectors.h"
+#include "tests/unit/test.h"
 
 static uint64_t read_number(const char *name)
 {

@@ -3,8 +3,8 @@
 #include "core/gossip/failure_decision.h"
 #include "core/gossip/gossip_feed.h"
 #include "core/gossip/partial_view.h"
-#include "core/push/push_replication.h"
 #include "core/gossip/swim.h"
+#include "core/push/push_replication.h"
 #include "tests/unit/test.h"
 
 #include <stdlib.h>

@@ -4,8 +4,8 @@
 
 #include "core/base/memory.h"
 #include "core/base/random.h"
-#include "core/libhivemind/internal.h"
 #include "core/include/hivemind/log.h"
+#include "core/libhivemind/internal.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

@@ -3,11 +3,11 @@
 
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
+#include "core/crypto/signatures.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/state_cache.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/state/state.h"
-#include "core/crypto/signatures.h"
 #include "tests/test_keys.h"
 #include "tests/unit/test.h"
 

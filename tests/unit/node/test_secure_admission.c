@@ -1,9 +1,9 @@
 /* Tests admission in a cluster of complete nodes: attempts by an attacker to get a key
  * authorized, and the forwarding of enrollments from any member to the leader. */
+#include "core/crypto/enroll_frames.h"
 #include "core/node/control/member_removal.h"
 #include "core/node/control/member_removal_internal.h"
 #include "core/node/logs/named_logs.h"
-#include "core/crypto/enroll_frames.h"
 #include "tests/test_keys.h"
 #include "tests/unit/secure_world.h"
 

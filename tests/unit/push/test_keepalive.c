@@ -1,6 +1,6 @@
 /* Tests which keepalives a lease holder accepts from lite clients. */
-#include "core/push/lite_leases.h"
 #include "core/crypto/node_key.h"
+#include "core/push/lite_leases.h"
 #include "tests/unit/effects/net.h"
 #include "tests/unit/test.h"
 

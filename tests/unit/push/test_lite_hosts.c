@@ -1,11 +1,11 @@
 /* Tests lite clients together with their lease holders and the state machine, in virtual time, over
  * a network that drops and duplicates messages. Pushes reach all lease holders after a delay, which
  * models reconciliation. Each lease holder receives events in order. */
-#include "core/push/lite_leases.h"
 #include "core/lite/lease.h"
 #include "core/log/replica.h"
-#include "core/state/state.h"
+#include "core/push/lite_leases.h"
 #include "core/service/host_config.h"
+#include "core/state/state.h"
 #include "tests/authorized_joins.h"
 #include "tests/unit/effects/net.h"
 #include "tests/unit/test.h"

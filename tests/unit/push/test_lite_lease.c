@@ -1,7 +1,7 @@
 /* Tests the lease of hivemind-lite: its messages, its output, and two sessions on one device. */
+#include "core/lite/lease.h"
 #include "core/push/lite_keepalive.h"
 #include "core/push/lite_leases.h"
-#include "core/lite/lease.h"
 #include "tests/unit/effects/net.h"
 #include "tests/unit/test.h"
 

@@ -2,11 +2,11 @@
  * signatures, so the key endorsements are unsigned. */
 #pragma once
 
+#include "core/crypto/enroll_frames.h"
+#include "core/crypto/offline_token.h"
 #include "core/log/replica.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/crypto/enroll_frames.h"
-#include "core/crypto/offline_token.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

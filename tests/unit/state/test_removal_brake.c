@@ -3,8 +3,8 @@
 #include "core/base/memory.h"
 #include "core/base/random.h"
 #include "core/log/replica.h"
-#include "core/state/state.h"
 #include "core/service/host_config.h"
+#include "core/state/state.h"
 #include "tests/authorized_joins.h"
 #include "tests/unit/test.h"
 

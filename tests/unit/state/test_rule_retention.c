@@ -1,8 +1,8 @@
 /* Tests when the site rules of a failed host are retained, and when they end. */
-#include "core/state/rule_retention.h"
-#include "core/state/rule_sets.h"
 #include "core/service/host_config.h"
 #include "core/service/lost_instance.h"
+#include "core/state/rule_retention.h"
+#include "core/state/rule_sets.h"
 #include "tests/unit/state/admission_world.h"
 
 enum { FIRST = 2, SECOND, THIRD }; /* the keys of the hosts */

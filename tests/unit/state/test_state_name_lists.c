@@ -1,6 +1,6 @@
 /* Tests name lists in the replicated state (guarantee G8). */
-#include "core/state/name_lists.h"
 #include "core/service/host_config.h"
+#include "core/state/name_lists.h"
 #include "tests/unit/state/admission_world.h"
 
 #define SHOP 2u /* the key of the restricted machine */

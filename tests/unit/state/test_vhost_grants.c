@@ -1,7 +1,7 @@
 /* Tests the rules that grant a virtual host to a service. */
 #include "core/base/random.h"
-#include "core/state/claim_table.h"
 #include "core/service/tags.h"
+#include "core/state/claim_table.h"
 #include "tests/unit/state/state_fixture.h"
 #include "tests/unit/test.h"
 

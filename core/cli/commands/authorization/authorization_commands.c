@@ -1,10 +1,10 @@
 /* `hivemind allow` and `revoke` (docs/security/node-keys.md). The leader returns typed results, and
  * all advice is composed here. */
-#include "core/cli/framework/cli.h"
 #include "core/cli/commands/authorization/join_token.h"
 #include "core/cli/commands/authorization/log_votes.h"
-#include "core/cli/framework/module_loader.h"
 #include "core/cli/commands/authorization/name_lists.h"
+#include "core/cli/framework/cli.h"
+#include "core/cli/framework/module_loader.h"
 #include "core/conf/similar_words.h"
 #include "core/conf/value.h"
 #include "core/state/authorization.h"

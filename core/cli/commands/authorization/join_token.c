@@ -7,14 +7,14 @@
 #include "core/base/words.h"
 #include "core/cli/commands/authorization/name_lists.h"
 #include "core/conf/value.h"
+#include "core/crypto/node_key.h"
 #include "core/io/disk/key_file.h"
 #include "core/io/disk/token_file.h"
 #include "core/service/availability.h"
+#include "core/service/lost_check.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/service/lost_check.h"
 #include "core/wire/message.h"
-#include "core/crypto/node_key.h"
 
 #include <hivemind/control.h>
 #include <hivemind/sites.h>

@@ -1,13 +1,13 @@
 /* `hivemind events`: prints the events of the log in order, or passes them to a command. */
-#include "core/cli/framework/cli.h"
 #include "core/cli/commands/events/error_watch.h"
 #include "core/cli/commands/events/event_cursor.h"
-#include "core/cli/framework/module_loader.h"
 #include "core/cli/commands/events/service_watch.h"
+#include "core/cli/framework/cli.h"
+#include "core/cli/framework/module_loader.h"
 #include "core/machine/program.h"
-#include "core/service/availability_text.h"
 #include "core/output/request_builder.h"
 #include "core/output/service_errors.h"
+#include "core/service/availability_text.h"
 
 #include <hivemind/system.h>
 

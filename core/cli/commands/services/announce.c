@@ -10,10 +10,10 @@
 #include "core/machine/http_probe.h"
 #include "core/service/check_tag.h"
 #include "core/service/dropped_settings.h"
-#include "core/wire/feature.h"
-#include "core/wire/message.h"
 #include "core/service/site_settings.h"
 #include "core/service/traffic_split.h"
+#include "core/wire/feature.h"
+#include "core/wire/message.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/sites.h>

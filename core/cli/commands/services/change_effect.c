@@ -1,8 +1,8 @@
 #include "core/cli/commands/services/change_effect.h"
 
 #include "core/service/availability_text.h"
-#include "core/service/instance_pager.h"
 #include "core/service/check_tag.h"
+#include "core/service/instance_pager.h"
 
 #include <poll.h>
 #include <stdio.h>

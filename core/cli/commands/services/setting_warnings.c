@@ -1,8 +1,8 @@
 #include "core/cli/commands/services/setting_warnings.h"
 
-#include "core/wire/setting_review.h"
 #include "core/service/site_settings.h"
 #include "core/service/split_protocols.h"
+#include "core/wire/setting_review.h"
 
 #include <hivemind/system.h>
 

@@ -2,9 +2,9 @@
 #include "dns_processor/wire/tsig.h"
 #include "modules/dns/keystore/sealed_keys.h"
 #include "modules/lib/dns_protocol/messages.h"
+#include "tests/unit/crypto/vectors.h"
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"
-#include "tests/unit/crypto/vectors.h"
 
 #include <sodium.h>
 #include <string.h>

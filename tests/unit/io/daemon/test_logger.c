@@ -1,7 +1,7 @@
 /* Tests the logger: each event takes one line regardless of its content. Also tests repeated
  * lines. */
-#include "core/io/os/journald.h"
 #include "core/io/daemon/logger.h"
+#include "core/io/os/journald.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

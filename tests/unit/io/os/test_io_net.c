@@ -1,6 +1,6 @@
 /* Tests core/io: key files, routes, name resolution and notifications to the service manager. */
-#include "core/io/os/interface_addresses.h"
 #include "core/io/disk/key_file.h"
+#include "core/io/os/interface_addresses.h"
 #include "core/io/os/process.h"
 #include "core/io/os/resolver.h"
 #include "core/io/os/socket.h"

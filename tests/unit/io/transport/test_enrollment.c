@@ -1,7 +1,7 @@
 /* Tests enrollment, in which a new machine requests the cluster key from a member: which
  * requests get a reply, the limits, and the cost of a flood. */
-#include "core/io/transport/transport_internal.h"
 #include "core/crypto/enroll_frames.h"
+#include "core/io/transport/transport_internal.h"
 #include "modules/setup/enroll_client.h"
 #include "tests/unit/test.h"
 
