@@ -66,7 +66,7 @@ FLOORS = {
     "core/io/os": WIRE + [ABI],
     "core/io/disk": CORE + [ABI, "core/io/os"],
     "core/io/transport": FOUNDATION + [ABI, "core/effects", "core/io/os"],
-    "core/io/control_socket": WIRE + [ABI, "core/io/os"],
+    "core/io/control_socket": WIRE + [ABI, "core/service", "core/io/os"],
     "core/io/daemon": CORE + [ABI, "core/conf", "core/io"],
     "core/libhivemind": LOG + [ABI, "core/crypto", "core/name_registry", "core/io"],
     "core/machine": FOUNDATION + ["core/io"],
@@ -177,7 +177,7 @@ PLUGIN_WORDS = ("autoscaler consul container dc gip store vip nginx ngx"
                 " caddy certbot dnsmasq docker etcd grafana haproxy kubernetes podman sqlite traefik").split()
 # Two of these are also ordinary words. In a sentence, they count only as the name of a command or a role.
 ORDINARY_USE = re.compile(r'(?<!hivemind )(?<!role )(?<![-_./])(?!(?<=^")store )\b([Ss]tore|[Cc]ontainer)s?\b(?! role)')
-# (folder, word): why the word may appear in the files of that folder. Only a folder that ends in * includes its subfolders.
+# (folders, word): why the word may appear in the files of those folders. Only a folder that ends in * includes its subfolders.
 PLUGIN_WORD_EXCEPTIONS = {
     ("core/base", "autoscaler"): "the table of names that 1.0 renamed has the role's former name",
     ("core/base", "store"): "the same table has two options of `hivemind store`",
@@ -188,12 +188,12 @@ PLUGIN_WORD_EXCEPTIONS = {
     ("core/node/member", "nginx"): "the advice after a refused join depends on which of the machine's two keys was refused",
     ("core/node/runtime", "store"): "a node orders its writes to the store even if it does not load the module",
     ("core/output", "nginx"): "a failed machine and its node NAME-nginx are reported as one failure",
-    ("core/cli/*", "nginx"): "commands distinguish a machine's two nodes, and `announce` explains virtual hosts",
-    ("core/io/control_socket", "nginx"): "the control socket of the node in nginx is recognized by the name of its process",
+    ("core/cli*", "nginx"): "commands distinguish a machine's two nodes, and `announce` explains virtual hosts",
+    ("core/io/control_socket core/io/disk", "nginx"): "the node in nginx is recognized by the name of its process",
     ("core/state", "nginx"): "an authorization record has a second key for the machine's nginx, whose name ends in -nginx",
     ("core/include/hivemind", "vip"): "the interface label of floating addresses, which operators see in `ip address`",
-    ("core/wire", "nginx"): "the messages carry that second key",
-    ("core/crypto", "nginx"): "the offline token carries that second key",
+    ("core/wire core/crypto", "nginx"): "the messages and the offline token carry that second key",
+    ("core/service", "nginx"): "the errors about name lists and splits explain their effect on nginx",
 }
 PLUGIN_WORD_EXCEPTIONS_MAX = 15
 
@@ -332,6 +332,18 @@ def admin_hooks(tree):
             for name in re.findall(r"^(?:void|int) (\w+)\(struct hm_(?:doctor|setup_steps) \*", tree.code[path], re.M):
                 if name in names:
                     yield f"{path}: the doctor or the setup names {name}(); register the function with hm_admin"
+
+
+def core_readme(tree):
+    readme = tree.text.get("core/README.md")
+    if readme is None:
+        return
+    for folder in sorted({path.split("/")[1] for path in tree.c if is_under(path, "core")}):
+        if f"`{folder}/`" not in readme:
+            yield f"core/README.md: does not describe {folder}/"
+    for name in re.findall(r"`([\w/]+\.[ch])`", readme):
+        if f"core/{name}" not in tree.text:
+            yield f"core/README.md: {name} does not exist"
 
 
 def nginx_layout(tree):
@@ -532,7 +544,8 @@ def plugin_words(tree):
     for path, text in tree.text.items():
         if is_under(path, "core") and path.endswith((".c", ".h", ".def")):
             code = COMMENT_OR_TEXT.sub(drop_exempt_text, text)
-            allowed = {word for folder, word in PLUGIN_WORD_EXCEPTIONS if fnmatch.fnmatch(os.path.dirname(path), folder)}
+            allowed = {word for folders, word in PLUGIN_WORD_EXCEPTIONS for folder in folders.split()
+                       if fnmatch.fnmatch(os.path.dirname(path), folder)}
             for match in words.finditer(code):
                 if match[1].lower() not in allowed:
                     yield f'{path}:{line_of(code, match.start())}: the core must not name "{match[1].lower()}"'
@@ -717,6 +730,7 @@ RULES = [
     ("unfinished", "no notes of unfinished work", matches(UNFINISHED, "unfinished")),
     ("paths", "no paths of one machine", matches(PRIVATE_PATH, "private path")),
     ("dialect", "standard terms in the manual and in messages", dialect),
+    ("core-readme", "the README of the core names every folder, and only existing files", core_readme),
     ("plugin-words", "the core names no plugin and no foreign product", plugin_words),
     ("readmes", "each module has a README.md with the fixed headings", module_readmes),
     ("dns-layout", "DNS features are plugins, and the adapter is described", dns_layout),

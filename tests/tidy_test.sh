@@ -111,6 +111,7 @@ planted nginx-layout ngx_hivemind/ngx_table.c 'int x;\n'
 planted nginx-layout ngx_hivemind/routing/table.c 'ngx_int_t x;\n'
 planted nginx-layout ngx_hivemind/README.md '\x60moved.c\x60\n'
 planted nginx-layout ngx_hivemind/README.md "$(seq 100)"
+planted core-readme core/README.md '`base/` has `base/missing.c`.\n'
 planted engines core/gossip/partial_view.c '#include "core/gossip/swim.h"\n'
 planted circles core/base/low.h '#include "core/base/other.h"\n'
 planted floors core/node/runtime/up.c '#include "core/node/member/member.h"\n'
