@@ -2,6 +2,7 @@ sodium = dependency('libsodium', version: '>=1.0.18')
 wire_sources = files(
   'consumer_record.c',
   'fields.c',
+  'legacy_phrases.c',
   'message.c',
   'message_plain.c',
   'message_printer.c',

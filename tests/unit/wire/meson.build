@@ -1,4 +1,5 @@
 unit_tests += [
+  ['legacy_phrases', files('test_legacy_phrases.c'), [wire]],
   ['metrics', files('test_metrics.c'), [wire]],
   ['wire', files('test_wire.c'), [wire_random]],
 ]
