@@ -12,9 +12,9 @@ import time
 from cluster import HIVEMIND, free_ports, until
 from figures import Figures
 from nginx import CONFIG, Nginx, start_backend
+from nginx_acme import PROOF, Authority
 from nginx_cluster import Cluster
 from nginx_https import SERVERS, visit
-from test_nginx_acme import PROOF, Authority
 
 NGINX, SITES = 5, 9
 

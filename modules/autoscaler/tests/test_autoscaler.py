@@ -7,9 +7,8 @@ import time
 
 import pytest
 
-from cluster import BUILD, HIVEMIND, Cluster, free_ports, until
-
-CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
+from cluster import HIVEMIND, Cluster, free_ports, until
+from paths import CLOCK_LIBRARY
 
 
 class Pool(Cluster):

@@ -14,25 +14,15 @@ import urllib.parse
 
 import pytest
 
+from api_client import Api
+from api_node import ADMIN, TOKENS, start_node
 from cluster import Cluster, free_ports, until
+from consul_node import start
 from dnsquery import A, NOERROR, NXDOMAIN, SRV, lookup, serial
-from test_checks import NAME, serve_tls
-from test_doctor import CLOCK_LIBRARY
-from test_http import ADMIN, TOKENS, Api, start_node
+from paths import CLOCK_LIBRARY
+from web_servers import NAME, serve_tls
 
 DEBIAN_PYTHON = "/usr/bin/python3"  # which has Debian's packages, whatever else is installed
-
-
-def start(cluster, tokens=False, **more):
-    """A node that speaks Consul's API; (it, its API)."""
-    text = ", consul: yes"
-    if tokens:
-        file = cluster.dir / "tokens"
-        file.write_text(TOKENS)
-        file.chmod(0o600)
-        text += f", tokens: {file}"
-    node, port = start_node(cluster, http_text=text, **more)
-    return node, Api(port, ADMIN if tokens else None)
 
 
 def index_of(api, path):

@@ -6,7 +6,7 @@ import pytest
 
 import grpc_peers
 from cluster import Cluster, until
-from test_consul import start
+from consul_node import start
 
 
 def test_grpc_check():

@@ -6,8 +6,8 @@ import json
 
 from cluster import free_ports, until
 from commands import name, sized, varint
+from compromised_node import WRITE, Attacker, modules
 from secure import Secure, run_ok
-from test_compromised_roles import WRITE, Attacker, modules
 
 
 def start_api(cluster):

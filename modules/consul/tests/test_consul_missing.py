@@ -3,8 +3,9 @@
 import shutil
 import subprocess
 
+from api_client import Api
+from api_node import ADMIN, TOKENS
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
-from test_http import ADMIN, TOKENS, Api
 
 
 def hide_module(cluster):

@@ -15,10 +15,10 @@ import pytest
 
 import namespaces
 from cluster import BUILD, Cluster, until
+from container_reader import reader, services
 from nginx_program import nginx_command
 from paths import ROOT
-from test_containers import reader, services
-from test_recipes import PODMAN, UNPACKED, unpack
+from recipes import PODMAN, UNPACKED, unpack
 
 pytestmark = [
     pytest.mark.full,

@@ -5,25 +5,13 @@ import pathlib
 import re
 import signal
 import socket
-import subprocess
 
 import pytest
 
 import grpc_peers
-from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
+from cluster import Cluster, free_ports, until
+from container_reader import reader, services
 from fake_engine import Engine
-
-
-@contextlib.contextmanager
-def reader(cluster, node, engine):
-    with (cluster.dir / "reader.log").open("a") as log:
-        process = subprocess.Popen([HIVEMIND, "read-containers", "--engine", engine, "--socket", node.socket],
-                                   env=ENVIRONMENT, stdout=log, stderr=log)
-    try:
-        yield process
-    finally:
-        process.kill()
-        assert process.wait() in (-9, 4), (cluster.dir / "reader.log").read_text()  # 4: its node has ended
 
 
 @contextlib.contextmanager
@@ -35,12 +23,6 @@ def machine():
         path = cluster.dir / "engine.sock"
         with contextlib.closing(Engine(path)) as engine, reader(cluster, node, path):
             yield cluster, node, engine
-
-
-def services(node, name="shop"):
-    """Port and state of each instance of a service."""
-    report = node.json("services", name) or []
-    return {int(one["addr"].rpartition(":")[2]): "served" if one["served"] else one["reason"] for one in report}
 
 
 def test_site_settings_and_udp():

@@ -7,9 +7,10 @@ import pytest
 
 from cluster import until
 from commands import ANSWER, Control, Reader, Refused, name, sized, varint
+from compromised_node import LIST, READ, REQUEST_DC, WRITE, Attacker, admit_attacker, modules
+from forged_federation import MEMBER, answer, dc_list, dc_record, found_dc, site
+from resource_usage import cpu_seconds
 from secure import Secure, run_ok
-from test_compromised_roles import (REQUEST_DC, LIST, MEMBER, READ, WRITE, Attacker, admit_attacker, answer, cpu_seconds,
-                                    dc_list, dc_record, found_dc, modules, site)
 
 pytestmark = pytest.mark.slow
 

@@ -8,7 +8,7 @@ import socket
 import subprocess
 
 from cluster import HIVEMIND, Cluster, free_ports, until
-from test_checks import NAME, serve_plain
+from web_servers import NAME, serve_plain
 
 
 @contextlib.contextmanager

@@ -1,59 +1,17 @@
 """Tests health checks of services: HTTPS checks, command checks, restarts and drains."""
 
 import contextlib
-import http.server
 import os
 import pathlib
 import signal
 import socket
-import ssl
-import subprocess
-import threading
 
 import pytest
 
 import grpc_peers
-from cluster import BUILD, Cluster, free_ports, until
-
-CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
-NAME = "shop.corp.internal"
-
-
-class Shop(http.server.BaseHTTPRequestHandler):
-    """Answers for its own name only."""
-
-    def do_GET(self):
-        self.send_response(200 if self.headers["Host"] == NAME and self.path == "/health" else 421)
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
-
-
-def serve_tls(directory):
-    """A web server whose certificate nobody has signed, which refuses other names; its port."""
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                    "ec_paramgen_curve:prime256v1", "-nodes", "-subj", f"/CN={NAME}",
-                    "-keyout", directory / "tls.key", "-out", directory / "tls.crt"],
-                   check=True, capture_output=True)
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(directory / "tls.crt", directory / "tls.key")
-    context.sni_callback = lambda _, name, __: (
-        None if name in (NAME, None) else ssl.ALERT_DESCRIPTION_UNRECOGNIZED_NAME)
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Shop)
-    server.handle_error = lambda *_: None  # a check that timed out
-    server.socket = context.wrap_socket(server.socket, server_side=True,
-                                        do_handshake_on_connect=False)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    return server.server_address[1]
-
-
-def serve_plain(handler=Shop):
-    """Starts a web server without TLS, and returns its port."""
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler)
-    server.handle_error = lambda *_: None  # a check that timed out
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    return server.server_address[1]
+from cluster import Cluster, free_ports, until
+from paths import CLOCK_LIBRARY
+from web_servers import NAME, Shop, serve_plain, serve_tls
 
 
 def start_two(cluster, services):

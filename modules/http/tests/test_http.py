@@ -14,65 +14,10 @@ import time
 
 import pytest
 
+from api_client import Api
+from api_node import ADMIN, TOKENS, start_node, start_with_tokens
 from cluster import ENVIRONMENT, Cluster, free_ports, hivemind, until
 from paths import ROOT
-
-
-class Api:
-    """The API of a node at 127.0.0.1. A token is sent with each request."""
-
-    def __init__(self, port, token=None):
-        self.port, self.token = port, token
-
-    def send(self, method, path, body=None, headers=None):
-        """(status, headers, what it said: JSON as a value, else text)."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=20)
-        authorization = {"Authorization": f"Bearer {self.token}"} if self.token else {}
-        text = json.dumps(body) if isinstance(body, dict | list) else body
-        connection.request(method, path, text, {**authorization, **(headers or {})})
-        answer = connection.getresponse()
-        output = answer.read()
-        connection.close()
-        is_json = "json" in (answer.getheader("Content-Type") or "")
-        return answer.status, answer.headers, json.loads(output) if is_json and output else output.decode()
-
-    def get(self, path, **headers):
-        status, _, output = self.send("GET", path, headers=headers)
-        assert status == 200, (path, status, output)
-        return output
-
-    def refusal(self, method, path, body=None, **headers):
-        """(status, the sentence)."""
-        status, _, report = self.send(method, path, body, headers)
-        assert status >= 400, (path, status, report)
-        return status, report["error"]
-
-
-def start_node(cluster, text="", roles="control, host, http", http_text=""):
-    """A cluster of one; its API."""
-    port, api = free_ports(2)
-    node = cluster.add("a", port, roles, f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{api}'{http_text}}}\n{text}")
-    node.start()
-    until("the node is a member", node.is_healthy)
-    return node, api
-
-
-ADMIN = "admin-0123456789abcdef"
-TOKENS = f"""# who may do what
-{ADMIN} admin
-reader-0123456789abcdef read
-web-0123456789abcdefgh announce web
-web2-0123456789abcdefgh announce web2
-ann-0123456789abcdefgh write user:*
-"""
-
-
-def start_with_tokens(cluster, http_text="", **more):
-    tokens = cluster.dir / "tokens"
-    tokens.write_text(TOKENS)
-    tokens.chmod(0o600)
-    node, port = start_node(cluster, http_text=f", tokens: {tokens}{http_text}", **more)
-    return node, port, tokens
 
 
 def test_reads():

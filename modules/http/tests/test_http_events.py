@@ -2,56 +2,15 @@
 node."""
 
 import http.client
-import json
 import os
 import signal
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from api_client import WAIT_S, Api, Stream
+from api_node import start_node, start_with_tokens
 from cluster import Cluster, free_ports, until
-from test_http import Api, start_node, start_with_tokens
-
-WAIT_S = 20
-
-
-class Stream:
-    """An event stream of a node at 127.0.0.1."""
-
-    def __init__(self, port, path="/events", **headers):
-        self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=WAIT_S)
-        self.connection.request("GET", path, headers={"Accept": "text/event-stream", **headers})
-        self.answer = self.connection.getresponse()
-        assert self.answer.status == 200, self.answer.read()
-        assert self.answer.getheader("Content-Type") == "text/event-stream"
-        assert self.answer.getheader("X-Accel-Buffering") == "no"
-        self.id = None
-
-    def read(self):
-        """The next event: its fields, with `data` as a value; None: the stream has ended."""
-        event = {}
-        while line := self.answer.readline():
-            field, _, text = line.decode().rstrip("\n").partition(": ")
-            if field == "" and "data" in event:
-                self.id = event["id"]
-                return {**event, "data": json.loads(event["data"])}
-            if field:
-                event[field] = text
-        return None
-
-    def until(self, name):
-        """The events up to the one that `hivemind emit NAME` made, as (kind, name)."""
-        seen = []
-        while not seen or seen[-1] != ("user_event", name):
-            event = self.read()["data"]
-            seen.append((event["kind"], event.get("name")))
-        return seen
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.connection.close()
 
 
 def emit(node, *names):

@@ -14,8 +14,9 @@ import time
 
 import pytest
 
+from api_client import Api, allow_descriptors, connect
+from api_node import ADMIN, TOKENS, start_with_tokens
 from cluster import Cluster, free_ports, until
-from test_http import ADMIN, TOKENS, Api, start_with_tokens
 
 QUICK_S = 5  # where seconds are lost, the machine is busy; where a client is waited for, it is a minute
 
@@ -38,12 +39,6 @@ def write_tokens(cluster):
     tokens.write_text(TOKENS)
     tokens.chmod(0o600)
     return f", tokens: {tokens}"
-
-
-def connect(port, data=b"", source="127.0.0.1"):
-    client = socket.create_connection(("127.0.0.1", port), timeout=20, source_address=(source, 0))
-    client.sendall(data)
-    return client
 
 
 def talk(port, data):
@@ -121,11 +116,6 @@ def test_requests():
                 assert part in json.loads(output.rpartition("\r\n\r\n")[2])["error"], output
         assert Api(port, ADMIN).get("/services") == []
         assert node.is_healthy()
-
-
-def allow_descriptors():
-    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
 
 
 def timed(what, done):

@@ -14,55 +14,16 @@ import threading
 import time
 import urllib.error
 import urllib.parse
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 import namespaces
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+from paths import CLOCK_LIBRARY
+from store_cluster import BOB, ONE_ROW, TOKEN, Stream, exported, http_request, own_rows, row, run, three
 
 pytestmark = pytest.mark.slow
-
-
-TOKEN = "0123456789abcdef-all"
-BOB = "0123456789abcdef-bob"
-ONE_ROW = "0123456789abcdef-row"
-CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
-
-
-def three(cluster, net=None, http=None, data=None, env=None):
-    """Three control nodes with role store, in namespaces of their own if there is a net. `http`: ports for role http."""
-    addresses = [netns.address for netns in net.namespaces] if net else ["127.0.0.1"] * 3
-    ports = [9610] * 3 if net else free_ports(3)
-    joins = ", ".join(f"{address}:{port}" for address, port in zip(addresses, ports))
-    text = f"join: [{joins}]\ncontrol: {{bootstrap: true}}\n"
-    tokens = cluster.dir / "tokens"
-    tokens.write_text(f"{TOKEN} admin\n{BOB} write blog/inbox:*\n{ONE_ROW} write blog/a\n")
-    tokens.chmod(0o600)
-    nodes = [cluster.add(f"s{i + 1}", ports[i], "control, host, store", text, host=addresses[i], data=(data or {}).get(i))
-             for i in range(3)]
-    for i, node in enumerate(nodes):
-        if http:
-            node.file.write_text(node.text.replace("store]", "store, http]") +
-                                 f"http: {{listen: '127.0.0.1:{http[i]}', tokens: {tokens}}}\n")
-        node.inside = net.namespaces[i].inside if net else []
-        node.start(env)
-    for node in nodes:
-        until(f"{node.name} is healthy", node.is_healthy)
-    until("all know each other", lambda: len(nodes[0].members()) == 3)
-    return nodes
-
-
-def run(node, command, *arguments, code=0):
-    done = node.cli(f"store {command}", *arguments)
-    assert done.returncode == code, (command, arguments, done)
-    return done.stdout if code == 0 else done.stderr
-
-
-def row(node, key, dataset="blog"):
-    done = node.cli("store get", dataset, key, "--format", "json")
-    return json.loads(done.stdout)["row"] if done.returncode == 0 else None
 
 
 def between_answers(node, act):
@@ -209,26 +170,7 @@ def test_the_last_control_node_keeps_its_replicas():
         assert "s1" in run(b, "status", "blog"), "a leave that is refused changes nothing"
 
 
-def exported(node):
-    """All rows; of a node that starts, why there are none."""
-    done = node.cli("store export", "blog")
-    return sorted((done.stdout or done.stderr).splitlines())
-
-
 LATER = "hgIRAAAAAAABBQCAgICAgICAgEA"  # a version with a change of the far future
-
-
-def http_request(port, method, path, body=None, token=TOKEN, accept="application/json"):
-    """The status of an answer, and its JSON or text."""
-    request = urllib.request.Request(f"http://127.0.0.1:{port}/store{path}", method=method,
-                                     data=body if body is None or isinstance(body, bytes) else json.dumps(body).encode(),
-                                     headers={"Authorization": f"Bearer {token}", "Accept": accept})
-    try:
-        with urllib.request.urlopen(request, timeout=10) as answer:
-            status, text, kind = answer.status, answer.read(), answer.headers["Content-Type"]
-    except urllib.error.HTTPError as error:
-        status, text, kind = error.code, error.read(), "application/json"
-    return status, json.loads(text) if kind == "application/json" else text
 
 
 def test_the_role_is_taken_out_of_the_file():
@@ -388,31 +330,6 @@ def test_over_http():
         run(nodes[1], "create", "blog")
         until("there is another one", lambda: http_request(other, "GET", "/blog")[0] == 200)
         assert "read all rows again" in http_request(other, "GET", f"/blog?since={last['version']}")[1]["error"]
-
-
-class Stream:
-    """Follows rows by an event stream."""
-
-    def __init__(self, port, path, last=None):
-        headers = {"Authorization": f"Bearer {TOKEN}", "Accept": "text/event-stream"}
-        request = urllib.request.Request(f"http://127.0.0.1:{port}/store{path}",
-                                         headers=headers | ({"Last-Event-ID": last} if last else {}))
-        self.answer = urllib.request.urlopen(request, timeout=20)
-        self.id = last
-
-    def next(self):
-        """The next event: its name, or its row."""
-        event = {}
-        while True:
-            line = self.answer.readline().decode().rstrip("\n")
-            if line:
-                name, _, value = line.partition(":")
-                event[name] = value.removeprefix(" ")
-                self.id = event[name] if name == "id" else self.id
-            elif "data" in event:
-                return event.get("event") or (json.loads(event["data"])["key"], json.loads(event["data"])["row"])
-            else:
-                event = {}
 
 
 def test_following():
@@ -649,15 +566,6 @@ def test_a_slow_line():
         received = net.namespaces[2].received() - before
         assert received < 3 * photo.stat().st_size * 4 / 3, f"{received} bytes came, so a photo came twice"
         assert not a.logged("reported gone") and not b.logged("reported gone")
-
-
-def own_rows(node):
-    """The rows in the file of this node, as a SQL tool reads them."""
-    with contextlib.suppress(ValueError, sqlite3.OperationalError):
-        file, = (node.data / "store").glob("blog-*.db")
-        with contextlib.closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True)) as rows:
-            return {key: json.loads(row) for key, row in rows.execute("SELECT key, row FROM rows")}
-    return {}
 
 
 def own_keys(node):

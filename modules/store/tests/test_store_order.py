@@ -7,7 +7,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
-from test_store import CLOCK_LIBRARY, TOKEN, http_request, own_rows
+from paths import CLOCK_LIBRARY
+from store_cluster import TOKEN, http_request, own_rows
 
 
 def start(node, clock_offset_s=0):

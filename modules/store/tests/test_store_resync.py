@@ -8,7 +8,7 @@ import pytest
 
 import namespaces
 from cluster import Cluster, free_ports, until
-from test_store import own_rows, run, three
+from store_cluster import own_rows, run, three
 
 
 def test_an_image_from_when_it_had_the_only_replica():

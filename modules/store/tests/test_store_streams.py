@@ -1,7 +1,7 @@
 """Role store: several followers of a dataset at one node."""
 
 from cluster import Cluster, free_ports, until
-from test_store import Stream, http_request, run, three
+from store_cluster import Stream, http_request, run, three
 
 
 def test_client_that_does_not_read():

@@ -18,6 +18,7 @@ import pytest
 
 import namespaces
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, shared_keys, until, write_token
+from paths import CLOCK_LIBRARY
 
 pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net", "pid"), pytest.mark.needs("nginx_module")]
 
@@ -26,7 +27,6 @@ STRANGER = 65534
 ZONE = "home.arpa"
 PORT = 9610
 ROUNDS_MAX = 5  # of findings that follow from others
-CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
 NGINX_MODULES = "/usr/lib/nginx/modules"
 
 # A resolver that knows no name: NXDOMAIN.

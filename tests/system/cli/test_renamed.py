@@ -7,10 +7,11 @@ import tempfile
 
 import pytest
 
+from api_client import Api
+from api_node import ADMIN, start_node, start_with_tokens
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from nginx_program import NGINX, nginx_command
-from test_http import ADMIN, Api, start_node, start_with_tokens
-from test_sites import INTRA, VISITOR, Proxy, start_application
+from site_proxy import INTRA, VISITOR, Proxy, start_application
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 

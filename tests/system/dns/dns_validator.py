@@ -1,15 +1,12 @@
 """Validates the answers for a signed zone with unbound."""
 
-import os
 import re
 import shutil
 import subprocess
 
-import cluster as system
-from test_dns_records import ZONE
-from test_forward import PATH, Forwarder
-
-CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", str(system.BUILD / "tests/system/clock.so"))
+from dns_forwarders import Forwarder
+from dns_zone import ZONE
+from requirements import PATH
 
 
 def unbound(server, port, directory, ds, cache_s=86400):

@@ -1,13 +1,12 @@
 """DNS servers that start while the rest of their cluster is unreachable answer from the state on their
 disks."""
 
-import os
 import shutil
 
-from cluster import BUILD, Cluster, corrupt_byte, free_ports, until
+from cluster import Cluster, corrupt_byte, free_ports, until
 from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, SERVFAIL, lookup, ttl
+from paths import CLOCK_LIBRARY
 
-CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
 DNSKEY = 48
 AXFR = 252
 DAY_S = 24 * 3600

@@ -12,7 +12,8 @@ import tempfile
 import pytest
 
 from cluster import Cluster, until
-from test_forward import PATH, Forwarder
+from dns_forwarders import Forwarder
+from requirements import PATH
 
 pytestmark = [pytest.mark.namespaces("net"), pytest.mark.needs("unbound")]
 

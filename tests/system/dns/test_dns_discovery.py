@@ -16,8 +16,9 @@ import urllib.request
 import pytest
 
 from cluster import Cluster, free_ports, until
-from test_forward import PATH, stanza
-from test_lite import Lite
+from dns_forwarders import stanza
+from lite_client import Lite
+from requirements import PATH
 
 ZONE = "corp.internal"
 PAGE = "srv-discovery.md"

@@ -10,9 +10,10 @@ import tempfile
 import pytest
 
 from cluster import Cluster, free_ports, until
+from dns_comparison import Knot, Nsd, dig
+from dns_filter_cluster import flood
+from dns_zone import ZONE, add, start
 from dnsquery import A, NOERROR, OPT, SOA, lookup, query, send
-from test_dns_filters import flood
-from test_dns_records import ZONE, Knot, Nsd, add, dig, start
 
 TSIG, SIG, IXFR, AXFR, ANY = 250, 24, 251, 252, 255
 NAME = b"\4mail\4corp\10internal\0"

@@ -8,7 +8,7 @@ import pytest
 from cluster import Cluster, free_ports, until
 from dns_transfer_client import transferred
 from dnsquery import A, NOERROR, lookup
-from test_hostile import resident_kib
+from resource_usage import resident_kib
 
 # Measures how long the node's thread computes.
 pytestmark = [pytest.mark.plain, pytest.mark.exclusive]

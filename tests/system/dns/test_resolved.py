@@ -15,7 +15,8 @@ import sys
 import pytest
 
 import cluster as system
-from test_forward import ADDRESS, PATH, ZONE, Forwarder, check, stanza, start_node
+from dns_forwarders import ADDRESS, ZONE, Forwarder, check, stanza, start_node
+from requirements import PATH
 
 pytestmark = pytest.mark.namespaces("net")
 

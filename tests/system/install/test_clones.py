@@ -8,7 +8,7 @@ import pytest
 import machine
 from cluster import until
 from installed import install
-from test_join import read
+from machine_commands import read
 
 pytestmark = [
     pytest.mark.full,

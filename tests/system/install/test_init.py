@@ -6,7 +6,6 @@ or interrupted, after a reboot, and alongside other DNS servers.
 
 import contextlib
 import errno
-import http.client
 import re
 import socket
 import subprocess
@@ -19,17 +18,14 @@ import terminal
 from cluster import until
 from dnsquery import A, NOERROR, lookup
 from installed import install
+from machine_nginx import ADDRESS, WEB, fetch, find_nginx_processes
 from paths import ROOT
 
 pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
-ADDRESS = "10.9.0.1"
 SITE = "web.home.arpa"
 PICTURE = ROOT / "docs" / "first-minute.svg"
 FILES = "/etc/hivemind /etc/nginx /etc/dnsmasq.d /etc/systemd/resolved.conf.d"
-# Of the machine itself, so that it has something to serve.
-WEB = 'server { listen 8080; location / { return 200 "served $host\\n"; } location = /scheme { return 200 $http_x_forwarded_proto; } ' \
-      'location = /cookies { return 200 ""; ' + f"add_header set-cookie {3000 * 'x'}; " * 3 + "} }\n"
 
 
 def is_answered(name):
@@ -51,13 +47,6 @@ def takes(name, site):
         return re.match(name[1:], site) is not None
     except re.error:
         return False
-
-
-def fetch(site, address=ADDRESS, path="/", headers=()):
-    connection = http.client.HTTPConnection(address, 80, timeout=15)
-    connection.request("GET", path, headers={"Host": site, **dict(headers)})
-    reply = connection.getresponse()
-    return reply.status, reply.read().decode()
 
 
 def has_page(host):
@@ -279,12 +268,6 @@ def test_files_of_the_operator():
         assert one.read("/etc/nginx/conf.d/hivemind.conf") == sites
         done = one.run("hivemind init --zone corp.internal", check=False)
         assert "does not serve zone corp.internal" in done.stderr, done
-
-
-def find_nginx_processes(host, title):
-    """Returns the process IDs of the nginx processes that have this title."""
-    paths = host.run(f"grep -las '^nginx: {title}' /proc/[0-9]*/cmdline", check=False).stdout.split()
-    return {int(path.split("/")[2]) for path in paths}
 
 
 @pytest.mark.full

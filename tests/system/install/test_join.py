@@ -13,17 +13,10 @@ import machine
 from cluster import until
 from dnsquery import A, NOERROR, lookup
 from installed import install
-from test_init import WEB, fetch
+from machine_commands import new_token, read
+from machine_nginx import WEB, fetch
 
 pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
-
-
-def read(host, command):
-    return json.loads(host.run(f"hivemind {command} --format json").stdout)
-
-
-def new_token(host, options=""):
-    return host.run(f"hivemind token create {options}").stdout.strip()
 
 
 def controls(host):

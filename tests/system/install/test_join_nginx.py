@@ -9,8 +9,8 @@ import machine
 from cluster import until
 from dnsquery import A, lookup
 from installed import install
-from test_init import WEB, fetch, find_nginx_processes
-from test_join import new_token, read
+from machine_commands import new_token, read
+from machine_nginx import WEB, fetch, find_nginx_processes
 
 pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 

@@ -11,8 +11,9 @@ import pytest
 import machine
 from cluster import until
 from installed import install
-from test_join import new_token, read
-from test_recipes import Recipe, fetch_by
+from machine_commands import new_token, read
+from machine_nginx import fetch_by
+from recipes import Recipe
 
 pytestmark = [
     pytest.mark.full,

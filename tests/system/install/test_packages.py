@@ -20,8 +20,9 @@ import pytest
 import machine
 from cluster import until
 from dnsquery import A, NOERROR, lookup
+from machine_commands import is_healthy, votes
 from paths import ROOT
-from test_recipes import Recipe, is_healthy, votes
+from recipes import Recipe
 
 # Tests the packages that `./build.sh deb` has made.
 pytestmark = [pytest.mark.plain, pytest.mark.exclusive, pytest.mark.machines, pytest.mark.needs("nginx_module")]

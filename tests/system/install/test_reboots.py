@@ -10,8 +10,8 @@ import machine
 from browser import Browser
 from cluster import until
 from installed import install
-from test_join import new_token
-from test_recipes import WEB, is_healthy, votes
+from machine_commands import is_healthy, new_token, votes
+from recipes import WEB
 
 pytestmark = [
     pytest.mark.full,

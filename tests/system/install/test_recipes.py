@@ -7,12 +7,10 @@ import http.server
 import json
 import pathlib
 import re
-import shutil
 import socket
 import ssl
 import subprocess
 import tarfile
-import tempfile
 import threading
 import time
 
@@ -25,8 +23,11 @@ import machine
 from cluster import until
 from dnsquery import A, NOERROR, lookup
 from installed import install
+from machine_commands import is_healthy, votes
+from machine_nginx import fetch_by
 from paths import ROOT
-from test_alerts import Webhook
+from recipes import PODMAN, UNPACKED, WEB, Recipe, unpack
+from web_servers import Webhook
 
 pytestmark = [
     pytest.mark.full,
@@ -37,23 +38,7 @@ pytestmark = [
     pytest.mark.needs("nginx_module"),
 ]
 
-DOCS = ROOT / "docs"
-UNPACKED = machine.BUILD / "unpacked"
 PACKAGES = machine.BUILD / "packages"
-# For the machine itself, so that it has something to serve.
-WEB = 'server { listen %d; location / { return 200 "%s\\n"; } }\n'
-
-
-def unpack(*packages):
-    """The files of Debian packages that are not to be installed here, in a place with the name of the first one. Needs this
-    machine's network."""
-    location = UNPACKED / packages[0]
-    if not location.exists():
-        with tempfile.TemporaryDirectory() as fresh:
-            subprocess.run(f"apt-get download {' '.join(packages)} && for file in *.deb; do dpkg-deb -x $file files; done", shell=True,
-                           cwd=fresh, check=True, capture_output=True)
-            UNPACKED.mkdir(exist_ok=True)
-            shutil.move(f"{fresh}/files", location)
 
 
 def fetch_packages(*packages):
@@ -91,33 +76,6 @@ def take_packages(host):
     host.write("/etc/apt/apt.conf.d/90test", 'APT::Install-Recommends "false";\n')
 
 
-class Recipe:
-    """Its blocks, one after the other; each has to be used."""
-
-    def __init__(self, name):
-        page, = DOCS.rglob(f"{name}.md")
-        text = page.read_text(encoding="utf-8").replace("10.0.0.", "10.9.0.")
-        self.blocks = [(language, re.sub(f"^{indent}", "", block, flags=re.M))
-                       for indent, language, block in re.findall(r"^( *)```(\S+)\n(.*?)^\1```$", text, re.M | re.S)]
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, kind, value, trace):
-        assert kind or not self.blocks, f"not tried: {self.blocks}"
-
-    def next(self, language):
-        found, text = self.blocks.pop(0)
-        assert found == language, (language, found, text)
-        return text
-
-    def run(self, *hosts, **variables):
-        """The next block on each of these machines; what it said on the last."""
-        script = "".join(f"{name}='{value}'\n" for name, value in variables.items()) + self.next("sh")
-        print(script, end="", flush=True)
-        return [host.run(f"set -e\n{script}", timeout=120).stdout for host in hosts][-1]
-
-
 def is_answered(host, name):
     reply = lookup((host.address, 53), name, A)
     return reply is not None and reply[0] == NOERROR and len(reply[1]) > 0
@@ -130,15 +88,6 @@ def fetch(host, site):
     return reply.status, reply.read().decode().strip()
 
 
-def fetch_by(address, site):
-    """As a browser that tries again at once; None: nobody answers."""
-    with contextlib.suppress(OSError):
-        connection = http.client.HTTPConnection(address, 80, timeout=0.3)
-        connection.request("GET", "/", headers={"Host": site})
-        return connection.getresponse().read().decode().strip()
-    return None
-
-
 def scraped(host):
     """The instances that its Prometheus has scraped well; None: it does not answer."""
     with contextlib.suppress(OSError, ValueError):
@@ -147,10 +96,6 @@ def scraped(host):
         targets = json.loads(connection.getresponse().read())["data"]["activeTargets"]
         return {target["labels"]["instance"] for target in targets if target["health"] == "up"}
     return None
-
-
-def votes(host):
-    return host.run("hivemind control status", check=False).stdout.count(" yes ")
 
 
 def fetch_securely(host, site, trust):
@@ -162,10 +107,6 @@ def fetch_securely(host, site, trust):
             head, _, body = b"".join(iter(lambda: secure.recv(4096), b"")).partition(b"\r\n\r\n")
             return int(head.split()[1]), body.decode().strip()
     return None
-
-
-def is_healthy(host):
-    return host.run("hivemind status", check=False).returncode == 0
 
 
 def test_quick_start():
@@ -505,14 +446,6 @@ def check_ansible_rotation(recipe, hosts, deployment):
         until("the node is healthy", lambda host=host: is_healthy(host))
         until("the node answers for the shop", lambda host=host: is_answered(host, "shop.corp.internal"))
     assert three.read("/etc/hivemind/root.key") == new_root
-
-
-# In a test's machine podman can neither use overlayfs, on which the machine itself is, nor make cgroups,
-# whose device filter the kernel refuses here.
-PODMAN = {"storage.conf": '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\n'
-                          'graphroot = "/var/lib/containers/storage"\n',
-          "containers.conf": '[containers]\ncgroups = "disabled"\n'
-                             'default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]\n'}
 
 
 def pack_programs(path):

@@ -7,9 +7,10 @@ import pytest
 
 import cluster as system
 import grpc_peers
+from api_client import Api
+from api_node import start_node
 from cluster import until
 from dnsquery import A, lookup, serial, serial_after_start
-from test_http import Api, start_node
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("static_program")]
 

@@ -18,8 +18,8 @@ import dnsquery
 from cluster import DEADLINE_S, free_ports, hivemind, until
 from nginx import process_stat
 from paths import ROOT
-from test_site_settings import Application, Sites, start_application
-from test_sites import announce
+from site_cluster import Application, Sites, start_application
+from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
 

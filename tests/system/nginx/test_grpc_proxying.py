@@ -10,8 +10,8 @@ import grpc_peers
 from cluster import free_ports, until
 from generated_config import SITES
 from paths import ROOT
-from test_site_settings import Sites
-from test_sites import announce
+from site_cluster import Sites
+from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
 

@@ -9,7 +9,7 @@ import pytest
 from cluster import BUILD, hivemind, until, write_token
 from paths import ROOT
 from secure import Secure, is_served, run_ok, run_refused
-from test_sites import Proxy, start_application
+from site_proxy import Proxy, start_application
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
 

@@ -11,7 +11,7 @@ import pytest
 from cluster import BUILD, Cluster, free_ports, until
 from nginx_program import load_stream_directive, nginx_command
 from paths import ROOT
-from test_sites import Proxy, start_application
+from site_proxy import Proxy, start_application
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 

@@ -25,7 +25,7 @@ from nginx import CONFIG, Load, alive, expect, free_ports, node_pid, until
 from nginx_cluster import NODE_USER
 from nginx_https import check_certificates
 from nginx_program import nginx_version
-from test_nginx_acme import CLOCK_LIBRARY
+from paths import CLOCK_LIBRARY
 
 pytestmark = [
     pytest.mark.plain,

@@ -11,11 +11,11 @@ import pytest
 import commands
 import nginx_https
 from cluster import hivemind, until
-from nginx import CONFIG, Nginx, free_ports, start_backend
-from nginx_https import SERVERS, visit
+from compromised_node import WRITE, admit_attacker
+from nginx import start_backend
+from nginx_acme import Authority, add_nginx, https
+from nginx_https import visit
 from secure import Secure, run_ok
-from test_compromised_roles import WRITE, admit_attacker
-from test_nginx_acme import PROOF, Authority
 
 pytestmark = [
     pytest.mark.full,
@@ -28,26 +28,9 @@ ASK_SECRET = 1
 SITES = "shop.example", "own.example"
 
 
-def https(nginx, *words):
-    result = hivemind("https", *words, "--socket", nginx.dir / "node.sock")
-    return result.stdout + result.stderr
-
-
 def secrets(nginx):
     """The latest one first."""
     return re.findall(".{64}", next((nginx.dir / "state").rglob("nginx-keys")).read_bytes().hex())
-
-
-def add_nginx(cluster, stack, name, more=""):
-    (cluster.dir / name).mkdir()
-    nginx, control = Nginx(cluster.dir / name), cluster.nodes["c1"]
-    nginx.use_keys(cluster.dir)
-    nginx.values["join"] = f"127.0.0.1:{control.port}"
-    nginx.values["https"], nginx.values["proof"] = free_ports(2)
-    nginx.write(CONFIG.replace("test-nginx;", f"{name}; {more}").rstrip()[:-1] + SERVERS + PROOF + "}\n")
-    nginx.start()
-    stack.callback(nginx.stop)
-    return nginx
 
 
 @pytest.fixture(scope="module", autouse=True)

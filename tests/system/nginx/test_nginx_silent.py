@@ -2,7 +2,6 @@
 
 import contextlib
 import http.client
-import http.server
 import subprocess
 import sys
 import threading
@@ -13,7 +12,7 @@ import pytest
 import namespaces
 from blocking_backend import PORT
 from nginx import CONFIG, LINE_MODULE, expect, start_backend, temporary_nginx, until
-from test_nginx_stream import LOAD, Session
+from nginx_stream import LOAD, Session
 
 pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net", "pid"), pytest.mark.needs("nginx_module")]
 

@@ -13,12 +13,11 @@ import pytest
 
 from nginx import CONFIG, DEADLINE_S, LINE_MODULE, TlsServer, endpoint, expect, free_ports, reload, temporary_nginx, until
 from nginx_program import load_stream_directive
-from paths import BUILD, ROOT
+from nginx_stream import LOAD, Session
+from paths import ROOT
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
-STREAM = BUILD / "nginx" / "ngx_stream_hivemind.so"
-LOAD = f"{load_stream_directive()} load_module %(module)s; load_module {STREAM};"
 DOORS = "plain", "closing", "limited", "clock", "named", "tls", "udp", "site", "syslog"
 MANUAL = (ROOT / "docs/how-to/tcp-udp-proxying.md").read_text()
 SYSLOG = re.search(r"listen 514 udp; proxy_pass syslog;(.*?)}", MANUAL)[1]
@@ -79,40 +78,6 @@ class Server(socketserver.ThreadingTCPServer):
         udp = socketserver.UDPServer(self.server_address, lambda got, peer, _: got[1].sendto(b"%d\n" % self.port, peer))
         for server in self, udp:
             threading.Thread(target=server.serve_forever, daemon=True).start()
-
-
-class Session:
-    def __init__(self, nginx, door, text=b"?\n"):
-        self.socket = socket.socket(type=socket.SOCK_DGRAM if door == "udp" else socket.SOCK_STREAM)
-        self.socket.settimeout(DEADLINE_S)
-        self.name, self.got = door, b""
-        if door.startswith("/"):
-            door, text = "http", f"GET {door} HTTP/1.1\r\nHost: x\r\nUpgrade: x\r\n\r\n".encode()
-        self.socket.connect(("127.0.0.1", nginx.values[door]))
-        self.socket.sendall(text)
-
-    def port(self):
-        """Of who answers; None: nginx has closed the connection."""
-        with contextlib.suppress(ConnectionError):
-            return int(self.socket.recv(100) or 0) or None
-        return None
-
-    def query(self):
-        self.socket.sendall(b"?\n")
-        return self.port()
-
-    def is_open(self):
-        self.socket.setblocking(False)
-        try:
-            while more := self.socket.recv(65536):
-                self.got += more
-        except BlockingIOError:
-            return True
-        except ConnectionError:
-            pass
-        finally:
-            self.socket.settimeout(DEADLINE_S)
-        return False
 
 
 def db(port, state="passing"):

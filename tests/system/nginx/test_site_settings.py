@@ -6,150 +6,26 @@ import http.client
 import http.server
 import json
 import re
-import signal
-import ssl
 import subprocess
 import tempfile
 import textwrap
-import threading
 import time
 import urllib.request
-from nginx_program import load_stream_directive, nginx_command, nginx_version
 from pathlib import Path
 
 import pytest
 
 import cluster as system
-import namespaces
-from cluster import BUILD, Cluster, free_ports, hivemind, until
-from generated_config import SITES, generate_files, install_files
+from cluster import Cluster, free_ports, hivemind, until
+from generated_config import SITES, generate_files
+from nginx_program import nginx_version
 from paths import ROOT
-from test_sites import Proxy, announce
+from site_cluster import Application, Sites, start_application
+from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
 
 SHOP, WIKI = "shop.corp.internal", "wiki.corp.internal"
-CONFIG = """%(load_stream)s load_module %(module)s; load_module %(stream_module)s;
-user root; pid %(dir)s/pid; error_log %(dir)s/log notice; events { }
-hivemind { name %(name)s; key_file %(key)s; token_file %(token)s; join 127.0.0.1:%(join)d; listen 127.0.0.1:%(node)d; state %(dir)s/state; socket %(dir)s/socket; }
-include %(dir)s/stream*.conf;
-http {
-    access_log off;
-    client_body_temp_path %(dir)s/t; proxy_temp_path %(dir)s/t; fastcgi_temp_path %(dir)s/t; uwsgi_temp_path %(dir)s/t; scgi_temp_path %(dir)s/t;
-    include %(dir)s/conf.d/*.conf;
-}
-"""
-
-
-class Application(http.server.BaseHTTPRequestHandler):
-    """Responds with the server's name and the request's URI. /check requires the cookie `user=alice`, /silent never
-    responds, /host returns the Host header, /events sends one event and stays open, and /apache advertises HTTP/2.
-    Every upgrade is accepted, and then echoes each line."""
-    protocol_version = "HTTP/1.1"
-
-    def do_GET(self):
-        if self.path == "/silent":
-            self.rfile.read()
-        elif self.path == "/events":
-            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream; charset=utf-8\r\n\r\ndata: first\n\n")
-            self.rfile.read()
-        elif self.path == "/apache":
-            self.wfile.write(b"HTTP/1.1 200 OK\r\nUpgrade: h2,h2c\r\nConnection: Upgrade\r\nContent-Length: 0\r\n\r\n")
-        elif self.headers["Upgrade"]:
-            self.wfile.write(b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n")
-            for line in self.rfile:
-                self.wfile.write(line)
-        else:
-            text = ",".join(self.headers.get_all("Host")) if self.path == "/host" else self.path
-            body = f"{self.server.name} {text}".encode()
-            self.send_response(401 if self.path == "/check" and self.headers["Cookie"] != "user=alice" else 200)
-            self.send_header("Content-Length", str(len(body)))
-            self.end_headers()
-            self.wfile.write(body)
-
-    def log_message(self, *args):
-        pass
-
-
-def start_application(name, certificate=None, server_names=None, handler=Application):
-    """Starts a backend, and returns its port. With a certificate, the backend accepts only TLS, and adds the SNI names
-    to the set `server_names`."""
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", free_ports(1)[0]), handler)
-    server.name, server.handle_error = name, lambda *_: None
-    if certificate:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(certificate)
-        context.sni_callback = lambda _, name, __: None if server_names is None else server_names.add(name)
-        server.socket = context.wrap_socket(server.socket, server_side=True)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    return server.server_address[1]
-
-
-class GeneratedProxy(Proxy):
-    def start(self):
-        self.values.update(load_stream=load_stream_directive(), stream_module=BUILD / "nginx" / "ngx_stream_hivemind.so")
-        install_files(self.dir, self.values["http"], self.values["tls"])
-        (self.dir / "conf").write_text(CONFIG % self.values)
-        self.process = subprocess.Popen(nginx_command(self.dir / "log", "-c", self.dir / "conf", "-g", "daemon off;"))
-
-    def __enter__(self):
-        self.start()
-        until("nginx has a table", lambda: self.get("hivemind.localhost").startswith("200"))
-        return self
-
-    def reload_with(self, files):
-        """Writes {path below /etc/nginx: text}, and waits until only the new configuration is in use."""
-        for path, text in files.items():
-            (self.dir / path).parent.mkdir(exist_ok=True)
-            (self.dir / path).write_text(text.replace("/etc/nginx/", f"{self.dir}/"))
-        ended = (self.dir / "log").read_text().count("exited with")
-        self.process.send_signal(signal.SIGHUP)
-        until("the old worker and node have exited", lambda: (self.dir / "log").read_text().count("exited with") >= ended + 2)
-
-    def count_waits(self):
-        """Returns the number of requests that have had to wait for an instance."""
-        metrics = self.get("hivemind.localhost", Accept="text/plain")
-        return int(re.search(r"^hivemind_nginx_waits_total (\d+)", metrics, re.M)[1])
-
-    def cookie(self, host, path="/", **headers):
-        """Returns the Set-Cookie header of a successful response, or None."""
-        assert self.get(host, path, **headers).startswith("200")
-        return self.headers["Set-Cookie"]
-
-
-class Sites(contextlib.ExitStack):
-    """A control node, two hosts and two nginx instances. `services` is added to the first host's configuration. With
-    `tokens`, {token: permission and scopes}, the control node is also a host, and has the HTTP API on the port `api`."""
-
-    def __init__(self, services="", tokens=None):
-        super().__init__()
-        self.services, self.tokens = services, tokens
-
-    def __enter__(self):
-        namespaces.enter()
-        with contextlib.ExitStack() as stack:
-            self.cluster = cluster = stack.enter_context(Cluster())
-            control, dns, self.api, *ports = free_ports(5)
-            roles, api = "control, dns", ""
-            if self.tokens:
-                (cluster.dir / "tokens").touch(0o600)
-                (cluster.dir / "tokens").write_text("".join(f"{token} {grant}\n" for token, grant in self.tokens.items()))
-                roles, api = f"{roles}, host, http", f"http: {{listen: '127.0.0.1:{self.api}', tokens: {cluster.dir}/tokens}}\n"
-            self.control = cluster.add("c1", control, roles, f"{api}control: {{bootstrap: true}}\ndns: {{listen: ['127.0.0.1:{dns}'], "
-                                       "zones: [{name: corp.internal}]}\n").start()
-            until("the control node is ready", self.control.is_healthy)
-            self.hosts = [cluster.add(f"h{i}", port, "host", f"join: ['127.0.0.1:{control}']\n{self.services * (i == 0)}").start()
-                          for i, port in enumerate(ports)]
-            self.proxies = [stack.enter_context(GeneratedProxy(cluster, f"h{i}-nginx", control)) for i in range(2)]
-            for host in self.hosts:
-                until("the host is ready", host.is_healthy)
-            self.push(stack.pop_all())
-        return self
-
-    def expect(self, wanted, *request, **more):
-        """Waits until both nginx instances give this response."""
-        for proxy in self.proxies:
-            until(f"{request} {more} gets {wanted}", lambda proxy=proxy: proxy.get(*request, **more) == wanted)
 
 
 @pytest.mark.namespaces("net")

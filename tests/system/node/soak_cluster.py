@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import os
 import pathlib
 import re
 import shutil
@@ -13,8 +12,8 @@ import urllib.request
 import namespaces
 from cluster import BUILD, Cluster, until
 from nginx_program import NGINX
+from paths import CLOCK_LIBRARY
 
-CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
 NGINX_MODULE = BUILD / "nginx" / "ngx_hivemind.so"
 PORT = 9610
 DISK_MIB = 48

@@ -12,8 +12,8 @@ import pytest
 import namespaces
 from cluster import BUILD, Cluster, until
 from demo import dns_query
+from lite_client import Lite
 from nginx_program import NGINX
-from test_lite import Lite
 
 pytestmark = pytest.mark.namespaces("net")
 

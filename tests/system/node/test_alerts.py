@@ -10,22 +10,12 @@ import subprocess
 import textwrap
 import threading
 
+from api_node import Observer
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 from paths import ROOT
-from test_problems import Observer
+from web_servers import Webhook
 
 GUIDE = (ROOT / "docs/how-to/alerts.md").read_text()
-
-
-class Webhook(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        assert self.headers["Content-Type"] == "application/json"
-        self.server.received.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
-        self.send_response(204)
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
 
 
 @contextlib.contextmanager

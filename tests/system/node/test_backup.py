@@ -15,11 +15,11 @@ import time
 import pytest
 
 import dnsquery
+from api_client import Api
+from api_node import ADMIN, TOKENS
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, corrupt_byte, free_ports, hivemind, until
-from test_control import control_plane, voters
-from test_events import ROOT
-from test_http import ADMIN, TOKENS, Api
-from test_recovery import start
+from control_cluster import control_plane, start, voters
+from paths import ROOT
 
 pytestmark = pytest.mark.slow
 

@@ -7,29 +7,7 @@ import socket
 import time
 
 from cluster import DEADLINE_S, Cluster, free_ports, hivemind, until
-
-
-def control_plane(cluster, count=3, text="", after="", roles="control"):
-    """Control nodes c1.. that have become voters; the ports of others are for the caller."""
-    ports = free_ports(count)
-    join = "join: [" + ", ".join(f"127.0.0.1:{port}" for port in ports) + "]\n"
-    for number, port in enumerate(ports, 1):
-        how = "control: {bootstrap: true" if number == 1 else f"{join}control: {{voters: 3"
-        node = cluster.add(f"c{number}", port, roles, f"{how}{after}}}\n{text}").start()
-        until(f"{node.name} is healthy", node.is_healthy)
-    nodes = list(cluster.nodes.values())
-    until("all vote", lambda: voters(nodes[0]) == count)
-    return nodes, join
-
-
-def voters(node):
-    report = node.json("control status")
-    return sum(one["voter"] for one in report["nodes"]) if report else 0
-
-
-def by_name(node, *arguments):
-    report = node.json("control status", *arguments)
-    return {one["name"]: one for one in report["nodes"]} if report else {}
+from control_cluster import by_name, control_plane, voters
 
 
 def restart_in_turn(nodes):

@@ -2,7 +2,6 @@
 Prometheus' promtool checks all three."""
 
 import json
-import os
 import pathlib
 import re
 import shutil
@@ -12,11 +11,10 @@ import urllib.parse
 import urllib.request
 
 import dnsquery
-from cluster import BUILD, Cluster, free_ports, until
+from cluster import Cluster, free_ports, until
 from metrics_table import check, documented
-from paths import ROOT
+from paths import CLOCK_LIBRARY, ROOT
 
-CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
 MONITORING = ROOT / "docs" / "monitoring"
 GUIDE = ROOT / "docs" / "how-to" / "monitoring.md"
 SAMPLE = re.compile(r'^(\w+)(?:{(.*)})? ([0-9.]+)$')

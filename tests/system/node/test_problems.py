@@ -1,42 +1,10 @@
 """The list of cluster problems: `hivemind doctor` and GET /problems, which the web UI displays, agree."""
 
-import json
 import re
 import socket
-import urllib.request
 
+from api_node import Observer
 from cluster import BUILD, Cluster, free_ports, hivemind, until, write_token
-
-
-class Observer:
-    """A control node with role http, which has none of the faults itself."""
-
-    def __init__(self, cluster):
-        self.cluster = cluster
-        port, self.api = free_ports(2)
-        self.node = cluster.add("c1", port, "control, http",
-                                f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{self.api}'}}\n").start()
-        until("the control node is healthy", self.node.is_healthy)
-
-    def add(self, name, roles, text=""):
-        node = self.cluster.add(name, free_ports(1)[0], roles, f"join: [127.0.0.1:{self.node.port}]\n{text}").start()
-        until(f"{name} is healthy", node.is_healthy)
-        return node
-
-    def problems(self):
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.api}/problems", timeout=30) as reply:
-            return json.load(reply)
-
-    def expect(self, *wanted):
-        """Waits for exactly these (kind, subject) pairs, and checks that doctor reports each problem."""
-        until(f"the problems are {wanted}", lambda: [(one["kind"], one["subject"]) for one in self.problems()] == list(wanted), 60)
-        done = hivemind("doctor", "-c", self.node.file, "--format", "json")
-        report = json.loads(done.stdout)
-        texts = {key: [one["what"] for one in report[key] if one["check"] == "services"] for key in ("findings", "notes")}
-        problems = self.problems()
-        assert texts["findings"] == [f"{one['title']}: {one['detail']}" for one in problems if one["severity"] == "critical"], report
-        assert texts["notes"] == [f"{one['title']}: {one['detail']}" for one in problems if one["severity"] != "critical"], report
-        assert done.returncode == 1 or not texts["findings"], done
 
 
 def test_failed_hosts():

@@ -3,50 +3,12 @@ rejoin, and DNS clients notice nothing."""
 
 import json
 import shutil
-import threading
 import time
 
 import dnsquery
+from api_client import Api
 from cluster import Cluster, free_ports, hivemind, until
-from test_control import by_name, control_plane, voters
-from test_http import Api
-
-
-class QueryLoop(threading.Thread):
-    """Asks for a name all the time; what is not answered as ever is noted."""
-
-    def __init__(self, server, name):
-        super().__init__(daemon=True)
-        self.server, self.name, self.wrong, self.requests = server, name, [], 0
-        self.stop = threading.Event()
-
-    def run(self):
-        while not self.stop.wait(0.02):
-            reply = dnsquery.lookup(self.server, self.name, dnsquery.A)
-            self.requests += 1
-            if not reply or reply[0] != dnsquery.NOERROR or len(reply[1]) != 1:
-                self.wrong.append(reply)
-
-    def end(self):
-        self.stop.set()
-        self.join()
-        assert self.requests > 20 and not self.wrong, (self.requests, self.wrong[:3])
-
-
-def start(cluster, roles="control"):
-    """Three control nodes, a dns server and a host, which serves web; where DNS is asked."""
-    nodes, join = control_plane(cluster, roles=roles)
-    ports = free_ports(2)
-    server = ("127.0.0.1", free_ports(1)[0])
-    dns = cluster.add("d1", ports[0], "dns", f"{join}dns:\n  listen: [\"{server[0]}:{server[1]}\"]\n"
-                      "  threads: 1\n  zones:\n    - name: corp.internal\n").start()
-    host = cluster.add("h1", ports[1], "host",
-                       f"{join}services:\n  - name: web\n    port: 8080\n").start()
-    for node in (dns, host):
-        until(f"{node.name} is ready", node.is_healthy)
-    until("the name is served", lambda: (dnsquery.lookup(server, "web.corp.internal", dnsquery.A)
-                                         or (1, []))[1])
-    return nodes, join, dns, host, server
+from control_cluster import QueryLoop, by_name, control_plane, start, voters
 
 
 def serve_dns(node):

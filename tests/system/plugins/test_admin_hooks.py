@@ -3,7 +3,6 @@
 before `leave` (role_guard.c)."""
 
 import json
-import pathlib
 import re
 import shutil
 import subprocess
@@ -12,18 +11,9 @@ import pytest
 
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from paths import ROOT
-from test_modules import install
+from plugin_builds import build_guard, install
 
 pytestmark = pytest.mark.plain
-
-
-def build_guard(directory, *flags):
-    """Returns the module directory."""
-    modules = directory / "modules"
-    modules.mkdir(parents=True)
-    subprocess.run([*install(directory / "stage"), "-Wno-missing-field-initializers", *flags,
-                    pathlib.Path(__file__).with_name("role_guard.c"), "-o", modules / "guard.so"], check=True)
-    return modules
 
 
 def start_nodes(cluster, modules, settings=""):

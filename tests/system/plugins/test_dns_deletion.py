@@ -10,7 +10,7 @@ import pytest
 from cluster import Cluster, free_ports, hivemind, until
 from dnsquery import NOERROR, SERVFAIL, SOA, lookup
 from paths import ROOT
-from test_deletion import deleted, run, scratch_tree
+from plugin_deletion import deleted, run, scratch_tree
 
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.exclusive]
 

@@ -9,26 +9,16 @@ import subprocess
 
 import pytest
 
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+from api_client import Api
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+from dns_filter_cluster import WEB, Servers
 from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, SERVFAIL, TXT, lookup
-from test_dns_filters import WEB, Servers
-from test_events import ROOT
-from test_http import Api
+from paths import ROOT
+from plugin_builds import build_forger, install
 
 pytestmark = pytest.mark.plain
 
 DOC = (ROOT / "docs/develop/plugins.md").read_text()
-
-
-def install(directory):
-    """What a module is built with: the compiler's flags."""
-    subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--tags", "devel", "--destdir",
-                    directory], check=True, capture_output=True)
-    pc = next(directory.rglob("hivemind.pc"))
-    env = {**os.environ, "PKG_CONFIG_PATH": str(pc.parent), "PKG_CONFIG_SYSROOT_DIR": str(directory)}
-    flags = subprocess.run(["pkg-config", "--cflags", "hivemind"], env=env, check=True,
-                           capture_output=True, text=True).stdout.split()
-    return ["cc", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", *flags]
 
 
 def build(directory):
@@ -390,18 +380,6 @@ def test_no_libraries_of_other_roles_are_loaded():
             assert "libc.so" in status.stderr, "the dynamic linker did not list the libraries"
             assert not libraries.search(status.stderr), set(libraries.findall(status.stderr))
         assert "module skipped" not in control.log.read_text()
-
-
-def build_intruder(cluster, source, *options, name=None):
-    """Builds a module of tests/system in the cluster's directory, and returns its path."""
-    module = cluster.dir / f"{name or source}.so"
-    subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include", *options,
-                    ROOT / "tests" / "system" / f"{source}.c", "-o", module], check=True)
-    return module
-
-
-def build_forger(cluster):
-    build_intruder(cluster, "role_forger", name="forger")
 
 
 def test_a_role_that_forges_records():

@@ -7,9 +7,9 @@ import subprocess
 
 import pytest
 
+from api_client import Api
 from cluster import BUILD, Cluster, free_ports, hivemind, until
 from paths import ROOT
-from test_http import Api
 
 pytestmark = pytest.mark.plain
 

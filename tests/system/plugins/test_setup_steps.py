@@ -6,7 +6,7 @@ import pytest
 import installed
 import machine
 from cluster import Cluster
-from test_admin_hooks import build_guard
+from plugin_builds import build_guard
 
 pytestmark = [pytest.mark.plain, pytest.mark.machines]
 

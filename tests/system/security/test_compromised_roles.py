@@ -4,7 +4,6 @@ no more than docs/security/index.md states."""
 import contextlib
 import itertools
 import os
-import pathlib
 import re
 import resource
 import time
@@ -13,68 +12,13 @@ import pytest
 
 import dnsquery
 import dnsupdate
-from cluster import free_ports, hivemind, until
-from commands import ANSWER, Control, Refused, name, sized, varint
+from cluster import free_ports, until
+from commands import Control, Refused, name, sized, varint
+from compromised_node import READ, SEND, WRITE, WRITE_LONG, Attacker, admit_attacker, modules, send_role_request
+from forged_federation import MEMBER, dc_list, dc_record, found_dc, site
 from secure import Secure, run_ok, voters
-from test_modules import build_intruder
 
 pytestmark = pytest.mark.slow
-
-WRITE, READ, REQUEST_DC, WRITE_LONG, LIST, SEND = range(101, 107)
-MEMBER = 2
-
-
-def send_role_request(node, role, node_id, number, body):
-    with contextlib.closing(Control(node.socket)) as control:
-        control.send_role_request(role, node_id, number, body)
-        reader = control.answered(ANSWER)
-        reader.varint()  # the index
-        return reader.take(reader.varint())
-
-
-class Attacker:
-    def __init__(self, node, role):
-        self.node, self.role, self.id = node, role, node.facts()["id"]
-
-    def do(self, what, *lines):
-        return send_role_request(self.node, self.role, self.id, what, b"\n".join(line if isinstance(line, bytes) else line.encode() for line in lines))
-
-
-def modules(cluster, role):
-    module = build_intruder(cluster, "attacker", f'-DROLE="{role}"', name=role)
-    return f"modules: [{module}]\n"
-
-
-def found_dc(cluster):
-    """An honest DC of one node, whose service `web` is healthy."""
-    assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0
-    node = cluster.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
-    run_ok(node, "announce", "web", "80")
-    return node
-
-
-def admit_attacker(cluster, role):
-    return Attacker(cluster.admit(f"evil-{role}", role, modules(cluster, role)), role)
-
-
-def site(dc, *ports):
-    return name(dc) + varint(len(ports)) + b"".join(b"\4\x7f\0\0\1" + varint(port) for port in ports)
-
-
-def dc_list(number, *sites):
-    return varint(7) + varint(number) + name("x") + varint(len(sites)) + b"".join(sites)
-
-
-def dc_record(state, sites, requester="", change=0, plan=bytes(4), deadline_ms=0):
-    return name("own") + bytes([state]) + sites + name(requester) + varint(change) + plan + varint(0) + varint(deadline_ms)
-
-
-def cpu_seconds(node):
-    return sum(map(int, pathlib.Path(f"/proc/{node.process.pid}/stat").read_text().split()[13:15])) / os.sysconf("SC_CLK_TCK")
-
-
-def answer(node, domain):
-    return node.cli("dns query", domain, "A").stdout
 
 
 def test_role_vip_cannot_redirect_virtual_hosts():

@@ -10,8 +10,8 @@ import urllib.request
 
 import commands
 from cluster import free_ports, until
+from plugin_builds import build_intruder
 from secure import Secure, run_ok
-from test_modules import build_intruder
 
 
 def admit_forger(cluster, roles):

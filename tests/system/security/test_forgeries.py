@@ -24,12 +24,12 @@ import dnsquery
 import dnsupdate
 import nginx_https
 from cluster import ENVIRONMENT, HIVEMIND, free_ports, hivemind, until
+from commands import Refused
+from compromised_node import LIST, WRITE, Attacker, modules
 from forged_values import Reader, forge_key, forge_value
 from nginx import start_backend
+from nginx_acme import Authority, add_nginx, https
 from secure import Secure, run_ok
-from test_compromised_roles import LIST, WRITE, Attacker, Refused, modules
-from test_nginx_acme import Authority
-from test_nginx_revoked import add_nginx, https
 
 pytestmark = [
     pytest.mark.full,

@@ -3,7 +3,6 @@ cluster port, control socket and DNS port. The node must keep responding with bo
 it drops. The input is generated from a seed."""
 
 import contextlib
-import pathlib
 import random
 import selectors
 import signal
@@ -13,6 +12,7 @@ import threading
 
 import cluster as system
 from dnsquery import A, lookup
+from resource_usage import resident_kib
 
 DATAGRAMS = 10000  # a round, to each port
 STREAMS = 150      # a round, to each port and socket
@@ -173,13 +173,6 @@ def commands():
     return [struct.pack("<I", len(body)) + body for body in (
         b"\x51\x08" + b"\7" + bytes(7), b"\x53\x0a" + bytes(10), b"\x55\x02\0\0", b"\x57\x04\0\0\0\0",
         b"\x5a\x20" + bytes(32), b"\xff\xff\xff\xff", b"\x51\xff\xff\xff\x7f")]
-
-
-def resident_kib(node):
-    for line in pathlib.Path(f"/proc/{node.process.pid}/status").read_text().splitlines():
-        if line.startswith("VmRSS:"):
-            return int(line.split()[1])
-    raise AssertionError("no VmRSS")
 
 
 def answers(dns, over):

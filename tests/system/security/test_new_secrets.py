@@ -10,9 +10,10 @@ import tempfile
 import pytest
 
 from cluster import free_ports, hivemind, until
-from dns_validator import CLOCK_LIBRARY, ZONE, check, dig, unbound
+from dns_validator import ZONE, check, dig, unbound
+from paths import CLOCK_LIBRARY
+from plugin_builds import build_forger
 from secure import Secure, run_ok, run_refused, roles_of, set_roles
-from test_modules import build_forger
 
 pytestmark = pytest.mark.full
 

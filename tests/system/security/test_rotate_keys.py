@@ -8,7 +8,7 @@ import signal
 import pytest
 
 from cluster import hivemind, until
-from test_root_key import Machines, generate
+from root_key_cluster import Machines, generate
 
 NOBODY = 65534
 

@@ -4,8 +4,8 @@ import socket
 import time
 
 from cluster import Cluster, until
+from dns_filter_cluster import WEB, Servers
 from dnsquery import A, NOERROR, REFUSED, lookup, query, send
-from test_dns_filters import Servers, WEB
 
 
 def test_acl():

@@ -1,8 +1,8 @@
 """Tests the filter `chaos` with real packets."""
 
 from cluster import Cluster
+from dns_filter_cluster import CHAOS, Servers
 from dnsquery import NOERROR, REFUSED, TXT, query, read, send
-from test_dns_filters import CHAOS, Servers
 
 
 def test_the_answering_server():

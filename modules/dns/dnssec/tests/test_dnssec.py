@@ -15,10 +15,11 @@ import pytest
 import cluster as system
 import namespaces
 from cluster import Cluster, free_ports, until
-from dns_validator import CLOCK_LIBRARY, check, dig, unbound
+from dns_validator import check, dig, unbound
+from dns_zone import QUERIES, RECORDS, ZONE
 from dnsquery import serial, serial_after_start
-from test_dns_records import QUERIES, RECORDS, ZONE
-from test_forward import PATH
+from paths import CLOCK_LIBRARY
+from requirements import PATH
 
 pytestmark = pytest.mark.needs("dig")
 

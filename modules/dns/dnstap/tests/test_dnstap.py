@@ -11,9 +11,9 @@ import subprocess
 import pytest
 
 from cluster import DEADLINE_S, Cluster, free_ports, until
+from dns_filter_cluster import WEB, Servers
 from dnsquery import A, NOERROR, NXDOMAIN, lookup
-from test_dns_filters import WEB, Servers
-from test_forward import PATH
+from requirements import PATH
 
 pytestmark = pytest.mark.needs("fstrm_capture", "dnstap-ldns")
 

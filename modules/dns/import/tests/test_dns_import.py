@@ -9,10 +9,11 @@ import pytest
 
 import cluster as system
 from cluster import Cluster, free_ports, until
+from dns_comparison import Nsd, dig, simplified
+from dns_zone import RECORDS, ZONE, start
 from dnsquery import A, NOERROR, NXDOMAIN, lookup, serial
-from test_dns_files import FILE, QUERIES, RARE, write_files
-from test_dns_records import RECORDS, ZONE, Nsd, dig, simplified, start
-from test_forward import PATH
+from requirements import PATH
+from sample_zone_files import FILE, QUERIES, RARE, write_files
 
 
 @pytest.mark.needs("nsd")

@@ -5,8 +5,8 @@ import re
 import socket
 
 from cluster import Cluster, until
+from dns_filter_cluster import WEB, Servers
 from dnsquery import A, NXDOMAIN, TXT, lookup, query, send
-from test_dns_filters import Servers, WEB
 
 
 def test_log():

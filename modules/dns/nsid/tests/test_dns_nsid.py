@@ -1,8 +1,8 @@
 """Tests the filter `nsid` with real packets."""
 
 from cluster import Cluster
+from dns_filter_cluster import NSID, WEB, Servers
 from dnsquery import A, options, query, send
-from test_dns_filters import NSID, Servers, WEB
 
 
 def test_nsid():

@@ -1,8 +1,8 @@
 """Tests the filter `rrl` with real packets, together with `cookies`."""
 
 from cluster import Cluster, until
+from dns_filter_cluster import COOKIE, NSID, WEB, Servers, flood
 from dnsquery import A, FORMERR, NOERROR, lookup, options, query, send
-from test_dns_filters import COOKIE, NSID, Servers, WEB, flood
 
 
 def test_rrl_and_cookies():

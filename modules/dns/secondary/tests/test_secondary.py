@@ -14,12 +14,13 @@ import tempfile
 
 import cluster as system
 from cluster import Cluster, free_ports, until
+from dns_comparison import dig
 from dns_transfer_client import transferred
-from dns_validator import CLOCK_LIBRARY, check, dig as dig_answer, unbound
+from dns_validator import check, dig as dig_answer, unbound
+from dns_zone import ZONE
 from dnsquery import A, NOERROR, SERVFAIL, SOA, lookup, query, send, serial
-from requirements import require
-from test_dns_records import ZONE, dig
-from test_forward import PATH
+from paths import CLOCK_LIBRARY
+from requirements import PATH, require
 
 KEY = "ns2"
 RECORDS = """

@@ -18,8 +18,7 @@ from cluster import Cluster, free_ports, until
 from dns_transfer_client import ZONE, transferred
 from dnsquery import REFUSED, SOA, lookup, serial, serial_after_start
 from paths import ROOT
-from requirements import require
-from test_forward import PATH
+from requirements import PATH, require
 
 MANUAL = ROOT / "docs" / "how-to" / "zone-transfers.md"
 KEY = "ns2"

@@ -20,7 +20,7 @@ from dns_key_cluster import ZONE
 from dns_update_cluster import Updated
 from dnsquery import A, NS, SOA, TXT
 from dnsupdate import ANY, IN, NONE, record, wire
-from test_forward import PATH
+from requirements import PATH
 
 pytestmark = pytest.mark.needs("dig", "nsupdate", "knsupdate")
 

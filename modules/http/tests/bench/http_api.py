@@ -13,13 +13,11 @@ import sys
 import time
 
 import cluster as system
+from api_client import Api, Stream, allow_descriptors, connect
 from cluster import until
 from commands import ANSWER, Control, Refused, varint
 from figures import Figures, percentile
 from processes import busy_percent, cpu_seconds, memory_kib
-from test_http import Api
-from test_http_events import Stream
-from test_http_hostile import allow_descriptors, connect
 
 EMIT = 110  # core/wire/messages.def
 ROUNDS = 5

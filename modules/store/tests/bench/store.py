@@ -19,7 +19,7 @@ BUILD = pathlib.Path("build").resolve()
 os.environ.setdefault("HIVEMIND_BUILD", str(BUILD))
 
 import namespaces
-import test_store as store
+import store_cluster as store
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 from demo import Failed
 from figures import Figures, percentile

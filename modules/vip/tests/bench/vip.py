@@ -22,7 +22,7 @@ os.environ["HIVEMIND_BUILD"] = options.build
 import namespaces
 from cluster import Cluster, until
 from figures import Figures
-from test_vip import VIP, Observer, begin, holder
+from vip_cluster import VIP, Observer, begin, holder
 
 WATCH_S = 8  # observation time after each failure
 

@@ -1,0 +1,40 @@
+"""Compiles the plugins that tests load."""
+
+import os
+import pathlib
+import subprocess
+
+from cluster import BUILD
+from paths import ROOT
+
+
+def install(directory):
+    """What a module is built with: the compiler's flags."""
+    subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--tags", "devel", "--destdir",
+                    directory], check=True, capture_output=True)
+    pc = next(directory.rglob("hivemind.pc"))
+    env = {**os.environ, "PKG_CONFIG_PATH": str(pc.parent), "PKG_CONFIG_SYSROOT_DIR": str(directory)}
+    flags = subprocess.run(["pkg-config", "--cflags", "hivemind"], env=env, check=True,
+                           capture_output=True, text=True).stdout.split()
+    return ["cc", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", *flags]
+
+
+def build_intruder(cluster, source, *options, name=None):
+    """Builds a module of tests/system in the cluster's directory, and returns its path."""
+    module = cluster.dir / f"{name or source}.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include", *options,
+                    ROOT / "tests" / "system" / f"{source}.c", "-o", module], check=True)
+    return module
+
+
+def build_forger(cluster):
+    build_intruder(cluster, "role_forger", name="forger")
+
+
+def build_guard(directory, *flags):
+    """Returns the module directory."""
+    modules = directory / "modules"
+    modules.mkdir(parents=True)
+    subprocess.run([*install(directory / "stage"), "-Wno-missing-field-initializers", *flags,
+                    pathlib.Path(__file__).with_name("role_guard.c"), "-o", modules / "guard.so"], check=True)
+    return modules
