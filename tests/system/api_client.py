@@ -78,11 +78,13 @@ class Stream:
 
 
 def connect(port, data=b"", source="127.0.0.1"):
+    """Opens a TCP connection, sends `data`, and returns the socket."""
     client = socket.create_connection(("127.0.0.1", port), timeout=20, source_address=(source, 0))
     client.sendall(data)
     return client
 
 
 def allow_descriptors():
+    """Raises this process's limit of open files to the hard limit."""
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))

@@ -16,7 +16,7 @@ ann-0123456789abcdefgh write user:*
 
 
 def start_node(cluster, text="", roles="control, host, http", http_text=""):
-    """A cluster of one; its API."""
+    """Starts a cluster of one node, and returns (node, port of the API)."""
     port, api = free_ports(2)
     node = cluster.add("a", port, roles, f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{api}'{http_text}}}\n{text}")
     node.start()
@@ -25,6 +25,7 @@ def start_node(cluster, text="", roles="control, host, http", http_text=""):
 
 
 def start_with_tokens(cluster, http_text="", **more):
+    """Like start_node(), with the access tokens in TOKENS. Returns (node, port, token file)."""
     tokens = cluster.dir / "tokens"
     tokens.write_text(TOKENS)
     tokens.chmod(0o600)

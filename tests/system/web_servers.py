@@ -47,6 +47,8 @@ def serve_plain(handler=Shop):
 
 
 class Webhook(http.server.BaseHTTPRequestHandler):
+    """Records each alert in the list `server.received`."""
+
     def do_POST(self):
         assert self.headers["Content-Type"] == "application/json"
         self.server.received.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))

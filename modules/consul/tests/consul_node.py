@@ -5,7 +5,7 @@ from api_node import ADMIN, TOKENS, start_node
 
 
 def start(cluster, tokens=False, **more):
-    """A node that speaks Consul's API; (it, its API)."""
+    """Starts a node, and returns (node, Api). With `tokens`, the Api sends the admin token."""
     text = ", consul: yes"
     if tokens:
         file = cluster.dir / "tokens"

@@ -8,6 +8,7 @@ from cluster import ENVIRONMENT, HIVEMIND
 
 @contextlib.contextmanager
 def reader(cluster, node, engine):
+    """Runs the reader for the duration of a `with` block, and yields its process."""
     with (cluster.dir / "reader.log").open("a") as log:
         process = subprocess.Popen([HIVEMIND, "read-containers", "--engine", engine, "--socket", node.socket],
                                    env=ENVIRONMENT, stdout=log, stderr=log)

@@ -37,12 +37,14 @@ def three(cluster, net=None, http=None, data=None, env=None):
 
 
 def run(node, command, *arguments, code=0):
+    """Runs `hivemind store COMMAND` and checks its exit code. Returns stdout, or stderr if `code` is not 0."""
     done = node.cli(f"store {command}", *arguments)
     assert done.returncode == code, (command, arguments, done)
     return done.stdout if code == 0 else done.stderr
 
 
 def row(node, key, dataset="blog"):
+    """Returns the row, or None if `store get` fails."""
     done = node.cli("store get", dataset, key, "--format", "json")
     return json.loads(done.stdout)["row"] if done.returncode == 0 else None
 

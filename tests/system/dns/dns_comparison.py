@@ -36,6 +36,7 @@ def digs(port, questions, *options):
 
 
 def dig(port, name, kind, *options):
+    """Like digs(), for one query."""
     return digs(port, [f"{name} {kind}"], "+bufsize=1232", *options)[0]
 
 

@@ -43,7 +43,7 @@ class Servers:
 
 
 def flood(server, question, count, silence=0.5):
-    """Sends it so often, no faster than the server takes it; (bytes sent, answers)."""
+    """Sends a query `count` times, no faster than the server reads. Returns (bytes sent, responses)."""
     with socket.socket(type=socket.SOCK_DGRAM) as sock:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 22)
         sock.connect(server)

@@ -48,6 +48,7 @@ class Forwarder:
 
 
 def check(forwarder, zone, node, backends):
+    """Checks that the forwarder resolves the node's services, and follows an announcement and a withdrawal."""
     server = forwarder.server
     web = f"web.{zone}"
     system.until("it answers", forwarder.answers)

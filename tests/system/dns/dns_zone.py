@@ -92,6 +92,7 @@ def start(cluster, count=1):
 
 
 def add(node, record):
+    """Adds a record, given as `NAME TTL TYPE DATA`, and returns the completed command."""
     name, ttl, kind, data = record.split(maxsplit=3)
     done = node.cli("dns add", ZONE, name, ttl, kind, data)
     assert done.returncode == 0, (record, done.stderr)

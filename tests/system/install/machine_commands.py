@@ -4,6 +4,7 @@ import json
 
 
 def read(host, command):
+    """Returns the parsed JSON output of `hivemind COMMAND`."""
     return json.loads(host.run(f"hivemind {command} --format json").stdout)
 
 
@@ -12,6 +13,7 @@ def new_token(host, options=""):
 
 
 def votes(host):
+    """Returns the number of voters that `hivemind control status` lists."""
     return host.run("hivemind control status", check=False).stdout.count(" yes ")
 
 

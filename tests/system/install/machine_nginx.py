@@ -10,6 +10,7 @@ WEB = 'server { listen 8080; location / { return 200 "served $host\\n"; } locati
 
 
 def fetch(site, address=ADDRESS, path="/", headers=()):
+    """Requests a page of `site` from port 80, and returns (status, body)."""
     connection = http.client.HTTPConnection(address, 80, timeout=15)
     connection.request("GET", path, headers={"Host": site, **dict(headers)})
     reply = connection.getresponse()
@@ -17,7 +18,7 @@ def fetch(site, address=ADDRESS, path="/", headers=()):
 
 
 def fetch_by(address, site):
-    """As a browser that tries again at once; None: nobody answers."""
+    """Returns the body of the site's home page, or None if `address` does not respond within 0.3 s."""
     with contextlib.suppress(OSError):
         connection = http.client.HTTPConnection(address, 80, timeout=0.3)
         connection.request("GET", "/", headers={"Host": site})

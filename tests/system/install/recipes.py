@@ -33,7 +33,7 @@ def unpack(*packages):
 
 
 class Recipe:
-    """Its blocks, one after the other; each has to be used."""
+    """The code blocks of a guide, in order. The `with` block fails unless the test has used every code block."""
 
     def __init__(self, name):
         page, = DOCS.rglob(f"{name}.md")

@@ -58,11 +58,13 @@ class Authority:
 
 
 def https(nginx, *words):
+    """Runs `hivemind https` at the node in this nginx, and returns stdout and stderr as one string."""
     result = hivemind("https", *words, "--socket", nginx.dir / "node.sock")
     return result.stdout + result.stderr
 
 
 def add_nginx(cluster, stack, name, more=""):
+    """Starts and returns an nginx that joins node c1, and stops with `stack`. `more` extends the hivemind block."""
     (cluster.dir / name).mkdir()
     nginx, control = Nginx(cluster.dir / name), cluster.nodes["c1"]
     nginx.use_keys(cluster.dir)

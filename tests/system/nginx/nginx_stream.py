@@ -12,6 +12,8 @@ LOAD = f"{load_stream_directive()} load_module %(module)s; load_module {STREAM};
 
 
 class Session:
+    """A TCP or UDP session with a backend, through the nginx port named `door`."""
+
     def __init__(self, nginx, door, text=b"?\n"):
         self.socket = socket.socket(type=socket.SOCK_DGRAM if door == "udp" else socket.SOCK_STREAM)
         self.socket.settimeout(DEADLINE_S)

@@ -71,6 +71,8 @@ def start_application(name, certificate=None, server_names=None, handler=Applica
 
 
 class GeneratedProxy(Proxy):
+    """A Proxy with the configuration that `hivemind init` generates."""
+
     def start(self):
         self.values.update(load_stream=load_stream_directive(), stream_module=BUILD / "nginx" / "ngx_stream_hivemind.so")
         install_files(self.dir, self.values["http"], self.values["tls"])

@@ -121,6 +121,7 @@ class Proxy:
 
 
 def announce(host, *arguments, code=0):
+    """Runs `hivemind announce`, checks its exit code, and returns stderr."""
     done = host.cli("announce", *arguments)
     assert done.returncode == code, done
     return done.stderr

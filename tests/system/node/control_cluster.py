@@ -7,7 +7,7 @@ from cluster import free_ports, until
 
 
 def control_plane(cluster, count=3, text="", after="", roles="control"):
-    """Control nodes c1.. that have become voters; the ports of others are for the caller."""
+    """Starts the control nodes c1, c2, ... and waits until all are voters. Returns (nodes, the `join` setting)."""
     ports = free_ports(count)
     join = "join: [" + ", ".join(f"127.0.0.1:{port}" for port in ports) + "]\n"
     for number, port in enumerate(ports, 1):
@@ -20,17 +20,20 @@ def control_plane(cluster, count=3, text="", after="", roles="control"):
 
 
 def voters(node):
+    """Returns the number of voters, or 0 if the node does not respond."""
     report = node.json("control status")
     return sum(one["voter"] for one in report["nodes"]) if report else 0
 
 
 def by_name(node, *arguments):
+    """Returns the entries of `hivemind control status` by node name."""
     report = node.json("control status", *arguments)
     return {one["name"]: one for one in report["nodes"]} if report else {}
 
 
 def start(cluster, roles="control"):
-    """Three control nodes, a dns server and a host, which serves web; where DNS is asked."""
+    """Starts three control nodes, a DNS server, and a host with the service web.
+    Returns (control nodes, the `join` setting, DNS node, host, DNS address)."""
     nodes, join = control_plane(cluster, roles=roles)
     ports = free_ports(2)
     server = ("127.0.0.1", free_ports(1)[0])

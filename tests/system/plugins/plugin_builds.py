@@ -9,7 +9,7 @@ from paths import ROOT
 
 
 def install(directory):
-    """What a module is built with: the compiler's flags."""
+    """Installs the plugin headers in `directory`, and returns the compiler command that uses them."""
     subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--tags", "devel", "--destdir",
                     directory], check=True, capture_output=True)
     pc = next(directory.rglob("hivemind.pc"))

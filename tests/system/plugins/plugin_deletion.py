@@ -16,6 +16,7 @@ from paths import ROOT
 
 
 def run(tree, *command):
+    """Runs a command in the scratch tree, against the build of that tree. The command must succeed."""
     result = subprocess.run(command, cwd=tree, env={**os.environ, "HIVEMIND_BUILD": str(tree / "build")},
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     assert result.returncode == 0, f"{' '.join(command)} failed:\n{result.stdout[-4000:]}"
@@ -23,6 +24,7 @@ def run(tree, *command):
 
 @functools.cache
 def scratch_tree():
+    """Returns the path of the copy, whose build directory is configured. The copy is removed at exit."""
     tree = pathlib.Path(tempfile.mkdtemp(prefix="hm-deletion-")) / "tree"
     atexit.register(shutil.rmtree, tree.parent)
 

@@ -17,6 +17,8 @@ def send_role_request(node, role, node_id, number, body):
 
 
 class Attacker:
+    """Controls attacker.c, which `node` has loaded as `role`."""
+
     def __init__(self, node, role):
         self.node, self.role, self.id = node, role, node.facts()["id"]
 
@@ -25,6 +27,7 @@ class Attacker:
 
 
 def modules(cluster, role):
+    """Builds attacker.c as `role`, and returns the setting that loads the module."""
     module = build_intruder(cluster, "attacker", f'-DROLE="{role}"', name=role)
     return f"modules: [{module}]\n"
 

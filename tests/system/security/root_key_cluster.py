@@ -9,6 +9,7 @@ from secure import is_served, run_ok
 
 
 def generate(directory):
+    """Generates cluster.key and root.key in `directory`, and returns the directory."""
     assert hivemind("keygen", "--cluster", directory).returncode == 0
     return directory
 

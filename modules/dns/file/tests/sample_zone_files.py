@@ -45,6 +45,7 @@ a.hosts A|b.hosts A|b.hosts SRV|c.deep.hosts A|c.deep.hosts CNAME|last A|nobody 
 
 
 def write_files(directory):
+    """Writes FILE and the file that it includes, and returns the path of FILE."""
     (directory / "more").mkdir()
     (directory / "more" / "hosts.zone").write_text(INCLUDED)
     (directory / "corp.zone").write_text(FILE)
