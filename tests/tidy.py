@@ -489,6 +489,17 @@ def unregistered(tree):
             yield f"{path}: no meson.build names it"
 
 
+def imported_tests(tree):
+    """Searches the text instead of the syntax tree, to also find code in strings and in shell scripts."""
+    statement = r"\bimport +(?:[\w.]+(?: +as +\w+)?, *)*|\bfrom +(?=[\w.]+ +import\b)"
+    by_name = r"""\b(?:import_module|__import__|importorskip|run_module|pytest_plugins)\b.*?["']"""
+    pattern = re.compile(rf"(?:{statement}|{by_name})(?:[\w.]*\.)?(test_\w+)")
+    for path, text in tree.text.items():
+        if path.endswith(".py") or path in tree.shell:
+            for match in pattern.finditer(text):
+                yield f"{path}:{line_of(text, match.start())}: imports {match[1]}; move the shared code to a support module"
+
+
 def matches(pattern, what):
     def rule(tree):
         for path, text in tree.text.items():
@@ -727,6 +738,7 @@ RULES = [
     ("ldns", "no ldns in the query path, and no unsafe ldns calls", ldns),
     ("sleeps", "tests do not sleep", sleeps),
     ("unregistered", "each test is run", unregistered),
+    ("test-imports", "no file imports a Python test file", imported_tests),
     ("unfinished", "no notes of unfinished work", matches(UNFINISHED, "unfinished")),
     ("paths", "no paths of one machine", matches(PRIVATE_PATH, "private path")),
     ("dialect", "standard terms in the manual and in messages", dialect),

@@ -134,6 +134,9 @@ planted sleeps tests/unit/sleep.c "$(call 'usleep(1)')"
 planted sleeps tests/system.sh 'sleep 2\n'
 planted sleeps tests/system.py 'time.sleep(1)\n'
 planted unregistered tests/system/test_alone.c '/* A test. */\n'
+planted test-imports tests/system/test_one.py "from test""_other import helper\n"
+planted test-imports tests/bench/cost.sh "python3 -c 'import os, test""_other'\n"
+planted test-imports modules/good/tests/support.py "importlib.import_module('test""_other')\n"
 planted unfinished docs/page.md "TO""DO: later\n"
 planted paths build.sh "ls /""home/me\n"
 planted dialect docs/page.md 'The node is lost for\ngood.\n'
