@@ -476,7 +476,7 @@ do_bench() {
         exit 2
     fi
     shift
-    need $compiler $libraries $running python3-pytest # some benchmarks import test files
+    need $compiler $libraries $running
     need $(packages_of "$script")
     # Programs to compare with. A benchmark reports a missing program and continues.
     for peer in $(sed -n 's/^# peers: //p' "$script"); do

@@ -16,5 +16,5 @@ case "$1" in
     fi
     ;;
 esac
-# Some benchmarks import test files, and so need the interpreter for which Debian's pytest is installed.
+# The model search and the pictures need Debian's Python packages, which only Debian's interpreter finds.
 exec "$(PATH=/usr/bin:$PATH command -v python3)" -B "$@"
