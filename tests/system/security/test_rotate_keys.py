@@ -4,10 +4,12 @@ import fcntl
 import os
 import shutil
 import signal
+import subprocess
 
 import pytest
 
-from cluster import hivemind, until
+from cluster import ENVIRONMENT, HIVEMIND, hivemind, until
+from namespaces import unshare_command
 from root_key_cluster import Machines, generate
 
 NOBODY = 65534
@@ -158,6 +160,30 @@ def test_rounds_refuse_to_cut_off_a_member():
         result = hivemind("rotate-keys", "use", new, "--config", host.file, timeout=90)
         control.process.send_signal(signal.SIGCONT)
         assert result.returncode == 0 and "do not respond: c1" in result.stderr, result
+
+
+@pytest.mark.needs("mounts")
+def test_nodes_of_the_same_machine_do_not_block_a_round():
+    """No node is restarted after round `add`, so no node accepts the new key. Round `use` changes the keys of both nodes."""
+    with Machines() as cluster:
+        control = cluster.init()
+        host = cluster.join("h1", "host", control)
+        new = generate(cluster.dir / "new")
+        both_keys = (new / "cluster.key").read_text() + control.key.read_text()
+
+        def run_round(round_name, *local_nodes):
+            copies = "; ".join(f"cp {node.file} /etc/hivemind/{node.name}.yaml" for node in local_nodes)
+            script = f'mount -t tmpfs none /etc; mkdir /etc/hivemind; {copies}; exec "$@"'
+            command = [*unshare_command(["mount"]), "sh", "-ec", script, "sh", HIVEMIND, "rotate-keys", round_name, new]
+            return subprocess.run(command, env=ENVIRONMENT, capture_output=True, text=True, timeout=90, check=False)
+
+        result = run_round("add", control, host)
+        assert result.returncode == 0, result
+        result = run_round("use", control)
+        assert result.returncode == 1 and ": h1. Complete round `add`" in result.stderr, result
+        result = run_round("use", control, host)
+        assert result.returncode == 0, result
+        assert control.key.read_text() == host.key.read_text() == both_keys
 
 
 @pytest.mark.full
