@@ -42,3 +42,11 @@ void hm_conf_put_value(enum hm_conf_syntax syntax, const char *text, struct hm_b
     }
     hm_put_u8(out, '"');
 }
+
+void hm_conf_put_between(struct hm_buf *out, enum hm_conf_syntax syntax, const char *before,
+                         const char *value, const char *after)
+{
+    hm_buf_append_text(out, before);
+    hm_conf_put_value(syntax, value, out);
+    hm_buf_append_text(out, after);
+}

@@ -9,3 +9,6 @@ enum hm_conf_syntax { HM_CONF_YAML, HM_CONF_NGINX };
  * YAML, null, no and 1e3 need quotes. `text` must have no control characters except tabs and line
  * ends. */
 void hm_conf_put_value(enum hm_conf_syntax syntax, const char *text, struct hm_buf *out);
+/* Appends `value` as hm_conf_put_value does, between two texts that are not quoted. */
+void hm_conf_put_between(struct hm_buf *out, enum hm_conf_syntax syntax, const char *before,
+                         const char *value, const char *after);

@@ -79,13 +79,6 @@ bool hm_restore_find_backup_root_key(const char *file, const struct hm_key *key,
             search_root_keys(hm_buf_text(&directory), PREVIOUS_ROOT_KEYS_FILE, key, out));
 }
 
-bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_key *seed)
-{
-    HM_LOCAL(hm_node_key, key);
-    hm_node_key_init(&key, seed->bytes);
-    return hm_authorization_is_revoked(hm_state_view(check->state), &key.id);
-}
-
 /* ---- the data directory ---- */
 
 /* The state of a restore in progress. */

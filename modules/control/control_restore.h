@@ -33,8 +33,6 @@ bool hm_restore_find_root_key(const char *directory, const struct hm_key *key,
  * stores the root key. Also searches the root keys from before a key rotation. */
 bool hm_restore_find_backup_root_key(const char *file, const struct hm_key *key,
                                      struct hm_root_key *out);
-/* Returns true if the node key with this seed is revoked in the backup. */
-bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_key *seed);
 
 /* Checks whether the restore can proceed, without changing anything. Returns the exit code,
  * after printing the reason of a failure. */

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "modules/doctor/doctor.h"
-#include "modules/setup/steps.h"
+#include "modules/setup/step_actions.h"
 
 /* docs/reference/doctor.md describes each check. */
 hm_doctor_run hm_check_dns_port;

@@ -1,8 +1,8 @@
 /* Check for the daily backup of a control node (modules/setup/backup.sh). */
 #include "core/io/os/text_file.h"
 #include "core/machine/systemd.h"
-#include "modules/doctor/doctor.h"
-#include "modules/setup/setup.h"
+#include "modules/doctor/checks.h"
+#include "modules/setup/request.h"
 
 #include <string.h>
 #include <sys/stat.h>

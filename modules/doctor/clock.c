@@ -1,5 +1,5 @@
 /* Compares the clocks of this machine and other nodes. */
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 
 #include "core/machine/program.h"
 #include "modules/lib/machine/package_manager.h"

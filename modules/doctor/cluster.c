@@ -4,9 +4,9 @@
 #include "core/node/control/restore.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/wire/limits.h"
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 #include "modules/lib/machine/package_manager.h"
-#include "modules/setup/setup.h"
+#include "modules/setup/request.h"
 
 #include <stdio.h>
 #include <stdlib.h>

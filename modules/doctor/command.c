@@ -1,7 +1,7 @@
 /* `hivemind doctor`: runs the table of checks, and prints their findings. */
 #include "core/base/words.h"
 #include "core/cli/framework/help_topics.h"
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 #include "modules/lib/admin/extension.h"
 
 #include <stdio.h>

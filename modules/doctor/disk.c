@@ -1,6 +1,6 @@
 /* Checks of the file system with the data directory: space, write access, and latency. */
 #include "core/io/os/directory_listing.h"
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 
 #include <fcntl.h>
 #include <stdio.h>

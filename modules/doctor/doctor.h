@@ -1,4 +1,4 @@
-/* `hivemind doctor`: the checks, their shared data about the examined node, and their findings.
+/* What the checks of `hivemind doctor` share: the data about the examined node, findings and fixes.
  * Checks never change anything. */
 #pragma once
 
@@ -132,16 +132,6 @@ uint32_t hm_doctor_role_timeout_ms(const struct hm_doctor *doctor);
 void hm_doctor_query_status(struct hm_doctor *doctor);
 /* Updates `doctor->services`, which is unchanged if the query fails. */
 void hm_doctor_query_services(struct hm_doctor *doctor);
-/* Tests connections to the nodes in `join` and to the examined node's known peers. */
-void hm_doctor_try_neighbours(struct hm_doctor *doctor);
-/* Determines the cluster keys of the neighbours that have accepted a test connection. */
-void hm_doctor_probe_keys(struct hm_doctor *doctor);
-/* Reports the results of hm_doctor_probe_keys. */
-void hm_doctor_report_rotation(struct hm_doctor *doctor);
-/* Returns the name of a peer's machine or, if the name is unknown, its address. */
-struct hm_name hm_neighbour_name(const struct hm_neighbour *neighbour);
-/* Appends a peer's name and address to a comma-separated list. */
-void hm_neighbour_append(const struct hm_neighbour *neighbour, struct hm_buf *out);
 void hm_doctor_fini(struct hm_doctor *doctor);
 
 /* Returns the value of a field in the node's status, or NULL. Valid until hm_doctor_fini. */
@@ -175,14 +165,14 @@ bool hm_doctor_fix_firewall(struct hm_doctor *doctor, const char *protocol, uint
 void hm_doctor_fix_line(struct hm_doctor *doctor, const struct hm_conf_origin *at, const char *old,
                         const char *new);
 
+/* ---- parts of checks ---- */
+
 /* Reports another process that uses an address that the node needs for `use`. Returns true if
  * `*owner` is identified, in which case the caller adds a fix. */
 bool hm_doctor_report_port_owner(struct hm_doctor *doctor, const struct hm_addr *addr,
                                  const char *use, struct hm_port_owner *owner);
 /* Adds a command to the fix that stops the owner of a port: its unit, or the process. */
 void hm_doctor_fix_port_owner(struct hm_doctor *doctor, const struct hm_port_owner *owner);
-
-/* ---- the checks of this module ---- */
 
 /* Notes if the key file in this data directory differs from the key that `node` is running with. */
 void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
@@ -195,11 +185,3 @@ static inline bool hm_doctor_is_near_limit(uint64_t used, uint64_t limit)
 }
 
 typedef void hm_doctor_run(struct hm_doctor *doctor);
-hm_doctor_run hm_check_links, hm_check_site_settings;
-hm_doctor_run hm_check_configuration, hm_check_key_file, hm_check_data_directory,
-    hm_check_disk_space, hm_check_disk_writable, hm_check_address, hm_check_port, hm_check_running,
-    hm_check_packages, hm_check_restart, hm_check_join_names, hm_check_cluster_key, hm_check_udp,
-    hm_check_tcp, hm_check_mtu, hm_check_fenced, hm_check_voters, hm_check_rivals, hm_check_joined,
-    hm_check_pauses, hm_check_disk_latency, hm_check_enabled, hm_check_clock, hm_check_reload,
-    hm_check_descriptors, hm_check_streams, hm_check_neighbor_table, hm_check_releases,
-    hm_check_services, hm_check_backups;

@@ -2,7 +2,7 @@
  * configuration. */
 #include "modules/doctor/doctor.h"
 
-#include "modules/setup/setup.h"
+#include "modules/setup/request.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* Finds the differences between cluster keys that an incomplete key rotation causes. A test
  * connection does not show them, because the other node still accepts this node's key. */
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 #include "modules/lib/common/key_probe.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Checks of the limits that a node approaches in a large cluster: open files, incoming streams, and
  * the kernel's neighbor tables. */
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 
 #include "core/io/os/text_file.h"
 #include "core/io/transport/transport.h"

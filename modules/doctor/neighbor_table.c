@@ -2,7 +2,7 @@
 
 #include "core/base/search.h"
 #include "core/io/os/netlink.h"
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 
 #include <linux/neighbour.h>
 #include <linux/rtnetlink.h>

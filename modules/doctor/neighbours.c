@@ -1,6 +1,6 @@
 /* Finds other nodes, and which packets pass between them and this machine: from the examined node's
  * own tests (core/node/connectivity.h), and from test connections. */
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 
 #include "core/io/daemon/daemon.h"
 #include "core/io/disk/key_file.h"

@@ -1,6 +1,6 @@
 /* Checks of the network between this machine and other nodes: UDP, TCP and full-size packets, and
  * whether the key is the same. */
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 
 #include <string.h>
 #include <unistd.h>

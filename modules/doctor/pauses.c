@@ -2,7 +2,7 @@
  * virtual machine. */
 #include "core/base/memory.h"
 #include "core/state/pause_history.h"
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 
 #include <hivemind/system.h>
 

@@ -1,5 +1,5 @@
 /* Checks of the node's process, and of the unit that runs it. */
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 
 #include "core/base/release.h"
 #include "core/base/words.h"

@@ -1,6 +1,6 @@
 /* Check that something listens on the ports of this machine's services, and that the
  * roles of modules work. */
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 
 #include "core/io/os/interface_addresses.h"
 #include "core/machine/systemd.h"
@@ -9,7 +9,7 @@
 #include "core/service/tags.h"
 #include "core/wire/role_request.h"
 #include "modules/lib/problems/problem_query.h"
-#include "modules/setup/setup.h"
+#include "modules/setup/request.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/json.h>

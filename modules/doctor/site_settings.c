@@ -1,6 +1,6 @@
 /* Reports site settings whose combination has an effect that is probably unintended. */
 #include "core/wire/setting_review.h"
-#include "modules/doctor/doctor.h"
+#include "modules/doctor/checks.h"
 
 static void note_review(struct hm_doctor *doctor, uint32_t number, struct hm_bytes body)
 {

@@ -1,6 +1,6 @@
 /* Checks of this machine's nginx, if hivemind's module is installed for it. */
 #include "modules/nginx/admin.h"
-#include "modules/setup/setup.h"
+#include "modules/setup/request.h"
 
 #include "core/base/words.h"
 #include "core/io/os/text_file.h"

@@ -1,15 +1,16 @@
-/* Step that configures and starts nginx; the texts of its files are in config_generator.c. If
+/* Step that configures and starts nginx; the texts of its files are in nginx_generator.c. If
  * the step fails, the previous files are restored, since nginx must keep serving its own sites. */
 #include "core/cli/framework/cli.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/text_file.h"
 #include "core/machine/http_probe.h"
 #include "core/machine/systemd.h"
-#include "modules/control/control_restore.h"
+#include "core/node/control/restore.h"
 #include "modules/lib/machine/nginx_includes.h"
 #include "modules/lib/machine/process_age.h"
 #include "modules/nginx/admin.h"
-#include "modules/setup/config_generator.h"
+#include "modules/setup/nginx_generator.h"
+#include "modules/setup/node_keys.h"
 #include "modules/setup/service_readiness.h"
 
 #include <hivemind/sites.h>

@@ -6,10 +6,10 @@
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/process.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/program.h"
 #include "core/machine/systemd.h"
 #include "core/node/control/restore.h"
 #include "modules/setup/leave.h"
+#include "modules/setup/node_keys.h"
 #include "modules/setup/service_readiness.h"
 #include "modules/setup/setup.h"
 #include "modules/setup/steps.h"
@@ -17,11 +17,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define QUERY_MS   5000
-#define ASIDES_MAX 100
-#define MOVE_MS    600000
-#define DATA       "/var/lib/hivemind"
-#define DRAINED    "host-drained" /* in a data directory, beside the announcements */
+#define QUERY_MS 5000
+#define DATA     "/var/lib/hivemind"
+#define DRAINED  "host-drained" /* in a data directory, beside the announcements */
 
 /* ---- leaving ---- */
 
@@ -188,32 +186,6 @@ static int run_clone_hooks(void)
 }
 
 /* ---- renaming the files ---- */
-
-static const char move_directory_script[] = {
-#include "move_directory.h"
-    0};
-
-int hm_setup_quarantine(const char *directory)
-{
-    char quarantine[64];
-    const char *const move[] = {
-        "sh", "-c", move_directory_script, "move_directory", directory, quarantine, NULL};
-    if (access(directory, F_OK) != 0) {
-        return EXIT_OK;
-    }
-    snprintf(quarantine, sizeof quarantine, "%s.old", directory);
-    for (unsigned number = 1; access(quarantine, F_OK) == 0 && number < ASIDES_MAX; number++) {
-        snprintf(quarantine, sizeof quarantine, "%s.old%u", directory, number);
-    }
-    if (!hm_program_succeeds(move, MOVE_MS)) {
-        hm_print_error(
-            "cannot move the contents of %s to %s. Move them manually, then run this command again",
-            directory, quarantine);
-        return EXIT_FAILED;
-    }
-    printf("  moved %s to %s\n", directory, quarantine);
-    return EXIT_OK;
-}
 
 /* Writes a file into the future data directory of node `name`. Prints an error and returns false
  * on failure. */

@@ -8,11 +8,11 @@
 #include "core/machine/program.h"
 #include "modules/control/control_restore.h"
 #include "modules/setup/config_generator.h"
+#include "modules/setup/node_keys.h"
 #include "modules/setup/script_runner.h"
 #include "modules/setup/steps.h"
 
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -20,71 +20,10 @@
 
 #define PROGRAM_MS 10000
 
-static const struct hm_file_owner root_file = {0, 0, 0644};
-
 static int report_failure(enum hm_status status, struct hm_buf *error)
 {
     (void)hm_succeeded_or_report(status, error);
     return hm_status_exit_code(status);
-}
-
-/* ---- writing files ---- */
-
-void hm_setup_print(struct hm_setup_steps *steps, const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    fputs("  ", stdout);
-    vprintf(format, arguments);
-    putchar('\n');
-    fflush(stdout);
-    va_end(arguments);
-    steps->changes++;
-}
-
-int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm_buf *text,
-                 struct hm_setup_file *out)
-{
-    HM_LOCAL(hm_buf, sealed);
-    struct hm_buf error = {0};
-    hm_made_file_seal(steps->plan->request->command, hm_buf_view(text), &sealed);
-    *out =
-        (struct hm_setup_file){.path = path, .was = hm_made_file_check(path, hm_buf_view(&sealed))};
-    enum hm_status status = HM_OK;
-    if (out->was == HM_MADE_EDITED) {
-        printf("  kept %s because you edited it; --dry-run shows the generated version\n", path);
-    } else if (out->was != HM_MADE_SAME) {
-        if (out->was == HM_MADE_STALE) {
-            (void)hm_text_read(path, &out->before);
-        }
-        status = hm_file_write(path, hm_buf_view(&sealed), &root_file, true, &error);
-    }
-    if (status == HM_OK && hm_setup_was_put(out)) {
-        hm_setup_print(steps, "%s %s", out->was == HM_MADE_STALE ? "updated" : "wrote", path);
-    }
-    return report_failure(status, &error);
-}
-
-bool hm_setup_was_put(const struct hm_setup_file *file)
-{
-    return file->was == HM_MADE_MISSING || file->was == HM_MADE_STALE;
-}
-
-void hm_setup_revert(const struct hm_setup_file *file)
-{
-    struct hm_buf error = {0};
-    if (file->path && file->was == HM_MADE_MISSING) {
-        unlink(file->path);
-    } else if (file->was == HM_MADE_STALE) {
-        (void)hm_succeeded_or_report(
-            hm_file_write(file->path, hm_buf_view(&file->before), &root_file, true, &error),
-            &error);
-    }
-}
-
-void hm_setup_file_fini(struct hm_setup_file *file)
-{
-    hm_buf_fini(&file->before);
 }
 
 /* ---- user ---- */
@@ -256,7 +195,8 @@ static int put_more_roles(struct hm_setup_steps *steps, const struct hm_buf *tex
             path);
         return EXIT_FAILED;
     }
-    enum hm_status status = hm_file_write(path, hm_buf_view(text), &root_file, true, &error);
+    enum hm_status status =
+        hm_file_write(path, hm_buf_view(text), &hm_setup_root_file, true, &error);
     if (status == HM_OK) {
         hm_setup_print(steps, "wrote %s", path);
     }

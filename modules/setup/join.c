@@ -8,8 +8,8 @@
 #include "core/machine/generated_file.h"
 #include "core/state/authorization.h"
 #include "modules/setup/commands.h"
-#include "modules/setup/config_generator.h"
 #include "modules/setup/enroll_client.h"
+#include "modules/setup/nginx_generator.h"
 #include "modules/setup/plan.h"
 #include "modules/setup/setup.h"
 

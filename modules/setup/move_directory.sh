@@ -1,4 +1,4 @@
-# move_directory SOURCE TARGET: renames a directory, for cluster_departure.c.
+# move_directory SOURCE TARGET: renames a directory, for step_actions.c.
 #
 # mv falls back to copying on overlayfs. A mount point at or below the directory, such as a container volume,
 # cannot be moved, so it is copied and emptied instead.

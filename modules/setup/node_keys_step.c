@@ -8,8 +8,8 @@
 #include "core/io/os/text_file.h"
 #include "core/node/runtime/data_directory.h"
 #include "modules/lib/nginx_config/node_user.h"
+#include "modules/setup/node_keys.h"
 #include "modules/setup/service_readiness.h"
-#include "modules/setup/steps.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -9,6 +9,7 @@
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"
 #include "core/node/control/restore.h"
+#include "modules/setup/node_keys.h"
 
 #include <glob.h>
 #include <hivemind/sites.h>

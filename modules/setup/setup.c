@@ -8,6 +8,8 @@
 #include "core/machine/program.h"
 #include "modules/lib/machine/nginx_includes.h"
 #include "modules/setup/config_generator.h"
+#include "modules/setup/nginx_generator.h"
+#include "modules/setup/node_keys.h"
 #include "modules/setup/steps.h"
 
 #include <hivemind/json.h>

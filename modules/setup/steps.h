@@ -2,19 +2,7 @@
  * parts print nothing. */
 #pragma once
 
-#include "core/machine/generated_file.h"
-#include "modules/lib/admin/extension.h"
-#include "modules/setup/plan.h"
-
-struct hm_setup_steps {
-    const struct hm_setup_plan *plan;
-    const struct hm_admin_modules *modules;
-    uid_t uid; /* the daemon's user */
-    gid_t gid;
-    unsigned changes;     /* number of changes that were printed */
-    bool waits;           /* without systemd: the user must start something */
-    struct hm_buf advice; /* lines about what the user must do elsewhere */
-};
+#include "modules/setup/step_actions.h"
 
 /* Each step returns the exit code, after printing the reason of a failure. The first one checks
  * that no other node on this machine has the port, before any file is written. */
@@ -26,9 +14,6 @@ int hm_setup_step_user(struct hm_setup_steps *steps);
  * key step: with only the old key, `init` would bootstrap a new cluster that the lost cluster's
  * hosts mistake for their own. */
 int hm_setup_step_restore(struct hm_setup_steps *steps);
-/* Writes the daemon's node key and the token's endorsement. This precedes the cluster key and the
- * configuration, with which `hivemind join` would resume without a token. */
-int hm_setup_step_node_key(struct hm_setup_steps *steps);
 int hm_setup_step_key(struct hm_setup_steps *steps);
 /* Writes the bootstrap marker first, then the configuration. A configuration without data
  * therefore means that the data was lost, and such a machine does not bootstrap another cluster. */
@@ -52,14 +37,6 @@ void hm_setup_print_result(const struct hm_setup_steps *steps);
 
 /* ---- functions for the steps ---- */
 
-/* Prints a line about a change, and counts it. */
-void hm_setup_print(struct hm_setup_steps *steps, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-
-/* Writes the nginx node's key, and an endorsement signed by the daemon or, without a daemon, by the
- * token. Returns the exit code. */
-int hm_setup_give_nginx_key(const struct hm_setup_plan *plan);
-
 /* Disables the daily backup, which fails on a machine that is not a control node. A failure is
  * printed and otherwise ignored. */
 void hm_setup_stop_backups(void);
@@ -74,20 +51,3 @@ bool hm_setup_find_custom_prefix(struct hm_buf *out);
 
 /* Stops a unit, if systemd knows it. Returns the exit code. */
 int hm_setup_stop_unit(const char *name);
-
-/* Renames a directory, if it exists, to *.old, and prints that. Returns the exit code. */
-int hm_setup_quarantine(const char *directory);
-
-/* A generated file, with its previous content, to undo the change. */
-struct hm_setup_file {
-    const char *path;
-    enum hm_made_file was;
-    struct hm_buf before;
-};
-/* Writes the file, unless it is up to date, or was edited by the user (which is printed). Returns
- * the exit code. */
-int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm_buf *text,
-                 struct hm_setup_file *out);
-bool hm_setup_was_put(const struct hm_setup_file *file);
-void hm_setup_revert(const struct hm_setup_file *file);
-void hm_setup_file_fini(struct hm_setup_file *file);

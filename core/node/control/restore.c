@@ -1,5 +1,6 @@
 #include "core/node/control/restore.h"
 
+#include "core/crypto/node_key.h"
 #include "core/log/format_file.h"
 #include "core/node/logs/named_logs.h"
 #include "core/node/runtime/data_directory.h"
@@ -44,6 +45,13 @@ const struct hm_member *hm_restore_find_displaced(const struct hm_backup_check *
 static const char *role_of(const struct hm_backup_log *log)
 {
     return log->log & HM_ROLE_LOG_BIT ? hm_named_logs_role_of(&log->name) : NULL;
+}
+
+bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_key *seed)
+{
+    HM_LOCAL(hm_node_key, key);
+    hm_node_key_init(&key, seed->bytes);
+    return hm_authorization_is_revoked(hm_state_view(check->state), &key.id);
 }
 
 size_t hm_restore_add_roles(const struct hm_backup_check *check, struct hm_name *roles,

@@ -49,6 +49,8 @@ const struct hm_member *hm_restore_find_displaced(const struct hm_backup_check *
 HM_MUST_USE enum hm_status hm_restore_may(const struct hm_backup_check *check,
                                           const struct hm_restore_config *config,
                                           struct hm_buf *error);
+/* Returns true if the node key with this seed is revoked in the backup. */
+bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_key *seed);
 /* Adds the roles whose logs are in the backup to `roles`, which has `count` entries and space
  * for HM_NODE_ROLES_MAX. Returns the new count. */
 size_t hm_restore_add_roles(const struct hm_backup_check *check, struct hm_name *roles,
