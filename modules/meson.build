@@ -6,15 +6,15 @@ available_modules = {
   'host': [],
   'log': [],
   'setup': ['control'],
-  'doctor': ['setup'],
+  'doctor': [],
   'http': [],
   'autoscaler': [],
   'consul': ['http'],
   'containers': [],
   'dc': [],
-  'dns_admin': ['doctor', 'setup'],
+  'dns_admin': [],
   'names': [],
-  'nginx': ['doctor', 'setup'],
+  'nginx': [],
   'store': [],
   'vip': [],
 }
@@ -49,9 +49,10 @@ foreach dep : module_deps
 endforeach
 # A module's references bind to its own definitions, even if the program has a symbol of the same name.
 module_link = ['-Wl,-Bsymbolic']
-# Some modules link parts of other modules. Only the entry points are exported, so that the linker drops unused functions.
+# A module uses only parts of the archives that it links. Only the entry points are exported, so that the linker drops unused functions.
 module_link += ['-Wl,--version-script=' + meson.current_source_dir() / 'exports.map', '-Wl,--gc-sections']
 module_link += meson.get_compiler('c').get_supported_link_arguments('-Wl,--undefined-version')
+section_args = ['-ffunction-sections', '-fdata-sections']
 control_side_link = module_link + ['-Wl,--as-needed']
 threads = dependency('threads')
 embed_file = find_program('embed.py')
@@ -88,7 +89,7 @@ foreach module_name : selected_modules
     modules_static_link_args += '-Wl,--undefined=' + symbol
   endforeach
   archive = static_library('hm_module_' + module_name, module['sources'], dependencies: module_headers + external_deps,
-    c_args: ['-ffunction-sections', '-fdata-sections'])
+    c_args: section_args)
   modules_so += shared_module(module_name, name_prefix: '', link_whole: archive, link_args: module_link + export_args,
     dependencies: external_deps, install: true, install_dir: modules_dir)
   if 'control_hooks' in module.get('exports', [])

@@ -82,13 +82,13 @@ FLOORS = {
                      "core/private_api/host_services.h", "modules/host/container_check.h"] + IO,
     **{floor: NGINX_BELOW + NGINX[:i] for i, floor in enumerate(NGINX)},
     "ngx_hivemind": NGINX_BELOW,
-    **{floor: ADMIN + RESTORE + ["modules/setup"] for floor in ("modules/setup", "modules/doctor")},
-    **{floor: ADMIN + RESTORE + ["modules/setup", "modules/doctor"] for floor in ("modules/dns_admin", "modules/nginx")},
+    "modules/setup": ADMIN + RESTORE,
+    **{"modules/" + name: ADMIN for name in ("doctor", "dns_admin", "nginx")},
     "modules/lib": FOUNDATION + [ABI],
     "modules/lib/common": FOUNDATION + [ABI, "core/io"],
     "modules/lib/nginx_config": [ABI, "core/base", "core/io"],
     "modules/control": ADMIN + ["modules/modules.h"],
-    **{"modules/lib/" + name: ADMIN for name in ("admin", "machine", "problems")},
+    **{"modules/lib/" + name: ADMIN for name in ("admin", "diagnosis", "machine", "problems", "provisioning")},
     "modules/host/run_checks.c": ADMIN + ["modules/host/check_run.h"],
     "modules/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "modules/lib/nginx_protocol/local_config.h"],
     "modules/consul": FOUNDATION + [ABI, "core/conf", "core/output", "core/state", "modules/http"] + IO,
@@ -325,7 +325,7 @@ def build_files(tree):
 
 def admin_hooks(tree):
     """The doctor and the setup call only their own checks and steps by name. Other modules export hm_admin."""
-    runners = ("modules/doctor/", "modules/setup/")
+    runners = ("modules/doctor/", "modules/setup/", "modules/lib/diagnosis/", "modules/lib/provisioning/")
     names = set(re.findall(r"\w+", " ".join(tree.code[path] for path in tree.c if path.startswith(runners))))
     for path in tree.c:
         if not path.startswith(runners) and not is_test(path):

@@ -101,6 +101,7 @@ planted floors core/wire/beside.c '#include "high.h"\n'
 planted floors core/unknown/file.c 'int x;\n'
 planted floors modules/good/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
 planted floors modules/lib/new/up.c '#include "modules/doctor/doctor.h"\n'
+planted floors modules/nginx/beside.c '#include "modules/doctor/doctor.h"\n'
 planted floors ngx_hivemind/routing/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
 planted upward modules/good/up.c '#include "modules/doctor/doctor.h"\n'
 planted build-files core/wire/meson.build "files('../base/low.c')\n"

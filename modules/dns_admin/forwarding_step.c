@@ -6,7 +6,7 @@
 #include "modules/dns_admin/admin.h"
 #include "modules/dns_admin/server_selection.h"
 #include "modules/lib/machine/dns_probe.h"
-#include "modules/setup/service_readiness.h"
+#include "modules/lib/provisioning/service_readiness.h"
 
 #include <hivemind/system.h>
 

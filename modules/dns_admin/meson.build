@@ -8,7 +8,7 @@ module = {
     'server_checks.c',
     'server_selection.c',
   ),
-  'dependencies': [declare_dependency(link_with: [module_libs['doctor'], module_libs['setup']]), machine_inspection, jansson, sodium],
+  'dependencies': [diagnosis, provisioning, machine_inspection, jansson, sodium],
   'runs_in_node': false,
   'exports': ['admin'],
 }

@@ -4,7 +4,7 @@
 #include "core/io/control_socket/control_socket.h"
 #include "core/wire/message.h"
 #include "modules/lib/machine/dns_probe.h"
-#include "modules/setup/nginx_generator.h"
+#include "modules/lib/provisioning/nginx_generator.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #include "core/io/os/text_file.h"
 #include "core/machine/systemd.h"
 #include "modules/doctor/checks.h"
-#include "modules/setup/request.h"
+#include "modules/lib/provisioning/request.h"
 
 #include <string.h>
 #include <sys/stat.h>

@@ -9,7 +9,7 @@
 #include "core/service/tags.h"
 #include "core/wire/role_request.h"
 #include "modules/lib/problems/problem_query.h"
-#include "modules/setup/request.h"
+#include "modules/lib/provisioning/request.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/json.h>

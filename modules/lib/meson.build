@@ -5,4 +5,7 @@ subdir('dns_protocol')
 subdir('nginx_config')
 subdir('machine')
 subdir('problems')
-module_support_libs = [role_support_lib, connection_probe_lib, dns_protocol_lib, machine_inspection_lib, nginx_config_lib, problems_lib]
+subdir('diagnosis')
+subdir('provisioning')
+module_support_libs = [role_support_lib, connection_probe_lib, dns_protocol_lib, machine_inspection_lib, nginx_config_lib, problems_lib,
+  diagnosis_lib, provisioning_lib]

@@ -15,7 +15,7 @@ module = {
     'nginx_step.c',
     'worker_usage.c',
   ),
-  'dependencies': [declare_dependency(link_with: [module_libs['doctor'], module_libs['setup']]), machine_inspection, jansson, sodium],
+  'dependencies': [diagnosis, provisioning, machine_inspection, jansson, sodium],
   'runs_in_node': false,
   'exports': ['admin', 'commands', 'control_hooks', 'http_routes'],
 }

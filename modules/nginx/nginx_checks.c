@@ -1,6 +1,6 @@
 /* Checks of this machine's nginx, if hivemind's module is installed for it. */
+#include "modules/lib/provisioning/request.h"
 #include "modules/nginx/admin.h"
-#include "modules/setup/request.h"
 
 #include "core/base/words.h"
 #include "core/io/os/text_file.h"
@@ -12,8 +12,8 @@
 #include "modules/lib/nginx_config/config_tree.h"
 #include "modules/lib/nginx_protocol/local_config.h"
 #include "modules/lib/nginx_protocol/requests.h"
+#include "modules/lib/provisioning/plan.h"
 #include "modules/nginx/worker_usage.h"
-#include "modules/setup/plan.h"
 
 #include <hivemind/json.h>
 #include <hivemind/sites.h>

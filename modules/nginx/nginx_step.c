@@ -8,10 +8,10 @@
 #include "core/node/control/restore.h"
 #include "modules/lib/machine/nginx_includes.h"
 #include "modules/lib/machine/process_age.h"
+#include "modules/lib/provisioning/nginx_generator.h"
+#include "modules/lib/provisioning/node_keys.h"
+#include "modules/lib/provisioning/service_readiness.h"
 #include "modules/nginx/admin.h"
-#include "modules/setup/nginx_generator.h"
-#include "modules/setup/node_keys.h"
-#include "modules/setup/service_readiness.h"
 
 #include <hivemind/sites.h>
 #include <hivemind/system.h>

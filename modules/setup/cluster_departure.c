@@ -8,9 +8,9 @@
 #include "core/io/os/text_file.h"
 #include "core/machine/systemd.h"
 #include "core/node/control/restore.h"
+#include "modules/lib/provisioning/node_keys.h"
+#include "modules/lib/provisioning/service_readiness.h"
 #include "modules/setup/leave.h"
-#include "modules/setup/node_keys.h"
-#include "modules/setup/service_readiness.h"
 #include "modules/setup/setup.h"
 #include "modules/setup/steps.h"
 

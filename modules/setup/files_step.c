@@ -7,8 +7,8 @@
 #include "core/io/os/text_file.h"
 #include "core/machine/program.h"
 #include "modules/control/control_restore.h"
+#include "modules/lib/provisioning/node_keys.h"
 #include "modules/setup/config_generator.h"
-#include "modules/setup/node_keys.h"
 #include "modules/setup/script_runner.h"
 #include "modules/setup/steps.h"
 

@@ -6,8 +6,8 @@
 #include "modules/control/backup_reader.h"
 #include "modules/control/control_restore.h"
 #include "modules/lib/problems/problem_query.h"
+#include "modules/lib/provisioning/plan.h"
 #include "modules/setup/commands.h"
-#include "modules/setup/plan.h"
 #include "modules/setup/script_runner.h"
 #include "modules/setup/setup.h"
 

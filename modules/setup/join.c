@@ -7,10 +7,10 @@
 #include "core/io/os/text_file.h"
 #include "core/machine/generated_file.h"
 #include "core/state/authorization.h"
+#include "modules/lib/provisioning/nginx_generator.h"
+#include "modules/lib/provisioning/plan.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/enroll_client.h"
-#include "modules/setup/nginx_generator.h"
-#include "modules/setup/plan.h"
 #include "modules/setup/setup.h"
 
 #include <hivemind/system.h>

@@ -5,9 +5,9 @@
 #include "core/cli/framework/cli.h"
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"
+#include "modules/lib/provisioning/service_readiness.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/script_runner.h"
-#include "modules/setup/service_readiness.h"
 
 #include <errno.h>
 #include <poll.h>

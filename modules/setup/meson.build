@@ -1,7 +1,5 @@
-move_directory = custom_target('move_directory', input: 'move_directory.sh', output: 'move_directory.h',
-  capture: true, command: [embed_file, '@INPUT@'])
 module = {
-  'sources': [move_directory] + files(
+  'sources': files(
     'backup.c',
     'cluster_departure.c',
     'commands.c',
@@ -16,24 +14,18 @@ module = {
     'keygen.c',
     'leave.c',
     'module_steps.c',
-    'nginx_generator.c',
-    'nginx_listeners.c',
-    'node_keys_step.c',
     'node_step.c',
-    'plan.c',
     'restore_step.c',
     'role.c',
     'rotate_keys.c',
     'rotation_files.c',
     'rotation_peers.c',
     'script_runner.c',
-    'service_readiness.c',
     'setup.c',
-    'step_actions.c',
     'summary.c',
   ),
   'dependencies': [declare_dependency(link_with: module_libs['control']), cluster_problems, connection_probe,
-    machine_inspection, jansson, sodium],
+    provisioning, machine_inspection, jansson, sodium],
   'runs_in_node': false,
   'exports': ['commands'],
 }

@@ -5,7 +5,7 @@
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"
 #include "modules/lib/machine/process_age.h"
-#include "modules/setup/service_readiness.h"
+#include "modules/lib/provisioning/service_readiness.h"
 #include "modules/setup/steps.h"
 
 #include <signal.h>

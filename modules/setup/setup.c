@@ -7,9 +7,9 @@
 #include "core/io/os/text_file.h"
 #include "core/machine/program.h"
 #include "modules/lib/machine/nginx_includes.h"
+#include "modules/lib/provisioning/nginx_generator.h"
+#include "modules/lib/provisioning/node_keys.h"
 #include "modules/setup/config_generator.h"
-#include "modules/setup/nginx_generator.h"
-#include "modules/setup/node_keys.h"
 #include "modules/setup/steps.h"
 
 #include <hivemind/json.h>

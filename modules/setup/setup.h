@@ -2,7 +2,7 @@
  * files, starts the units, and waits until they respond. */
 #pragma once
 
-#include "modules/setup/request.h"
+#include "modules/lib/provisioning/request.h"
 
 /* The help texts of options that `init` and `join` share. */
 #define HM_SETUP_PUBLIC_ADDRESS_HELP                                                               \

@@ -1,6 +1,6 @@
 /* The field `internal` of hm_admin: checks and steps of bundled modules that need more than
  * hivemind/admin.h offers, namely the doctor's data, the setup plan, or a position in the order.
- * Such a module links the archives of the modules doctor and setup, and so has its own copy of
+ * Such a module links the libraries diagnosis and provisioning, and so has its own copy of
  * their functions. Those functions must not have global state. */
 #pragma once
 

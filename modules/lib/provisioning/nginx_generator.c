@@ -1,4 +1,4 @@
-#include "modules/setup/nginx_generator.h"
+#include "modules/lib/provisioning/nginx_generator.h"
 
 #include "core/base/hash.h"
 #include "core/base/words.h"

@@ -1,4 +1,4 @@
-#include "modules/setup/plan.h"
+#include "modules/lib/provisioning/plan.h"
 
 #include "core/conf/value.h"
 #include "core/io/control_socket/control_socket.h"
@@ -9,7 +9,7 @@
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"
 #include "core/node/control/restore.h"
-#include "modules/setup/node_keys.h"
+#include "modules/lib/provisioning/node_keys.h"
 
 #include <glob.h>
 #include <hivemind/sites.h>

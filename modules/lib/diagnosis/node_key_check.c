@@ -1,5 +1,5 @@
 /* Compares a node's key file with the key that the node is running with. */
-#include "modules/doctor/doctor.h"
+#include "modules/lib/diagnosis/doctor.h"
 
 #include "core/crypto/node_key.h"
 #include "core/io/disk/key_file.h"

@@ -1,4 +1,4 @@
-#include "modules/setup/service_readiness.h"
+#include "modules/lib/provisioning/service_readiness.h"
 
 #include "core/crypto/node_key.h"
 #include "core/io/control_socket/control_socket.h"
@@ -6,8 +6,8 @@
 #include "core/machine/http_probe.h"
 #include "core/machine/program.h"
 #include "modules/lib/machine/dns_probe.h"
-#include "modules/setup/nginx_generator.h"
-#include "modules/setup/node_keys.h"
+#include "modules/lib/provisioning/nginx_generator.h"
+#include "modules/lib/provisioning/node_keys.h"
 
 #include <hivemind/system.h>
 

@@ -1,4 +1,4 @@
-#include "modules/setup/nginx_listeners.h"
+#include "modules/lib/provisioning/nginx_listeners.h"
 
 #include "core/base/memory.h"
 #include "core/io/os/text_file.h"

@@ -1,7 +1,7 @@
 /* The keys of this machine's nodes, and other files in their data directories. */
 #pragma once
 
-#include "modules/setup/step_actions.h"
+#include "modules/lib/provisioning/step_actions.h"
 
 /* Reads the seed of the node key in a data directory. Returns HM_NOT_FOUND if there is none, and
  * other errors with a message in `error`. */

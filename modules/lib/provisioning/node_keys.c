@@ -1,6 +1,7 @@
 /* Steps that create the keys of this machine's nodes, and the signed letters with which the
  * cluster admits them (docs/security/node-keys.md). Other users own the data directories, so
  * root follows no symlink there. */
+#include "modules/lib/provisioning/node_keys.h"
 #include "core/cli/framework/cli.h"
 #include "core/io/disk/disk.h"
 #include "core/io/disk/key_file.h"
@@ -8,8 +9,7 @@
 #include "core/io/os/text_file.h"
 #include "core/node/runtime/data_directory.h"
 #include "modules/lib/nginx_config/node_user.h"
-#include "modules/setup/node_keys.h"
-#include "modules/setup/service_readiness.h"
+#include "modules/lib/provisioning/service_readiness.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /* Finds the node to examine, reads its configuration, and queries its status. */
-#include "modules/doctor/doctor.h"
+#include "modules/lib/diagnosis/doctor.h"
 
 #include "core/base/memory.h"
 #include "core/cli/framework/machine_daemons.h"

@@ -1,4 +1,4 @@
-#include "modules/setup/step_actions.h"
+#include "modules/lib/provisioning/step_actions.h"
 
 #include "core/cli/framework/cli.h"
 #include "core/io/os/text_file.h"

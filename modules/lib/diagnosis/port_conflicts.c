@@ -1,5 +1,5 @@
 /* Reports the process that uses a port which the node needs. */
-#include "modules/doctor/doctor.h"
+#include "modules/lib/diagnosis/doctor.h"
 
 void hm_doctor_fix_port_owner(struct hm_doctor *doctor, const struct hm_port_owner *owner)
 {

@@ -1,5 +1,5 @@
 /* Records findings and fixes of the checks, and the reasons why a check was incomplete. */
-#include "modules/doctor/doctor.h"
+#include "modules/lib/diagnosis/doctor.h"
 
 #include "core/base/memory.h"
 #include "core/base/utf8.h"

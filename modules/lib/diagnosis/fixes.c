@@ -1,8 +1,8 @@
 /* Fixes that several checks propose: set up, start, restart or reload the node, and edit its
  * configuration. */
-#include "modules/doctor/doctor.h"
+#include "modules/lib/diagnosis/doctor.h"
 
-#include "modules/setup/request.h"
+#include "modules/lib/provisioning/request.h"
 
 #include <string.h>
 

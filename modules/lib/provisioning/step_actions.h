@@ -4,7 +4,7 @@
 
 #include "core/machine/generated_file.h"
 #include "modules/lib/admin/extension.h"
-#include "modules/setup/plan.h"
+#include "modules/lib/provisioning/plan.h"
 
 struct hm_setup_steps {
     const struct hm_setup_plan *plan;

@@ -1,6 +1,6 @@
 /* Finds out whether this machine's firewall drops packets to a port, and how to open the port: in
  * ufw, firewalld, iptables or nftables. */
-#include "modules/doctor/doctor.h"
+#include "modules/lib/diagnosis/doctor.h"
 
 #include "core/machine/program.h"
 

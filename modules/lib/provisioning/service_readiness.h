@@ -1,7 +1,7 @@
 /* Waits until the started services respond. */
 #pragma once
 
-#include "modules/setup/plan.h"
+#include "modules/lib/provisioning/plan.h"
 
 /* True if a node answers on the daemon's control socket. */
 bool hm_setup_node_runs(const struct hm_setup_plan *plan);

@@ -1,7 +1,7 @@
 /* Generates nginx's configuration files for a machine's setup. */
 #pragma once
 
-#include "modules/setup/plan.h"
+#include "modules/lib/provisioning/plan.h"
 
 /* Each function appends the content of a file, without the first line, which hm_made_file_seal
  * writes. */

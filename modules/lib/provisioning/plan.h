@@ -7,8 +7,8 @@
 #include "core/machine/port_owner.h"
 #include "modules/lib/machine/known_resolvers.h"
 #include "modules/lib/machine/nginx_install.h"
-#include "modules/setup/nginx_listeners.h"
-#include "modules/setup/request.h"
+#include "modules/lib/provisioning/nginx_listeners.h"
+#include "modules/lib/provisioning/request.h"
 
 /* The addresses of members, for a bootstrap node that has lost its data. This is a separate
  * file, because the operator may have edited hivemind.yaml by then. */
