@@ -24,6 +24,7 @@ import time
 
 import debian
 import namespaces
+import offline_index
 import requirements
 from paths import BUILD
 
@@ -85,6 +86,7 @@ def prepare_root():
     root, error = debian.prepare(BUILD)
     if error is not None:
         requirements.skip(error)
+    offline_index.prepare(root)
     return root
 
 
@@ -122,6 +124,7 @@ class Machine:
         self.write("/etc/hosts", f"127.0.0.1 localhost\n::1 localhost\n{address} {name}\n")
         # No DNS server listens at the gateway, so a lookup fails at once.
         self.write("/etc/resolv.conf", f"nameserver {GATEWAY}\n")
+        self.write(offline_index.SETTINGS_FILE, offline_index.SETTINGS)
         self.start()
 
     def __enter__(self):

@@ -20,6 +20,7 @@ import acme
 import debian
 import dns_provider
 import machine
+import offline_index
 from cluster import until
 from dnsquery import A, NOERROR, lookup
 from installed import install
@@ -72,6 +73,7 @@ def fetch_all(tests):
 
 
 def take_packages(host):
+    host.run(f"rm -f {offline_index.SETTINGS_FILE}")
     host.put(PACKAGES, "/var/cache/apt/archives")
     host.write("/etc/apt/apt.conf.d/90test", 'APT::Install-Recommends "false";\n')
 
