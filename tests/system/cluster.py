@@ -8,6 +8,7 @@ import os
 import pathlib
 import random
 import re
+import resource
 import shutil
 import signal
 import socket
@@ -16,7 +17,7 @@ import sys
 import tempfile
 import time
 
-from paths import BUILD
+from paths import BUILD, PLAIN_BUILD
 
 DEADLINE_S = 20
 BACKS_OFF = "HIVEMIND_BACK_OFF" in os.environ  # not in benches, which measure times by until()
@@ -34,17 +35,29 @@ def corrupt_byte(data, offset):
     return bytes(corrupt)
 
 
+def children_cpu_seconds():
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def backoff_seconds(waited_s, check_cpu_s):
+    """Returns the additional pause between two polls. It grows with the wait, and is longer after expensive commands."""
+    longest = min(max(0.2, 8 * check_cpu_s), 0.5)
+    return min(check_cpu_s + waited_s / 5, longest) if BACKS_OFF else 0
+
+
 def until(what, check, seconds=DEADLINE_S):
     """Calls `check` until its result is true, and returns that result. `what` names the condition in the
     failure after `seconds`. With BACKS_OFF the pauses grow with the wait."""
     start = time.monotonic()
     while True:
+        cpu_before = children_cpu_seconds()
         result = check()
         if result:
             return result
         waited = time.monotonic() - start
         assert waited < seconds, f"not within {seconds} s: {what} (last: {result!r})"
-        time.sleep(0.02 + min(waited / 5, 0.2) if BACKS_OFF else 0.02)
+        time.sleep(0.02 + backoff_seconds(waited, children_cpu_seconds() - cpu_before))
 
 
 PORTS = range(10000, 32768)  # below those that Linux gives to clients (ip_local_port_range)
@@ -84,9 +97,16 @@ def hivemind(*arguments, env=None, timeout=30, program=None):
                           check=False)
 
 
+def without_sanitizers(program):
+    """Returns the program for the routine commands with which every test sets up and polls its nodes. Sanitizers make
+    the start of a process five times as expensive. The tests of these commands call hivemind() or Node.cli() directly."""
+    program = program or HIVEMIND
+    return PLAIN_BUILD / "bin" / "hivemind" if program == BUILD / "bin" / "hivemind" else program
+
+
 def generate_keys(key, program=None):
     """Writes a new cluster key to the path `key`, and root.key and the tokens of `keygen --cluster` next to it."""
-    done = hivemind("keygen", "--cluster", key.parent, program=program)
+    done = hivemind("keygen", "--cluster", key.parent, program=without_sanitizers(program))
     assert done.returncode == 0, done.stderr
     (key.parent / "cluster.key").rename(key)
 
@@ -149,7 +169,7 @@ class Node:
             if "control" in roles:
                 setting.write_text(f"control: {{root_key: {root}}}\n")
             else:
-                write_token(self.token, root, "--name", name[1], "--roles", ",".join(roles), program=self.program)
+                write_token(self.token, root, "--name", name[1], "--roles", ",".join(roles), program=without_sanitizers(self.program))
                 setting.write_text(f"token_file: {self.token}\n")
 
     def start(self, env=None):
@@ -189,20 +209,27 @@ class Node:
         done = self.cli(command, *arguments, "--format", "json")
         return json.loads(done.stdout) if done.stdout else None
 
+    def poll(self, *arguments):
+        """Like cli(), but the command runs without sanitizers."""
+        return hivemind(*arguments, "--socket", self.socket, program=without_sanitizers(self.program))
+
+    def poll_json(self, *arguments):
+        return json.loads(self.poll(*arguments, "--format", "json").stdout or "null")
+
     def is_healthy(self):
         assert self.alive(), f"{self.name} ended with {self.process.poll()}"
-        return self.cli("status").returncode == 0
+        return self.poll("status").returncode == 0
 
     def members(self):
-        report = self.json("members", "--all")
+        report = self.poll_json("members", "--all")
         return sorted(m["name"] for m in report["members"]) if report else []
 
     def leader(self):
-        report = self.json("status")
+        report = self.poll_json("status")
         return report and report["details"].get("control.leader")
 
     def facts(self):
-        report = self.json("status")
+        report = self.poll_json("status")
         return report["details"] if report else {}
 
 

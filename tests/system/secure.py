@@ -34,7 +34,7 @@ class Secure(Cluster):
 
 
 def status_line(node):
-    return node.cli("status").stdout.split("\n")[0]
+    return node.poll("status").stdout.split("\n")[0]
 
 
 def run_ok(node, command, *arguments):
@@ -55,7 +55,7 @@ def allow_pending_node(control, node):
 
 
 def roles_of(control, name):
-    report = control.json("members", "--all") or {"members": []}
+    report = control.poll_json("members", "--all") or {"members": []}
     return next((sorted(m["roles"]) for m in report["members"] if m["name"] == name), None)
 
 
@@ -68,7 +68,7 @@ def set_roles(node, roles, more=""):
 
 
 def voters(control):
-    rows = [line.split() for line in control.cli("control status").stdout.splitlines()]
+    rows = [line.split() for line in control.poll("control", "status").stdout.splitlines()]
     return sorted(row[0] for row in rows if row[2:3] == ["yes"])
 
 
