@@ -1,5 +1,7 @@
 """Configures pytest for the tests in tests/system and in the modules' folders. pytest.ini describes the markers."""
 
+import functools
+import json
 import os
 import pathlib
 import sys
@@ -24,7 +26,25 @@ if "HIVEMIND_COVERAGE" in os.environ:
     pytest_plugins.append("coverage_dump")
 
 
+@functools.cache
+def has_sanitizers():
+    options = BUILD / "meson-info" / "intro-buildoptions.json"
+    return options.exists() and any(option["name"] == "b_sanitize" and "address" in option["value"] for option in json.loads(options.read_text()))
+
+
+def pytest_collection_modifyitems(config, items):
+    """Deselects the tests with the marker `long`, unless the command line names the marker or the test."""
+    if "long" in config.option.markexpr:
+        return
+    named = {argument.partition("::")[2] for argument in config.args}
+    deselected = [item for item in items if item.get_closest_marker("long") and item.name not in named]
+    config.hook.pytest_deselected(items=deselected)
+    items[:] = [item for item in items if item not in deselected]
+
+
 def pytest_itemcollected(item):
+    if item.get_closest_marker("large"):
+        item.add_marker("full" if has_sanitizers() else "plain")
     if not item.get_closest_marker("plain") and not item.get_closest_marker("quick"):
         item.add_marker("sanitized")
     module = pathlib.Path(item.nodeid.partition("::")[0]).parent.parent

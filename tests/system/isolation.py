@@ -25,13 +25,16 @@ import requirements
 from paths import ROOT
 
 TEST_TIMEOUT_S = 720
-FULL_TEST_TIMEOUT_S = 3 * 3600
+FULL_TEST_TIMEOUT_S = 1800
+LONG_TEST_TIMEOUT_S = 3 * 3600
 CLEANUP_TIMEOUT_S = 30
 NAMESPACE_PRIVILEGES = {"mount": "mounts", "net": "networks", "pid": "processes"}
 
+download_lock = threading.Lock()  # downloads share their directories
+
 
 def pytest_addoption(parser):
-    parser.addoption("--jobs", type=int, default=1, help="number of test files that run at the same time")
+    parser.addoption("--jobs", type=int, default=1, help="number of workers that run at the same time")
     parser.addoption("--report-fd", type=int, help="internal: run as a worker, and send reports to this descriptor")
 
 
@@ -83,12 +86,28 @@ def choose_sandbox(item):
     return Sandbox(privileged=bool(item.get_closest_marker("privileged") or requirements.EXTRA_PRIVILEGES.intersection(needed)))
 
 
+def make_batches(items):
+    """Returns lists of tests that run one after the other, with the lists that probably take longest first. The tests of a
+    file can share fixtures, so they are one batch. A test with machines is long and shares nothing, so it is a batch by itself."""
+    batches = {}
+    for item in items:
+        batches.setdefault(item.nodeid if item.get_closest_marker("machines") else file_of(item), []).append(item)
+    return sorted(batches.values(), key=lambda batch: (has_marker(batch, "slow"), has_marker(batch, "machines"), len(batch)), reverse=True)
+
+
 def run_downloads(items):
     if marker := items[0].get_closest_marker("downloads"):
         try:
-            marker.kwargs["function"]([item.name for item in items])
+            with download_lock:
+                marker.kwargs["function"]([item.name for item in items])
         except subprocess.CalledProcessError as error:
             pytest.skip(f"packages cannot be downloaded: {error.stderr.decode()}")
+
+
+def choose_timeout(items):
+    if has_marker(items, "long"):
+        return LONG_TEST_TIMEOUT_S
+    return FULL_TEST_TIMEOUT_S if has_marker(items, "full") else TEST_TIMEOUT_S
 
 
 def stop_worker(process):
@@ -132,15 +151,12 @@ class Controller:
         signal.signal(signal.SIGTERM, signal.default_int_handler)
 
     def pytest_runtestloop(self, session):
-        parallel, exclusive = {}, {}
-        for item in session.items:
-            files = exclusive if item.get_closest_marker("exclusive") else parallel
-            files.setdefault(file_of(item), []).append(item)
-        slow_first = sorted(parallel.values(), key=lambda items: not has_marker(items, "slow"))
-        for files, jobs in (slow_first, self.config.option.jobs), (exclusive.values(), 1):
+        parallel = [item for item in session.items if not item.get_closest_marker("exclusive")]
+        exclusive = [item for item in session.items if item.get_closest_marker("exclusive")]
+        for items, jobs in (parallel, self.config.option.jobs), (exclusive, 1):
             with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
                 try:
-                    list(pool.map(self.run_file, files))
+                    list(pool.map(self.run_batch, make_batches(items)))
                 except KeyboardInterrupt:
                     session.shouldstop = "interrupted"
                     for process in list(self.workers):
@@ -148,7 +164,7 @@ class Controller:
                     raise
         return True
 
-    def run_file(self, items):
+    def run_batch(self, items):
         groups = {}
         for item in items:
             with self.reporting_exceptions([item]):
@@ -168,7 +184,7 @@ class Controller:
         except pytest.skip.Exception as skipped:
             for item in items:
                 self.publish_outcome(item, "skipped", (file_of(item), item.location[1] + 1, skipped.msg))
-        except Exception:  # the other files still run
+        except Exception:  # the other batches still run
             for item in items:
                 self.publish_outcome(item, "failed", str(ExceptionInfo.from_current().getrepr(style="short")))
 
@@ -176,7 +192,7 @@ class Controller:
         option, environment = self.config.option, sandbox.environment()
         unfinished = {item.nodeid: item for item in items}
         receiver, sender = socket.socketpair()
-        receiver.settimeout(FULL_TEST_TIMEOUT_S if has_marker(items, "full") else TEST_TIMEOUT_S)
+        receiver.settimeout(choose_timeout(items))
         command = [*sandbox.command_prefix(), sys.executable, "-m", "pytest", f"--report-fd={sender.fileno()}",
                    f"--capture={option.capture}", f"--tb={option.tbstyle}", f"--verbosity={option.verbose}",
                    *(["--showlocals"] if option.showlocals else []), *unfinished]

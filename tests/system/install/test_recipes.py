@@ -74,7 +74,8 @@ def fetch_all(tests):
 
 def take_packages(host):
     host.run(f"rm -f {offline_index.SETTINGS_FILE}")
-    host.put(PACKAGES, "/var/cache/apt/archives")
+    for file in PACKAGES.glob("*.deb"):  # the download for another test may have incomplete files in a subdirectory
+        host.put(file, f"/var/cache/apt/archives/{file.name}")
     host.write("/etc/apt/apt.conf.d/90test", 'APT::Install-Recommends "false";\n')
 
 
