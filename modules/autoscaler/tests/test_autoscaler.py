@@ -90,6 +90,7 @@ def test_least():
 
 # The load must be high, then low, for a minute.
 @pytest.mark.full
+@pytest.mark.slow
 def test_load():
     with Pool(2, "min: 1, max: 2, load: 70", "host, vip") as pool:
         (pool.dir / "load-1").write_text("90")

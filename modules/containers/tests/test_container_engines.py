@@ -23,7 +23,6 @@ from recipes import PODMAN, UNPACKED, unpack
 pytestmark = [
     pytest.mark.full,
     pytest.mark.plain,
-    pytest.mark.exclusive,
     pytest.mark.namespaces("net", "pid"),
     pytest.mark.downloads(function=lambda _tests: unpack_packages()),
     pytest.mark.needs("nginx_module", "machines"),
@@ -197,6 +196,7 @@ def check_engine(name):
             until("an ill one is left out", lambda: serve({"shop-2"}))
 
 
+@pytest.mark.slow
 def test_docker():
     check_engine("docker")
 

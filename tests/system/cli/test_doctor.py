@@ -698,7 +698,7 @@ FAULTS = {name[6:]: value for name, value in globals().items() if name.startswit
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
+@pytest.mark.slow
 def test_faults():
     with contextlib.ExitStack() as stack:
         world = World(stack)
@@ -800,7 +800,6 @@ def test_notes():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_two():
     """A cluster of two, and what keeps a third node out."""
     with Cluster() as cluster, socket.create_server(("127.0.0.1", 0)) as silent:
@@ -839,7 +838,6 @@ def test_two():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_without_a_control_plane():
     with Cluster() as cluster:
         ports = free_ports(2)

@@ -51,6 +51,7 @@ def compare_programs(baseline, current):
         assert 0 < after <= before * 1.01, workload
 
 
+@pytest.mark.slow
 def test_instructions_per_query():
     archive = subprocess.run(["git", "archive", "--prefix=source/", BASELINE], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode != 0:

@@ -13,7 +13,6 @@ from machine_commands import read
 pytestmark = [
     pytest.mark.full,
     pytest.mark.plain,
-    pytest.mark.exclusive,
     pytest.mark.machines,
     pytest.mark.needs("nginx_module"),
 ]

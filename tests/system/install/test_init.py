@@ -175,7 +175,6 @@ def test_wrong_options():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_odd_names():
     """A word that YAML reads as nothing, and the longest name, to which that of nginx adds."""
     name = "a" * 63
@@ -187,7 +186,6 @@ def test_odd_names():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_interrupted():
     """Killed at any moment, it is finished by the next run; there is one cluster then."""
     with machine.Machine("one", ADDRESS) as one:
@@ -226,7 +224,6 @@ def test_missing_key():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_without_the_key():
     """The steps of docs/how-to/backup-and-restore.md, where nobody has it any more."""
     with machine.Machine("one", ADDRESS) as one:
@@ -247,7 +244,6 @@ def test_without_the_key():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_files_of_the_operator():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -271,7 +267,6 @@ def test_files_of_the_operator():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_changed_by_hand():
     """What runs with older files than those that are here is started again."""
     with machine.Machine("one", ADDRESS) as one:
@@ -307,7 +302,6 @@ def test_changed_by_hand():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_a_lost_cluster_returns():
     """The steps of docs/how-to/backup-and-restore.md: the first machine is a new one, another control node has its files, and a host lives."""
     with contextlib.ExitStack() as stack:
@@ -429,7 +423,6 @@ def test_a_lost_cluster_returns():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_interrupted_role():
     """A full disk takes no role away, and what was cut off before systemd read the unit's rights is finished."""
     with machine.Machine("one", ADDRESS) as one:
@@ -448,7 +441,6 @@ def test_interrupted_role():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_purge():
     """nginx has its module still, and starts again without the key."""
     with machine.Machine("one", ADDRESS) as one:
@@ -461,7 +453,6 @@ def test_purge():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_address_of_another_server():
     """As hosting panels write it: nginx takes requests there from these servers alone."""
     with machine.Machine("one", ADDRESS) as one:
@@ -473,7 +464,6 @@ def test_address_of_another_server():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_tls_of_ones_own():
     """The operator has configured TLS manually: in a separate server block, or in the file that `init` wrote."""
     with machine.Machine("one", ADDRESS) as one:
@@ -498,7 +488,6 @@ def test_tls_of_ones_own():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_port_80_taken():
     """By a server that keeps it: the way out that is printed works as it stands. The same server has the
     port of the page, for which DNS does not wait."""
@@ -528,7 +517,6 @@ def test_port_80_taken():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_with_systemd_resolved():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx", "systemd-resolved")
@@ -549,7 +537,6 @@ def test_with_systemd_resolved():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_with_dnsmasq():
     """It has port 53 at every address, and keeps it: clients go on asking it."""
     with machine.Machine("one", ADDRESS) as one:
@@ -576,7 +563,6 @@ def test_with_dnsmasq():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_with_a_resolver_on_loopback():
     """It keeps its address, whichever of the two is started first or again."""
     with machine.Machine("one", ADDRESS) as one:
@@ -590,7 +576,6 @@ def test_with_a_resolver_on_loopback():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_a_domain_that_others_have():
     """A company's: whoever asks the resolver goes on finding its mail server."""
     with machine.Machine("one", ADDRESS) as one:
@@ -606,7 +591,6 @@ def test_a_domain_that_others_have():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_dnsmasq_comes_later():
     with machine.Machine("one", ADDRESS) as one:
         install(one)
@@ -629,7 +613,6 @@ def test_dnsmasq_comes_later():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_without_systemd():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -653,7 +636,6 @@ def test_without_systemd():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_without_systemd_nginx_must_be_reloaded():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -671,7 +653,6 @@ def test_without_systemd_nginx_must_be_reloaded():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_installation_outside_usr_local():
     with machine.Machine("one", ADDRESS) as one:
         install(one)

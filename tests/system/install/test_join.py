@@ -135,7 +135,6 @@ def test_four_machines():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_bootstrap_node_without_data():
     """It joins the others by what it says itself: its configuration names no member."""
     with contextlib.ExitStack() as stack:
@@ -210,7 +209,6 @@ def test_bootstrap_node_without_data():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_two_joins_at_once():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
@@ -221,7 +219,6 @@ def test_two_joins_at_once():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_moved():
     """`init` on the second machine by mistake: the way out that `join` prints, as it stands."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -310,7 +307,6 @@ def test_moved():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_renamed():
     """What gets in the way when a machine with nginx is to have another name."""
     with contextlib.ExitStack() as stack:
@@ -373,7 +369,6 @@ def test_renamed():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_only_voter_renamed():
     """Of two machines the first alone votes, also for the unique names: the second gets both votes before the first stops."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -391,7 +386,6 @@ def test_only_voter_renamed():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_a_control_role_without_authorization_is_removed():
     """`role remove` undoes a `role add control` that nobody has allowed. A stopped node might be a voter, and keeps the role."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -407,7 +401,6 @@ def test_a_control_role_without_authorization_is_removed():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_restore_reports_cluster_problems():
     """The report after a restore names the same service as doctor does."""
     with machine.Machine("m1", "10.9.0.1") as host:
@@ -423,7 +416,6 @@ def test_restore_reports_cluster_problems():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_a_former_control_node_stops_its_backups():
     """The daily backup fails on a machine that is not a control node, so the timer ends with the role."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -571,7 +563,6 @@ def test_a_lost_control_node_is_replaced():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_life_of_keys():
     """One use of a token lets a machine in, also after a lost key, a revocation, and a restore without a key."""
     with contextlib.ExitStack() as stack:
@@ -638,7 +629,6 @@ def test_life_of_keys():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_new_keys_under_a_chosen_name():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
@@ -669,7 +659,6 @@ def test_new_keys_under_a_chosen_name():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_a_rebuilt_machine_waits_for_its_predecessor():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("web", "10.9.0.2") as old:
         install(first)
@@ -684,7 +673,6 @@ def test_a_rebuilt_machine_waits_for_its_predecessor():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_stopped_nodes():
     """One run is enough, and the machine keeps its name and roles: files do not show that it is a member."""
     with contextlib.ExitStack() as stack:

@@ -16,7 +16,6 @@ pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_nginx_comes_later():
     """On a machine whose roles were chosen, nginx becomes a member by the command that `join` prints."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -49,7 +48,6 @@ def test_nginx_comes_later():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_a_repeated_join_adds_no_nginx():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
@@ -73,7 +71,6 @@ def test_a_repeated_join_adds_no_nginx():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_no_vip_for_an_nginx_that_waits():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first, "nginx")
@@ -100,7 +97,6 @@ def test_no_vip_for_an_nginx_that_waits():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_the_vip_of_a_revoked_nginx():
     """That nginx passes its check, but its routes grow old."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -137,7 +133,6 @@ def test_the_vip_of_a_revoked_nginx():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_revoked_nginx_without_a_trusted_list():
     """`hivemind join` removes the list if nginx learns of its revocation while the command runs."""
     with machine.Machine("m1", "10.9.0.1") as host:
@@ -150,7 +145,6 @@ def test_revoked_nginx_without_a_trusted_list():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_a_token_for_nginx_enrolls_the_name_of_nginx():
     """Without --role, `join` must learn the token's roles before the token's only use binds a name."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as proxy:
@@ -162,7 +156,6 @@ def test_a_token_for_nginx_enrolls_the_name_of_nginx():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_nginx_alone():
     """A proxy needs no daemon beside nginx."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as proxy:

@@ -18,7 +18,6 @@ from recipes import Recipe
 pytestmark = [
     pytest.mark.full,
     pytest.mark.plain,
-    pytest.mark.exclusive,
     pytest.mark.machines,
     pytest.mark.needs("nginx_module"),
 ]

@@ -93,7 +93,6 @@ def test_nginx_org():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_existing_settings():
     """The operator's files come after hivemind.conf. They stay in effect through a setup, a purge and a second setup."""
     with machine.Machine("one", ADDRESS) as one:
@@ -119,7 +118,6 @@ def test_existing_settings():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_failed_reload():
     """nginx accepts the configuration in its test, but cannot bind a wildcard address beside its existing socket."""
     files = {path: text.replace("listen 80", f"listen {ADDRESS}:80") for path, text in NGINX_ORG_FILES.items()}
@@ -142,7 +140,6 @@ def test_failed_reload():
 
 
 @pytest.mark.full
-@pytest.mark.exclusive
 def test_built_from_source():
     """nginx has another configuration directory, includes no file, and runs without a unit."""
     conf = "/opt/web/conf/nginx.conf"

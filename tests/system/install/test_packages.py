@@ -25,7 +25,7 @@ from paths import ROOT
 from recipes import Recipe
 
 # Tests the packages that `./build.sh deb` has made.
-pytestmark = [pytest.mark.plain, pytest.mark.exclusive, pytest.mark.machines, pytest.mark.needs("nginx_module")]
+pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 DEBS = machine.BUILD / "deb"
 RATE = 500  # questions a second
@@ -139,6 +139,7 @@ def test_install_tutorial():
             assert recipe.next("sh").startswith("./build.sh nginx")
 
 
+@pytest.mark.exclusive  # a slow machine would lose queries
 def test_life_of_a_package():
     with machine.Machine("one", "10.9.0.1") as one:
         names = "hivemind", "libnginx-mod-http-hivemind", "libnginx-mod-stream-hivemind"
@@ -292,6 +293,7 @@ def run(*command):
 
 
 @pytest.mark.full
+@pytest.mark.exclusive  # a slow machine would lose queries
 def test_new_release():
     """The recipes for packages and for a new release, on three machines that serve all the while."""
     with contextlib.ExitStack() as stack:

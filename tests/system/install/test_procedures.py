@@ -16,7 +16,7 @@ from cluster import until
 from dnsquery import A, NOERROR, lookup
 from paths import ROOT
 
-pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.exclusive, pytest.mark.machines, pytest.mark.needs("nginx_module")]
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 PACKAGES = machine.BUILD / "deb"
 UPGRADE, RESTORE, ROTATION = "how-to/rolling-upgrade.md", "how-to/backup-and-restore.md", "security/rotate-cluster-key.md"

@@ -16,7 +16,6 @@ from recipes import WEB
 pytestmark = [
     pytest.mark.full,
     pytest.mark.plain,
-    pytest.mark.exclusive,
     pytest.mark.machines,
     pytest.mark.needs("nginx_module"),
 ]

@@ -33,7 +33,6 @@ from web_servers import Webhook
 pytestmark = [
     pytest.mark.full,
     pytest.mark.plain,
-    pytest.mark.exclusive,
     pytest.mark.machines,
     pytest.mark.downloads(function=lambda tests: fetch_all(tests)),
     pytest.mark.needs("nginx_module"),
@@ -147,6 +146,7 @@ def test_home_server():
               fetch(nas, "films.home.arpa") == (200, "films"))
 
 
+@pytest.mark.exclusive  # limits the time of a failover
 def test_three_node_cluster():
     """Then work on them: a restart, one that leaves, one that died and is replaced."""
     with contextlib.ExitStack() as stack:

@@ -400,6 +400,7 @@ def test_full_disks():
 
 
 @pytest.mark.namespaces("net", optional=True)
+@pytest.mark.slow
 def test_a_build_without_fsync_is_caught():
     namespace_error = unavailable_reason("networks")
     with contextlib.ExitStack() as stack:

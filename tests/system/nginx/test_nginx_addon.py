@@ -37,6 +37,7 @@ def configure(tree, *options, build=BUILD):
 
 
 @pytest.mark.no_coverage
+@pytest.mark.slow
 def test_modules_serve_a_site():
     with Cluster() as cluster:
         tree = cluster.dir / "nginx-source"

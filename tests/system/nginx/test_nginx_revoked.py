@@ -163,6 +163,7 @@ def test_each_one_notices_it(cluster, stack):
     until("they say so", lambda: all("has revoked" in status(nginx) for nginx in everyone[:6]), 60)
 
 
+@pytest.mark.slow
 def test_many_are_newer_than_an_image(cluster, stack):
     """They are ahead of the log, so they pull nothing, and some probe no control node."""
     cluster.dir.chmod(0o755)

@@ -33,6 +33,7 @@ def start_nginx(stack):
     return nginx
 
 
+@pytest.mark.slow
 def test_only_hung_nodes_are_restarted():
     with contextlib.ExitStack() as stack:
         idle, paused = start_nginx(stack), start_nginx(stack)

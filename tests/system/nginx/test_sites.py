@@ -453,6 +453,7 @@ def test_restricted_pages_do_not_outlast_their_route():
         assert sites.proxies[0].get(SHOP, "/cached", VISITOR) == "200 shop"
 
 
+@pytest.mark.slow
 def test_rules_outlast_a_restore():
     """nginx keeps the rules that are younger than the backup, and gives them back to the cluster."""
     with Sites() as sites:

@@ -116,6 +116,7 @@ def test_limit_of_splits():
 
 
 @pytest.mark.full
+@pytest.mark.slow
 def test_alert_survives_restarts_and_ends():
     with TrafficCluster() as cluster:
         proxy = cluster.add_proxy("n1")

@@ -174,6 +174,7 @@ def test_backups_from_before_key_rotations():
         assert (copy / "previous-root.keys").stat().st_mode & 0o077 == 0
 
 
+@pytest.mark.slow
 def test_compromised_control_node():
     """Runs the commands of both pages while one of two DNS servers, the one that is not restarting, is queried."""
     assert len(re.findall(r"^\d+\. ", (PAGES / "compromised-control-node.md").read_text(), re.M)) <= 10
