@@ -228,7 +228,7 @@ def rounds(field, work, rng, faults, seconds):
 
 
 @pytest.mark.namespaces("net", optional=True)
-@pytest.mark.parametrize("seconds", [SECONDS, pytest.param(1200, marks=[pytest.mark.full, pytest.mark.exclusive])], ids=["short", "long"])
+@pytest.mark.parametrize("seconds", [SECONDS, pytest.param(1200, marks=pytest.mark.long)], ids=["short", "long"])
 def test_rounds(seconds):
     namespace_error = unavailable_reason("networks")
     rng = random.Random(SEED)

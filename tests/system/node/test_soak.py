@@ -18,9 +18,8 @@ from soak_checks import check_logs, check_use, find_faults, log_progress
 from soak_cluster import CONTROLS, NAMES, SERVERS, Site
 
 pytestmark = [
-    pytest.mark.full,
     pytest.mark.plain,
-    pytest.mark.exclusive,
+    pytest.mark.slow,
     pytest.mark.namespaces("net", "pid"),
     pytest.mark.needs("nginx_module"),
 ]
@@ -223,7 +222,8 @@ def soak(seed, seconds):
         print(f"seed {seed}: {number} storms")
 
 
-def test_soak():
+@pytest.mark.parametrize("seconds", [pytest.param(60, marks=pytest.mark.full), pytest.param(900, marks=pytest.mark.long)], ids=["short", "long"])
+def test_soak(seconds):
     seed = int(os.environ.get("HIVEMIND_SOAK_SEED") or random.SystemRandom().randrange(1, 10**6))
     print(f"seed {seed}", flush=True)
-    soak(seed, float(os.environ.get("HIVEMIND_SOAK_SECONDS", "300")))
+    soak(seed, float(os.environ.get("HIVEMIND_SOAK_SECONDS", seconds)))

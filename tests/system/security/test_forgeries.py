@@ -32,8 +32,8 @@ from nginx_acme import Authority, add_nginx, https
 from secure import Secure, run_ok
 
 pytestmark = [
-    pytest.mark.full,
     pytest.mark.plain,
+    pytest.mark.slow,
     pytest.mark.namespaces("net"),
     pytest.mark.needs("nginx_module", "pebble", "uacme"),
 ]
@@ -252,9 +252,10 @@ def one_round(victims, chance, scopes, true, history):
                 break
 
 
-def test_forged_records():
+@pytest.mark.parametrize("rounds", [pytest.param(60, marks=pytest.mark.full), pytest.param(300, marks=pytest.mark.long)], ids=["short", "long"])
+def test_forged_records(rounds):
     seed = int(os.environ.get("HIVEMIND_FORGERIES_SEED", "1"))
-    rounds = int(os.environ.get("HIVEMIND_FORGERIES_ROUNDS", "300"))
+    rounds = int(os.environ.get("HIVEMIND_FORGERIES_ROUNDS", rounds))
     scopes = os.environ.get("HIVEMIND_FORGERIES_SCOPES", "").split() or list(ROLE_OF)
     for private in "/run", "/dev/shm":
         subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
