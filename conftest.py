@@ -43,8 +43,8 @@ def pytest_collection_modifyitems(config, items):
 
 
 def pytest_itemcollected(item):
-    if item.get_closest_marker("large"):
-        item.add_marker("full" if has_sanitizers() else "plain")
+    if large := item.get_closest_marker("large"):
+        item.add_marker(large.kwargs.get("tier", "full") if has_sanitizers() else "plain")
     if not item.get_closest_marker("plain") and not item.get_closest_marker("quick"):
         item.add_marker("sanitized")
     module = pathlib.Path(item.nodeid.partition("::")[0]).parent.parent

@@ -4,6 +4,8 @@ import contextlib
 import http.client
 import json
 
+import pytest
+
 from cluster import free_ports, until
 from commands import name, sized, varint
 from compromised_node import WRITE, Attacker, modules
@@ -45,6 +47,7 @@ def test_a_session_with_a_huge_key_is_destroyed():
         assert request("GET", "session/list") == []
 
 
+@pytest.mark.large
 def test_sessions_with_long_keys_end():
     """Regression: the writes for these sessions were too large, and used up the leader's time for ending sessions."""
     with Secure() as cluster:

@@ -304,6 +304,7 @@ def test_fault_scenarios():
         again.close()
 
 
+@pytest.mark.large
 def test_bad_answers():
     """Each costs one container alone, and is told."""
     ports = free_ports(4)
@@ -350,6 +351,7 @@ def test_no_answer_about_one():
             assert "returned no valid data" in node.facts()["failing container shop-1"]
 
 
+@pytest.mark.large
 def test_many_at_once():
     with machine() as (_, node, engine):
         ports = free_ports(60)

@@ -29,6 +29,7 @@ def offers(dc, challenges=(), gips=()):
             varint(len(gips)) + b"".join(sized(gip.encode()) + b"\1\1\4" + socket.inet_aton(ip) + b"\0" for gip, ip in gips) + varint(0))
 
 
+@pytest.mark.large
 def test_many_gips_and_long_offers():
     """A search of each offer for each GIP took seconds, again and again, and with it the quorum."""
     with Secure() as cluster:

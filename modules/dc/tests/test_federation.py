@@ -288,6 +288,7 @@ def test_states_block_address_changes():
         until("commands are accepted", lambda: member.cli(*add_gip).returncode == 0)
 
 
+@pytest.mark.large
 def test_answers():
     """A name leads to another data centre while its service is not healthy in this one."""
     with contextlib.ExitStack() as stack:

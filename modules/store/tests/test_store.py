@@ -583,6 +583,7 @@ def append(node, text):
     return done.returncode == 0
 
 
+@pytest.mark.large
 def test_a_disk_that_is_lost():
     """A replica is killed, and starts with an older disk, then with none: it gets all from the others."""
     with Cluster() as cluster:

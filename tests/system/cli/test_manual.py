@@ -10,6 +10,8 @@ import subprocess
 import tempfile
 import textwrap
 
+import pytest
+
 from cluster import BUILD, ENVIRONMENT, Cluster, free_ports, hivemind, until
 from paths import ROOT
 
@@ -30,6 +32,7 @@ def read_page(path):
     return output, re.sub(".\b", "", text)
 
 
+@pytest.mark.large
 def test_pages():
     with tempfile.TemporaryDirectory() as directory:
         for section in "15":
@@ -100,6 +103,7 @@ def read_help(*words):
     return done.stdout
 
 
+@pytest.mark.large
 def test_topics():
     """Every topic prints its page or section, and the prose fits a terminal of 80 columns."""
     topics = read_help().split("these topics:")[1].split()

@@ -67,6 +67,7 @@ def running(command, log):
 
 
 @pytest.mark.needs("haproxy")
+@pytest.mark.large
 def test_haproxy():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         port, front = free_ports(2)
@@ -142,6 +143,7 @@ def test_caddy():
 
 
 @pytest.mark.needs("prometheus", "mounts")
+@pytest.mark.large(tier="long")  # with sanitizers, 300 clients on a busy machine lose their leases
 def test_prometheus():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         server = f"127.53.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"  # resolv.conf has no ports: an address of this run

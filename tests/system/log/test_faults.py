@@ -372,6 +372,7 @@ def test_dns_follows_without_a_disk():
 
 
 @pytest.mark.namespaces("net")
+@pytest.mark.large
 def test_full_disks():
     with contextlib.ExitStack() as stack:
         field = Field(stack, None)

@@ -3,6 +3,8 @@
 import json
 import subprocess
 
+import pytest
+
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 
 
@@ -189,6 +191,7 @@ def test_ranges_and_leadership():
         refused(host, 5, "before you append it again", "append", "orders", "y")
 
 
+@pytest.mark.large
 def test_what_is_refused():
     with Cluster() as cluster:
         nodes = begin(cluster, 3)

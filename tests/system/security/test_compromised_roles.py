@@ -133,6 +133,7 @@ def test_signatures_of_updates_are_cut_short():
             assert dnsupdate.send_update(("127.0.0.1", node.dns_port), update) == "NOERROR", node.process.poll()
 
 
+@pytest.mark.large
 def test_signatures_of_the_future_push_none_out():
     with Secure() as cluster:
         node, attacker, put_out = updates(cluster)
@@ -160,6 +161,7 @@ def test_a_second_key_without_a_record():
         until("another one takes its place", lambda: [his in key for key in records_of(node, "home.arpa", dnskey)] == [False, False])
 
 
+@pytest.mark.large
 def test_vhosts_allow_is_forged():
     """The settings of the zone agreed all the while, so `dns commit` wrote nothing."""
     for key, value in ("home.arpa home.arpa", ""), ("home.arpa example", "example"), ("home.arpa home.arpa", "example"), ("", "example"):
@@ -176,6 +178,7 @@ def test_vhosts_allow_is_forged():
             until("it is refused", lambda: "outside vhosts_allow (home.arpa)" in host.cli("announce", "b", "81", "--vhost", next(names)).stderr)
 
 
+@pytest.mark.large(tier="long")  # with sanitizers, the large writes cause elections on a busy machine
 def test_a_lagging_control_node_forwards_for_a_revoked_node():
     """With a full disk it misses the revocation. The store took the question for that of a host."""
     with Secure() as cluster:

@@ -8,6 +8,8 @@ import time
 import urllib.error
 import urllib.request
 
+import pytest
+
 import commands
 from cluster import free_ports, until
 from plugin_builds import build_intruder
@@ -23,9 +25,9 @@ def admit_api(cluster):
     port, = free_ports(1)
     cluster.admit("api", "host, http", f"http: {{listen: '127.0.0.1:{port}', consul: yes}}\n")
 
-    def get(path, **headers):
+    def get(path, timeout=10, **headers):
         try:
-            with urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}{path}", headers=headers), timeout=10) as answer:
+            with urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}{path}", headers=headers), timeout=timeout) as answer:
                 return answer.status, answer.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
@@ -42,11 +44,12 @@ def test_a_host_lists_instances_when_queried_why_its_check_fails():
         assert status == 200 and "forger" in text and "203.0.113.66" not in text, text
 
 
+@pytest.mark.large
 def test_pages_of_zones_without_an_end():
     with Secure() as cluster:
         cluster.found()
         admit_forger(cluster, "dns")
-        status, text = admit_api(cluster)("/zones")
+        status, text = admit_api(cluster)("/zones", timeout=90)  # the node converts pages to JSON up to its size limit
         assert status == 502 and "exceeds the size limit" in text, (status, text[:200])
 
 
@@ -88,6 +91,7 @@ def slow_selects(host, store):
             thread.join()
 
 
+@pytest.mark.large
 def test_a_host_leaves_a_store_time_for_the_selects_of_others():
     """Also when it asks a store without a replica, which passes the questions on."""
     for target in "replica", "other":
@@ -103,6 +107,7 @@ def test_a_host_leaves_a_store_time_for_the_selects_of_others():
                 assert time.monotonic() - began < 8, "each has waited for one of the host's at most"
 
 
+@pytest.mark.large
 def test_hosts_get_as_much_time_at_a_store_as_others():
     """Six clients on each side repeat a SELECT that takes longer than the shortest turn."""
     sql = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 300000) SELECT count(*) FROM c"

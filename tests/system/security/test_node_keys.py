@@ -19,6 +19,7 @@ pytestmark = pytest.mark.slow
 WEB = "services: [{name: web, port: 8080}]\n"
 
 
+@pytest.mark.large
 def test_many_writes_of_a_host_at_once():
     """The log remembers 64 requests of a node. Those that the leader puts off must not fall behind by more."""
     with Secure() as cluster:
