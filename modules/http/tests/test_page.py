@@ -516,10 +516,14 @@ def test_ten_thousand_members(node, browser):
         metrics = browser.call("Performance.getMetrics")["metrics"]
         return 1000 * next(one["value"] for one in metrics if one["name"] == "TaskDuration")
 
-    start = used_ms()
-    for text in ("s", "se", "service-9", "service-96", ""):
-        browser.run(f"$('find').value = '{text}'; $('find').dispatchEvent(new Event('input'))")
-    typed = (used_ms() - start) / 5
+    def measure_key_ms():
+        start = used_ms()
+        for text in ("s", "se", "service-9", "service-96", ""):
+            browser.run(f"$('find').value = '{text}'; $('find').dispatchEvent(new Event('input'))")
+        return (used_ms() - start) / 5
+
+    # The metric includes the page's periodic tasks, of which more fall into a measurement on a busy machine.
+    typed = min(measure_key_ms() for _ in range(3))
     print(f"a key typed: {typed:.0f} ms")
     assert typed < 200, typed
     browser.run("$('map').focus()")
