@@ -6,6 +6,7 @@ same sandbox run in a worker: another pytest process, which sends its reports to
 import concurrent.futures
 import contextlib
 import dataclasses
+import fcntl
 import json
 import os
 import signal
@@ -22,15 +23,13 @@ from _pytest.reports import TestReport
 import machine
 import namespaces
 import requirements
-from paths import ROOT
+from paths import BUILD, ROOT
 
 TEST_TIMEOUT_S = 720
 FULL_TEST_TIMEOUT_S = 1800
 LONG_TEST_TIMEOUT_S = 3 * 3600
 CLEANUP_TIMEOUT_S = 30
 NAMESPACE_PRIVILEGES = {"mount": "mounts", "net": "networks", "pid": "processes"}
-
-download_lock = threading.Lock()  # downloads share their directories
 
 
 def pytest_addoption(parser):
@@ -98,7 +97,8 @@ def make_batches(items):
 def run_downloads(items):
     if marker := items[0].get_closest_marker("downloads"):
         try:
-            with download_lock:
+            with (BUILD / "downloads.lock").open("w") as lock:  # the downloads of several batches share directories
+                fcntl.flock(lock, fcntl.LOCK_EX)
                 marker.kwargs["function"]([item.name for item in items])
         except subprocess.CalledProcessError as error:
             pytest.skip(f"packages cannot be downloaded: {error.stderr.decode()}")
