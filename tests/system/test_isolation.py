@@ -1,6 +1,8 @@
 """Tests that the markers give a test the declared privileges and namespaces, and that no failure of a worker is lost."""
 
+import json
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -21,6 +23,16 @@ def test_skips(): pytest.skip("at run time")
 def test_lacks_a_program(): assert False
 def test_exits(): os._exit(0)
 def test_follows_the_exit(): pass
+"""
+SIZES = """
+import pytest
+@pytest.mark.plain
+@pytest.mark.long
+def test_soak(): pass
+@pytest.mark.large
+def test_large(): pass
+@pytest.mark.large(tier="long")
+def test_huge(): pass
 """
 
 
@@ -43,12 +55,33 @@ def test_namespaces():
         pass
 
 
-def test_every_outcome_is_reported(tmp_path):
+def copy_framework(tmp_path):
     (tmp_path / "tests/system").mkdir(parents=True)
     for name in "pytest.ini", "conftest.py", "tests/drop_capabilities.sh":
         shutil.copy(ROOT / name, tmp_path / name)
     for file in (ROOT / "tests/system").glob("*.py"):
         shutil.copy(file, tmp_path / "tests/system")
+
+
+def test_selection_of_long_and_large_tests(tmp_path):
+    copy_framework(tmp_path)
+    (tmp_path / "test_sizes.py").write_text(SIZES)
+    (tmp_path / "build/meson-info").mkdir(parents=True)
+
+    def select(sanitizers, *arguments):
+        (tmp_path / "build/meson-info/intro-buildoptions.json").write_text(json.dumps([{"name": "b_sanitize", "value": sanitizers}]))
+        output = subprocess.check_output([sys.executable, "-m", "pytest", "--collect-only", "-q", *arguments], cwd=tmp_path, text=True,
+                                         env={"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"})
+        return re.findall(r"::test_(\w+)", output)
+
+    assert select("none", "test_sizes.py", "-m", "plain and not full") == ["large", "huge"]
+    assert select("none", "test_sizes.py::test_soak") == ["soak"]
+    assert select("address,undefined", "test_sizes.py", "-m", "sanitized and full") == ["large"]
+    assert select("address,undefined", "test_sizes.py", "-m", "long") == ["soak", "huge"]
+
+
+def test_every_outcome_is_reported(tmp_path):
+    copy_framework(tmp_path)
     (tmp_path / "test_outcomes.py").write_text(OUTCOMES)
     result = subprocess.run([sys.executable, "-m", "pytest", "test_outcomes.py"], cwd=tmp_path, env={"PATH": os.environ["PATH"]},
                             capture_output=True, text=True, check=False)
