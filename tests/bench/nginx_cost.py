@@ -1,29 +1,43 @@
-"""Sends requests with `ab` to nginx under callgrind, with three servers per upstream. Each request for the status
-page dumps and resets the counters. The row `generated` measures the server that `hivemind init` generates."""
+"""Counts the instructions per proxied request in an nginx with the module, and in a stock nginx without the module.
 
+Both run under callgrind, and receive requests from `ab`. Each request for /status dumps and resets the counters. The stock
+configuration is derived from the configuration with the module, so both have the same directives and three backends.
+The rows `generated` measure the server that `hivemind init` writes. The benchmark fails unless a backend receives the
+same headers from both versions of that server."""
+
+import contextlib
+import http.client
+import http.server
 import re
 import subprocess
 import tempfile
+import threading
 
-from cluster import free_ports, until
+from cluster import DEADLINE_S, free_ports, until
+from figures import align
 from generated_config import SITES, install_files
-from nginx import LINE_MODULE, Nginx, endpoint
+from nginx import CERTIFICATE, LINE_MODULE, Nginx, endpoint, expect
 
 REQUESTS = 1000
+SITE = "shop.example"
 HEAD = """
 daemon off;
+user root;
 events { }
 error_log %(dir)s/error.log;
+pid %(dir)s/pid;
 http {
     access_log off;
     keepalive_requests 1000000;
     client_body_temp_path %(dir)s/t1; proxy_temp_path %(dir)s/t2; fastcgi_temp_path %(dir)s/t3;
     uwsgi_temp_path %(dir)s/t4; scgi_temp_path %(dir)s/t5;
 """
-SERVERS = HEAD + """
-    server { listen 127.0.0.1:%(a)d; listen 127.0.0.1:%(b)d; listen 127.0.0.1:%(c)d; return 200 "hello"; }
+BACKENDS = HEAD + """
+    server {
+        listen 127.0.0.1:%(http)d; listen 127.0.0.1:%(a)d; listen 127.0.0.1:%(b)d; listen 127.0.0.1:%(c)d;
+        return 200 "hello";
+    }
 }
-pid %(dir)s/servers.pid;
 """
 UPSTREAMS = {
     "static": "server 127.0.0.1:%(a)d; server 127.0.0.1:%(b)d; server 127.0.0.1:%(c)d;",
@@ -31,8 +45,8 @@ UPSTREAMS = {
     "vhost": "hivemind vhost=$host;",
     "client": "hivemind service=web client=59.33,18.06;",
 }
-KINDS = {"": "", "_kept": "keepalive 16;"}
-PROXY = "load_module %(module)s;" + HEAD + "".join(
+KINDS = {"": "", "_keepalive": "keepalive 16;"}
+PROXY = HEAD + "".join(
     f"upstream {name}{kind} {{ {servers} {keep} }}\n"
     for name, servers in UPSTREAMS.items() for kind, keep in KINDS.items()) + """
     server {
@@ -47,65 +61,135 @@ PROXY = "load_module %(module)s;" + HEAD + "".join(
     }
     include %(dir)s/""" + SITES + """;
 }
-pid %(dir)s/pid;
+"""
+MODULE = """
+load_module %(module)s;
 hivemind { key_file %(dir)s/key; token_file %(dir)s/nginx.token; include more*.conf; state %(state)s; socket %(dir)s/node.sock; }
 """
+# {pattern: replacement}. A variable of the module becomes a built-in variable that gives the same result for the
+# requests of this benchmark. The stock nginx does not start if a directive or variable is missing here.
+STOCK_EQUIVALENTS = {
+    r"hivemind (service|vhost)=[^;]*;": UPSTREAMS["static"],
+    r"hivemind_status;": "return 200 ok;",
+    r"\$hivemind_certificate(_key)?": "%(dir)s/tls.pem",
+    r"\$hivemind_scheme": "$scheme",
+    r"\$hivemind_upgrade": "$http_upgrade",
+    r"\$hivemind_vhost": "$host",
+    r"\$hivemind_(https|acme_response)": "$https",
+}
 
 
-def instructions(nginx, upstream, port="http"):
+def create_nginx(stack, backend_ports):
+    """Returns an nginx that is not started yet, with the generated files in a directory that `stack` removes."""
+    nginx = Nginx(stack.enter_context(tempfile.TemporaryDirectory(prefix="hm-nginx-")), LINE_MODULE)
+    nginx.dir.chmod(0o755)
+    nginx.values.update(zip("abc", backend_ports))
+    nginx.values["generated"], tls_port = free_ports(2)
+    install_files(nginx.dir, nginx.values["generated"], tls_port)
+    return nginx
+
+
+def start_nginx(stack, nginx, config, dump_before=None):
+    """Runs nginx until `stack` closes. With `dump_before`, callgrind dumps its counters at each call of that function."""
+    def responds():
+        assert process.poll() is None, f"nginx exited: {nginx.log()}"
+        with contextlib.suppress(OSError):
+            return nginx.get("/status")
+
+    nginx.write(config)
+    callgrind = ["valgrind", "--tool=callgrind", f"--dump-before={dump_before}",
+                 f"--callgrind-out-file={nginx.dir}/counts.%p", f"--log-file={nginx.dir}/valgrind.%p"] if dump_before else []
+    process = stack.enter_context(subprocess.Popen([*callgrind, *nginx.command()]))
+    stack.callback(process.terminate)
+    until("nginx listens", responds)
+
+
+def convert_to_stock(config):
+    for pattern, replacement in STOCK_EQUIVALENTS.items():
+        config = re.sub(pattern, replacement, config)
+    return config
+
+
+def start_stock_nginx(stack, backend_ports, loop_mark):
+    """Returns a running nginx without the module. Its generated server sends `loop_mark` as the header CDN-Loop, which
+    the module adds without a directive."""
+    nginx = create_nginx(stack, backend_ports)
+    (nginx.dir / "tls.pem").write_text(CERTIFICATE)
+    sites = convert_to_stock((nginx.dir / SITES).read_text())
+    nginx.write(sites.replace("proxy_set_header", f'proxy_set_header CDN-Loop "{loop_mark}"; proxy_set_header', 1), SITES)
+    start_nginx(stack, nginx, convert_to_stock(PROXY), "ngx_http_send_response")  # called by `return`
+    return nginx
+
+
+class EchoBackend(http.server.BaseHTTPRequestHandler):
+    """Returns the request line and the headers of the request."""
+
+    def do_GET(self):
+        self.send_response_only(200)
+        self.end_headers()
+        self.wfile.write(f"{self.requestline}\n{self.headers}".encode())
+
+
+def capture_backend_request(nginx, backend_ports):
+    """Returns the request that a backend receives from the generated server. The backend ports must be unused."""
+    with contextlib.ExitStack() as stack:
+        for port in backend_ports:
+            server = stack.enter_context(http.server.HTTPServer(("127.0.0.1", port), EchoBackend))
+            threading.Thread(target=server.serve_forever).start()
+            stack.callback(server.shutdown)
+        connection = http.client.HTTPConnection("127.0.0.1", nginx.values["generated"], timeout=DEADLINE_S)
+        stack.callback(connection.close)
+        connection.request("GET", "/", headers={"Host": SITE})
+        response = connection.getresponse()
+        expect(response.status, 200, "the status of the generated server")
+        return response.read().decode()
+
+
+def count_instructions(nginx, upstream):
     """Returns the instructions for one request, after a warm-up."""
+    port, path = (nginx.values["generated"], "") if upstream == "generated" else (nginx.http, upstream)
     for count in 50, REQUESTS:
-        nginx.status()
-        out = subprocess.run(["ab", "-q", "-k", "-n", str(count), "-H", "Host: shop.example",
-                              f"http://127.0.0.1:{nginx.values[port]}/{upstream}"], check=True, capture_output=True, text=True)
+        nginx.get("/status")
+        out = subprocess.run(["ab", "-q", "-k", "-n", str(count), "-H", f"Host: {SITE}", f"http://127.0.0.1:{port}/{path}"],
+                             check=True, capture_output=True, text=True)
         assert "Non-2xx" not in out.stdout, out.stdout
-    nginx.status()
+    nginx.get("/status")
     last = max(nginx.dir.glob("counts.*.*"), key=lambda file: int(file.suffix[1:]))
     return int(re.search(r"^totals: (\d+)", last.read_text(), re.M)[1]) // REQUESTS
 
 
-def print_generated(nginx):
-    print(f"{'generated':<12}{'':>14}{instructions(nginx, '', 'generated'):>16}", flush=True)
+def print_comparison(nginx, stock, routes, backend_port):
+    def list_rows(*names):
+        return [name + kind for name in names for kind in KINDS] + ["generated"]
 
-
-def measure(nginx, ports):
-    until("nginx listens", nginx.status)
-    lines = [endpoint(port, host=f"h{port}") for port in ports]
-    assert nginx.feed(*lines, "vhost shop.example web") == "ok"
-    print(f"{'upstream':<12}{'instructions':>14}{'with keepalive':>16}")
-    for name in UPSTREAMS:
-        print(f"{name:<12}{instructions(nginx, name):>14}{instructions(nginx, name + '_kept'):>16}", flush=True)
-    print_generated(nginx)
-    assert nginx.feed(*lines, "vhost shop.example web", "closed wiki.example wiki") == "ok"
-    print("while another site has an IP allowlist (--internal):")
-    for name in "service", "vhost":
-        print(f"{name:<12}{instructions(nginx, name):>14}{instructions(nginx, name + '_kept'):>16}", flush=True)
-    print_generated(nginx)
-    assert nginx.feed(*lines, "vhost shop.example web", endpoint(ports[0], "wiki"), "tuned wiki.example wiki") == "ok"
-    print("while another site has --sticky and --route:")
-    print_generated(nginx)
+    stock_counts = {upstream: count_instructions(stock, upstream) for upstream in list_rows(*UPSTREAMS)}
+    for title, other_site, upstreams in [
+            ("Instructions per request", [], list_rows(*UPSTREAMS)),
+            ("While another site has an IP allowlist (--internal)", ["closed wiki.example wiki"], list_rows("service", "vhost")),
+            ("While another site has --sticky and --route", [endpoint(backend_port, "wiki"), "tuned wiki.example wiki"], list_rows())]:
+        expect(nginx.feed(*routes, *other_site), "ok")
+        lines = [["upstream", "with the module", "stock nginx", "ratio"]]
+        for upstream in upstreams:
+            count, stock_count = count_instructions(nginx, upstream), stock_counts[upstream]
+            lines.append([upstream, str(count), str(stock_count), f"{count / stock_count:.2f}"])
+        print(f"{title}:\n{align(lines, numbers=(1, 2, 3))}\n", flush=True)
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="hm-nginx-") as directory:
-        nginx = Nginx(directory, LINE_MODULE)
-        nginx.dir.chmod(0o755)
+    with contextlib.ExitStack() as stack:
         ports = free_ports(3)
-        nginx.values.update(zip("abc", ports))
-        nginx.values["generated"], tls_port = free_ports(2)
-        install_files(nginx.dir, nginx.values["generated"], tls_port)
-        nginx.write(SERVERS, "servers")
-        nginx.write(PROXY)
-        servers = [word.replace("/conf", "/servers") for word in nginx.command()]
-        counted = ["valgrind", "--tool=callgrind", "--dump-before=status_handler",
-                   f"--callgrind-out-file={directory}/counts.%p", f"--log-file={directory}/valgrind.%p"]
-        running = [subprocess.Popen(servers), subprocess.Popen([*counted, *nginx.command(), "-g", "user root;"])]
-        try:
-            measure(nginx, ports)
-        finally:
-            for process in running:
-                process.terminate()
-                process.wait()
+        routes = [*(endpoint(port, host=f"h{port}") for port in ports), f"vhost {SITE} web"]
+        nginx = create_nginx(stack, ports)
+        start_nginx(stack, nginx, MODULE + PROXY, "status_handler")
+        expect(nginx.feed(*routes), "ok")
+
+        request = capture_backend_request(nginx, ports)
+        stock = start_stock_nginx(stack, ports, re.search(r"^CDN-Loop: (.*)", request, re.M)[1])
+        expect(capture_backend_request(stock, ports), request, "the request from the stock nginx")
+        print(f"The backend receives this request from both generated servers:\n{request}", end="", flush=True)
+
+        start_nginx(stack, create_nginx(stack, ports), BACKENDS)
+        print_comparison(nginx, stock, routes, ports[0])
 
 
 if __name__ == "__main__":

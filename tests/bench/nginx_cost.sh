@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# nginx_cost.sh: counts the instructions per request in an nginx worker, for cluster upstreams and for static servers;
+# nginx_cost.sh: counts the instructions per request in an nginx worker, with the module and in a stock nginx;
 # see nginx_cost.py. Instruction counts do not depend on the machine's load.
 # packages: valgrind apache2-utils
 set -euo pipefail
