@@ -157,6 +157,9 @@ void hm_query_on_status_query(struct hm_node *node, const struct hm_request *req
     if (hm_joining_is_revoked(node)) {
         add_field(node, "joining.revoked", "yes");
     }
+    if (hm_joining_is_clone(node)) {
+        add_field(node, "joining.clone", "yes");
+    }
     char conflicting_cluster[512];
     if (hm_split_brain_text(node, conflicting_cluster, sizeof conflicting_cluster)) {
         add_field(node, "conflicting_cluster", "%s", conflicting_cluster);

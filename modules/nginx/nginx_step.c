@@ -182,11 +182,8 @@ static int leave_old_cluster(struct hm_setup_steps *steps)
         hm_setup_read_node_key(HM_SETUP_NGINX_DATA "/node", &seed, &unreadable) == HM_OK &&
         hm_restore_is_revoked(plan->request->backup, &seed);
     hm_key_wipe(&seed);
-    HM_LOCAL(hm_buf, why);
-    bool is_copy = hm_setup_has_daemon(plan) && hm_setup_query_any_nginx(&why) == HM_NAME_TAKEN &&
-                   strstr(hm_buf_text(&why), HM_COPY_REFUSAL) &&
-                   !strstr(hm_buf_text(&why), "without proof");
-    if (!is_revoked && !is_copy && (was == 0 || is == 0 || was == is)) {
+    bool is_clone = hm_setup_has_daemon(plan) && hm_setup_is_nginx_clone();
+    if (!is_revoked && !is_clone && (was == 0 || is == 0 || was == is)) {
         return EXIT_OK;
     }
     /* An nginx with a node would write the data again. Any other nginx keeps serving its sites. */

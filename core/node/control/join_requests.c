@@ -11,6 +11,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
+#include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
 
@@ -146,7 +147,7 @@ static void refuse_copy(struct hm_node *node, const struct hm_join *join,
     char text[HM_COPY_TEXT_BYTES];
     char does[HM_COPY_TEXT_BYTES + 32];
     hm_clone_detection_text(original, text);
-    snprintf(does, sizeof does, HM_COPY_REFUSAL ": %s", text);
+    snprintf(does, sizeof does, HM_PHRASE_CLONE_REFUSED ": %s", text);
     refuse_join(node, join, HM_DENIED, does);
 }
 

@@ -6,6 +6,7 @@
 
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/trusted_nodes.h"
+#include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
 
@@ -52,8 +53,5 @@ bool hm_clone_detection_is_proved(struct hm_node *node, struct hm_former_address
 void hm_clone_detection_text(const struct hm_addr *original, char text[HM_COPY_TEXT_BYTES])
 {
     char addr[HM_ADDR_TEXT_BYTES];
-    snprintf(text, HM_COPY_TEXT_BYTES,
-             "a node with this identity is already running at %s; if this machine is a clone of "
-             "that machine, give the clone a different `name` and an empty data directory",
-             hm_addr_format(original, addr));
+    snprintf(text, HM_COPY_TEXT_BYTES, HM_PHRASE_CLONE_OF, hm_addr_format(original, addr));
 }

@@ -22,6 +22,7 @@
 #include "core/node/runtime/roles.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
+#include "core/wire/legacy_phrases.h"
 #include "core/wire/limits.h"
 
 #include <stdio.h>
@@ -67,6 +68,7 @@ struct hm_joining {
     struct hm_buf why;    /* reason for the last rejection; empty: no response yet */
     const char *obstacle; /* the reason as a keyword; NULL: there is no keyword */
     bool is_revoked;      /* the reason is a revocation that a trusted control node has reported */
+    bool is_clone;        /* a trusted control node has refused this node as a clone */
     uint32_t next_consumer; /* next consumer to contact, from the end of the trusted list */
     hm_ms proved_until;     /* until this time, a trusted control node's reason takes precedence */
 };
@@ -86,6 +88,11 @@ bool hm_joining_is_revoked(const struct hm_node *node)
     return node->phase == HM_PHASE_JOINING && node->joining->is_revoked;
 }
 
+bool hm_joining_is_clone(const struct hm_node *node)
+{
+    return node->phase == HM_PHASE_JOINING && node->joining->is_clone;
+}
+
 void hm_joining_begin(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
@@ -95,6 +102,7 @@ void hm_joining_begin(struct hm_node *node)
     joining->skips_backoff = joining->by_datagram = joining->by_stream = joining->connects = false;
     joining->obstacle = NULL;
     joining->is_revoked = false;
+    joining->is_clone = false;
     joining->is_queued = false;
     hm_buf_clear(&joining->why);
 }
@@ -142,14 +150,12 @@ static uint32_t list_wanted(const struct hm_node *node, struct hm_label out[WANT
 bool hm_joining_answers_another(const struct hm_node *node, const struct hm_joined *digest)
 {
     struct hm_label wanted[WANTED_MAX];
-    char copy[HM_COPY_TEXT_BYTES];
     HM_LOCAL(hm_buf, roles);
     if (digest->reason.size == 0) {
         return false;
     }
     if (digest->status == HM_DENIED) {
-        hm_clone_detection_text(&node->config.addr, copy);
-        return memmem(digest->reason.data, digest->reason.size, copy, strlen(copy)) != NULL;
+        return hm_phrase_refuses_clone_of(digest->reason, HM_ADDR_TEXT(&node->config.addr));
     }
     hm_join_reply_put_wanted(wanted, list_wanted(node, wanted), &roles);
     return digest->status == HM_OK && !hm_bytes_equal(digest->reason, hm_buf_view(&roles));
@@ -346,6 +352,7 @@ static void keep_reason(struct hm_node *node, struct hm_bytes reason, const char
 {
     node->joining->obstacle = obstacle;
     node->joining->is_revoked = false;
+    node->joining->is_clone = false;
     hm_buf_set(&node->joining->why, reason);
 }
 
@@ -642,7 +649,7 @@ static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *
 {
     size_t end = is_proved ? reason.size : hm_text_before_commands(reason).size;
     hm_buf_printf(out, "%s%s", end && out->size ? "; " : "",
-                  end && !is_proved ? "reason given, without proof of its origin: " : "");
+                  end && !is_proved ? HM_PHRASE_UNVERIFIED : "");
     HM_EACH(reason.data, end, character) {
         hm_put_u8(out, *character == ';' && !is_proved ? ',' : *character);
     }
@@ -712,20 +719,21 @@ static void record_refusal_reason(struct hm_node *node, const struct hm_sender *
     /* A revoked node and a clone must give up their keys, so only a control node can report these
      * two conditions. */
     bool is_revoked = status == HM_CONFLICT && is_proved;
+    bool is_clone = status == HM_DENIED && is_proved && hm_phrase_refuses_clone(reason);
     const char *obstacle =
         status == HM_DENIED && !is_proved ? NULL : hm_joining_obstacle_of((uint16_t)status);
     if (status == HM_REMOVED) {
-        hm_buf_append_text(&why, HM_NOT_AUTHORIZED);
+        hm_buf_append_text(&why, HM_PHRASE_NOT_AUTHORIZED);
     } else if (status == HM_CONFLICT) {
-        hm_buf_append_text(&why, is_proved ? "" : "reason given, without proof of its origin: ");
-        hm_buf_append_text(&why, HM_KEY_REVOKED);
+        hm_buf_append_text(&why, is_proved ? "" : HM_PHRASE_UNVERIFIED);
+        hm_buf_append_text(&why, "the cluster has revoked the key of this node");
         reason.size = 0;
     }
     quote_reason(reason, is_proved, &why);
     hm_buf_append_text(&why, why.size || status == HM_OK ? "" : hm_status_text(status));
     if (status == HM_REMOVED || status == HM_CONFLICT) {
         advise_token(node, is_revoked, &why);
-    } else if (status == HM_DENIED && is_proved && strstr(hm_buf_text(&why), HM_COPY_REFUSAL)) {
+    } else if (is_clone) {
         hm_buf_append_text(&why, "; on a clone, run `hivemind join --move --name NEW TOKEN` to "
                                  "generate new keys for the daemon and nginx");
     } else if (is_rejection && (is_proved || status != HM_STALE)) {
@@ -738,6 +746,7 @@ static void record_refusal_reason(struct hm_node *node, const struct hm_sender *
         keep_reason(node, hm_buf_view(&why), obstacle);
     }
     node->joining->is_revoked = is_revoked;
+    node->joining->is_clone = is_clone;
 }
 
 /* Handles the response to a join that this node sent as a member. This is the only way for a

@@ -12,6 +12,9 @@ const char *hm_joining_obstacle(const struct hm_node *node);
 /* Returns true if a trusted control node has rejected the join because this node's key is revoked.
  * The text of the reason is no evidence of that: anyone with the cluster key can supply it. */
 bool hm_joining_is_revoked(const struct hm_node *node);
+/* Returns true if a trusted control node has rejected the join because another machine runs with
+ * this node's identity. The obstacle `copy` is weaker: it also covers a denial by a middleware. */
+bool hm_joining_is_clone(const struct hm_node *node);
 
 /* Implement the callbacks `joins` and `schedule_join` of struct hm_upward. */
 void hm_joining_begin(struct hm_node *node);

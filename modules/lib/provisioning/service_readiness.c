@@ -5,6 +5,7 @@
 #include "core/io/os/text_file.h"
 #include "core/machine/http_probe.h"
 #include "core/machine/program.h"
+#include "core/wire/legacy_phrases.h"
 #include "modules/lib/machine/dns_probe.h"
 #include "modules/lib/provisioning/nginx_generator.h"
 #include "modules/lib/provisioning/node_keys.h"
@@ -108,22 +109,33 @@ static enum hm_status query_summary(const struct hm_setup_plan *plan, struct hm_
     return query_summary_at((const char *)path.data, why);
 }
 
+/* Returns true if the node responds with a status that has the field `key`. Closes the connection.
+ */
+static bool query_flag_and_close(struct hm_control_client *client, const char *key)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message reply;
+    bool is_set = hm_control_request(client, &HM_MSG(status_query), ANSWER_MS, HM_MSG_status_reply,
+                                     &arena, &reply) == HM_OK &&
+                  HM_FIND(reply.status_reply.details, reply.status_reply.details_count, field,
+                          hm_text_is(field->key, key));
+    hm_control_close(client);
+    return is_set;
+}
+
+bool hm_setup_is_nginx_clone(void)
+{
+    struct hm_control_client client;
+    return hm_control_find_nginx(&client) && query_flag_and_close(&client, "joining.clone");
+}
+
 /* Returns true if a control node has reported to the node at `socket` that its key is revoked. */
 static bool reports_revocation(const char *socket)
 {
-    HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, error);
     struct hm_control_client client;
-    struct hm_message reply;
-    if (hm_control_connect(socket, &client, &error) != HM_OK) {
-        return false;
-    }
-    bool is_revoked = hm_control_request(&client, &HM_MSG(status_query), ANSWER_MS,
-                                         HM_MSG_status_reply, &arena, &reply) == HM_OK &&
-                      HM_FIND(reply.status_reply.details, reply.status_reply.details_count, field,
-                              hm_text_is(field->key, "joining.revoked"));
-    hm_control_close(&client);
-    return is_revoked;
+    return hm_control_connect(socket, &client, &error) == HM_OK &&
+           query_flag_and_close(&client, "joining.revoked");
 }
 
 bool hm_setup_is_revoked(void)
@@ -194,7 +206,7 @@ static bool needs_operator(enum hm_status status, struct hm_buf *verdict)
 {
     return status == HM_NAME_TAKEN || status == HM_DENIED ||
            (status == HM_NOT_READY && (strstr(hm_buf_text(verdict), "hivemind allow ") ||
-                                       strstr(hm_buf_text(verdict), HM_NOT_AUTHORIZED)));
+                                       strstr(hm_buf_text(verdict), HM_PHRASE_NOT_AUTHORIZED)));
 }
 
 bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, struct hm_buf *why)

@@ -14,10 +14,13 @@
 #include "core/node/runtime/phase.h"
 #include "core/state/authorization_rules.h"
 #include "core/state/state_internal.h"
+#include "core/wire/legacy_phrases.h"
 #include "core/wire/message.h"
 #include "modules/lib/dns_protocol/messages.h"
 #include "modules/lib/nginx_protocol/requests.h"
 #include "tests/unit/secure_world.h"
+
+#define KEY_REVOKED "the cluster has revoked the key of this node"
 
 /* Sends a node the next event of the `members` feed. */
 static void send_feed_event(struct cluster *cluster, size_t to, struct voice from,
@@ -302,7 +305,7 @@ TEST(test_no_unauthenticated_peer_chooses_a_command_that_status_shows)
     refuse_join(&cluster, number, HM_NOT_READY, "it is late; wait: `evil`");
     assert_true(status_has(node, "without proof of its origin: it is late, wait"));
     refuse_join(&cluster, number, HM_REMOVED, "");
-    assert_true(status_has(node, HM_NOT_AUTHORIZED));
+    assert_true(status_has(node, HM_PHRASE_NOT_AUTHORIZED));
     refuse_join(&cluster, number, HM_WRONG_FEATURE, "");
     assert_true(status_has(node, "upgrade it"));
     refuse_join(&cluster, number, HM_STALE, "");
@@ -317,7 +320,7 @@ TEST(test_no_unauthenticated_peer_hides_what_a_control_node_has_reported)
     revoke_node(&cluster, OTHER);
     run_for(&cluster, 20000);
     refuse_join(&cluster, OTHER, HM_WRONG_CLUSTER, "");
-    assert_true(status_has(cluster.nodes[OTHER], HM_KEY_REVOKED));
+    assert_true(status_has(cluster.nodes[OTHER], KEY_REVOKED));
     finish(&cluster);
 }
 
@@ -344,7 +347,7 @@ TEST(test_only_a_control_node_makes_a_node_give_up_its_key)
     size_t number = start(&cluster, "new", &host_module, false);
     run_for(&cluster, 3000);
     for (uint16_t status = 1; status < 64; status++) {
-        refuse_join(&cluster, number, status, HM_KEY_REVOKED);
+        refuse_join(&cluster, number, status, KEY_REVOKED);
         const char *obstacle = hm_joining_obstacle(cluster.nodes[number]);
         assert_false(status_has(cluster.nodes[number], HM_NODE_KEY_FILE));
         assert_false(obstacle && strcmp(obstacle, "copy") == 0);
@@ -354,6 +357,39 @@ TEST(test_only_a_control_node_makes_a_node_give_up_its_key)
     run_for(&cluster, 20000);
     assert_true(status_has(cluster.nodes[OTHER], HM_NODE_KEY_FILE));
     assert_true(has_status_field(&cluster, OTHER, "joining.revoked"));
+    finish(&cluster);
+}
+
+/* Setup stops nginx and sets its data aside if the nginx node reports `joining.clone`. */
+TEST(test_only_a_control_node_proves_that_a_node_is_a_clone)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[OTHER];
+    struct voice control = voice_of(&cluster, 0);
+    const struct {
+        struct voice sender;
+        uint16_t status;
+        const char *reason;
+        bool is_proof;
+    } refusals[] = {
+        {unknown_peer(1), HM_DENIED, HM_PHRASE_CLONE_REFUSED, false},
+        {unknown_peer(1), HM_NAME_TAKEN, HM_PHRASE_CLONE_REFUSED, false},
+        {voice_of(&cluster, DNS), HM_DENIED, HM_PHRASE_CLONE_REFUSED, false},
+        {control, HM_NAME_TAKEN, HM_PHRASE_CLONE_REFUSED, false},
+        {control, HM_DENIED, HM_PHRASE_CLONE_REFUSED, true},
+        {control, HM_DENIED, "a middleware rejects joins", false},
+    };
+    cluster.no_streams[OTHER] = true; /* the real responses do not arrive */
+    hm_phase_enter(node, HM_PHASE_JOINING, "test");
+    HM_EACH(refusals, HM_COUNT(refusals), refusal) {
+        uint64_t call = hm_joining_send(node, &(struct hm_peer){.addr = addr_of(OUTSIDE)});
+        say(&cluster, OTHER, refusal->sender,
+            &HM_MSG(joined, .call = call, .status = refusal->status,
+                    .reason = hm_bytes_of_text(refusal->reason), .cluster = node->cluster));
+        assert_true(status_has(node, refusal->reason));
+        assert_int_equal(has_status_field(&cluster, OTHER, "joining.clone"), refusal->is_proof);
+    }
     finish(&cluster);
 }
 
