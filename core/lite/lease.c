@@ -2,6 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/service/host_config.h"
+#include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -268,7 +269,7 @@ static enum lite_news handle_refusal(struct lite_lease *lease, hm_ms now,
                                  ? reply->reason
                                  : hm_bytes_of_text(hm_status_text((enum hm_status)reply->status));
     (void)note_reason(lease, reason);
-    if (reply->status == HM_NAME_TAKEN && !strstr(lease->reason, "--name")) {
+    if (reply->status == HM_NAME_TAKEN && !hm_phrase_advises_on_name(lease->reason)) {
         size_t size = strlen(lease->reason);
         snprintf(lease->reason + size, sizeof lease->reason - size,
                  "; if another device uses this name, choose a different --name");

@@ -27,3 +27,14 @@ bool hm_phrase_reports_generated_name(struct hm_bytes lines)
 {
     return contains_phrase(lines, HM_PHRASE_GENERATED_NAME);
 }
+
+/* ---- certificate orders ---- */
+
+bool hm_phrase_reports_running_order(struct hm_bytes record)
+{
+    size_t size = strlen(HM_PHRASE_ORDER_RUNNING);
+    /* A colon precedes an error message, which is text from the CA. */
+    return record.size >= size &&
+           memcmp(record.data + record.size - size, HM_PHRASE_ORDER_RUNNING, size) == 0 &&
+           !memchr(record.data, ':', record.size);
+}

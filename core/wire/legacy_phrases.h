@@ -8,6 +8,8 @@
 
 #include "core/base/bytes.h"
 
+#include <string.h>
+
 /* ---- refused joins ---- */
 
 /* The field `reason` of the message `joined` for a clone contains both phrases. The argument is the
@@ -25,6 +27,18 @@
 bool hm_phrase_refuses_clone(struct hm_bytes reason);
 /* Returns true if `reason` refuses a clone of the node at the address `original`. */
 bool hm_phrase_refuses_clone_of(struct hm_bytes reason, const char *original);
+
+/* ---- refused lite clients ---- */
+
+/* If the reason of a keepalive_reply with HM_NAME_TAKEN contains this option, or `--names`, the
+ * reason includes advice, and the client adds no advice of its own. */
+#define HM_PHRASE_NAME_OPTION "--name"
+
+/* Inline, because the lite client does not link the other decoders. */
+static inline bool hm_phrase_advises_on_name(const char *reason)
+{
+    return strstr(reason, HM_PHRASE_NAME_OPTION) != NULL;
+}
 
 /* ---- listings of instances ---- */
 
@@ -47,5 +61,8 @@ bool hm_phrase_reports_generated_name(struct hm_bytes lines);
 
 /* ---- certificate orders ---- */
 
-/* The end of the record of a running order. The decoder is hm_orders_is_running. */
+/* The end of the record of a running order. */
 #define HM_PHRASE_ORDER_RUNNING " asks the authority "
+
+/* Returns true if `record`, the value of an order's record, belongs to a running order. */
+bool hm_phrase_reports_running_order(struct hm_bytes record);

@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/base/words.h"
+#include "core/wire/legacy_phrases.h"
 #include "dns_processor/records/occluded.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/records/zone_content.h"
@@ -164,7 +165,6 @@ int hm_dns_batch_find_occluded(struct hm_dns_batch *batch, const struct hm_dns_l
 
 void hm_dns_batch_print_shadowed(struct hm_dns_batch *batch, bool json)
 {
-    static const char of_cluster[] = " of the cluster, which generates ";
     struct hm_bytes rest = hm_buf_view(&batch->hidden);
     struct hm_bytes line;
     struct hm_bytes before = {0};
@@ -177,8 +177,7 @@ void hm_dns_batch_print_shadowed(struct hm_dns_batch *batch, bool json)
             hm_cli_json_text(batch->cli, NULL, line.data, line.size);
         }
     }
-    if (batch->hidden.size &&
-        memmem(batch->hidden.data, batch->hidden.size, of_cluster, sizeof of_cluster - 1)) {
+    if (hm_phrase_reports_generated_name(hm_buf_view(&batch->hidden))) {
         hm_cli_print(batch->cli,
                      "To give static records precedence over the cluster's records, set "
                      "`sources: [records, cluster]` in the zone's configuration.");

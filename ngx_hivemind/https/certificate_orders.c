@@ -6,6 +6,7 @@
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/io/os/text_file.h"
+#include "core/wire/legacy_phrases.h"
 #include "modules/lib/nginx_protocol/requests.h"
 
 #include <hivemind/dns_requests.h>
@@ -25,7 +26,6 @@
 
 #define ON       HM_HTTPS_ON
 #define PROGRAM  "/usr/bin/uacme"
-#define RUNNING  " asks the authority " /* the last words of the record of a running order */
 #define ORDER_MS 300000u /* time limit of an order; after it, another node may take over */
 /* Once this much of ORDER_MS is left, a lagging DNS server fails the order. */
 #define LATE_MS        240000u
@@ -126,11 +126,7 @@ uint64_t hm_orders_next_renewal_check(uint64_t from_ms, uint64_t until_ms)
 
 bool hm_orders_is_running(const struct hm_module_record *record)
 {
-    size_t size = strlen(RUNNING);
-    struct hm_bytes value = record ? record->value : (struct hm_bytes){0};
-    /* A colon precedes an error message, which is text from the CA. */
-    return value.size >= size && memcmp(value.data + value.size - size, RUNNING, size) == 0 &&
-           !memchr(value.data, ':', value.size);
+    return record && hm_phrase_reports_running_order(record->value);
 }
 
 /* The name without its first label. */
@@ -737,8 +733,9 @@ static void claim_order(struct hm_https *https)
     } else {
         hm_ms next = hm_max(next_try(order, order->count - 1), hm_wall_ms() + ORDER_MS);
         order->was_cut = hm_orders_is_running(hm_https_find(https, HM_HTTPS_ORDER, chosen));
-        order->write = write_order(https, NULL, "%llu %u %s" RUNNING, (unsigned long long)next,
-                                   order->count, hm_module_name(https->ctx)->text);
+        order->write =
+            write_order(https, NULL, "%llu %u %s" HM_PHRASE_ORDER_RUNNING, (unsigned long long)next,
+                        order->count, hm_module_name(https->ctx)->text);
     }
 }
 

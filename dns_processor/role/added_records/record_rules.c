@@ -1,6 +1,7 @@
 #include "dns_processor/role/added_records/record_rules.h"
 
 #include "core/base/words.h"
+#include "core/wire/legacy_phrases.h"
 #include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/adapter/role_records.h"
 #include "dns_processor/records/occluded.h"
@@ -216,10 +217,9 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
         return HM_DENIED;
     }
     if (holder && (is_alone || (is_address && has_addresses) || (type == HM_DNS_SRV && has_srv))) {
-        hm_buf_printf(&change->why,
-                      "%s is a %s of the cluster, which generates its %s records: use another name",
-                      change->text, holder,
-                      has_addresses && type != HM_DNS_SRV ? "address" : "SRV");
+        hm_buf_printf(
+            &change->why, "%s is a %s" HM_PHRASE_GENERATED_NAME "its %s records: use another name",
+            change->text, holder, has_addresses && type != HM_DNS_SRV ? "address" : "SRV");
         return HM_DENIED;
     }
     char within[HM_DNS_NAME_TEXT_BYTES];

@@ -28,6 +28,13 @@ TEST(test_the_refusal_of_a_clone_is_decoded)
     assert_false(hm_phrase_refuses_clone((struct hm_bytes){0}));
 }
 
+TEST(test_the_advice_for_a_lite_client_is_decoded)
+{
+    assert_string_equal(HM_PHRASE_NAME_OPTION, "--name");
+    assert_true(hm_phrase_advises_on_name("change it with `hivemind allow --names`"));
+    assert_false(hm_phrase_advises_on_name("name cam is reserved for a node"));
+}
+
 TEST(test_the_phrases_of_listings_are_unchanged)
 {
     assert_string_equal(HM_PHRASE_SUSPECT, "suspect");
@@ -49,4 +56,7 @@ TEST(test_the_phrase_of_a_generated_name_is_unchanged)
 TEST(test_the_phrase_of_a_running_order_is_unchanged)
 {
     assert_string_equal(HM_PHRASE_ORDER_RUNNING, " asks the authority ");
+    assert_true(hm_phrase_reports_running_order(hm_bytes_of_text("9 1 a asks the authority ")));
+    assert_false(hm_phrase_reports_running_order(hm_bytes_of_text("9 1 a: b asks the authority ")));
+    assert_false(hm_phrase_reports_running_order((struct hm_bytes){0}));
 }
