@@ -147,19 +147,21 @@ bool hm_module_vhost_is_denied(const struct hm_module_ctx *ctx, struct hm_bytes 
     }
     hm_state_explain_outside(&allowed, vhost, reason);
     hm_buf_append_text(why, reason);
-    /* The list has the form "(corp.internal, lab.internal)". An invalid name can also contain a
-     * parenthesis. */
-    const char *list = memchr(vhost.data, '(', vhost.size) ? NULL : strchr(reason, '(');
-    if (list && memchr(vhost.data, '.', vhost.size)) {
+    if (!hm_state_is_ordinary_vhost(&allowed, vhost)) {
+        return true;
+    }
+    if (memchr(vhost.data, '.', vhost.size)) {
+        HM_LOCAL(hm_buf, domains);
+        hm_state_list_allowed_domains(&allowed, &domains);
         hm_buf_printf(why,
-                      ": to allow it, set `vhosts_allow: [%.*s, %.*s]`%s under `dns:` in "
+                      ": to allow it, set `vhosts_allow: [%s, %.*s]`%s under `dns:` in "
                       "/etc/hivemind/hivemind.yaml on one DNS server, and run `systemctl reload "
                       "hivemind` there",
-                      (int)strcspn(list + 1, ")"), list + 1, HM_TEXT(vhost),
-                      strchr(list, '*') ? ", with wildcards in quotes," : "");
-    } else if (list) {
+                      hm_buf_text(&domains), HM_TEXT(vhost),
+                      strchr(hm_buf_text(&domains), '*') ? ", with wildcards in quotes," : "");
+    } else {
         hm_buf_printf(why, ": did you mean %.*s.%.*s?", HM_TEXT(vhost),
-                      (int)strcspn(list + 1, ",)"), list + 1);
+                      HM_TEXT(records->items[allowed.first]->value));
     }
     return true;
 }

@@ -83,31 +83,38 @@ bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key)
     return found;
 }
 
+bool hm_state_is_ordinary_vhost(const struct hm_allowed *allowed, struct hm_bytes key)
+{
+    return is_vhost(key) && !is_reserved_name(allowed, key);
+}
+
+void hm_state_list_allowed_domains(const struct hm_allowed *allowed, struct hm_buf *out)
+{
+    struct hm_bytes listed[HM_REASON_BYTES / 2 + 1]; /* each further entry uses at least 2 bytes */
+    size_t count = 0;
+    for (size_t i = allowed->first; i < allowed->end && out->size < HM_REASON_BYTES; i++) {
+        struct hm_bytes domain = allowed->records->items[i]->value;
+        /* Several zones may allow the same domain. */
+        if (!HM_FIND(listed, count, one, hm_bytes_equal(*one, domain))) {
+            hm_buf_printf(out, "%s%.*s", count ? ", " : "", hm_state_display_size(domain),
+                          (const char *)domain.data);
+            listed[count++] = domain;
+        }
+    }
+}
+
 void hm_state_explain_outside(const struct hm_allowed *allowed, struct hm_bytes key, char *reason)
 {
     size_t size = HM_REASON_BYTES;
-    if (!is_vhost(key) || is_reserved_name(allowed, key)) {
+    if (!hm_state_is_ordinary_vhost(allowed, key)) {
         const char *why = is_vhost(key) ? "is a reserved name: to use it as a virtual host, list "
                                           "the exact name in vhosts_allow"
                                         : "is not a valid lowercase domain name";
         snprintf(reason, size, "%.*s %s", hm_state_display_size(key), (const char *)key.data, why);
         return;
     }
-    size_t used = (size_t)snprintf(reason, size, "%.*s is outside vhosts_allow (",
-                                   hm_state_display_size(key), (const char *)key.data);
-    struct hm_bytes reported[HM_REASON_BYTES / 2]; /* each entry uses at least 2 bytes */
-    size_t reported_count = 0;
-    for (size_t i = allowed->first; i < allowed->end && used < size; i++) {
-        struct hm_bytes suffix = allowed->records->items[i]->value;
-        /* Several zones may allow the same suffix. */
-        if (!HM_FIND(reported, reported_count, one, hm_bytes_equal(*one, suffix))) {
-            reported[reported_count++] = suffix;
-            used += (size_t)snprintf(reason + used, size - used, "%s%.*s",
-                                     i > allowed->first ? ", " : "", hm_state_display_size(suffix),
-                                     (const char *)suffix.data);
-        }
-    }
-    if (used < size) {
-        snprintf(reason + used, size - used, ")");
-    }
+    HM_LOCAL(hm_buf, domains);
+    hm_state_list_allowed_domains(allowed, &domains);
+    snprintf(reason, size, "%.*s is outside vhosts_allow (%s)", hm_state_display_size(key),
+             (const char *)key.data, hm_buf_text(&domains));
 }

@@ -14,6 +14,12 @@ struct hm_allowed {
 
 struct hm_allowed hm_state_allowed(const struct hm_records *records);
 bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key);
+/* Returns true if `key` is a valid name that is not reserved, so that only its domain decides
+ * whether the name is allowed. */
+bool hm_state_is_ordinary_vhost(const struct hm_allowed *allowed, struct hm_bytes key);
+/* Appends the allowed domains for display, as in "corp.internal, lab.internal". Adds no further
+ * domain once `out` has HM_REASON_BYTES. */
+void hm_state_list_allowed_domains(const struct hm_allowed *allowed, struct hm_buf *out);
 /* Writes the reason why a virtual host is not allowed into `reason` (HM_REASON_BYTES). */
 void hm_state_explain_outside(const struct hm_allowed *allowed, struct hm_bytes key, char *reason);
 /* Returns how many bytes of `key` to print in a refusal reason. */
