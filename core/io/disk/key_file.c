@@ -43,21 +43,25 @@ static enum hm_status check_mode(const char *path, const struct stat *about, str
     return HM_OK;
 }
 
+enum key_file_action { ACTION_READ, ACTION_CREATE, ACTION_WRITE };
+
 /* Appends why the file cannot be opened or created, and what to do. */
-static enum hm_status explain_error(struct hm_buf *error, const char *what, const char *path,
-                                    int why)
+static enum hm_status explain_error(struct hm_buf *error, enum key_file_action action,
+                                    const char *path, int why)
 {
-    hm_buf_printf(error, "cannot %s the key file %s: %s", what, path, strerror(why));
+    static const char *const verbs[] = {
+        [ACTION_READ] = "read", [ACTION_CREATE] = "create", [ACTION_WRITE] = "write"};
+    hm_buf_printf(error, "cannot %s the key file %s: %s", verbs[action], path, strerror(why));
     if (why == EACCES || why == EPERM) {
         hm_buf_printf(error, "; grant access to this user (uid %u)", (unsigned)geteuid());
-        if (strcmp(what, "read") == 0) {
+        if (action == ACTION_READ) {
             hm_buf_printf(error, ": chown %u %s", (unsigned)geteuid(), path);
         }
     } else if (why == EEXIST) {
         hm_buf_append_text(
             error,
             "; key files are never overwritten, so choose another path or remove the file first");
-    } else if (why == ENOENT && strcmp(what, "read") == 0) {
+    } else if (why == ENOENT && action == ACTION_READ) {
         hm_buf_append_text(error, "; copy the file from another machine of the cluster, or create "
                                   "the keys of a new cluster with `hivemind keygen --cluster DIR`");
     } else if (why == ENOENT) {
@@ -76,7 +80,7 @@ static enum hm_status read_private_file(const char *path, uint8_t text[HM_KEY_FI
     struct stat about;
     HM_AUTO_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0 || fstat(fd, &about) != 0) {
-        return explain_error(error, "read", path, errno);
+        return explain_error(error, ACTION_READ, path, errno);
     }
     enum hm_status status = check_mode(path, &about, error);
     if (status != HM_OK) {
@@ -84,7 +88,7 @@ static enum hm_status read_private_file(const char *path, uint8_t text[HM_KEY_FI
     }
     ssize_t count = read(fd, text, HM_KEY_FILE_BYTES_MAX);
     if (count < 0) {
-        return explain_error(error, "read", path, errno);
+        return explain_error(error, ACTION_READ, path, errno);
     }
     *size = (size_t)count;
     return HM_OK;
@@ -157,11 +161,11 @@ enum hm_status hm_key_file_create(const char *path, const char *text, struct hm_
 {
     HM_AUTO_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
-        return explain_error(error, "create", path, errno);
+        return explain_error(error, ACTION_CREATE, path, errno);
     }
     ssize_t size = (ssize_t)strlen(text);
     if (write(fd, text, (size_t)size) != size || fsync(fd) != 0) {
-        (void)explain_error(error, "write", path, errno);
+        (void)explain_error(error, ACTION_WRITE, path, errno);
         unlink(path);
         return HM_IO;
     }

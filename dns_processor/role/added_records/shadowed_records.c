@@ -160,12 +160,17 @@ static void warn_of_name_conflict(const struct hm_dns *dns, const char *zone,
         hm_module_instances(dns->ctx, &service, note_instance, &is_service);
         hm_module_instances(dns->ctx, &owner, note_instance, &has_owner);
     }
-    hm_buf_append_text(&vhost, " is a virtual host of service");
-    if (is_service && has_owner && !strstr(hm_buf_text(out), hm_buf_text(&vhost))) {
-        hm_buf_printf(out,
-                      "%.*s %s, but the name resolves to the instances of service %s instead of "
-                      "nginx. Announce %s under another name\n",
-                      HM_TEXT(vhost), owner.text, service.text, service.text);
+    if (!is_service || !has_owner) {
+        return;
+    }
+    HM_LOCAL(hm_buf, line);
+    hm_buf_printf(&line,
+                  "%.*s is a virtual host of service %s, but the name resolves to the instances of "
+                  "service %s instead of nginx. Announce %s under another name\n",
+                  HM_TEXT(vhost), owner.text, service.text, service.text);
+    /* The service and a virtual host of one announcement can have the same conflict. */
+    if (!strstr(hm_buf_text(out), hm_buf_text(&line))) {
+        hm_buf_append(out, line.data, line.size);
     }
 }
 
