@@ -1,6 +1,6 @@
 node_sources = files(
   'runtime/io_queue.c', 'runtime/node_permissions.c', 'runtime/data_directory.c', 'runtime/envelope.c', 'runtime/send_policy.c',
-  'runtime/policy.c', 'runtime/inbound_policy.c', 'runtime/data_format.c', 'runtime/peers.c', 'runtime/phase.c', 'runtime/request_order.c',
+  'runtime/policy.c', 'runtime/inbound_policy.c', 'runtime/data_format.c', 'runtime/peers.c', 'runtime/phase.c', 'runtime/store_write_order.c',
   'runtime/incoming_requests.c', 'runtime/roles.c', 'runtime/generation.c', 'runtime/outgoing_requests.c',
   'runtime/trusted_nodes.c', 'member/trust_sync.c', 'control/key_commands.c',
   'control/root_key_transfer.c',

@@ -8,7 +8,7 @@
 #include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
-#include "core/node/runtime/request_order.h"
+#include "core/node/runtime/store_write_order.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/wire/role_request.h"
 
@@ -33,7 +33,7 @@ struct hm_outgoing_requests {
     uint64_t numbered[HM_SESSION_WINDOW]; /* ids of the latest calls, at seq % HM_SESSION_WINDOW */
     /* A submit may be waiting for a free slot in the session window. */
     bool holds;
-    struct hm_request_order order;
+    struct hm_store_order order;
 };
 
 static const struct hm_call_hooks *hooks_of(const struct hm_node *node, const struct hm_call *call)
@@ -159,8 +159,8 @@ static bool send_ordered_call(struct hm_node *node, struct hm_call *call)
 {
     struct hm_recipient recipient = *hm_call_recipient(call);
     HM_LOCAL(hm_buf, message);
-    if (!hm_request_order_build_attempt(&node->outgoing_requests->order, node->now, call,
-                                        &recipient.node, &message)) {
+    if (!hm_store_order_build_attempt(&node->outgoing_requests->order, node->now, call,
+                                      &recipient.node, &message)) {
         return false;
     }
     hm_ms retry_at = node->now + HM_RETRY_STEP_MS;
@@ -402,7 +402,7 @@ static uint64_t open_call(struct hm_node *node, enum hm_call_kind kind, uint64_t
         hm_message_encode(&call->message, &HM_MSG(call_origin, .requester = recipient->requester));
     }
     if (may_be_ordered(call)) {
-        hm_request_order_begin(&node->outgoing_requests->order, call);
+        hm_store_order_begin(&node->outgoing_requests->order, call);
     }
     uint64_t id = call->id;
     send_call(node, call);
@@ -477,8 +477,8 @@ void hm_outgoing_on_reply(struct hm_node *node, const struct hm_sender *sender,
     const struct hm_call_hooks *hooks = hooks_of(node, call);
     enum hm_order_action action = HM_ORDER_DELIVER;
     if (reply.kind == HM_MSG_answer && may_be_ordered(call)) {
-        action = hm_request_order_accept(&node->outgoing_requests->order, node->now, call,
-                                         &reply.answer);
+        action =
+            hm_store_order_accept(&node->outgoing_requests->order, node->now, call, &reply.answer);
     }
     if (action == HM_ORDER_REPEAT) {
         send_call(node, call);
@@ -528,7 +528,7 @@ static void tick_calls(struct hm_node *node)
         uint64_t id = call->id;
         if (may_be_ordered(call)) { /* later calls must supersede the pending attempt */
             struct hm_answer timeout = {.status = HM_TIMEOUT};
-            hm_request_order_accept(&node->outgoing_requests->order, node->now, call, &timeout);
+            hm_store_order_accept(&node->outgoing_requests->order, node->now, call, &timeout);
         }
         if (hooks_of(node, call)->expired) {
             hooks_of(node, call)->expired(node, call);
@@ -551,7 +551,7 @@ static void start_calls(struct hm_node *node)
 static void free_calls(struct hm_node *node)
 {
     hm_calls_fini(&node->calls);
-    hm_request_order_fini(&node->outgoing_requests->order);
+    hm_store_order_fini(&node->outgoing_requests->order);
 }
 
 static void retry_elsewhere(struct hm_node *node, const struct hm_addr *addr,

@@ -22,7 +22,7 @@ unit_tests += [
   ['permissions', files('test_permissions.c'), [node_cluster]],
   ['policy', files('test_policy.c', 'policy_matrix.c'), [node_cluster, wire_random]],
   ['quotas', files('test_quotas.c'), [node_cluster]],
-  ['request_order', files('test_request_order.c'), [node]],
+  ['store_write_order', files('test_store_write_order.c'), [node]],
   ['recovery', files('test_recovery.c', '../journal_disk.c'), [node_cluster]],
   ['role_requests', files('test_role_requests.c'), [modules, node_cluster]],
   ['secure_admission', files('test_secure_admission.c'), [node_cluster]],

@@ -1,4 +1,4 @@
-#include "core/node/runtime/request_order.h"
+#include "core/node/runtime/store_write_order.h"
 
 #include <hivemind/base.h>
 
@@ -23,7 +23,7 @@ static bool is_same_mark(const struct hm_order_mark *a, const struct hm_order_ma
     return a->scope == b->scope && a->key == b->key;
 }
 
-static void raise_mark(struct hm_request_order *order, struct hm_order_mark raised)
+static void raise_mark(struct hm_store_order *order, struct hm_order_mark raised)
 {
     struct hm_order_mark *found =
         HM_FIND(order->marks, order->mark_count, mark, is_same_mark(mark, &raised));
@@ -36,7 +36,7 @@ static void raise_mark(struct hm_request_order *order, struct hm_order_mark rais
 }
 
 /* Merges the oldest mark into the mark of scope 0, which is a stricter condition. */
-static void evict_mark(struct hm_request_order *order)
+static void evict_mark(struct hm_store_order *order)
 {
     struct hm_order_mark *oldest = order->marks;
     HM_EACH(order->marks, order->mark_count, mark) {
@@ -50,7 +50,7 @@ static void evict_mark(struct hm_request_order *order)
     raise_mark(order, merged);
 }
 
-static void update_marks(struct hm_request_order *order, hm_ms now,
+static void update_marks(struct hm_store_order *order, hm_ms now,
                          const struct hm_ordered_reply *reply)
 {
     HM_EACH(reply->removed, reply->removed_count, removed) {
@@ -69,7 +69,7 @@ static void update_marks(struct hm_request_order *order, hm_ms now,
 
 /* Orders later calls after a failed call, which may have been applied with a timestamp up to `time`
  * (0: it was not applied). */
-static void record_failure(struct hm_request_order *order, hm_ms now, uint64_t time)
+static void record_failure(struct hm_store_order *order, hm_ms now, uint64_t time)
 {
     if (time == 0) {
         return;
@@ -106,7 +106,7 @@ static void encode_call(struct hm_role_call header, const struct hm_ordered_requ
     hm_message_encode(out, &(struct hm_message){.kind = HM_MSG_role_call, .role_call = header});
 }
 
-void hm_request_order_begin(const struct hm_request_order *order, struct hm_call *call)
+void hm_store_order_begin(const struct hm_store_order *order, struct hm_call *call)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_role_call header;
@@ -120,8 +120,8 @@ void hm_request_order_begin(const struct hm_request_order *order, struct hm_call
     }
 }
 
-bool hm_request_order_build_attempt(struct hm_request_order *order, hm_ms now, struct hm_call *call,
-                                    struct hm_id *target, struct hm_buf *out)
+bool hm_store_order_build_attempt(struct hm_store_order *order, hm_ms now, struct hm_call *call,
+                                  struct hm_id *target, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_role_call header;
@@ -152,8 +152,8 @@ bool hm_request_order_build_attempt(struct hm_request_order *order, hm_ms now, s
     return true;
 }
 
-enum hm_order_action hm_request_order_accept(struct hm_request_order *order, hm_ms now,
-                                             struct hm_call *call, struct hm_answer *answer)
+enum hm_order_action hm_store_order_accept(struct hm_store_order *order, hm_ms now,
+                                           struct hm_call *call, struct hm_answer *answer)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_role_call header;
@@ -216,7 +216,7 @@ enum hm_order_action hm_request_order_accept(struct hm_request_order *order, hm_
     return HM_ORDER_REPEAT;
 }
 
-void hm_request_order_fini(struct hm_request_order *order)
+void hm_store_order_fini(struct hm_store_order *order)
 {
     hm_free(order->marks);
 }

@@ -1,11 +1,11 @@
 /* The sender's side of ordered role requests. */
-#include "core/node/runtime/request_order.h"
+#include "core/node/runtime/store_write_order.h"
 #include "tests/unit/test.h"
 
 #include <hivemind/base.h>
 
 struct sender {
-    struct hm_request_order order;
+    struct hm_store_order order;
     struct hm_call call;
     struct hm_arena arena;
     struct hm_role_call sent;          /* the latest attempt */
@@ -17,7 +17,7 @@ static void send_attempt(struct sender *sender)
     HM_LOCAL(hm_buf, bytes);
     struct hm_id target;
     struct hm_message message;
-    assert_true(hm_request_order_build_attempt(&sender->order, 1, &sender->call, &target, &bytes));
+    assert_true(hm_store_order_build_attempt(&sender->order, 1, &sender->call, &target, &bytes));
     sender->call.attempt++;
     struct hm_bytes copy = hm_arena_copy(&sender->arena, hm_buf_view(&bytes));
     assert_int_equal(hm_message_decode_only(copy, HM_MSG_role_call, &sender->arena, &message),
@@ -34,7 +34,7 @@ static void begin_write(struct sender *sender)
     hm_message_encode(&sender->call.message,
                       &HM_MSG(role_call, .role = hm_name_of("store"), .number = 1,
                               .body = hm_bytes_of_text("write")));
-    hm_request_order_begin(&sender->order, &sender->call);
+    hm_store_order_begin(&sender->order, &sender->call);
     send_attempt(sender);
 }
 
@@ -48,12 +48,12 @@ static enum hm_order_action respond(struct sender *sender, uint16_t status,
     reply.limit = 5000;
     hm_ordered_reply_encode(&reply, &bytes);
     struct hm_answer answer = {.status = status, .data = hm_buf_view(&bytes)};
-    return hm_request_order_accept(&sender->order, 1, &sender->call, &answer);
+    return hm_store_order_accept(&sender->order, 1, &sender->call, &answer);
 }
 
 static void free_sender(struct sender *sender)
 {
-    hm_request_order_fini(&sender->order);
+    hm_store_order_fini(&sender->order);
     hm_buf_fini(&sender->call.message);
     hm_arena_fini(&sender->arena);
 }
@@ -90,7 +90,7 @@ TEST(test_the_next_call_supersedes_the_attempts_of_a_failed_call)
             respond(&sender, HM_NOT_READY, (struct hm_ordered_reply){.after = 5000});
         } else {
             struct hm_answer timeout = {.status = HM_TIMEOUT};
-            hm_request_order_accept(&sender.order, 1, &sender.call, &timeout);
+            hm_store_order_accept(&sender.order, 1, &sender.call, &timeout);
         }
         begin_write(&sender);
         respond(&sender, HM_STALE, (struct hm_ordered_reply){0});
@@ -106,11 +106,11 @@ TEST(test_release_1_0_receives_the_plain_request)
     struct sender sender = {0};
     struct hm_answer refusal = {.status = HM_WRONG_FEATURE};
     begin_write(&sender);
-    assert_int_equal(hm_request_order_accept(&sender.order, 1, &sender.call, &refusal),
+    assert_int_equal(hm_store_order_accept(&sender.order, 1, &sender.call, &refusal),
                      HM_ORDER_REPEAT);
     send_attempt(&sender);
     assert_true(sender.sent.number == 1 && hm_text_is(sender.sent.body, "write"));
-    assert_int_equal(hm_request_order_accept(&sender.order, 1, &sender.call, &refusal),
+    assert_int_equal(hm_store_order_accept(&sender.order, 1, &sender.call, &refusal),
                      HM_ORDER_DELIVER);
     free_sender(&sender);
 }

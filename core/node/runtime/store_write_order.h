@@ -11,7 +11,7 @@
 #include <hivemind/ordered_request.h>
 
 /* A zeroed struct is the initial state. */
-struct hm_request_order {
+struct hm_store_order {
     struct hm_order_mark *marks; /* fewer than HM_ORDER_MARKS_MAX */
     size_t mark_count;
     struct hm_id lease_node;
@@ -26,14 +26,14 @@ enum hm_order_action {
 };
 
 /* Wraps the message of a new call in an ordered_request, if the request requires ordering. */
-void hm_request_order_begin(const struct hm_request_order *order, struct hm_call *call);
+void hm_store_order_begin(const struct hm_store_order *order, struct hm_call *call);
 /* Abandons the call's previous attempt, writes the message for the next attempt to `out`, and sets
  * `*target` to its receiver (none: any node with the role). Returns false, and changes nothing, if
  * the call is not ordered. */
-bool hm_request_order_build_attempt(struct hm_request_order *order, hm_ms now, struct hm_call *call,
-                                    struct hm_id *target, struct hm_buf *out);
+bool hm_store_order_build_attempt(struct hm_store_order *order, hm_ms now, struct hm_call *call,
+                                  struct hm_id *target, struct hm_buf *out);
 /* Processes the response to any call. Removes the envelope from `answer` if the call is ordered. */
-enum hm_order_action hm_request_order_accept(struct hm_request_order *order, hm_ms now,
-                                             struct hm_call *call, struct hm_answer *answer);
+enum hm_order_action hm_store_order_accept(struct hm_store_order *order, hm_ms now,
+                                           struct hm_call *call, struct hm_answer *answer);
 /* Releases the memory. */
-void hm_request_order_fini(struct hm_request_order *order);
+void hm_store_order_fini(struct hm_store_order *order);
