@@ -5,6 +5,7 @@
 #include "core/io/daemon/address_monitor.h"
 #include "core/io/os/address_cache.h"
 #include "core/io/os/loop_handles.h"
+#include "core/node/runtime/store_requests.h"
 #include "core/wire/message.h"
 #include "modules/lib/nginx_protocol/requests.h"
 #include "ngx_hivemind/https/certificate_orders.h"
@@ -23,10 +24,6 @@
 #include <string.h>
 
 #define ROLE HM_NGINX_ROLE
-
-/* The status request of the optional store module (modules/store/README.md). */
-#define STORE_ROLE   "store"
-#define STORE_STATUS 4u
 
 /* After this time without a ready node the reason is logged as an error. */
 #define LATE_MS 10000u
@@ -325,7 +322,7 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
 static void publish_router_inputs(struct hm_module_ctx *ctx)
 {
     static const struct hm_outgoing_request request = {
-        .role = STORE_ROLE, .number = STORE_STATUS, .timeout_ms = FIGURES_MS};
+        .role = HM_NODE_STORE_ROLE, .number = HM_NODE_STORE_STATUS, .timeout_ms = FIGURES_MS};
     struct hm_endpoint_counts *counts = only->counts;
     const struct hm_name *name;
     struct hm_module_host host;

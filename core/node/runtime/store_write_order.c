@@ -1,12 +1,8 @@
 #include "core/node/runtime/store_write_order.h"
 
-#include <hivemind/base.h>
+#include "core/node/runtime/store_requests.h"
 
-/* The only ordered request is the write of the store role. Its numbers are listed here because a
- * node without a role does not load the role's module. */
-#define ORDERED_ROLE   "store"
-#define PLAIN_NUMBER   1u
-#define ORDERED_NUMBER 11u
+#include <hivemind/base.h>
 
 #define LEASE_MS     1000u
 #define ATTEMPTS_MAX 32u
@@ -91,7 +87,7 @@ static bool decode_call(const struct hm_call *call, uint32_t number, struct hm_a
     enum hm_status status =
         hm_message_decode_only(hm_buf_view(&call->message), HM_MSG_role_call, arena, &message);
     return status == HM_OK && hm_role_request_unwrap(&message, out) && out->number == number &&
-           hm_name_is(&out->role, ORDERED_ROLE) && hm_id_is_none(&out->node);
+           hm_name_is(&out->role, HM_NODE_STORE_ROLE) && hm_id_is_none(&out->node);
 }
 
 /* Replaces the contents of `out`, which `request` may point into. */
@@ -100,7 +96,7 @@ static void encode_call(struct hm_role_call header, const struct hm_ordered_requ
 {
     HM_LOCAL(hm_buf, body);
     hm_ordered_request_encode(request, &body);
-    header.number = ORDERED_NUMBER;
+    header.number = HM_NODE_STORE_REMOTE_WRITE;
     header.body = hm_buf_view(&body);
     hm_buf_clear(out);
     hm_message_encode(out, &(struct hm_message){.kind = HM_MSG_role_call, .role_call = header});
@@ -110,7 +106,7 @@ void hm_store_order_begin(const struct hm_store_order *order, struct hm_call *ca
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_role_call header;
-    if (decode_call(call, PLAIN_NUMBER, &arena, &header)) {
+    if (decode_call(call, HM_NODE_STORE_WRITE, &arena, &header)) {
         struct hm_ordered_request request = {.attempt = call->id << 16,
                                              .body_size = (uint32_t)header.body.size,
                                              .marks = order->marks,
@@ -126,13 +122,13 @@ bool hm_store_order_build_attempt(struct hm_store_order *order, hm_ms now, struc
     HM_LOCAL(hm_arena, arena);
     struct hm_role_call header;
     struct hm_ordered_request request;
-    if (!decode_call(call, ORDERED_NUMBER, &arena, &header) ||
+    if (!decode_call(call, HM_NODE_STORE_REMOTE_WRITE, &arena, &header) ||
         !hm_ordered_request_decode(header.body, &arena, &request)) {
         return false;
     }
     struct hm_role_call sent = header;
     if (request.limit == NO_ENVELOPE) {
-        sent.number = PLAIN_NUMBER;
+        sent.number = HM_NODE_STORE_WRITE;
         sent.body = request.body;
         hm_message_encode(out, &(struct hm_message){.kind = HM_MSG_role_call, .role_call = sent});
         *target = sent.node;
@@ -159,7 +155,7 @@ enum hm_order_action hm_store_order_accept(struct hm_store_order *order, hm_ms n
     struct hm_role_call header;
     struct hm_ordered_request request;
     struct hm_ordered_reply reply;
-    if (!decode_call(call, ORDERED_NUMBER, &arena, &header) ||
+    if (!decode_call(call, HM_NODE_STORE_REMOTE_WRITE, &arena, &header) ||
         !hm_ordered_request_decode(header.body, &arena, &request)) {
         return HM_ORDER_DELIVER;
     }

@@ -1,4 +1,4 @@
-/* Keeps this node's writes to a role in order when the role runs on other nodes only.
+/* Keeps this node's writes to the store in order when the store role runs on other nodes only.
  *
  * Each response raises high-water marks, which the next request carries as its conditions. Each
  * attempt goes to one specific node under a lease, which limits the attempt's timestamp. A retry
@@ -25,7 +25,7 @@ enum hm_order_action {
     HM_ORDER_IGNORE,  /* the response belongs to an abandoned attempt */
 };
 
-/* Wraps the message of a new call in an ordered_request, if the request requires ordering. */
+/* Wraps the message of a new call in an ordered_request, if the call is a write to the store. */
 void hm_store_order_begin(const struct hm_store_order *order, struct hm_call *call);
 /* Abandons the call's previous attempt, writes the message for the next attempt to `out`, and sets
  * `*target` to its receiver (none: any node with the role). Returns false, and changes nothing, if
