@@ -212,9 +212,7 @@ static void survey_instance(void *context, const struct hm_catalog_instance *ins
     if (instance->service != builder->last_surveyed) {
         builder->last_surveyed = instance->service;
         builder->page->work += instance->service->tags_count + instance->service->vhosts_count;
-        hm_setting_conflicts_add(&builder->conflicts, instance->service,
-                                 hm_split_excludes(&builder->split, instance->service->tags,
-                                                   instance->service->tags_count));
+        hm_setting_conflicts_add(&builder->conflicts, instance->service, &builder->split);
     }
 }
 

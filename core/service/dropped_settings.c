@@ -73,13 +73,8 @@ static void add_tag_option(struct option_list *list, const char *tag)
  * and one route for each path; all other tags accumulate. */
 static struct hm_bytes setting_key(const char *tag)
 {
-    struct hm_bytes key = hm_bytes_of_text(tag);
-    if (has_prefix(tag, HM_STICKY_TAG "=")) {
-        key.size = strlen(HM_STICKY_TAG);
-    } else if (has_prefix(tag, HM_PATH_ROUTE_TAG)) {
-        key.size = (size_t)(strrchr(tag, '=') - tag);
-    }
-    return key;
+    bool has_one_value = has_prefix(tag, HM_STICKY_TAG "=") || has_prefix(tag, HM_PATH_ROUTE_TAG);
+    return has_one_value ? hm_site_setting_key(hm_bytes_of_text(tag)) : hm_bytes_of_text(tag);
 }
 
 static bool has_vhost(const struct hm_announce *announce, const char *name)

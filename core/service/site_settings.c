@@ -1,5 +1,7 @@
 #include "core/service/site_settings.h"
 
+#include "core/service/traffic_split.h"
+
 #include <ctype.h>
 #include <hivemind/sites.h>
 #include <string.h>
@@ -179,16 +181,23 @@ bool hm_tags_have_backup(const struct hm_label *tags, uint32_t count)
     return HM_FIND(tags, count, tag, hm_name_is(&tag->name, HM_BACKUP_TAG));
 }
 
+bool hm_tags_have_backend_https(const struct hm_label *tags, uint32_t count)
+{
+    return HM_FIND(tags, count, tag, hm_name_is(&tag->name, HM_BACKEND_HTTPS_TAG));
+}
+
 static bool is_sticky(const char *tag)
 {
     size_t size = strlen(HM_STICKY_TAG);
     return strncmp(tag, HM_STICKY_TAG, size) == 0 && (tag[size] == '\0' || tag[size] == '=');
 }
 
-static bool is_in_scope(const char *tag, enum hm_setting_scope scope)
+enum setting_scope { SCOPE_SERVICE, SCOPE_VHOST };
+
+static bool is_in_scope(const char *tag, enum setting_scope scope)
 {
-    return scope == HM_SETTINGS_OF_VHOST ? is_route(tag) || is_strip_prefix(tag)
-                                         : is_sticky(tag) || strcmp(tag, HM_BACKEND_HTTPS_TAG) == 0;
+    return scope == SCOPE_VHOST ? is_route(tag) || is_strip_prefix(tag)
+                                : is_sticky(tag) || strcmp(tag, HM_BACKEND_HTTPS_TAG) == 0;
 }
 
 static const char *find_tag_error(const char *tag)
@@ -204,23 +213,24 @@ static const char *find_tag_error(const char *tag)
                             : NULL;
 }
 
-/* Returns the part of a valid tag that identifies the setting, which is the tag without its
- * value. The removal of a prefix has no value. */
-static struct hm_bytes setting_of(const char *tag)
+struct hm_bytes hm_site_setting_key(struct hm_bytes tag)
 {
-    size_t size = is_route(tag)          ? (size_t)(strrchr(tag, '=') - tag)
-                  : is_strip_prefix(tag) ? strlen(tag)
-                                         : strcspn(tag, "=");
-    return (struct hm_bytes){(const uint8_t *)tag, size};
+    if (hm_bytes_has_prefix(tag, hm_bytes_of_text(HM_STRIP_PREFIX_TAG))) {
+        return tag; /* the removal of a prefix has no value */
+    }
+    const uint8_t *equals = hm_bytes_has_prefix(tag, hm_bytes_of_text(HM_PATH_ROUTE_TAG))
+                                ? memrchr(tag.data, '=', tag.size)
+                                : memchr(tag.data, '=', tag.size);
+    return (struct hm_bytes){tag.data, equals ? (size_t)(equals - tag.data) : tag.size};
 }
 
 static struct hm_site_setting *find_setting(const struct hm_site_settings *settings,
                                             const char *tag)
 {
-    struct hm_bytes setting = setting_of(tag);
+    struct hm_bytes setting = hm_site_setting_key(hm_bytes_of_text(tag));
     return HM_FIND(settings->items, settings->count, one,
                    strncmp(one->tag, tag, setting.size) == 0 &&
-                       setting_of(one->tag).size == setting.size);
+                       hm_site_setting_key(hm_bytes_of_text(one->tag)).size == setting.size);
 }
 
 /* Returns the index of the first setting that does not sort before `tag`. */
@@ -266,8 +276,8 @@ void hm_site_settings_merge_set(struct hm_site_settings *settings,
     }
 }
 
-void hm_site_settings_merge(struct hm_site_settings *settings, enum hm_setting_scope scope,
-                            const struct hm_service *instance)
+static void merge_scope(struct hm_site_settings *settings, enum setting_scope scope,
+                        const struct hm_service *instance)
 {
     struct hm_site_setting one;
     for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, one.tag);) {
@@ -277,12 +287,32 @@ void hm_site_settings_merge(struct hm_site_settings *settings, enum hm_setting_s
     }
 }
 
+bool hm_site_settings_apply_to_service(const struct hm_split *split, const struct hm_label *tags,
+                                       uint32_t count)
+{
+    return !split || !hm_split_excludes(split, tags, count);
+}
+
+void hm_site_settings_merge_service(struct hm_site_settings *settings, const struct hm_split *split,
+                                    const struct hm_service *instance)
+{
+    if (hm_site_settings_apply_to_service(split, instance->tags, instance->tags_count)) {
+        merge_scope(settings, SCOPE_SERVICE, instance);
+    }
+}
+
+void hm_site_settings_merge_routes(struct hm_site_settings *settings,
+                                   const struct hm_service *instance)
+{
+    merge_scope(settings, SCOPE_VHOST, instance);
+}
+
 static bool has_route(const struct hm_service *instance, const char *prefix)
 {
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
         size_t size = strlen(HM_PATH_ROUTE_TAG) + strlen(prefix);
-        if (is_route(tag) && setting_of(tag).size == size &&
+        if (is_route(tag) && hm_site_setting_key(hm_bytes_of_text(tag)).size == size &&
             memcmp(tag + strlen(HM_PATH_ROUTE_TAG), prefix, strlen(prefix)) == 0) {
             return true;
         }
@@ -319,8 +349,7 @@ bool hm_site_settings_are_valid(const struct hm_service *instance, struct hm_buf
     HM_LOCAL(hm_site_settings, earlier);
     struct hm_site_setting one;
     for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, one.tag);) {
-        if (!is_in_scope(one.tag, HM_SETTINGS_OF_SERVICE) &&
-            !is_in_scope(one.tag, HM_SETTINGS_OF_VHOST)) {
+        if (!is_in_scope(one.tag, SCOPE_SERVICE) && !is_in_scope(one.tag, SCOPE_VHOST)) {
             continue;
         }
         const char *error = find_setting_error(one.tag, instance, &earlier);

@@ -7,7 +7,8 @@
  *
  * One rule resolves conflicts: a setting applies as soon as one instance has it, and of two values
  * for the same setting, the tag that sorts first in byte order applies. The result does not depend
- * on the order, the names or the health of the instances. */
+ * on the order, the names or the health of the instances. An instance that a traffic split excludes
+ * contributes only its routes. */
 #pragma once
 
 #include "core/service/tags.h"
@@ -25,6 +26,12 @@
 bool hm_tags_have_backup(const struct hm_label *tags, uint32_t count);
 
 /* ---- single settings ---- */
+
+/* Returns the part of a setting's tag, or of a retained rule, that identifies the setting: the tag
+ * without its value. A path prefix is part of the key. The view points into `tag`. */
+struct hm_bytes hm_site_setting_key(struct hm_bytes tag);
+/* Returns true if an instance with these tags has the setting HM_BACKEND_HTTPS_TAG. */
+bool hm_tags_have_backend_https(const struct hm_label *tags, uint32_t count);
 
 /* The attributes of a sticky cookie. The views point into the parsed tag. */
 struct hm_sticky_cookie {
@@ -64,12 +71,6 @@ HM_MUST_USE bool hm_site_settings_are_valid(const struct hm_service *instance, s
 /* The maximum number of settings in a set, and so of routes for one virtual host. */
 #define HM_SITE_SETTINGS_MAX HM_TAGS_MAX
 
-enum hm_setting_scope {
-    HM_SETTINGS_OF_SERVICE, /* sticky and backend-https, which apply to the whole service */
-    HM_SETTINGS_OF_VHOST,   /* routes and their options, which apply to the instance's virtual hosts
-                             */
-};
-
 struct hm_site_setting {
     char tag[HM_TAG_BYTES_MAX + 1]; /* valid, and so free of control characters */
 };
@@ -80,10 +81,20 @@ struct hm_site_settings {
     size_t count;                  /* at most HM_SITE_SETTINGS_MAX */
 };
 
-/* Merges an instance's settings of one scope into the set. The tags are untrusted: invalid tags are
- * ignored. A full set keeps the tags that sort first. */
-void hm_site_settings_merge(struct hm_site_settings *settings, enum hm_setting_scope scope,
-                            const struct hm_service *instance);
+struct hm_split;
+
+/* Returns true if the settings sticky and backend-https of an instance with these tags apply to its
+ * whole service. `split` is the service's traffic split, and may be NULL or empty. */
+bool hm_site_settings_apply_to_service(const struct hm_split *split, const struct hm_label *tags,
+                                       uint32_t count);
+/* Merges those settings into the set of the service, if they apply to the service. The tags are
+ * untrusted: invalid tags are ignored. A full set keeps the tags that sort first. */
+void hm_site_settings_merge_service(struct hm_site_settings *settings, const struct hm_split *split,
+                                    const struct hm_service *instance);
+/* Likewise merges the routes and their options into the set of one of the instance's virtual hosts.
+ * Routes do not follow a split. */
+void hm_site_settings_merge_routes(struct hm_site_settings *settings,
+                                   const struct hm_service *instance);
 /* Merges another set into the set, by the same rule, without parsing the tags again. */
 void hm_site_settings_merge_set(struct hm_site_settings *settings,
                                 const struct hm_site_settings *other);

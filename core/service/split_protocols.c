@@ -5,8 +5,8 @@
 void hm_split_protocols_add(struct hm_split_protocols *protocols, const struct hm_label *tags,
                             uint32_t count)
 {
-    bool uses_https = HM_FIND(tags, count, tag, hm_name_is(&tag->name, HM_BACKEND_HTTPS_TAG));
-    if (hm_split_excludes(protocols->split, tags, count)) {
+    bool uses_https = hm_tags_have_backend_https(tags, count);
+    if (!hm_site_settings_apply_to_service(protocols->split, tags, count)) {
         return;
     }
     protocols->has_http |= !uses_https;

@@ -8,18 +8,9 @@
 
 /* ---- one set ---- */
 
-/* Returns a rule without its value. The prefix of a route is part of the setting. */
-static struct hm_bytes setting_of(struct hm_bytes rule)
-{
-    const uint8_t *equals = hm_bytes_has_prefix(rule, hm_bytes_of_text(HM_PATH_ROUTE_TAG))
-                                ? memrchr(rule.data, '=', rule.size)
-                                : memchr(rule.data, '=', rule.size);
-    return (struct hm_bytes){rule.data, equals ? (size_t)(equals - rule.data) : rule.size};
-}
-
 bool hm_rules_share_setting(struct hm_bytes a, struct hm_bytes b)
 {
-    return hm_bytes_equal(setting_of(a), setting_of(b));
+    return hm_bytes_equal(hm_site_setting_key(a), hm_site_setting_key(b));
 }
 
 /* Like hm_retained_next_rule, but also returns the rules that have ended. */
@@ -103,11 +94,11 @@ bool hm_rule_site_is_granted(const struct hm_records *cluster, const struct hm_r
 static void write_routes(const struct hm_service *instance, struct hm_buf *out)
 {
     HM_LOCAL(hm_site_settings, settings);
-    hm_site_settings_merge(&settings, HM_SETTINGS_OF_VHOST, instance);
+    hm_site_settings_merge_routes(&settings, instance);
     HM_EACH(settings.items, settings.count, setting) {
         struct hm_bytes prefix;
-        if (hm_retained_read_rule(setting_of(hm_bytes_of_text(setting->tag)), HM_PATH_ROUTE_TAG,
-                                  &prefix)) {
+        if (hm_retained_read_rule(hm_site_setting_key(hm_bytes_of_text(setting->tag)),
+                                  HM_PATH_ROUTE_TAG, &prefix)) {
             bool strips = hm_tags_strip_prefix(instance->tags, instance->tags_count, prefix);
             hm_buf_printf(out, "%s%s\n", setting->tag, strips ? HM_STRIP_OPTION : "");
         }

@@ -126,7 +126,7 @@ static void add_routing_rules(struct hm_rules_draft *draft, struct hm_bytes rule
         struct hm_label tags[HM_TAGS_MAX];
         struct hm_service instance = {.tags = tags};
         hm_retained_route_to_tags(rule, &instance);
-        hm_site_settings_merge(&draft->settings, HM_SETTINGS_OF_VHOST, &instance);
+        hm_site_settings_merge_routes(&draft->settings, &instance);
     }
 }
 

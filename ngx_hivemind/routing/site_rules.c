@@ -63,16 +63,16 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     if ((claim || (draft->site.size == 0 && instance->vhosts_count)) && audience == HM_FOR_LISTED) {
         hm_rules_add_networks(&draft->text, hm_buf_view(&list));
     }
-    if (draft->split && hm_split_excludes(draft->split, instance->tags, instance->tags_count)) {
-        draft->has_unlisted_https |= HM_FIND(instance->tags, instance->tags_count, tag,
-                                             hm_name_is(&tag->name, HM_BACKEND_HTTPS_TAG)) != NULL;
-    } else if (draft->site.size == 0) {
-        hm_site_settings_merge(&draft->settings, HM_SETTINGS_OF_SERVICE, instance);
+    if (draft->site.size == 0) {
+        hm_site_settings_merge_service(&draft->settings, draft->split, instance);
     }
+    draft->has_unlisted_https |=
+        hm_tags_have_backend_https(instance->tags, instance->tags_count) &&
+        !hm_site_settings_apply_to_service(draft->split, instance->tags, instance->tags_count);
     if (claim == NULL) {
         return;
     }
-    hm_site_settings_merge(&draft->settings, HM_SETTINGS_OF_VHOST, instance);
+    hm_site_settings_merge_routes(&draft->settings, instance);
     draft->is_claimed = true;
     draft->has_audience = draft->has_audience || audience != HM_FOR_UNSAID;
     draft->is_opened = draft->is_opened || audience == HM_FOR_ANYBODY;

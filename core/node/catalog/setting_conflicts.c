@@ -23,14 +23,12 @@ static void merge_routes(struct hm_vhost_routes *vhost, const struct hm_site_set
 }
 
 void hm_setting_conflicts_add(struct hm_setting_conflicts *conflicts,
-                              const struct hm_service *instance, bool is_unlisted)
+                              const struct hm_service *instance, const struct hm_split *split)
 {
     HM_LOCAL(hm_site_settings, routes);
     size_t earlier_vhost_count = conflicts->vhost_count;
-    if (!is_unlisted) {
-        hm_site_settings_merge(&conflicts->of_service, HM_SETTINGS_OF_SERVICE, instance);
-    }
-    hm_site_settings_merge(&routes, HM_SETTINGS_OF_VHOST, instance);
+    hm_site_settings_merge_service(&conflicts->of_service, split, instance);
+    hm_site_settings_merge_routes(&routes, instance);
     HM_EACH(instance->vhosts, routes.count ? instance->vhosts_count : 0, vhost) {
         struct hm_vhost_routes *known = find_vhost(conflicts, vhost->name);
         if (known) {
@@ -53,8 +51,8 @@ const char *hm_setting_conflicts_find(const struct hm_setting_conflicts *conflic
 {
     HM_LOCAL(hm_site_settings, own);
     HM_LOCAL(hm_site_settings, own_routes);
-    hm_site_settings_merge(&own, HM_SETTINGS_OF_SERVICE, instance);
-    hm_site_settings_merge(&own_routes, HM_SETTINGS_OF_VHOST, instance);
+    hm_site_settings_merge_service(&own, NULL, instance);
+    hm_site_settings_merge_routes(&own_routes, instance);
     const char *tag = hm_site_settings_find_extra(&conflicts->of_service, &own);
     for (uint32_t i = 0; !tag && conflicts->vhost_count && i < instance->vhosts_count; i++) {
         const struct hm_vhost_routes *known = find_vhost(conflicts, instance->vhosts[i].name);

@@ -23,10 +23,10 @@ struct hm_setting_conflicts {
     size_t shared_count;
 };
 
-/* Adds an instance, which must stay valid until hm_setting_conflicts_fini. `is_unlisted`: the
- * split of the service excludes the instance, so only its routes apply. */
+/* Adds an instance, which must stay valid until hm_setting_conflicts_fini. `split` is the
+ * traffic split of the service, or NULL. */
 void hm_setting_conflicts_add(struct hm_setting_conflicts *conflicts,
-                              const struct hm_service *instance, bool is_unlisted);
+                              const struct hm_service *instance, const struct hm_split *split);
 /* Returns a tag that applies to the instance although the instance does not have it, or NULL. Call
  * after all instances were added. The tag is valid until hm_setting_conflicts_fini. */
 const char *hm_setting_conflicts_find(const struct hm_setting_conflicts *conflicts,

@@ -146,7 +146,7 @@ TEST(test_a_route_of_one_virtual_host_does_not_affect_another)
         {.tags = &routes[1], .tags_count = 1, .vhosts = &vhosts[0], .vhosts_count = 1},
         {.tags = &routes[0], .tags_count = 1, .vhosts = &vhosts[1], .vhosts_count = 1}};
     HM_EACH(services, HM_COUNT(services), service) {
-        hm_setting_conflicts_add(&conflicts, service, false);
+        hm_setting_conflicts_add(&conflicts, service, NULL);
     }
     assert_string_equal(hm_setting_conflicts_find(&conflicts, &services[0]), "route=/api=new");
     assert_null(hm_setting_conflicts_find(&conflicts, &services[1]));

@@ -85,8 +85,8 @@ static void warn_shared_setting(const struct hm_announce *announce, const char *
                                 const struct hm_split *split, const struct hm_instances_reply *all)
 {
     const struct shared_setting *setting = find_shared_setting(tag);
-    if (!setting || (setting->needs_listing &&
-                     hm_split_excludes(split, announce->tags, announce->tags_count))) {
+    if (!setting || (setting->needs_listing && !hm_site_settings_apply_to_service(
+                                                   split, announce->tags, announce->tags_count))) {
         return;
     }
     HM_EACH(split->shares, split->count, version) {
