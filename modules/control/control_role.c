@@ -1,9 +1,14 @@
 /* The `control` role. The core implements the replicated log; this module defines the role's
- * configuration, changes traffic splits, and collects traffic figures. */
+ * configuration, and dispatches its requests: traffic splits, reviews of settings and traffic
+ * figures. */
+#include "core/node/role_messages.h"
 #include "core/service/traffic_split.h"
 #include "core/wire/setting_review.h"
 #include "core/wire/traffic_requests.h"
 #include "modules/control/control_settings.h"
+#include "modules/control/retained_review.h"
+#include "modules/control/setting_review.h"
+#include "modules/control/shared_ports.h"
 #include "modules/control/short_lived_tokens.h"
 #include "modules/control/split_requests.h"
 #include "modules/control/traffic_collector.h"
@@ -30,16 +35,59 @@ static const struct hm_request_type request_types[] = {
     {0},
 };
 
+typedef void request_handler(struct hm_module_ctx *ctx, const struct hm_role_request *request);
+
+/* Calls the handler, or refuses the request if this node does not have the cluster's state. */
+static void handle_with_state(struct hm_module_ctx *ctx, const struct hm_role_request *request,
+                              request_handler *handler)
+{
+    if (hm_module_has_state(ctx)) {
+        handler(ctx, request);
+        return;
+    }
+    struct hm_bytes reason =
+        hm_bytes_of_text("this control node has not reached a quorum since it "
+                         "started: see `hivemind control status`" HM_SPLIT_ROLLBACK_ADVICE);
+    hm_module_reply(ctx, request->token,
+                    &(struct hm_reply){.status = HM_NO_QUORUM, .reason = reason});
+}
+
 static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     struct control_role *role = hm_module_state(ctx);
-    if (request->number == HM_TRAFFIC_REQUEST_FIGURES ||
-        request->number == HM_TRAFFIC_REQUEST_ERRORS) {
+    switch (request->number) {
+    case HM_SPLIT_REQUEST_SET:
+        if (hm_role_messages_authorize_control(ctx, request)) {
+            handle_with_state(ctx, request, hm_split_requests_set);
+        }
+        break;
+    case HM_SPLIT_REQUEST_LIST:
+        handle_with_state(ctx, request, hm_split_requests_list);
+        break;
+    case HM_SPLIT_REQUEST_GET:
+        handle_with_state(ctx, request, hm_split_requests_get);
+        break;
+    case HM_SHARED_PORTS_REQUEST:
+        handle_with_state(ctx, request, hm_shared_ports_on_request);
+        break;
+    case HM_RETAINED_REVIEW_REQUEST:
+        handle_with_state(ctx, request, hm_retained_review_on_request);
+        break;
+    case HM_RETAINED_ROUTES_REQUEST:
+        handle_with_state(ctx, request, hm_retained_routes_on_request);
+        break;
+    case HM_SETTING_REVIEW_REQUEST:
+        handle_with_state(ctx, request, hm_setting_review_on_request);
+        break;
+    case HM_TRAFFIC_REQUEST_FIGURES:
+    case HM_TRAFFIC_REQUEST_ERRORS:
         hm_traffic_collector_on_request(&role->traffic, ctx, request);
-    } else if (request->number == HM_SHORT_LIVED_TOKENS_REQUEST) {
+        break;
+    case HM_SHORT_LIVED_TOKENS_REQUEST:
         hm_short_lived_tokens_on_request(ctx, request);
-    } else {
-        hm_split_requests_on_request(ctx, request);
+        break;
+    default: /* the core refuses the numbers that request_types does not list */
+        break;
     }
 }
 

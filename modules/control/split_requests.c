@@ -1,7 +1,6 @@
 #include "modules/control/split_requests.h"
 
 #include "core/base/memory.h"
-#include "core/node/role_messages.h"
 #include "core/output/show.h"
 #include "core/private_api/availability_calls.h"
 #include "core/private_api/feature_gate.h"
@@ -9,9 +8,7 @@
 #include "core/service/traffic_split.h"
 #include "core/wire/feature.h"
 #include "modules/control/nginx_fanout.h"
-#include "modules/control/retained_review.h"
 #include "modules/control/setting_review.h"
-#include "modules/control/shared_ports.h"
 #include "modules/lib/nginx_protocol/requests.h"
 
 #include <hivemind/records.h>
@@ -32,9 +29,6 @@
 #define POLL_TIMEOUT_MS 1000u
 /* The least time for the commit, however short the wait for nginx is. */
 #define COMMIT_MS_MIN 1000u
-
-#define ROLLBACK_ADVICE \
-    ". To roll back a canary without a quorum, run `hivemind drain NAME PORT` on its machines"
 
 /* A request to set or end a split that has no reply yet. */
 struct hm_split_change {
@@ -170,7 +164,7 @@ static json_t *describe_split(const struct hm_module_ctx *ctx, const struct hm_n
 }
 
 /* Omits invalid records, which nginx also ignores. */
-static void list_splits(struct hm_module_ctx *ctx, uint64_t token)
+void hm_split_requests_list(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     json_t *list = json_array();
     const struct hm_module_record *record;
@@ -183,10 +177,10 @@ static void list_splits(struct hm_module_ctx *ctx, uint64_t token)
             json_array_append_new(list, describe_split(ctx, &service, &split));
         }
     }
-    reply_json(ctx, token, 0, list);
+    reply_json(ctx, request->token, 0, list);
 }
 
-static void get_split(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+void hm_split_requests_get(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     const struct hm_module_record *record = hm_role_record(ctx, HM_SCOPE_SPLITS, request->body);
     hm_module_reply(ctx, request->token,
@@ -232,7 +226,7 @@ static enum hm_status read_change(struct hm_module_ctx *ctx, struct hm_bytes bod
 }
 
 /* The write is conditional, so that `previous` is the split that the change replaces. */
-static void begin_change(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+void hm_split_requests_set(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     struct hm_split_requests *requests = hm_module_state(ctx);
     struct hm_split_change change = {.token = request->token};
@@ -256,33 +250,6 @@ static void begin_change(struct hm_module_ctx *ctx, const struct hm_role_request
                                  record ? record->index : 0, hm_buf_view(&value),
                                  hm_max(change.until - hm_module_now(ctx), (hm_ms)COMMIT_MS_MIN));
     HM_APPEND(requests->changes, requests->count) = change;
-}
-
-void hm_split_requests_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
-{
-    bool is_change = request->number == HM_SPLIT_REQUEST_SET;
-    if (is_change && !hm_role_messages_authorize_control(ctx, request)) {
-        return;
-    }
-    if (!hm_module_has_state(ctx)) {
-        refuse_request(ctx, request->token, HM_NO_QUORUM,
-                       hm_bytes_of_text("this control node has not reached a quorum since it "
-                                        "started: see `hivemind control status`" ROLLBACK_ADVICE));
-    } else if (is_change) {
-        begin_change(ctx, request);
-    } else if (request->number == HM_SPLIT_REQUEST_GET) {
-        get_split(ctx, request);
-    } else if (request->number == HM_SETTING_REVIEW_REQUEST) {
-        hm_setting_review_on_request(ctx, request);
-    } else if (request->number == HM_RETAINED_REVIEW_REQUEST) {
-        hm_retained_review_on_request(ctx, request);
-    } else if (request->number == HM_RETAINED_ROUTES_REQUEST) {
-        hm_retained_routes_on_request(ctx, request);
-    } else if (request->number == HM_SHARED_PORTS_REQUEST) {
-        hm_shared_ports_on_request(ctx, request);
-    } else {
-        list_splits(ctx, request->token);
-    }
 }
 
 static void remove_change(struct hm_split_requests *requests, struct hm_split_change *change)
@@ -310,7 +277,7 @@ static void refuse_write(struct hm_module_ctx *ctx, const struct hm_split_change
                                  "NAME --clear` to end a split");
     } else {
         hm_buf_printf(&why, "Run `hivemind split %s` to see the current split%s", service,
-                      reply->status == HM_CONFLICT ? "" : ROLLBACK_ADVICE);
+                      reply->status == HM_CONFLICT ? "" : HM_SPLIT_ROLLBACK_ADVICE);
     }
     refuse_request(ctx, change->token, reply->status, hm_buf_view(&why));
 }
