@@ -22,7 +22,8 @@ static const char usage[] =
     "sim --scenario [NAME [SEED]]  a named scenario with its trace; without NAME: list them\n"
 #ifdef HM_PLANTED
     "sim --planted [--seeds N] [BUG..]\n"
-    "                              find planted bugs, each in at most N (10000) seeds\n"
+    "                              find planted bugs, each in at most N (10000) seeds from its\n"
+    "                              recorded seed\n"
 #endif
     "Without KIND, a SEED replays the first kind, and --seeds runs N seeds of each kind:\n";
 

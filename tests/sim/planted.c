@@ -40,23 +40,23 @@ static const struct sim_kind *kind_of(const char *name)
 
 /* Searches for the bug in a child process, which stores its current seed in `seed`. A failed
  * assertion also counts as a detection. */
-static bool find(const char *bug, const struct sim_kind *kind, uint64_t seeds,
-                 volatile uint64_t *seed)
+static bool find_bug(const struct sim_bug *bug, uint64_t seeds, volatile uint64_t *seed)
 {
+    const struct sim_kind *kind = kind_of(bug->kind);
     fflush(stdout);
     pid_t child = fork();
     if (child == 0) {
         struct sim_totals totals = {0};
         char why[256];
-        hm_planted_bug = bug;
+        hm_planted_bug = bug->name;
         bool found = false;
-        for (*seed = 1; !found && *seed <= seeds; *seed += !found) {
+        for (*seed = bug->seed; !found && *seed - bug->seed < seeds; *seed += !found) {
             found = !kind->run(*seed, false, &totals, why);
         }
         if (found) {
-            printf("found %s at seed %llu: %s\n", bug, (unsigned long long)*seed, why);
+            printf("found %s at seed %llu: %s\n", bug->name, (unsigned long long)*seed, why);
         } else {
-            printf("NOT FOUND %s in %llu seeds\n", bug, (unsigned long long)seeds);
+            printf("NOT FOUND %s in %llu seeds\n", bug->name, (unsigned long long)seeds);
         }
         fflush(stdout);
         _exit(!found);
@@ -67,9 +67,13 @@ static bool find(const char *bug, const struct sim_kind *kind, uint64_t seeds,
         return false;
     }
     if (WIFSIGNALED(status)) {
-        printf("found %s at seed %llu: an assertion\n", bug, (unsigned long long)*seed);
+        printf("found %s at seed %llu: an assertion\n", bug->name, (unsigned long long)*seed);
     }
-    return WIFSIGNALED(status) || WEXITSTATUS(status) == 0;
+    bool is_found = WIFSIGNALED(status) || WEXITSTATUS(status) == 0;
+    if (is_found && *seed != bug->seed) {
+        printf("  record this seed; seed %llu misses the bug\n", (unsigned long long)bug->seed);
+    }
+    return is_found;
 }
 
 static bool is_requested(const char *bug, char **names)
@@ -100,7 +104,7 @@ int sim_planted(char **arguments)
         for (const struct sim_bug *bug = (*suite)->bugs; bug && bug->name; bug++) {
             if (is_requested(bug->name, arguments)) {
                 requested++;
-                found += find(bug->name, kind_of(bug->kind), seeds, seed);
+                found += find_bug(bug, seeds, seed);
             }
         }
     }

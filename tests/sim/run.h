@@ -31,10 +31,11 @@ struct sim_kind {
     const char *description; /* for the usage text; NULL in a scenario */
 };
 
-/* A planted bug, and the name of the kind or scenario that detects it. */
+/* A planted bug, and the kind or scenario and the seed that detect it. */
 struct sim_bug {
     const char *name;
     const char *kind;
+    uint64_t seed; /* if a change makes this seed miss the bug, the following seeds are tried */
 };
 
 /* The simulations of the core, or those of the module NAME, which defines sim_NAME_suite in its

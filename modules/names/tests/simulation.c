@@ -328,7 +328,7 @@ static const struct sim_kind kinds[] = {
 };
 
 static const struct sim_bug bugs[] = {
-    {"name_given_twice", "names"},
+    {"name_given_twice", "names", 1},
     {0},
 };
 

@@ -859,16 +859,16 @@ static const struct sim_kind kinds[] = {
 };
 
 static const struct sim_bug bugs[] = {
-    {"deletions_forgotten_by_age", "store"},
-    {"push_behind_a_gap", "store"},
-    {"push_of_a_forgotten_time", "store"},
-    {"message_of_an_older_list", "store"},
-    {"push_of_a_dropped_dataset", "store"},
-    {"vector_without_rows", "store"},
-    {"writer_outlives_restart", "store"},
-    {"old_image_goes_on", "store"},
-    {"follower_skips_changes", "store"},
-    {"follower_starts_behind", "store"},
+    {"deletions_forgotten_by_age", "store", 7},
+    {"push_behind_a_gap", "store", 1},
+    {"push_of_a_forgotten_time", "store", 43},
+    {"message_of_an_older_list", "store", 40},
+    {"push_of_a_dropped_dataset", "store", 1},
+    {"vector_without_rows", "store", 7},
+    {"writer_outlives_restart", "store", 1},
+    {"old_image_goes_on", "store", 14},
+    {"follower_skips_changes", "store", 1},
+    {"follower_starts_behind", "store", 1},
     {0},
 };
 

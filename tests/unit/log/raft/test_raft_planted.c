@@ -12,39 +12,42 @@
 
 const char *hm_planted_bug;
 
-static const char *const bugs[] = {
-    "ack_before_durable",
-    "ack_unverified",
-    "campaign_on_undurable",
-    "candidacy_not_persisted",
-    "change_before_noop",
-    "commit_beyond_match",
-    "commit_unverified",
-    "cut_always",
-    "cut_keeps_writes",
-    "figure_8",
-    "install_before_durable",
-    "leader_counts_undurable",
-    "leads_after_failed_write",
-    "learner_counts",
-    "no_election_restriction",
-    "no_lease_check",
-    "no_prev_check",
-    "no_prevote",
-    "quorum_of_half",
-    "read_before_apply",
-    "read_before_noop",
-    "round_of_older_term",
-    "stale_read",
-    "term_not_durable",
-    "two_changes",
-    "vote_not_persisted",
-    "votes_twice",
+static const struct {
+    const char *name;
+    uint64_t seed; /* detects the bug; if it no longer does, the following seeds are tried */
+} bugs[] = {
+    {"ack_before_durable", 1},
+    {"ack_unverified", 6},
+    {"campaign_on_undurable", 28},
+    {"candidacy_not_persisted", 1},
+    {"change_before_noop", 13},
+    {"commit_beyond_match", 1},
+    {"commit_unverified", 6},
+    {"cut_always", 1},
+    {"cut_keeps_writes", 135},
+    {"figure_8", 1},
+    {"install_before_durable", 8},
+    {"leader_counts_undurable", 1},
+    {"leads_after_failed_write", 2},
+    {"learner_counts", 1},
+    {"no_election_restriction", 10},
+    {"no_lease_check", 3},
+    {"no_prev_check", 32},
+    {"no_prevote", 1},
+    {"quorum_of_half", 1},
+    {"read_before_apply", 8},
+    {"read_before_noop", 1},
+    {"round_of_older_term", 1345},
+    {"stale_read", 41},
+    {"term_not_durable", 1},
+    {"two_changes", 19},
+    {"vote_not_persisted", 1},
+    {"votes_twice", 128},
 };
 
 /* Runs in a child process, because a planted bug may trigger an assertion, which also counts as
  * detection. */
-static bool is_found(const char *bug)
+static bool is_found(const char *bug, uint64_t first_seed)
 {
     fflush(stdout);
     pid_t child = fork();
@@ -52,7 +55,7 @@ static bool is_found(const char *bug)
     if (child == 0) {
         hm_planted_bug = bug;
         struct cluster_totals totals = {0};
-        for (uint64_t seed = 1; seed <= SEEDS_MAX; seed++) {
+        for (uint64_t seed = first_seed; seed < first_seed + SEEDS_MAX; seed++) {
             const char *violated = raft_cluster_run(seed, &totals);
             if (violated) {
                 printf("found  %-26s seed %llu: %s\n", bug, (unsigned long long)seed, violated);
@@ -78,11 +81,11 @@ TEST(test_planted_bugs_are_found)
     size_t count = sizeof bugs / sizeof *bugs;
     const char *one = getenv("HM_BUG");
     if (one) {
-        assert_true(is_found(one));
+        assert_true(is_found(one, 1));
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        found += is_found(bugs[i]);
+        found += is_found(bugs[i].name, bugs[i].seed);
     }
     assert_int_equal(found, count);
 }
