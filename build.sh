@@ -9,9 +9,10 @@ export NINJA_STATUS='  %p ' # the same format as show_progress
 
 # verb | arguments | description. The function do_VERB below runs it.
 verbs='
-build    | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, nginx, san, fuzz
+build    | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, full, nginx, san, fuzz
 demo     | [--once or WHICH]    | run a complete cluster on this machine; --once runs the failure scenarios and exits; WHICH: blog, federation
-test     | [TIER]               | run the quick tests (6 minutes); TIER: --integration (25 minutes), --full (all, hours), --nginx [PROGRAM [SRC]]
+test     | [TIER]               | run the quick tests (6 minutes); TIER: --integration (24 minutes), --full (all, 2 hours), --nginx [PROGRAM [SRC]]
+soak     | [MINUTES]            | run the long seed searches, soak tests and fuzzers for MINUTES (120); the next soak continues
 coverage | [PYTEST-ARGUMENT..]  | report line and branch coverage per folder, of all tests or of some Python tests
 sim      | [SEED..] [--planted] | replay simulated clusters from seeds; --scenario [NAME]; find planted bugs
 model    | [OPTION..]           | compare a real cluster with a model of the manual: --minutes N with new seeds, or --replay FILE
@@ -325,6 +326,7 @@ compile() {
 #   plain  the product
 #   quick  the product and the programs of the quick tests
 #   tests  the product, the benchmarks, and the integration tests that run without sanitizers
+#   full   both quick and tests
 #   nginx  the product and the programs of the nginx tests
 #   san    the product and the other tests, built by gcc with ASan and UBSan. Warnings in the product are not errors
 #          here, because gcc reports false positives for instrumented code.
@@ -344,8 +346,9 @@ do_build() {
         need $compiler $libraries $quick_testing
         configure_plain tests
         ;;
-    tests)
+    tests | full)
         dir=build target='product benches plain_tests'
+        if [ "$kind" = full ]; then target+=' quick_tests'; fi
         need $compiler $libraries $testing
         configure_plain tests
         ;;
@@ -365,7 +368,7 @@ do_build() {
         CC=clang configure $dir -Db_sanitize=address,undefined -Db_lundef=false -Doptimization="${HIVEMIND_FUZZ_OPTIMIZATION:-1}" \
             -Dfuzz=true -Dwerror="$werror" "$strict"
         ;;
-    *) usage_error "build: no kind \"$kind\": plain, quick, tests, nginx, san (gcc, sanitizers), fuzz (clang, fuzzers)" ;;
+    *) usage_error "build: no kind \"$kind\": plain, quick, tests, full, nginx, san (gcc, sanitizers), fuzz (clang, fuzzers)" ;;
     esac
     compile "$dir" $target
 }
@@ -391,28 +394,22 @@ select_nginx() {
     fi
 }
 
-do_test() {
+# run_tests TIER [MINUTES]: installs the packages of a tier or of the soak, and starts the test runner.
+run_tests() {
     local packages="$compiler $libraries $running $checking $quick_testing"
     local integration="$fuzzing $testing $dns_peers $machines $monitoring $website $packaging"
     local programs=$PWD/build/programs npm=
-    case "$*" in
-    '') ;;
-    --nginx | '--nginx '*)
-        [ $# -le 3 ] || usage_error "test: --nginx takes at most a program and its source"
-        packages+=" $nginx_testing"
-        select_nginx "${@:2}"
-        set -- --nginx
-        ;;
-    --integration) packages+=" $integration" ;;
-    --full)
+    case "$1" in
+    nginx) packages+=" $nginx_testing" ;;
+    integration) packages+=" $integration" ;;
+    full | soak)
         packages+=" $integration lintian valgrind"
         if [ "$(uname -m)" != aarch64 ]; then packages+=" $(packages_of tests/arm64.sh)"; fi
         npm=$(command -v npm) || packages+=' npm' # npm may be installed without Debian's package
         ;;
-    *) usage_error "test: unknown tier \"$*\"; use --integration, --full, --nginx, or no option for the quick tests" ;;
     esac
     need $packages
-    if [[ $* = --integration || $* = --full ]]; then resolver_for_tests; fi
+    if [[ $1 != quick && $1 != nginx ]]; then resolver_for_tests; fi
     choose_nginx_source # here, because the tests hide the output of their build
     # The tests see only the programs of these packages, so a missing package is noticed on every machine.
     if is_installed dpkg; then
@@ -425,7 +422,25 @@ do_test() {
         if [ -n "$npm" ]; then ln -sf "$npm" "$(command -v node)" "$programs"; fi
         export PATH=$programs
     fi
-    exec tests/run.sh "$@"
+    exec python3 -B tests/runner/main.py "$@"
+}
+
+do_test() {
+    case "$*" in
+    '') run_tests quick ;;
+    --integration | --full) run_tests "${1#--}" ;;
+    --nginx | '--nginx '*)
+        [ $# -le 3 ] || usage_error "test: --nginx takes at most a program and its source"
+        select_nginx "${@:2}"
+        run_tests nginx
+        ;;
+    *) usage_error "test: unknown tier \"$*\"; use --integration, --full, --nginx, or no option for the quick tests" ;;
+    esac
+}
+
+do_soak() {
+    [[ ${*:-120} =~ ^[1-9][0-9]*$ ]] || usage_error "soak: MINUTES is a positive number, not \"$*\""
+    run_tests soak "${1:-120}"
 }
 
 do_coverage() {

@@ -86,6 +86,8 @@ if get_option('tests') or get_option('fuzz')
       alias_target('benches', benches, fleet, scale)
       alias_target('quick_tests', quick_tests)
       alias_target('plain_tests', plain_tests)
+    elif cmocka.found()
+      subdir('tests/fuzz')
     endif
   endif
 endif

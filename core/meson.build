@@ -1,5 +1,6 @@
 # The layers compile the few files that the lite client needs a second time, so that the linker can omit unused code.
-lite_args = ['-Os', '-ffunction-sections', '-fdata-sections']
+# With sanitizers, the size is irrelevant, and optimizing the codec is the slowest step of the build.
+lite_args = [get_option('b_sanitize') == 'none' ? '-Os' : '-O0', '-ffunction-sections', '-fdata-sections']
 
 # One static library for each layer, lowest layer first.
 subdir('include')

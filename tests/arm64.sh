@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# arm64.sh [NAME..]: cross-compiles the unit tests for arm64 in build-arm64, and runs them under qemu-user. Without a NAME,
-# runs all test programs of the suite `unit`. The arm64 libraries come from this machine's apt sources. They are only
-# unpacked below build-arm64, so the script needs no privileges and does not change the installed packages.
+# arm64.sh [NAME.. | --suite SUITE]: cross-compiles unit tests for arm64 in build-arm64, and runs them under qemu-user. The
+# default is the suite `unit`. The arm64 libraries come from this machine's apt sources. They are only unpacked below
+# build-arm64, so the script needs no privileges and does not change the installed packages.
 #
 # packages: gcc-aarch64-linux-gnu qemu-user
 set -euo pipefail
@@ -58,6 +58,7 @@ if [ "$(cat "$build/.configured" 2>/dev/null)" != "$recipe" ]; then
     echo "$recipe" >"$build/.configured"
 fi
 
+if [ $# = 0 ]; then set -- --suite unit; fi
 # Meson builds only the targets that the selected tests need.
-meson test -C "$build" --suite unit --timeout-multiplier 10 --print-errorlogs "$@"
+meson test -C "$build" --timeout-multiplier 10 --print-errorlogs "$@"
 sed -n '/^\[  SKIPPED \] test_/p' "$build/meson-logs/testlog.txt" | sort -u

@@ -17,7 +17,7 @@ reset_counters() {
 
 run_tests() {
     if [ $# = 0 ]; then
-        meson test -C "$build" --no-rebuild --timeout-multiplier 10 --suite unit --suite scenario --suite sim || status=1
+        meson test -C "$build" --no-rebuild --timeout-multiplier 10 --suite unit --suite scenario --suite sim --suite seeds --suite slow || status=1
         set -- -m 'not full and not machines and not no_coverage' # a test machine cannot write to the build directory
     fi
     HIVEMIND_BUILD=$build HIVEMIND_COVERAGE=1 HIVEMIND_BACK_OFF=1 pytest-3 --jobs 4 "$@" || status=1

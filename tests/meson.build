@@ -1,15 +1,18 @@
-# pytest discovers the Python tests (pytest.ini). These are the suites of the other tests, and the tiers of tests/run.sh:
+# pytest discovers the Python tests (pytest.ini). These are the suites of the other tests, and the tiers that run them
+# (runner/tiers.py):
 #
 #   suite                build without sanitizers   build with sanitizers
 #   unit, scenario, sim  quick                      integration
-#   system                                          integration
+#   seeds                quick                      full                   a few seeds of each simulation
+#   first_seeds                                     integration            the first of these seeds
+#   slow                 integration                full                   several seconds of CPU time without sanitizers
+#   corpus                                          integration            the saved inputs of the fuzzers
 #   plain                integration                                       needs Debian's nginx, or measures time
-#   plain_simulations    integration                                       many seeds
-#   plain_full           full
-#   long_simulations     full                                              thousands of seeds, or of nodes
-#   full                                            full
+#   plain_simulations    integration                                       more seeds, and the planted bugs
+#   full_simulations     full                                              many seeds
+#   long_simulations     soak                                              thousands of seeds, or of nodes
 #
-# A test that needs the machine to itself sets `is_parallel: false`.
+# A test that needs the machine to itself sets `is_parallel: false`. The runner does not support `should_fail`.
 drop_capabilities = find_program('drop_capabilities.sh') # wraps C and shell tests; system/isolation.py applies it to Python tests
 exe_wrapper = files('exe_wrapper.sh')
 
@@ -25,13 +28,12 @@ fuzzers = []
 bench_programs = []
 # For each module that defines sim_NAME_suite (tests/sim/run.h), a dictionary:
 #   sources, dependencies  its part of the simulator
-#   planted_sources        the files in which its planted bugs are
-#   seeds                  for each of its kinds, the number of seeds in the suites sim, plain_simulations and long_simulations
+#   planted                its planted.txt, if it has one
+#   seeds                  for each of its kinds, the number of seeds in the quick tier, the full tier and the soak
 #   runs                   further tests: rows [name, arguments of the simulator, suite]
-#   planted_bugs           the planted bugs that the integration tier looks for; the full tier looks for all
 simulations = {}
 quick_tests = [] # programs that the quick tier needs besides the product
-plain_tests = [] # programs and libraries that the suites `plain..` need besides the product
+plain_tests = [] # programs and libraries that the other tiers need besides the product
 
 # Code that several tests share is compiled once.
 cmocka = dependency('cmocka', required: false)

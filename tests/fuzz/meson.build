@@ -1,5 +1,5 @@
 # Every fuzz_NAME.c here is the libFuzzer program NAME over the inputs in NAME.tar. Modules add their own fuzzers to
-# the list. `./build.sh fuzz NAME` runs one fuzzer, and the tests run all.
+# the list. `./build.sh fuzz NAME` runs one fuzzer. In gcc's build with sanitizers, corpus_replay.c replaces libFuzzer.
 fuzz_deps = [ldns, cmocka, jansson, base, wire, wire_random, state, node, conf, io, embed, modules, dns,
   output, machine, machine_inspection, ngx_table]
 fuzz_more = {
@@ -25,7 +25,13 @@ foreach source : run_command('sh', '-c', 'ls fuzz_*.c', check: true).stdout().sp
     fuzzers += [[name, [files(source), fuzz_more.get(name, [])], fuzz_libraries.get(name, [])]]
   endif
 endforeach
+if get_option('fuzz')
+  fuzz_driver = declare_dependency(link_args: '-fsanitize=fuzzer')
+else
+  fuzz_driver = declare_dependency(link_whole: static_library('corpus_replay', 'corpus_replay.c'))
+endif
 foreach row : fuzzers
-  executable('fuzz_' + row[0], row[1], dependencies: row[2] + fuzz_deps,
-    c_args: row[0] == 'commands' ? '-Dmain=run_hivemind' : [], link_args: '-fsanitize=fuzzer')
+  program = executable('fuzz_' + row[0], row[1], dependencies: row[2] + fuzz_deps + fuzz_driver,
+    c_args: row[0] == 'commands' ? '-Dmain=run_hivemind' : [], override_options: get_option('fuzz') ? [] : ['optimization=0'])
+  test('corpus_' + row[0], files('replay.sh'), args: [row[0], program], suite: 'corpus', timeout: 120)
 endforeach

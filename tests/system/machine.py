@@ -254,7 +254,8 @@ class Machine:
 if __name__ == "__main__":
     # `machine.py prepare` makes the root file system, if it is missing and machines are possible here.
     if sys.argv[1:] == ["prepare"]:
-        sys.exit(requirements.unavailable_reason("machines") or debian.prepare(BUILD)[1])
+        prepare_root()
+        sys.exit()
     # `machine.py [COUNT]` boots machines to try things in, until the shell ends.
     enter()
     with contextlib.ExitStack() as stack:

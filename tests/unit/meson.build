@@ -31,11 +31,20 @@ foreach subject : [
   subdir(subject)
 endforeach
 
+# These programs simulate large clusters or long periods, and are in the suite `slow`.
+slow_unit_tests = ['catalog_growth', 'cluster_bootstrap', 'lite_hosts', 'node_events', 'node_leave', 'permissions', 'quotas',
+  'secure_images', 'unresponsive_grace']
+
 # The tests' own code is not optimized, because optimizing it takes longer than running it.
 foreach t : unit_tests
   program = executable('test_' + t[0], t[1], dependencies: t[2] + [unit_test], override_options: ['optimization=0'])
-  test(t[0], drop_capabilities, args: [exe_wrapper, program], suite: 'unit', timeout: 90)
-  quick_tests += program
+  is_slow = t[0] in slow_unit_tests
+  test(t[0], drop_capabilities, args: [exe_wrapper, program], suite: is_slow ? 'slow' : 'unit', timeout: 90)
+  if is_slow
+    plain_tests += program
+  else
+    quick_tests += program
+  endif
 endforeach
 
 print_protocol = executable('print_protocol', 'print_protocol.c', dependencies: io)

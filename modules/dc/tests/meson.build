@@ -6,7 +6,7 @@ unit_tests += [
 simulations += {'dc': {
   'sources': files('simulation.c'),
   'dependencies': [module_dependency['dc']],
-  'planted_sources': files('../failover.c', '../federation_list.c'),
+  'planted': files('planted.txt'),
   'seeds': {'federation': ['10', '120', '10000']},
   'runs': [
     ['dc_refused', ['--scenario', 'dc_refused'], 'sim'],
@@ -15,6 +15,4 @@ simulations += {'dc': {
     ['dc_conflicting_removals', ['federation', '4973'], 'sim'],
     ['dc_add', ['--scenario', 'dc_add'], 'plain_simulations'],
   ],
-  'planted_bugs': ['dc_yes_for_any_list', 'dc_promise_freezes_nothing', 'dc_lost_counts_as_one', 'dc_old_list_brings_back',
-    'dc_expiry_deletes_list', 'dc_old_answer_counts', 'dc_sick_answers'],
 }}

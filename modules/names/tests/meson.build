@@ -8,11 +8,9 @@ bench_programs += [['names_cost', files('bench/names_cost.c'), [module_dependenc
 simulations += {'names': {
   'sources': files('simulation.c'),
   'dependencies': [module_dependency['names']],
-  'planted_sources': names_sources,
   'seeds': {'names': ['3', '15', '200']},
   'runs': [
     # A removed DNS server has only hosts as neighbors, which it does not trust.
     ['removed_dns', ['names', '1022'], 'sim'],
   ],
-  'planted_bugs': ['name_given_twice'],
 }}

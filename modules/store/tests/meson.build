@@ -12,7 +12,7 @@ bench_programs += [['store_delay', files('bench/store_delay.c'), [store]]]
 simulations += {'store': {
   'sources': files('replica_printer.c', 'simulation.c'),
   'dependencies': [store],
-  'planted_sources': files('../replica.c', '../row_merge.c', '../row_reader.c', '../version_vector.c'),
+  'planted': files('planted.txt'),
   'seeds': {'store': ['3', '60', '10000']},
   'runs': [
     # A replica that was rolled back writes with timestamps that other replicas have already seen.
@@ -22,6 +22,4 @@ simulations += {'store': {
     # Two replicas are rolled back together, and one passes on the new writer of the other.
     ['store_double_rollback', ['store', '9972'], 'sim'],
   ],
-  'planted_bugs': ['deletions_forgotten_by_age', 'push_behind_a_gap', 'push_of_a_forgotten_time', 'vector_without_rows',
-    'writer_outlives_restart', 'old_image_goes_on', 'follower_skips_changes'],
 }}

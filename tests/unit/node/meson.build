@@ -93,12 +93,12 @@ if get_option('b_sanitize') == 'none'
   }
     fixtures = source == 'test_node_consumer.c' ? ['consumer_world.c'] : []
     program = executable(source.split('/')[-1].replace('.c', '_reverted'), source, fixtures, link_whole: reverted_fixes,
-      dependencies: [node_cluster, unit_test])
+      dependencies: [node_cluster, unit_test], override_options: ['optimization=0'])
     plain_tests += program
     foreach bug, name : bugs
       test('fixed_' + bug, program, env: {'HIVEMIND_ONLY_TEST': name}, suite: 'plain_simulations')
-      test('reverted_' + bug, program, env: {'HIVEMIND_ONLY_TEST': name, 'HIVEMIND_PLANTED_BUG': bug},
-        should_fail: true, suite: 'plain_simulations')
+      test('reverted_' + bug, files('../../expect_failure.sh'), args: [program],
+        env: {'HIVEMIND_ONLY_TEST': name, 'HIVEMIND_PLANTED_BUG': bug}, suite: 'plain_simulations')
     endforeach
   endforeach
 endif

@@ -1,0 +1,130 @@
+"""Runs checks concurrently. A check is a command with a log: a build, a test program, or a batch of Python tests."""
+
+import collections
+import dataclasses
+import enum
+import math
+import os
+import subprocess
+import time
+import typing
+
+from check_results import Verdict, read_verdict
+
+COMPUTE_JOBS = len(os.sched_getaffinity(0)) + 1
+SYSTEM_JOBS = 6
+SYSTEM_JOBS_BESIDE_COMPUTE = 4
+RETRIES_MAX = 8  # if more checks fail, load is not the cause
+PROGRESS_INTERVAL_S = 60
+CLEANUP_TIMEOUT_S = 60
+
+
+class Load(enum.Enum):
+    COMPUTE = enum.auto()  # keeps a core busy, and runs at a lower priority
+    SYSTEM = enum.auto()  # starts real nodes, and mostly waits for them
+    EXCLUSIVE = enum.auto()  # runs alone, after the other checks
+
+
+@dataclasses.dataclass
+class Check:
+    name: str  # unique in a run
+    command: list
+    load: Load = Load.COMPUTE
+    environment: dict = dataclasses.field(default_factory=dict)
+    directory: str = "."
+    timeout_s: int = 0  # 0: no limit
+    after: tuple = ()  # the check waits while a check with one of these names is queued or running
+    list_followers: typing.Callable = list  # returns the checks to queue when this check has passed
+    is_preparation: bool = False  # other checks use its files, so it starts first, and a resumed run repeats it
+    may_retry: bool = False
+
+
+class Scheduler:
+    def __init__(self, results):
+        self.results = results
+        self.queue = []
+        self.running = {}  # process -> (check, start time)
+        self.retries = []
+        self.start_time = time.monotonic()
+
+    def run(self, checks, budget_s=math.inf):
+        """Runs the checks and their followers. Returns False if the time budget ended the run. Leaves no check running."""
+        self.add_checks(checks)
+        progress_time = self.start_time
+        try:
+            while self.queue or self.running:
+                if time.monotonic() - self.start_time > budget_s:
+                    for check, _ in self.running.values():
+                        self.results.record_interruption(check)
+                    return False
+                self.start_ready_checks()
+                if time.monotonic() - progress_time > PROGRESS_INTERVAL_S:
+                    progress_time = time.monotonic()
+                    self.print_progress()
+                self.collect_finished_checks()
+                if not self.queue and not self.running:
+                    self.queue_retries()
+            return True
+        finally:
+            for process in self.running:
+                process.terminate()
+            for process in self.running:
+                process.wait()
+
+    def add_checks(self, checks):
+        self.queue += [check for check in checks if check.is_preparation or not self.results.reuse_verdict(check)]
+        self.queue.sort(key=lambda check: (not check.is_preparation, check.load is Load.EXCLUSIVE))
+
+    def has_room(self, load):
+        counts = collections.Counter(check.load for check, _ in self.running.values())
+        if load is Load.EXCLUSIVE or counts[Load.EXCLUSIVE]:
+            return not self.running
+        if load is Load.COMPUTE:
+            return counts[load] < COMPUTE_JOBS
+        return counts[load] < (SYSTEM_JOBS_BESIDE_COMPUTE if counts[Load.COMPUTE] else SYSTEM_JOBS)
+
+    def start_ready_checks(self):
+        unfinished = {check.name for check in self.queue} | {check.name for check, _ in self.running.values()}
+        for check in list(self.queue):
+            if unfinished.isdisjoint(check.after) and self.has_room(check.load):
+                self.queue.remove(check)
+                self.start_check(check)
+        assert self.running, f"these checks wait for each other: {sorted(unfinished)}"
+
+    def start_check(self, check):
+        # timeout creates a process group, and forwards SIGTERM to that group.
+        command = ["timeout", "--verbose", f"--kill-after={CLEANUP_TIMEOUT_S}", str(check.timeout_s),
+                   *(["nice", "-n", "5"] if check.load is Load.COMPUTE else []), *check.command]
+        with self.results.create_log(check) as log:
+            process = subprocess.Popen(command, cwd=check.directory, env={**os.environ, **check.environment},
+                                       stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
+        self.running[process] = check, time.monotonic()
+
+    def collect_finished_checks(self):
+        """Waits up to a second until a check has finished."""
+        for _ in range(50):
+            if finished := [process for process in self.running if process.poll() is not None]:
+                break
+            time.sleep(0.02)
+        for process in finished:
+            check, start_time = self.running.pop(process)
+            verdict = read_verdict(process.returncode, self.results.log_path(check.name))
+            self.results.record_verdict(check, verdict, time.monotonic() - start_time)
+            if verdict is Verdict.PASSED:
+                self.add_checks(check.list_followers())
+            elif verdict is Verdict.FAILED and check.may_retry:
+                self.retries.append(check)
+
+    def queue_retries(self):
+        """Repeats each failed test alone, because a test can time out while compilers run beside it."""
+        if len(self.retries) <= RETRIES_MAX:
+            for check in self.retries:
+                self.results.prepare_retry(check)
+                self.queue.append(dataclasses.replace(check, load=Load.EXCLUSIVE, may_retry=False))
+        self.retries = []
+
+    def print_progress(self):
+        oldest, _ = next(iter(self.running.values()))
+        print(f"[{(time.monotonic() - self.start_time) / 60:.0f} min] {len(self.results.verdicts)} finished "
+              f"({len(self.results.names_with(Verdict.FAILED))} failed), {len(self.queue)} queued, "
+              f"{len(self.running)} running (longest: {oldest.name})")

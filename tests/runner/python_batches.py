@@ -1,0 +1,44 @@
+"""python_batches.py OUTPUT PYTEST-ARGUMENT..: writes the selected Python tests to OUTPUT, as a JSON list of batches
+{name, tests, is_exclusive}. A file that cannot be imported is a batch too, which fails when it runs."""
+
+import collections
+import json
+import pathlib
+import sys
+
+import pytest
+
+
+class BatchCollector:
+    def __init__(self):
+        self.batches = []
+
+    def pytest_collectreport(self, report):
+        if report.failed:
+            self.batches.append({"name": report.nodeid, "tests": [report.nodeid], "is_exclusive": False})
+
+    def pytest_collection_finish(self, session):
+        isolation = session.config.pluginmanager.get_plugin("isolation")
+        batches = []
+        for is_exclusive in False, True:
+            items = [item for item in session.items if isolation.has_marker([item], "exclusive") == is_exclusive]
+            batches += [(batch, is_exclusive) for batch in isolation.make_batches(items)]
+        batch_counts = collections.Counter(isolation.file_of(batch[0]) for batch, _ in batches)
+        for batch, is_exclusive in batches:
+            file = isolation.file_of(batch[0])
+            name = pathlib.Path(file).name
+            if batch_counts[file] > 1:
+                name += f"::{batch[0].name}" + (f" and {len(batch) - 1} more" if len(batch) > 1 else "")
+            self.batches.append({"name": name, "tests": [item.nodeid for item in batch], "is_exclusive": is_exclusive})
+
+
+def main(output, *arguments):
+    collector = BatchCollector()
+    status = pytest.main(["--collect-only", "-qq", "--continue-on-collection-errors", *arguments], plugins=[collector])
+    if status not in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED, pytest.ExitCode.NO_TESTS_COLLECTED):
+        sys.exit(status)
+    pathlib.Path(output).write_text(json.dumps(collector.batches), encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,157 @@
+"""The checks of each tier and of the soak. tests/meson.build describes the suites, and pytest.ini the markers. Paths are
+relative to the root of the repository."""
+
+import dataclasses
+import json
+import pathlib
+import platform
+import random
+import sys
+
+from check_scheduler import Check, Load
+
+PLAIN, SANITIZED = "build", "build-san"
+QUICK_SUITES = ["seeds", "unit", "sim", "scenario"]
+TIMEOUT_FACTOR = 6  # a test program shares the cores with compilers and system tests
+FULL_FUZZ_S = 5
+SOAK_FUZZ_S = 300
+SOAK_MODEL_MINUTES = 30
+PYTEST = [sys.executable, "-B", "-m", "pytest", "--verbose", "--durations=0"]
+# Packaging reconfigures the plain build, so no test starts before that step has finished.
+BUILDS = ("build packages", "build with sanitizers")
+TEST_MACHINES = ("build packages", "build the previous release", "prepare the test machines")
+TIDY = Check("tidy", ["tests/tidy.sh"])
+
+
+def prepare(name, command, **fields):
+    return Check(name, command.split(), is_preparation=True, **fields)
+
+
+def list_programs(build, suites, may_retry=True):
+    """Returns a check for each test in these Meson suites, in the order of the suites."""
+    tests = json.loads(pathlib.Path(build, "meson-info/intro-tests.json").read_text(encoding="utf-8"))
+    checks = []
+    for suite in suites:
+        members = [test for test in tests if f"hivemind:{suite}" in test["suite"]]
+        assert members, f"{build} has no test in the suite {suite}"
+        checks += [Check(f"{build} {suite} {test['name']}", test["cmd"], Load.COMPUTE if test["is_parallel"] else Load.EXCLUSIVE,
+                         environment={"MALLOC_PERTURB_": str(random.randint(1, 255)), **test["env"]},
+                         directory=test["workdir"] or build, timeout_s=test["timeout"] * TIMEOUT_FACTOR, after=BUILDS,
+                         may_retry=may_retry) for test in members]
+    return checks
+
+
+def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, may_retry=True):
+    """Returns a check whose followers are the batches of the Python tests that match a marker expression."""
+    listing = pathlib.Path(build, "python-batches.json")
+    environment = {"HIVEMIND_BUILD": build}
+    if build == SANITIZED:
+        environment["HIVEMIND_PLAIN_BUILD"] = str(pathlib.Path(PLAIN).resolve())
+
+    def list_batches():
+        return [Check(f"{build} {batch['name']}", [*PYTEST, "-m", markers, *batch["tests"]],
+                      Load.EXCLUSIVE if batch["is_exclusive"] else load,
+                      # Loading the plugins of other packages is slow, and no test needs them.
+                      environment={**environment, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
+                      after=TEST_MACHINES if build == PLAIN else (), may_retry=may_retry)
+                for batch in json.loads(listing.read_text(encoding="utf-8"))]
+
+    return Check(f"collect the Python tests for {build}",
+                 [sys.executable, "-B", "tests/runner/python_batches.py", str(listing), "-m", markers, *paths], Load.SYSTEM,
+                 environment=environment, after=("build packages",), list_followers=list_batches, is_preparation=True)
+
+
+def list_builds(kind, list_plain_checks, list_sanitized_checks):
+    """Returns the steps that the system tests need. `kind` is the argument of `./build.sh build` for the plain build."""
+    return [
+        prepare("build", f"./build.sh build {kind}", list_followers=list_plain_checks),
+        prepare("build with sanitizers", "./build.sh build san", list_followers=list_sanitized_checks),
+        prepare("build packages", "./build.sh deb", after=("tidy", "build", "build the tarball")),
+        prepare("build the previous release", "tests/python.sh tests/system/previous_release.py", after=("build packages",)),
+        prepare("prepare the test machines", "tests/python.sh tests/system/machine.py prepare", load=Load.SYSTEM, after=("build",)),
+    ]
+
+
+def build_fuzzers(seconds, optimization):
+    """Returns a check whose followers search for new inputs. A finding is random, so a fuzzer is never retried."""
+    def list_fuzzers():
+        names = [check.name.partition("corpus_")[2] for check in list_programs("build-fuzz", ["corpus"])]
+        return [Check(f"fuzz {name}", ["tests/fuzz/run.sh", name, str(seconds)]) for name in names]
+
+    return prepare("build the fuzzers with clang", "./build.sh build fuzz", after=BUILDS, list_followers=list_fuzzers,
+                   environment={"HIVEMIND_FUZZ_OPTIMIZATION": str(optimization)})
+
+
+def list_arm64_checks(suite, may_retry):
+    if platform.machine() == "aarch64":
+        return []
+    return [Check(f"arm64 {suite}", ["tests/arm64.sh", "--suite", suite], after=BUILDS, may_retry=may_retry)]
+
+
+def list_quick_checks():
+    def list_tests():
+        return [collect_python_tests(PLAIN, "quick and not long", load=Load.EXCLUSIVE, may_retry=False),
+                *list_programs(PLAIN, QUICK_SUITES, may_retry=False)]
+
+    return [TIDY, prepare("build", "./build.sh build quick", list_followers=list_tests)]
+
+
+def list_nginx_checks():
+    tests = collect_python_tests(PLAIN, "(plain and not full and not machines or quick) and not long",
+                                 ["tests/system/nginx", "tests/system/test_smoke.py"])
+    return [prepare("build", "./build.sh build nginx", list_followers=lambda: [tests])]
+
+
+def list_integration_checks(is_full=False):
+    """With `is_full`, includes the suites and the Python tests of the quick and full tiers."""
+    plain_suites = ["plain_simulations", "slow", "plain"]
+    sanitized_suites = ["corpus", "unit", "first_seeds", "sim", "scenario"]
+    plain_markers, sanitized_markers = "plain and not full", "sanitized and not full"
+    if is_full:
+        plain_suites = [*QUICK_SUITES, *plain_suites, "full_simulations"]
+        sanitized_suites = ["corpus", "unit", "slow", "seeds", "sim", "scenario"]
+        plain_markers, sanitized_markers = "(plain or quick)", "sanitized"
+
+    def list_tests(build, markers, suites):
+        return [collect_python_tests(build, f"{markers} and not long"), *list_programs(build, suites)]
+
+    return [*list_builds("full" if is_full else "tests", lambda: list_tests(PLAIN, plain_markers, plain_suites),
+                         lambda: list_tests(SANITIZED, sanitized_markers, sanitized_suites)),
+            Check("tidy sees violations", ["tests/tidy_test.sh"], after=BUILDS)]
+
+
+def list_full_checks():
+    return [
+        TIDY,
+        *list_integration_checks(is_full=True),
+        prepare("build the tarball", "./build.sh tarball", after=("build",)),
+        Check("lintian", ["sh", "-c", "lintian --fail-on error,warning --allow-root build/deb/*.deb"], after=BUILDS),
+        # The tests with the marker `privileged` have all capabilities of the caller, so they are repeated without.
+        Check("nginx without CAP_SYS_ADMIN", ["tests/drop_capabilities.sh", *PYTEST, "-m", "privileged and not long"], Load.SYSTEM,
+              environment={"HIVEMIND_BUILD": PLAIN}, after=BUILDS, may_retry=True),
+        build_fuzzers(FULL_FUZZ_S, optimization=0),  # optimization doubles the compile time
+        *list_arm64_checks("unit", may_retry=True),
+    ]
+
+
+def advance_seeds(check, round_index):
+    """Returns a seed search with the seeds that follow those of the previous round. Returns other checks unchanged."""
+    command = list(check.command)
+    if "--from" in command:
+        first, count = command.index("--from") + 1, command.index("--seeds") + 1
+        command[first] = str(int(command[first]) + round_index * int(command[count]))
+    return dataclasses.replace(check, command=command)
+
+
+def list_soak_checks(round_index):
+    def list_plain_checks():
+        model_search = ["tests/python.sh", "tests/system/model/model_search.py", "--minutes", str(SOAK_MODEL_MINUTES)]
+        return [collect_python_tests(PLAIN, "long and plain", may_retry=False),
+                Check("model search", model_search, Load.SYSTEM, after=BUILDS),
+                *(advance_seeds(check, round_index) for check in list_programs(PLAIN, ["long_simulations"], may_retry=False))]
+
+    return [*list_builds("tests", list_plain_checks, lambda: [collect_python_tests(SANITIZED, "long and sanitized", may_retry=False)]),
+            build_fuzzers(SOAK_FUZZ_S, optimization=1), *list_arm64_checks("slow", may_retry=False)]
+
+
+TIERS = {"quick": list_quick_checks, "nginx": list_nginx_checks, "integration": list_integration_checks, "full": list_full_checks}
