@@ -15,7 +15,9 @@ static int run_metrics(struct hm_invocation *invocation)
     } else if (code == EXIT_OK) {
         HM_LOCAL(hm_buf, text);
         hm_metrics_text(&reply.metrics_reply, &text);
-        fwrite(text.data, 1, text.size, stdout);
+        if (text.size > 0) {
+            fwrite(text.data, 1, text.size, stdout);
+        }
     }
     return code;
 }
