@@ -3,6 +3,7 @@ builds and works.
 
 All tests share one copy of the tree and one build directory, so only the first test compiles everything."""
 
+import contextlib
 import json
 import re
 import subprocess
@@ -14,6 +15,8 @@ from plugin_deletion import deleted, run, scratch_tree
 
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.exclusive]
 
+OPTIONAL_MODULES = ["autoscaler", "consul", "containers", "dc", "names", "store", "vip"]
+
 
 def find_dependents(tree, folder):
     """Returns the files that include or import a file of the deleted folder. The build misses fuzzers and scripts."""
@@ -23,13 +26,18 @@ def find_dependents(tree, folder):
             if path.suffix in (".c", ".h", ".py") and pattern.search(path.read_text())]
 
 
-def check_deletion(name):
+def check_deletion(names, target):
     tree = scratch_tree()
-    with deleted(tree, name) as folder:
-        assert not (dependents := find_dependents(tree, folder)), f"these files need modules/{name}: {dependents}"
-        run(tree, "ninja", "-C", "build")  # also the tests, the simulator, the benchmarks, the manual and the static program
+    for name in names:
+        with deleted(tree, name) as folder:
+            assert not (dependents := find_dependents(tree, folder)), f"these files need modules/{name}: {dependents}"
+    with contextlib.ExitStack() as stack:
+        for name in names:
+            stack.enter_context(deleted(tree, name))
+        run(tree, "ninja", "-C", "build", target)
         run(tree, sys.executable, "-m", "pytest", "tests/system/test_smoke.py")
-        run(tree, "tests/python.sh", "-c", f"import plugin_deletion; plugin_deletion.check_commands({name!r})")
+        for name in names:
+            run(tree, "tests/python.sh", "-c", f"import plugin_deletion; plugin_deletion.check_commands({name!r})")
 
 
 def test_module_selection():
@@ -50,29 +58,11 @@ def test_module_selection():
         assert configure("all").returncode == 0
 
 
-def test_without_autoscaler():
-    check_deletion("autoscaler")
+def test_without_any_optional_module():
+    check_deletion(OPTIONAL_MODULES, "product")
 
 
-def test_without_consul():
-    check_deletion("consul")
-
-
-def test_without_containers():
-    check_deletion("containers")
-
-
-def test_without_dc():
-    check_deletion("dc")
-
-
-def test_without_names():
-    check_deletion("names")
-
-
-def test_without_store():
-    check_deletion("store")
-
-
-def test_without_vip():
-    check_deletion("vip")
+@pytest.mark.long
+@pytest.mark.parametrize("name", OPTIONAL_MODULES)
+def test_without_module(name):
+    check_deletion([name], "all")  # also the tests, the simulator, the benchmarks and the static program

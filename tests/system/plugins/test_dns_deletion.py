@@ -20,13 +20,14 @@ PLUGINS = {name: set(re.findall(r"\w+", requirements)) for name, requirements in
 
 
 @contextlib.contextmanager
-def build_without(names):
-    """Builds the scratch tree without these plugins. Yields the tree."""
+def build_without(names, target):
+    """Builds the scratch tree without these plugins. Yields the tree. The target `all` includes the tests, the
+    benchmarks and the static program."""
     tree = scratch_tree()
     with contextlib.ExitStack() as stack:
         for name in names:
             stack.enter_context(deleted(tree, name, "modules/dns"))
-        run(tree, "ninja", "-C", "build")  # also the tests, the benchmarks, the manual and the static program
+        run(tree, "ninja", "-C", "build", target)
         yield tree
 
 
@@ -85,8 +86,9 @@ dns:
         assert refusal.returncode != 0 and "would disable DNSSEC" in refusal.stderr, refusal
 
 
-def test_without_any_plugin():
-    with build_without(PLUGINS) as tree:
+@pytest.mark.parametrize("target", ["product", pytest.param("all", marks=pytest.mark.long)])
+def test_without_any_plugin(target):
+    with build_without(PLUGINS, target) as tree:
         check_settings_are_refused(tree, PLUGINS)
         check_mixed_cluster(tree)
         run(tree, sys.executable, "-m", "pytest", "tests/system/test_smoke.py")
@@ -95,10 +97,11 @@ def test_without_any_plugin():
         assert plan.returncode == 0 and "rrl" not in plan.stdout, plan
 
 
+@pytest.mark.long
 def test_without_each_plugin():
     for name in PLUGINS:
         print("without", name, flush=True)
-        with build_without(with_dependents(name)) as tree:
+        with build_without(with_dependents(name), "all") as tree:
             check_settings_are_refused(tree, with_dependents(name))
             run(tree, sys.executable, "-m", "pytest", "tests/system/test_smoke.py")
 
