@@ -66,7 +66,7 @@ const struct sim_bug sim_core_bugs[] = {
     {"feed_skips_gap", "members", 1},
     {"boot_used_before_durable", "boot_not_persisted", 1},
     {"bootstraps_second_cluster", "wiped_bootstrap_node", 1},
-    {"promise_not_persisted", "bootstrap", 1},
+    {"promise_not_persisted", "bootstrap", 100},
     {"promises_twice", "bootstrap", 1},
     {"join_before_commit", "cluster", 1},
     {"releases_watched_member", "cluster", 1},

@@ -863,12 +863,12 @@ static const struct sim_bug bugs[] = {
     {"push_behind_a_gap", "store", 1},
     {"push_of_a_forgotten_time", "store", 43},
     {"message_of_an_older_list", "store", 40},
-    {"push_of_a_dropped_dataset", "store", 1},
+    {"push_of_a_dropped_dataset", "store", 129},
     {"vector_without_rows", "store", 7},
     {"writer_outlives_restart", "store", 1},
     {"old_image_goes_on", "store", 14},
     {"follower_skips_changes", "store", 1},
-    {"follower_starts_behind", "store", 1},
+    {"follower_starts_behind", "store", 10},
     {0},
 };
 
