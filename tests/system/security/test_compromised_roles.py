@@ -178,7 +178,7 @@ def test_vhosts_allow_is_forged():
             until("it is refused", lambda: "outside vhosts_allow (home.arpa)" in host.cli("announce", "b", "81", "--vhost", next(names)).stderr)
 
 
-@pytest.mark.large(tier="long")  # with sanitizers, the large writes cause elections on a busy machine
+@pytest.mark.large(tier="long")  # replicates 70 MB to five nodes
 def test_a_lagging_control_node_forwards_for_a_revoked_node():
     """With a full disk it misses the revocation. The store took the question for that of a host."""
     with Secure() as cluster:
@@ -189,11 +189,14 @@ def test_a_lagging_control_node_forwards_for_a_revoked_node():
         until("it has a row", lambda: store.cli("store set", "d", "k", "v=true").returncode == 0)
         until("c3 knows all", lambda: c3.facts()["index"] == c1.facts()["index"])
         resource.prlimit(c3.process.pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+        # c3 still applies 64 MiB from memory (UNWRITTEN_BYTES_MAX). Each write has its own deadline.
+        for _ in range(78):
+            attacker.do(WRITE, "vip.other", "k", os.urandom(900000))
 
         def is_behind():
-            attacker.do(WRITE, "vip.other", "k", os.urandom(900000))
+            attacker.do(WRITE, "vip.other", "k", os.urandom(8))
             return int(c1.facts()["index"]) > int(c3.facts()["index"]) + 10
-        until("the leader sends no more ahead", is_behind, 90)  # 14 large writes, which are slow under sanitizers
+        until("the leader sends no more ahead", is_behind, 90)
         run_ok(c1, "revoke", "evil-vip")
         run_ok(c1, "store create", "later")
         until("the store has the records up to here", lambda: "store.later" in store.facts() and "evil-vip" not in store.members())
