@@ -56,6 +56,7 @@ def assert_all_instances(keys):
     assert len(keys) == INSTANCES and len(set(keys)) == INSTANCES, (len(keys), len(set(keys)))
 
 
+@pytest.mark.exclusive  # the host waits only 2 s for each page
 def test_commands_on_a_plain_host(cluster):
     host = cluster.nodes["h1"]
     with changing(cluster):
@@ -109,6 +110,7 @@ def test_consul_lists_the_members_that_the_node_does_not_know():
         assert all(get_json(small, f"/v1/catalog/node/{name}") for name in names)
 
 
+@pytest.mark.exclusive  # the page's requests have a timeout
 def test_the_web_ui_loads_only_what_has_changed(cluster):
     with contextlib.closing(Browser()) as browser:
         browser.open(f"{cluster.url}/#service={LAST_SERVICE}")
