@@ -19,6 +19,7 @@ from generated_config import SITES, install_files
 from nginx import CERTIFICATE, LINE_MODULE, Nginx, endpoint, expect
 
 REQUESTS = 1000
+START_DEADLINE_S = 120  # under callgrind, on a busy machine
 SITE = "shop.example"
 HEAD = """
 daemon off;
@@ -101,7 +102,7 @@ def start_nginx(stack, nginx, config, dump_before=None):
                  f"--callgrind-out-file={nginx.dir}/counts.%p", f"--log-file={nginx.dir}/valgrind.%p"] if dump_before else []
     process = stack.enter_context(subprocess.Popen([*callgrind, *nginx.command()]))
     stack.callback(process.terminate)
-    until("nginx listens", responds)
+    until("nginx listens", responds, START_DEADLINE_S)
 
 
 def convert_to_stock(config):
