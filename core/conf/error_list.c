@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/base/secrets.h"
+#include "core/base/utf8.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -41,6 +42,29 @@ void hm_conf_error(struct hm_conf_errors *errors, const struct hm_conf_origin *a
     };
 }
 
+void hm_conf_errors_set_remedy(struct hm_conf_errors *errors, struct hm_conf_remedy remedy)
+{
+    if (errors->dropped || remedy.kind == HM_CONF_REMEDY_NONE) {
+        return;
+    }
+    HM_ASSERT(errors->count > 0);
+    HM_LOCAL(hm_buf, subject);
+    hm_hide_secrets(&subject, remedy.subject);
+    hm_utf8_make_plain(subject.data, subject.size);
+    remedy.subject = copy_text(&errors->arena, hm_buf_text(&subject));
+    remedy.replacement = remedy.replacement ? copy_text(&errors->arena, remedy.replacement) : NULL;
+    errors->items[errors->count - 1].remedy = remedy;
+}
+
+void hm_conf_errors_suggest_word(struct hm_conf_errors *errors, const char *word,
+                                 const char *intended)
+{
+    if (intended) {
+        hm_conf_errors_set_remedy(
+            errors, (struct hm_conf_remedy){HM_CONF_REMEDY_REPLACE_WORD, word, intended});
+    }
+}
+
 int hm_conf_origin_compare(const struct hm_conf_origin *a, const struct hm_conf_origin *b)
 {
     if (a->document != b->document) {
@@ -61,6 +85,15 @@ static int compare_errors(const void *a, const void *b)
     return order ? order : left < right ? -1 : left > right;
 }
 
+void hm_conf_error_print(const struct hm_conf_error *error, struct hm_buf *out)
+{
+    hm_buf_append_text(out, error->at.file);
+    if (error->at.line) {
+        hm_buf_printf(out, ":%u:%u", error->at.line, error->at.column);
+    }
+    hm_buf_printf(out, ": %s", error->text);
+}
+
 void hm_conf_errors_print(const struct hm_conf_errors *errors, struct hm_buf *out)
 {
     const struct hm_conf_error *sorted[HM_CONF_ERRORS_MAX];
@@ -69,12 +102,8 @@ void hm_conf_errors_print(const struct hm_conf_errors *errors, struct hm_buf *ou
     }
     HM_SORT(sorted, errors->count, compare_errors);
     for (size_t i = 0; i < errors->count; i++) {
-        const struct hm_conf_origin *at = &sorted[i]->at;
-        hm_buf_append_text(out, at->file);
-        if (at->line) {
-            hm_buf_printf(out, ":%u:%u", at->line, at->column);
-        }
-        hm_buf_printf(out, ": %s\n", sorted[i]->text);
+        hm_conf_error_print(sorted[i], out);
+        hm_put_u8(out, '\n');
     }
     if (errors->dropped > 0) {
         hm_buf_printf(out, "and %zu more errors\n", errors->dropped);

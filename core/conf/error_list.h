@@ -11,9 +11,21 @@ int hm_conf_origin_compare(const struct hm_conf_origin *a, const struct hm_conf_
 
 #define HM_CONF_ERRORS_MAX 100
 
+/* A correction that a program can propose for an error. */
+struct hm_conf_remedy {
+    enum hm_conf_remedy_kind {
+        HM_CONF_REMEDY_NONE,
+        HM_CONF_REMEDY_REPLACE_WORD,  /* replace `subject` with `replacement` in the error's line */
+        HM_CONF_REMEDY_RESTRICT_FILE, /* make the file `subject` accessible only to its owner */
+    } kind;
+    const char *subject;
+    const char *replacement;
+};
+
 struct hm_conf_error {
     struct hm_conf_origin at;
     const char *text;
+    struct hm_conf_remedy remedy;
 };
 
 /* A zeroed struct is a valid empty list. The list owns its strings. */
@@ -28,6 +40,15 @@ struct hm_conf_errors {
 /* Returns true if further errors are only counted, so the caller can skip formatting them. */
 bool hm_conf_errors_full(const struct hm_conf_errors *errors);
 
+/* Attaches a copy of `remedy` to the error that hm_conf_error has just added. Does nothing if that
+ * error was dropped. */
+void hm_conf_errors_set_remedy(struct hm_conf_errors *errors, struct hm_conf_remedy remedy);
+/* Likewise, for the misspelled `word`. Does nothing if `intended` is NULL. */
+void hm_conf_errors_suggest_word(struct hm_conf_errors *errors, const char *word,
+                                 const char *intended);
+
+/* Appends `file:line:column: text`, without a newline. */
+void hm_conf_error_print(const struct hm_conf_error *error, struct hm_buf *out);
 /* Appends one line per error, `file:line:column: text`, sorted by position. */
 void hm_conf_errors_print(const struct hm_conf_errors *errors, struct hm_buf *out);
 

@@ -18,6 +18,7 @@ struct hm_conf {
 struct hm_conf_node *hm_conf_node_new(struct hm_conf *conf, struct hm_conf_node *parent,
                                       const struct hm_conf_key *key, enum hm_conf_shape shape,
                                       const char *name);
-/* Appends a suggestion for fixing an unknown key in a map of this schema (unknown_key.c). */
-void hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_schema *schema,
-                           const char *name, struct hm_buf *text);
+/* Appends a suggestion for fixing an unknown key in a map of this schema (unknown_key.c). Returns
+ * the intended key if the suggestion corrects a misspelling, and otherwise NULL. */
+const char *hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_schema *schema,
+                                  const char *name, struct hm_buf *text);

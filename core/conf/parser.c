@@ -105,6 +105,8 @@ static void read_scalar(struct reader *reader, struct hm_conf_node *node)
     if (!hm_conf_value_read(node, text, &reader->conf->arena, &why)) {
         struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
         hm_conf_error(reader->errors, &at, "%s: %s", node->key->name, hm_buf_text(&why));
+        hm_conf_errors_suggest_word(reader->errors, text,
+                                    hm_conf_find_similar_choice(node->key, text));
         node->broken = true;
     }
 }
@@ -152,9 +154,10 @@ static void report_unknown(struct reader *reader, const struct hm_conf_node *map
     HM_LOCAL(hm_buf, text);
     hm_buf_printf(&text, "unknown key %s%s%s: ", HM_QUOTED(name), map->key ? " in " : "",
                   map->key ? map->key->name : "");
-    hm_conf_print_way_out(reader->conf, map->schema, name, &text);
+    const char *intended = hm_conf_print_way_out(reader->conf, map->schema, name, &text);
     struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
     hm_conf_error(reader->errors, &at, "%s", hm_buf_text(&text));
+    hm_conf_errors_suggest_word(reader->errors, name, intended);
 }
 
 /* Reports a key whose implementation is absent. A top-level key belongs to a module. A key inside a

@@ -121,6 +121,7 @@ bool hm_conf_check_choice(const struct hm_conf_node *node, const char *what,
         hm_renamed_find(HM_RENAMED_KEY, "", hm_bytes_of_text(node->text));
     if (renamed && HM_FIND(choices, count, choice, strcmp(*choice, renamed->new_name) == 0)) {
         hm_buf_printf(&text, ": %s", renamed->message);
+        best = NULL;
     } else if (best) {
         hm_buf_printf(&text, ": did you mean '%s'?", best);
     } else {
@@ -131,5 +132,6 @@ bool hm_conf_check_choice(const struct hm_conf_node *node, const char *what,
         hm_buf_append_text(&text, otherwise);
     }
     hm_conf_error(errors, &node->origin, "%s", hm_buf_text(&text));
+    hm_conf_errors_suggest_word(errors, node->text, best);
     return false;
 }

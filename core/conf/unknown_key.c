@@ -27,8 +27,8 @@ static bool find_elsewhere(const struct hm_conf_schema *schema, const char *name
     return false;
 }
 
-void hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_schema *schema,
-                           const char *name, struct hm_buf *text)
+const char *hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_schema *schema,
+                                  const char *name, struct hm_buf *text)
 {
     const char *best = NULL;
     for (size_t i = 0; i < schema->count; i++) {
@@ -44,6 +44,7 @@ void hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_sche
         hm_buf_append_text(text, "YAML merge keys are not supported; write each key explicitly");
     } else if (best) {
         hm_buf_printf(text, "did you mean '%s'?", best);
+        return best;
     } else if (find_elsewhere(conf->schema, name, &path)) {
         hm_buf_append_text(text, path.size ? "it belongs in "
                                  : conf->is_yaml
@@ -59,4 +60,5 @@ void hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_sche
             hm_buf_printf(text, "%s%s", i ? ", " : "", schema->keys[i].name);
         }
     }
+    return NULL;
 }

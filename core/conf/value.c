@@ -261,15 +261,26 @@ static bool in_range(const struct hm_conf_key *key, int64_t number, const char *
     return false;
 }
 
+const char *hm_conf_find_similar_choice(const struct hm_conf_key *key, const char *text)
+{
+    if (key->type != HM_CONF_CHOICE) {
+        return NULL;
+    }
+    const char *best = NULL;
+    for (const char *const *choice = key->choices; *choice; choice++) {
+        best = hm_text_best_match(text, best, *choice);
+    }
+    return best;
+}
+
 static bool read_choice(const struct hm_conf_key *key, const char *text, struct hm_buf *why)
 {
-    const char *best = NULL;
     for (const char *const *choice = key->choices; *choice; choice++) {
         if (strcmp(text, *choice) == 0) {
             return true;
         }
-        best = hm_text_best_match(text, best, *choice);
     }
+    const char *best = hm_conf_find_similar_choice(key, text);
     if (best) {
         hm_buf_printf(why, "unknown value %s: did you mean '%s'?", HM_QUOTED(text), best);
         return false;

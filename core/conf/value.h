@@ -20,6 +20,9 @@ const struct hm_conf_type_terms *hm_conf_type_terms(enum hm_conf_type type);
 bool hm_conf_value_read(struct hm_conf_node *node, const char *text, struct hm_arena *arena,
                         struct hm_buf *why);
 
+/* Returns the choice of `key` that the misspelled `text` probably means, or NULL. */
+const char *hm_conf_find_similar_choice(const struct hm_conf_key *key, const char *text);
+
 /* True when the text is a value of this type: TEXT (not empty), LABEL, SERVICE, DOMAIN,
  * HOST. */
 bool hm_conf_name_fits(enum hm_conf_type type, const char *text);

@@ -143,6 +143,7 @@ void hm_dns_filter_loader_report(const struct hm_dns_filter_loader *outside,
             memcpy(&at, outside->origins.data + (line - 1) * sizeof at, sizeof at);
         }
         hm_conf_error(errors, &at, "%s", findings->items[i].text);
+        hm_conf_errors_set_remedy(errors, findings->items[i].remedy);
     }
     hm_conf_errors_fini(findings);
 }

@@ -13,38 +13,35 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MEANT       "did you mean '"
-#define RUN_CHMOD   "; run: chmod 600 "
 #define INSTALL_KEY "install --backup=numbered -m 0600"
 
 /* ---- configuration ---- */
 
-/* Copies the text between the quotes, the first of which is at `at`. */
-static bool copy_quoted(const char *at, char *out, size_t size)
+/* Returns the remedy of the error that was printed as `line`. */
+static struct hm_conf_remedy find_remedy(const struct hm_doctor *doctor, struct hm_bytes line)
 {
-    const char *end = at ? strchr(at + 1, '\'') : NULL;
-    return end && hm_text_copy((struct hm_bytes){(const uint8_t *)at + 1, (size_t)(end - at - 1)},
-                               out, size);
+    HM_EACH(doctor->config_errors.items, doctor->config_errors.count, error) {
+        HM_LOCAL(hm_buf, printed);
+        hm_conf_error_print(error, &printed);
+        if (hm_bytes_equal(hm_buf_view(&printed), line)) {
+            return error->remedy;
+        }
+    }
+    return (struct hm_conf_remedy){.kind = HM_CONF_REMEDY_NONE};
 }
 
-/* Reports an error line of hm_settings_read, "FILE:LINE:COLUMN: ...". If the line has the form
- * "'x': did you mean 'y'?", the fix makes that replacement. If the line ends with a chmod
- * command, that command is the fix. */
-static void report_config_error(struct hm_doctor *doctor, const char *line)
+/* Reports an error line of hm_settings_read, which may begin with "FILE:LINE:COLUMN:". */
+static void report_config_error(struct hm_doctor *doctor, const char *line,
+                                struct hm_conf_remedy remedy)
 {
     char file[PATH_MAX];
-    char old[128];
-    char new[128];
     struct hm_conf_origin at = {.file = file};
-    const char *intended = strstr(line, MEANT);
-    const char *chmod_advice = strstr(line, RUN_CHMOD);
     bool has_position = sscanf(line, "%4095[^:]:%u:%u:", file, &at.line, &at.column) == 3;
     hm_doctor_problem(doctor, "%s", line);
-    if (has_position && intended && copy_quoted(strchr(line, '\''), old, sizeof old) &&
-        copy_quoted(intended + strlen(MEANT) - 1, new, sizeof new)) {
-        hm_doctor_fix_line(doctor, &at, old, new);
-    } else if (chmod_advice) {
-        hm_doctor_fix(doctor, "chmod 0600 %s", chmod_advice + strlen(RUN_CHMOD));
+    if (has_position && remedy.kind == HM_CONF_REMEDY_REPLACE_WORD) {
+        hm_doctor_fix_line(doctor, &at, remedy.subject, remedy.replacement);
+    } else if (remedy.kind == HM_CONF_REMEDY_RESTRICT_FILE) {
+        hm_doctor_fix(doctor, "chmod 0600 %s", remedy.subject);
     } else if (has_position) {
         hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", at.line, file);
     } else if (access(doctor->file, F_OK) != 0) {
@@ -70,7 +67,7 @@ void hm_check_configuration(struct hm_doctor *doctor)
         char text[1024];
         snprintf(text, sizeof text, "%.*s", HM_TEXT(line));
         if (*text) {
-            report_config_error(doctor, text);
+            report_config_error(doctor, text, find_remedy(doctor, line));
         }
     }
     rest = hm_buf_view(&doctor->settings.unloaded);

@@ -138,7 +138,8 @@ struct hm_http_permissions *hm_http_permissions_read(struct hm_bytes text, struc
     return permissions;
 }
 
-struct hm_http_permissions *hm_http_permissions_load(const char *path, struct hm_buf *error)
+struct hm_http_permissions *
+hm_http_permissions_load(const char *path, struct hm_conf_remedy *remedy, struct hm_buf *error)
 {
     struct hm_http_permissions *permissions = NULL;
     HM_LOCAL(hm_buf, text);
@@ -158,6 +159,10 @@ struct hm_http_permissions *hm_http_permissions_load(const char *path, struct hm
             &why,
             "the file is accessible to users other than its owner (mode %04o); run: chmod 600 %s",
             what.st_mode & 07777, path);
+        if (remedy) {
+            *remedy =
+                (struct hm_conf_remedy){.kind = HM_CONF_REMEDY_RESTRICT_FILE, .subject = path};
+        }
     } else if (text.size > FILE_BYTES_MAX) {
         hm_buf_append_text(&why, "the file is larger than 4 MiB");
     } else {

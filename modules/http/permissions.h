@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/base/bytes.h"
+#include "core/conf/error_list.h"
 
 #include <hivemind/http.h>
 
@@ -27,8 +28,10 @@ const char *hm_http_permission_name(enum hm_http_permission right);
 /* Parses lines of the form `TOKEN RIGHT [SCOPE..]` or `* read`; # starts a comment. On invalid
  * input, returns NULL with a message in `error` that gives the line number but never the token. */
 struct hm_http_permissions *hm_http_permissions_read(struct hm_bytes text, struct hm_buf *error);
-/* Reads the tokens from a file, which only one user may be able to read and write. */
-struct hm_http_permissions *hm_http_permissions_load(const char *path, struct hm_buf *error);
+/* Reads the tokens from a file, which only one user may be able to read and write.
+ * Sets `remedy`, which may be NULL, only if the error has a remedy. */
+struct hm_http_permissions *
+hm_http_permissions_load(const char *path, struct hm_conf_remedy *remedy, struct hm_buf *error);
 /* Accepts NULL. */
 void hm_http_permissions_free(struct hm_http_permissions *permissions);
 

@@ -26,9 +26,12 @@ void hm_http_settings_check(const struct hm_conf_node *section, const struct hm_
         section ? hm_conf_address(section, "listen", HM_HTTP_PORT) : (struct hm_addr){0};
     if (tokens && tokens->text) {
         HM_LOCAL(hm_buf, why);
-        struct hm_http_permissions *permissions = hm_http_permissions_load(tokens->text, &why);
+        struct hm_conf_remedy remedy = {0};
+        struct hm_http_permissions *permissions =
+            hm_http_permissions_load(tokens->text, &remedy, &why);
         if (!permissions) {
             hm_conf_error(errors, &tokens->origin, "tokens: %.*s", HM_TEXT(why));
+            hm_conf_errors_set_remedy(errors, remedy);
         }
         hm_http_permissions_free(permissions);
     } else if (section && !tokens && !hm_addr_is_none(&listen) && !hm_addr_is_loopback(&listen)) {
@@ -45,6 +48,6 @@ enum hm_status hm_http_settings_read(struct hm_http_settings *settings,
     const char *tokens = section ? hm_conf_text(section, "tokens") : NULL;
     struct hm_addr fallback = {.family = 4, .ip = {127, 0, 0, 1}, .port = HM_HTTP_PORT};
     settings->listen = section ? hm_conf_address(section, "listen", HM_HTTP_PORT) : fallback;
-    settings->permissions = tokens ? hm_http_permissions_load(tokens, error) : NULL;
+    settings->permissions = tokens ? hm_http_permissions_load(tokens, NULL, error) : NULL;
     return tokens && !settings->permissions ? HM_BAD_CONFIG : HM_OK;
 }

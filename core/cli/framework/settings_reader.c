@@ -377,56 +377,64 @@ static void run_module_checks(const struct hm_settings *settings, struct hm_conf
     }
 }
 
-enum hm_status hm_settings_read(const char *file, struct hm_loader *loader, struct hm_settings *out,
-                                struct hm_buf *error)
+enum hm_status hm_settings_read_with_errors(const char *file, struct hm_loader *loader,
+                                            struct hm_settings *out, struct hm_conf_errors *errors,
+                                            struct hm_buf *error)
 {
     struct sources sources = {0};
     struct hm_settings settings = {0};
     HM_LOCAL(hm_conf_errors, peek_errors);
-    HM_LOCAL(hm_conf_errors, errors);
     HM_LOCAL(hm_conf_errors, reported);
     enum hm_status status = read_sources(&sources, file, error);
     if (status == HM_OK) {
         /* The errors are dropped, because the second pass finds them again. */
         struct hm_conf *peeked =
             parse_sources(&sources, &hm_conf_root_schema, HM_CONF_PEEK, &peek_errors);
-        load_modules(&settings, loader, hm_conf_root(peeked), &errors);
+        load_modules(&settings, loader, hm_conf_root(peeked), errors);
         hm_conf_free(peeked);
-        size_t module_errors = errors.count;
+        size_t module_errors = errors->count;
         enum hm_conf_mode mode = settings.unloaded.size ? HM_CONF_PARTIAL : HM_CONF_STRICT;
-        struct hm_conf *conf = parse_sources(
-            &sources, build_schema(&settings.arena, loader, &settings), mode, &errors);
-        bool reads = errors.count == 0;
+        struct hm_conf *conf =
+            parse_sources(&sources, build_schema(&settings.arena, loader, &settings), mode, errors);
+        bool reads = errors->count == 0;
         if (reads && loader->ignores_configured_paths) {
             /* The tree is const only for its readers. */
             remove_code_files(&settings, (struct hm_conf_node *)hm_conf_root(conf));
         }
         if (reads) {
             adopt_tree(&settings, conf);
-            check_advertise(settings.root, &errors);
-            check_socket(settings.root, &errors);
-            errors.starting = loader->starts;
-            run_module_checks(&settings, &errors);
+            check_advertise(settings.root, errors);
+            check_socket(settings.root, errors);
+            errors->starting = loader->starts;
+            run_module_checks(&settings, errors);
         } else {
             hm_conf_free(conf);
         }
-        if (errors.count == 0) {
+        if (errors->count == 0) {
             *out = settings;
         } else {
             status = HM_BAD_CONFIG;
-            if (!reads && mode == HM_CONF_STRICT && errors.count > module_errors) {
+            if (!reads && mode == HM_CONF_STRICT && errors->count > module_errors) {
                 explain_error(&settings, loader, &sources, &reported);
-                errors.count = module_errors;
+                errors->count = module_errors;
             }
             for (size_t i = 0; i < reported.count; i++) {
-                hm_conf_error(&errors, &reported.items[i].at, "%s", reported.items[i].text);
+                hm_conf_error(errors, &reported.items[i].at, "%s", reported.items[i].text);
+                hm_conf_errors_set_remedy(errors, reported.items[i].remedy);
             }
-            hm_conf_errors_print(&errors, error);
+            hm_conf_errors_print(errors, error);
             hm_settings_fini(&settings);
         }
     }
     free_sources(&sources);
     return status;
+}
+
+enum hm_status hm_settings_read(const char *file, struct hm_loader *loader, struct hm_settings *out,
+                                struct hm_buf *error)
+{
+    HM_LOCAL(hm_conf_errors, errors);
+    return hm_settings_read_with_errors(file, loader, out, &errors, error);
 }
 
 void hm_settings_peek(const char *file, const struct hm_loader *loader, struct hm_settings *out)

@@ -40,6 +40,12 @@ struct hm_settings {
  * HM_BAD_CONFIG, or HM_NOT_FOUND or HM_IO if a file cannot be read. */
 HM_MUST_USE enum hm_status hm_settings_read(const char *file, struct hm_loader *loader,
                                             struct hm_settings *out, struct hm_buf *error);
+/* Like hm_settings_read, and also stores the errors in the content of the files in `errors`, an
+ * empty list that the caller frees. */
+HM_MUST_USE enum hm_status hm_settings_read_with_errors(const char *file, struct hm_loader *loader,
+                                                        struct hm_settings *out,
+                                                        struct hm_conf_errors *errors,
+                                                        struct hm_buf *error);
 /* Reads only the core's keys and the keys of the modules that `loader` has loaded. Invalid or
  * unreadable parts are ignored. */
 void hm_settings_peek(const char *file, const struct hm_loader *loader, struct hm_settings *out);

@@ -114,7 +114,7 @@ TEST(test_scopes)
 static void refuse_file(const char *path, const char *reply_text)
 {
     struct hm_buf error = {0};
-    assert_null(hm_http_permissions_load(path, &error));
+    assert_null(hm_http_permissions_load(path, NULL, &error));
     hm_buf_append(&error, "", 1);
     assert_non_null(strstr((const char *)error.data, path));
     assert_non_null(strstr((const char *)error.data, reply_text));
@@ -129,7 +129,7 @@ TEST(test_files)
     assert_true(fd >= 0);
     assert_int_equal(write(fd, READER " read\n", strlen(READER " read\n")),
                      (ssize_t)strlen(READER " read\n"));
-    struct hm_http_permissions *permissions = hm_http_permissions_load(path, &error);
+    struct hm_http_permissions *permissions = hm_http_permissions_load(path, NULL, &error);
     assert_non_null(permissions);
     hm_http_permissions_free(permissions);
     assert_int_equal(fchmod(fd, 0640), 0);

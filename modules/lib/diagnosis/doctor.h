@@ -78,7 +78,8 @@ struct hm_doctor {
     struct hm_loader loader;
     struct hm_settings settings;
     struct hm_node_location location;
-    struct hm_buf errors; /* errors in the configuration, one per line */
+    struct hm_buf errors;                /* errors in the configuration, one per line */
+    struct hm_conf_errors config_errors; /* the remedies for those errors */
 
     bool systemd;             /* this machine runs systemd */
     char unit[HM_UNIT_BYTES]; /* unit that runs the node, or would; empty: none */

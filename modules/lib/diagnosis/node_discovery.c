@@ -406,8 +406,9 @@ bool hm_doctor_inspect(struct hm_doctor *doctor, const char *file)
     }
     doctor->loader.ignores_configured_paths = true;
     if (*doctor->file) {
-        doctor->has_settings = hm_settings_read(doctor->file, &doctor->loader, &doctor->settings,
-                                                &doctor->errors) == HM_OK;
+        doctor->has_settings =
+            hm_settings_read_with_errors(doctor->file, &doctor->loader, &doctor->settings,
+                                         &doctor->config_errors, &doctor->errors) == HM_OK;
     }
     if (doctor->has_settings &&
         hm_node_paths_find(&doctor->settings, &doctor->location, &doctor->errors) != HM_OK) {
@@ -450,4 +451,5 @@ void hm_doctor_fini(struct hm_doctor *doctor)
     hm_settings_fini(&doctor->settings);
     hm_loader_fini(&doctor->loader);
     hm_buf_fini(&doctor->errors);
+    hm_conf_errors_fini(&doctor->config_errors);
 }
