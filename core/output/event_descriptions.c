@@ -325,6 +325,125 @@ void hm_show_event_text(const struct hm_event_hosts *hosts, const struct hm_mess
     hm_utf8_make_plain(out->data, out->size);
 }
 
+/* ---- details: the facts of the sentence, for the web UI ---- */
+
+static json_t *make_plain_string(struct hm_bytes text)
+{
+    HM_LOCAL(hm_buf, plain);
+    hm_buf_set(&plain, text);
+    hm_utf8_make_plain(plain.data, plain.size);
+    return hm_json_text(hm_buf_view(&plain));
+}
+
+static json_t *make_member_details(const struct hm_member *member)
+{
+    json_t *roles = json_array();
+    HM_EACH(member->roles, member->roles_count, role) {
+        json_array_append_new(roles, hm_json_name(&role->name));
+    }
+    return json_pack("{s:s, s:o}", "addr", HM_ADDR_TEXT(&member->addr), "roles", roles);
+}
+
+static const char *name_service_state(const struct hm_service *service)
+{
+    if (service->checked && service->health == HM_HEALTH_FAILING) {
+        return "failing";
+    }
+    if (service->checked && service->health == HM_HEALTH_CLOSED) {
+        return "closed";
+    }
+    if (service->draining) {
+        return "draining";
+    }
+    return service->checked && service->health == HM_HEALTH_UNKNOWN ? "waiting" : "healthy";
+}
+
+/* Returns NULL if the host's configuration cannot be decoded. */
+static json_t *make_host_details(const struct hm_host_state *state)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, key);
+    struct hm_message config;
+    if (hm_message_decode_only(state->config, HM_MSG_host_config, &arena, &config) != HM_OK) {
+        return NULL;
+    }
+    json_t *services = json_object();
+    HM_EACH(config.host_config.services, config.host_config.services_count, service) {
+        hm_buf_clear(&key);
+        hm_buf_printf(&key, "%s:%u", service->name.text, service->port);
+        hm_utf8_make_plain(key.data, key.size);
+        json_object_set_new(services, hm_buf_text(&key), json_string(name_service_state(service)));
+    }
+    return json_pack("{s:o}", "services", services);
+}
+
+static bool is_revoked_token(const struct hm_change *change)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message;
+    return hm_name_is(&change->scope, HM_SCOPE_TOKENS) &&
+           hm_message_decode_only(change->value, HM_MSG_token_record, &arena, &message) == HM_OK &&
+           message.token_record.revoked;
+}
+
+static json_t *make_record_details(const struct hm_event_hosts *hosts,
+                                   const struct hm_change *change)
+{
+    json_t *record = json_pack("{s:o, s:o}", "scope", hm_json_name(&change->scope), "key",
+                               make_plain_string(change->key));
+    const struct hm_scope_rules *rules = hm_scope_find_rules(hosts->control_sides, &change->scope);
+    if (!change->present) {
+        json_object_set_new(record, "deleted", json_true());
+    } else if (is_revoked_token(change)) {
+        json_object_set_new(record, "revoked", json_true());
+    } else if (hm_name_is(&change->scope, HM_SCOPE_VHOSTS)) {
+        json_object_set_new(record, "service", make_plain_string(change->value));
+    } else if (rules && rules->describe && !rules->is_secret) {
+        HM_LOCAL(hm_buf, description);
+        rules->describe(change->key, change->value, &description);
+        json_object_set_new(record, "description", make_plain_string(hm_buf_view(&description)));
+    }
+    return record;
+}
+
+static json_t *make_records_details(const struct hm_event_hosts *hosts,
+                                    const struct hm_change *changes, uint32_t count)
+{
+    json_t *records = json_array();
+    for (uint32_t i = 0; i < count && i < PRINTED_RECORDS_MAX; i++) {
+        json_array_append_new(records, make_record_details(hosts, &changes[i]));
+    }
+    return json_pack("{s:o}", "records", records);
+}
+
+/* Returns NULL if the event has no details. */
+static json_t *make_details(const struct hm_event_hosts *hosts, const struct hm_message *body)
+{
+    switch (body->kind) {
+    case HM_MSG_member_joined:
+    case HM_MSG_member_changed:
+    case HM_MSG_member_left:
+    case HM_MSG_member_failed:
+    case HM_MSG_member_stopped:
+        return make_member_details(hm_event_member(body));
+    case HM_MSG_epoch_raised:
+        return json_pack("{s:I}", "epoch", (json_int_t)body->epoch_raised.epoch);
+    case HM_MSG_record_changed:
+        return make_records_details(hosts, &body->record_changed.change, 1);
+    case HM_MSG_records_changed:
+        return make_records_details(hosts, body->records_changed.changes,
+                                    body->records_changed.changes_count);
+    case HM_MSG_host_changed:
+        return make_host_details(&body->host_changed.state);
+    case HM_MSG_lite_kept:
+        return make_host_details(&body->lite_kept.state);
+    case HM_MSG_lite_gone:
+        return json_pack("{s:b}", "expired", body->lite_gone.expired);
+    default:
+        return NULL;
+    }
+}
+
 json_t *hm_show_event(const struct hm_event_hosts *hosts, const struct hm_event *event,
                       const struct hm_message *body)
 {
@@ -344,5 +463,9 @@ json_t *hm_show_event(const struct hm_event_hosts *hosts, const struct hm_event 
     }
     json_object_set_new(object, "summary", hm_json_text(hm_buf_view(&summary)));
     json_object_set_new(object, "text", hm_json_text(hm_buf_view(&text)));
+    json_t *details = make_details(hosts, body);
+    if (details) {
+        json_object_set_new(object, "details", details);
+    }
     return object;
 }

@@ -1,59 +1,55 @@
 /* Describes events, and derives the failed hosts from them. */
 
 /* What a host says of the port of a service, with its colour, and what the host does then. */
-const SERVING = {failing: ["bad", "failed the health check for"], "not listening": ["bad", "is not listening for"], withdrawn: ["rest", "deregistered"], draining: ["rest", "is draining"],
-    waiting: ["rest", "is waiting for the first health check of"], serves: ["ok", "serves"]};
-const servingOf = flags => Object.keys(SERVING).find(word => flags.includes(word)) || (flags.includes("unknown") ? "waiting" : "serves");
+const SERVING = {failing: ["bad", "failed the health check for"], closed: ["bad", "is not listening for"], withdrawn: ["rest", "deregistered"], draining: ["rest", "is draining"],
+    waiting: ["rest", "is waiting for the first health check of"], healthy: ["ok", "serves"]};
 
-/* Records that somebody has asked for; the others are the cluster's bookkeeping. */
-const RECORDS = [
-    [/^vhosts (\S+) belongs to service (.*)$/, "virtual host $1 assigned to service $2"],
-    [/^vhosts (\S+) deleted$/, "virtual host $1 removed"],
-    [/^control\.splits (\S+) is split (.*)$/, "$1 is split $2"],
-    [/^control\.splits (\S+) deleted$/, "the split of $1 has ended"],
-    [/^dns\.zone_records (\S+) (\S+)(?: file)? has (.*)$/, "$2 in zone $1 has $3"],
-    [/^dns\.zone_records (\S+) (\S+)(?: file)? deleted$/, "the static records of $2 in zone $1 were removed"],
-    [/^vip\.addresses (.*)$/, "virtual IP $1"],
-    [/^vip\.dns (\S+ is the address .*)$/, "virtual IP $1"],
-    [/^tokens \S+ gives the cluster key to (.*)$/, "join token used by $1"],
-    [/^tokens (\S+) is revoked$/, "token $1 revoked"],
-];
+/* Describes the records that an operator has requested, by scope. The other records are the cluster's bookkeeping. */
+const RECORDS = new Map([
+    ["vhosts", ({key, deleted, service}) => `virtual host ${key} ${deleted ? "removed" : `assigned to service ${service}`}`],
+    ["control.splits", ({key, deleted, description}) => deleted ? `the split of ${key} has ended` : description && `${key} ${description}`],
+    ["dns.zone_records", ({key, deleted, description}) => {
+        const [, zone, owner] = key.match(/^(\S+) (\S+)(?: file)?$/) || [];
+        if (!zone) return null;
+        return deleted ? `the static records of ${owner} in zone ${zone} were removed` : `${owner} in zone ${zone} ${description || "changed"}`;
+    }],
+    ["vip.addresses", ({key, deleted, description}) => `virtual IP ${key} ${deleted ? "deleted" : description || "changed"}`],
+    ["vip.dns", ({key, description}) => description && `virtual IP ${key} ${description}`],
+    ["tokens", ({key, revoked}) => revoked && `token ${key} revoked`],
+]);
 
 /* What an event says to a person, as [state, sentence]; null: it is bookkeeping. `known` is what earlier events said of
  * the host, and learns from this one. */
-function tell({kind, host, summary = ""}, known, sites) {
-    const at = summary.match(/^(\S+) at (\S+?),? /);
-    const serves = summary.match(/ serves (.*)$/);
-    if (/^(host_changed|lite_kept)$/.test(kind) && serves) {
+function tell({kind, host, summary = "", details = {}}, known, sites) {
+    if (details.services) {
         const before = known.ports;
-        known.ports = new Map((serves[1] === "nothing" ? [] : serves[1].split(", ")).map(one => [one.replace(/ \(.*$/, ""), servingOf(one.replace(/^[^(]*/, ""))]));
+        known.ports = new Map(Object.entries(details.services));
         known.serves = [...known.ports.keys()].map(port => port.replace(/:\d+$/, ""));
         const changed = [...[...known.ports].filter(([port, state]) => before.get(port) !== state), ...[...before.keys()].filter(port => !known.ports.has(port)).map(port => [port, "withdrawn"])];
         const words = Object.keys(SERVING).filter(word => changed.some(one => one[1] === word));
         return words.length ? [SERVING[words[0]][0], `${host} ${words.map(word => `${SERVING[word][1]} ${changed.filter(one => one[1] === word).map(one => one[0]).join(", ")}`).join("; ")}`] : null;
     }
-    if (/^member_/.test(kind) && at) {
-        const same = known.addr === at[2] && known.roles.join("+") === summary.slice(at[0].length);
-        known.addr = at[2];
-        known.roles = summary.slice(at[0].length).split("+");
+    if (details.roles) {
+        const same = known.addr === details.addr && known.roles.join("+") === details.roles.join("+");
+        known.addr = details.addr;
+        known.roles = details.roles;
         if (kind === "member_changed" && same) return null;
     }
     const lost = known.ports.size ? `; it served ${[...known.ports.keys()].join(", ")}` : "";
     if (/^(member_failed|member_stopped|member_left|lite_gone)$/.test(kind)) known.ports = new Map();
-    if (/^records?_changed$/.test(kind)) {
-        const told = summary.split("; ").flatMap(part => {
-            const [, site, service] = part.match(/^vhosts (\S+)(?: belongs to service (.*)| deleted)$/) || [];
-            if (site) sites[service ? "set" : "delete"](site, service);
-            return RECORDS.filter(([shape]) => shape.test(part)).map(([shape, text]) => part.replace(shape, text));
-        });
+    if (details.records) {
+        for (const {scope, key, deleted, service} of details.records) {
+            if (scope === "vhosts") sites[deleted ? "delete" : "set"](key, service);
+        }
+        const told = details.records.map(record => RECORDS.get(record.scope)?.(record)).filter(Boolean);
         return told.length ? ["rest", told.join("; ")] : null;
     }
     const place = ` (${known.addr ? `address ${ipOf(known.addr)}; ` : ""}roles: ${known.roles.join(", ")})`;
     return {
         member_joined: ["ok", `${host} joined${place}`], member_changed: ["rest", `${host} was updated${place}`], member_started: ["rest", `${host} restarted`],
         member_left: ["rest", `${host} left${lost}`], member_stopped: ["rest", `${host} was shut down${lost}`], member_failed: ["bad", `${host} failed${lost}`],
-        lite_gone: [summary.endsWith("withdrew") ? "rest" : "bad", `${summary}${lost}`],
-        epoch_raised: summary === "epoch 1" ? ["ok", "The cluster was bootstrapped"] : ["doubt", `The cluster was recovered: ${summary}`],
+        lite_gone: [details.expired ? "bad" : "rest", `${summary}${lost}`],
+        epoch_raised: details.epoch === 1 ? ["ok", "The cluster was bootstrapped"] : ["doubt", `The cluster was recovered: ${summary}`],
     }[kind] || (kind === "host_removed" ? null : ["rest", summary]);
 }
 
@@ -69,7 +65,7 @@ function readHistory() {
         const known = past.hosts.get(host) || {name: host, first: index, addr: "", roles: [], serves: [], ports: new Map()};
         past.last = index;
         event.said = tell(event, known, past.sites);
-        known.gone = /^(member_failed|member_stopped|lite_gone)$/.test(kind) && !summary.endsWith("withdrew") ? {time: Date.parse(time), index, wasStopped: kind === "member_stopped"}
+        known.gone = /^(member_failed|member_stopped)$/.test(kind) || event.details?.expired ? {time: Date.parse(time), index, wasStopped: kind === "member_stopped"}
             : /^(member_joined|member_left|member_started|lite_kept|lite_gone)$/.test(kind) ? null : known.gone;
         if (host) past.hosts.set(host, known);
         if (kind === "user_event" && event.name === "hivemind.forget") for (const name of [event.data, `${event.data}-nginx`]) Object.assign(past.hosts.get(name) || {}, {gone: null});

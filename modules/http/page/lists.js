@@ -138,9 +138,10 @@ $("events-own").addEventListener("change", () => showEvents());
 
 /* Does the other event tell all of this one? An nginx comes and goes with its machine, and who uses a token is written twice. */
 function isBeside(event, other) {
-    const ip = member => ipOf(member.summary.split(" ")[2].slice(0, -1));
-    return (event.index > other.index && event.summary.startsWith("tokens ") && event.summary === other.summary)
-        || (/^member_(joined|failed|stopped|left)$/.test(event.kind) && event.kind === other.kind && event.summary.endsWith(", nginx") && !other.summary.endsWith(", nginx") && ip(event) === ip(other));
+    const ip = member => ipOf(member.details?.addr || "");
+    const isNginx = member => member.details?.roles.join() === "nginx";
+    return (event.index > other.index && event.details?.records?.[0]?.scope === "tokens" && event.summary === other.summary)
+        || (/^member_(joined|failed|stopped|left)$/.test(event.kind) && event.kind === other.kind && isNginx(event) && !isNginx(other) && ip(event) === ip(other));
 }
 
 let shownIndex = 0;

@@ -71,7 +71,8 @@ class Mock(http.server.ThreadingHTTPServer):
         return event
 
     def join(self, name, addr, role, state="alive", ago_s=3600.0):
-        event = self.happen("member_joined", name, f"{name} at {addr}:9610, {role}", ago_s)
+        event = self.happen("member_joined", name, f"{name} at {addr}:9610, {role}", ago_s,
+                            details={"addr": f"{addr}:9610", "roles": role.split("+")})
         self.members.append({"name": name, "id": f"{event['index']:032x}", "addr": f"{addr}:9610",
                              "roles": role.split("+"), "state": state, "boot": int(time.time() - ago_s),
                              "joined": event["index"]})
@@ -82,9 +83,18 @@ class Mock(http.server.ThreadingHTTPServer):
         self.emit_service_events(host, ago_s)
 
     def emit_service_events(self, host, ago_s):
-        output = [f"{one['service']}:{one['addr'].rsplit(':', 1)[1]} ({one['health']}){' (draining)' * (one['reason'] == 'draining')}"
-                  for one in self.services if one["host"] == host]
-        self.happen("host_changed", host, f"{host} version 1.3 serves {', '.join(output)}", ago_s)
+        states = {}
+        for one in self.services:
+            if one["host"] == host:
+                state = {"passing": "healthy", "unknown": "waiting", "failing": "failing"}[one["health"]]
+                is_draining = one["reason"] == "draining" and state != "failing"
+                states[f"{one['service']}:{one['addr'].rsplit(':', 1)[1]}"] = "draining" if is_draining else state
+        self.happen("host_changed", host, f"{host} has the services {', '.join(states)}", ago_s, details={"services": states})
+
+    def change_record(self, host, scope, key, ago_s=0.0, **facts):
+        """The summary deliberately differs from that of a real node, because the page must not parse it."""
+        self.happen("record_changed", host, " ".join([scope, key, *facts.values()]), ago_s,
+                    details={"records": [{"scope": scope, "key": key, **facts}]})
 
     def change(self, service, host, served, reason, health, ago_s):
         """An instance is as it was not before."""
@@ -99,7 +109,8 @@ class Mock(http.server.ThreadingHTTPServer):
         if not name.endswith("-nginx"):
             self.report("node_failed", "warning", name, f"node {name} is down", "Start or replace the node",
                         f"hivemind token create --like {name}")
-        self.happen("member_failed", name, f"{name} at {gone['addr']}, {'+'.join(gone['roles'])}", ago_s)
+        self.happen("member_failed", name, f"{name} at {gone['addr']}, {'+'.join(gone['roles'])}", ago_s,
+                    details={"addr": gone["addr"], "roles": gone["roles"]})
 
     def shut_down(self, name, ago_s=0.0):
         """The member is removed after a graceful stop."""
@@ -107,7 +118,8 @@ class Mock(http.server.ThreadingHTTPServer):
         self.members.remove(gone)
         self.services = [one for one in self.services if one["host"] != name]
         self.report("node_stopped", "info", name, f"node {name} was shut down")
-        self.happen("member_stopped", name, f"{name} at {gone['addr']}, {'+'.join(gone['roles'])}", ago_s)
+        self.happen("member_stopped", name, f"{name} at {gone['addr']}, {'+'.join(gone['roles'])}", ago_s,
+                    details={"addr": gone["addr"], "roles": gone["roles"]})
 
     def report(self, kind, severity, subject, title, detail="", command=""):
         """Adds an entry to GET /problems. tests/system/node/test_problems.py tests which entries a real node returns."""

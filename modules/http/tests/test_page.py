@@ -62,7 +62,7 @@ def company(node):
             node.join(f"{service}-{i}", addr, "host", ago_s=since)
             node.serve(service, f"{service}-{i}", f"{addr}:{port}", ago_s=since - 1)
     for vhost, service in (("api.corp.internal", "api"), ("shop.corp.internal", "web")):
-        node.happen("record_changed", f"{service}-1", f"vhosts {vhost} belongs to service {service}", 9 * hour)
+        node.change_record(f"{service}-1", "vhosts", vhost, 9 * hour, service=service)
         node.vhosts[vhost] = service
 
 
@@ -272,9 +272,9 @@ def company_with_split(node):
     node.serve("cart", "web-1", "10.0.1.11:81", "split: v1 gets 90%")
     node.serve("cart", "web-2", "10.0.1.12:81", "backup, split: v2 gets 10%")
     node.serve("cart", "web-3", "10.0.1.13:81", "split: not listed, so nginx sends no requests")
-    node.happen("record_changed", "control-1", "control.splits cart is split v1=90 v2=10")
-    node.happen("record_changed", "control-1", "dns.zone_records corp.internal mail has A 192.0.2.25")
-    node.happen("record_changed", "control-1", "vip.addresses 10.0.0.9 of service cart is held by web-1")
+    node.change_record("control-1", "control.splits", "cart", description="is split v1=90 v2=10")
+    node.change_record("control-1", "dns.zone_records", "corp.internal mail", description="has A 192.0.2.25")
+    node.change_record("control-1", "vip.addresses", "10.0.0.9", description="of service cart is held by web-1")
 
 
 @with_page(company_with_split)
@@ -366,8 +366,8 @@ def three(node):
         node.join(f"a{i}", f"10.0.0.{i}", "control+dns+host+http", "voter,leader,alive" if i == 1 else "voter,alive")
         node.join(f"a{i}-nginx", f"10.0.0.{i}", "nginx")
         node.serve("web", f"a{i}", f"10.0.0.{i}:8080")
-    node.happen("record_changed", "a1", "vhosts shop.example.org belongs to service web")
-    node.happen("record_changed", "a1", "host_places a1 is at 10.0.0.1:9610")
+    node.change_record("a1", "vhosts", "shop.example.org", service="web")
+    node.change_record("a1", "host_places", "a1", description="is at 10.0.0.1:9610")
     node.fail("a3")
     node.fail("a3-nginx")
     node.verdict = ("OK", "healthy, but control node a3 (10.0.0.3:9610) has been gone since 2026-12-22 14:19 UTC: start it, or if it is "
@@ -573,6 +573,9 @@ def test_a_real_node():
         browser.until("/sick is down[^]*waiting for its health check to pass .*refused/.test($('problems').innerText)")
         browser.until("$('timeline').innerText.includes('web:8080')")
         assert node.cli("dns add", "corp.internal", "*.dev", "1m", "CNAME", "web").returncode == 0
+        for sentence in ("The cluster was bootstrapped", "node-1 joined (address 127.0.0.1; roles: ", "node-1 serves web:8080",
+                         "virtual host shop.corp.internal assigned to service web", "in zone corp.internal has CNAME"):
+            browser.until(f"$('timeline').innerText.includes({json.dumps(sentence)})")
         for name, why in {"web.corp.internal": "The name belongs to service web", "x.dev.corp.internal": "static records of *.dev.corp.internal",
                           "_web._tcp.corp.internal": "The name belongs to service web", "corp.internal": "The name is the zone apex", "shop.corp.internal": "The name is a virtual host of service web",
                           "node-1.host.corp.internal": "node-1 is a host", "other.corp.internal": "No host, service or virtual host",
