@@ -18,6 +18,7 @@
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/roles.h"
+#include "core/wire/node_conditions.h"
 
 #include <stdio.h>
 
@@ -51,6 +52,17 @@ const char *hm_health_phase_text(const struct hm_node *node)
     }
 }
 
+static unsigned find_phase_condition(const struct hm_node *node)
+{
+    if (node->is_rolled_back) {
+        return 0;
+    }
+    if (node->phase == HM_PHASE_JOINING) {
+        return HM_NODE_IS_JOINING;
+    }
+    return node->phase == HM_PHASE_MEMBER ? HM_NODE_IS_MEMBER : 0;
+}
+
 size_t hm_health_braked_hosts(const struct hm_node *node)
 {
     struct hm_id host = {{0}};
@@ -63,18 +75,25 @@ size_t hm_health_braked_hosts(const struct hm_node *node)
 }
 
 /* Returns true if this node is currently not a member, and writes the reason to `text`. */
-static bool is_outside(struct hm_node *node, char *text, size_t size)
+static bool is_outside(struct hm_node *node, char *text, size_t size, unsigned *conditions)
 {
     int named = snprintf(text, size, "%s: ", node->config.name.text);
     struct hm_bytes why = hm_joining_why(node);
+    if (hm_cluster_bootstrap_status_text(node, text + named, size - (size_t)named)) {
+        *conditions |= hm_cluster_bootstrap_is_stranded(node) ? HM_NODE_NEEDS_JOIN : 0;
+        return true;
+    }
     /* If a member has reported why this node cannot join, prefer that reason. */
-    if (hm_cluster_bootstrap_status_text(node, text + named, size - (size_t)named) ||
-        (!hm_joining_obstacle(node) &&
-         hm_moved_voters_text(node, text + named, size - (size_t)named)) ||
-        hm_state_cache_text(node, why, text, size)) {
+    if (!hm_joining_obstacle(node) &&
+        hm_moved_voters_text(node, text + named, size - (size_t)named)) {
+        return true;
+    }
+    if (hm_state_cache_text(node, why, text, size)) {
+        *conditions |= hm_joining_conditions(node);
         return true;
     }
     if (node->phase == HM_PHASE_JOINING && why.size) {
+        *conditions |= hm_joining_conditions(node);
         snprintf(text, size, "%s: joining; not admitted yet: %.*s", node->config.name.text,
                  HM_TEXT(why));
         return true;
@@ -139,16 +158,14 @@ static bool lacks_only_host_role(const struct hm_node *node)
     return hm_trust_sync_waits(node, &roles) && hm_text_is(hm_buf_view(&roles), " " HM_ROLE_HOST);
 }
 
-/* Writes the summary of a healthy node. `suspects` of the `count` monitored nodes are
- * unresponsive. */
-static enum hm_status describe_healthy(struct hm_node *node, size_t suspects, size_t count,
-                                       char *text, size_t size)
+/* Writes the summary of a healthy node that has a warning. Returns false if there is no warning. */
+static bool describe_warning(struct hm_node *node, char *text, size_t size, unsigned *conditions)
 {
     size_t braked_count = hm_health_braked_hosts(node);
     char lost[400];
     if (hm_split_brain_text(node, text, size) || hm_recovery_stray_text(node, text, size) ||
         describe_claim(node, "healthy, but", text, size)) {
-        return HM_OK;
+        return true;
     }
     if (braked_count) {
         snprintf(text, size,
@@ -164,17 +181,44 @@ static enum hm_status describe_healthy(struct hm_node *node, size_t suspects, si
                  "causes: the control nodes are down, a firewall blocks TCP, or the cluster key "
                  "was changed");
     } else if (lacks_only_host_role(node)) {
+        *conditions |= HM_NODE_NEEDS_ALLOW;
         snprintf(text, size,
                  "healthy, but the member list omits role host, which is not in this node's "
                  "authorization record. Its services are still served. On a control node, run: "
                  "hivemind allow %s host",
                  node->config.name.text);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* Writes the summary of a healthy node. `suspects` of the `count` monitored nodes are
+ * unresponsive. */
+static void describe_healthy(struct hm_node *node, size_t suspects, size_t count, char *text,
+                             size_t size, unsigned *conditions)
+{
+    if (describe_warning(node, text, size, conditions)) {
+        *conditions |= HM_NODE_HAS_WARNING;
     } else if (suspects) {
         snprintf(text, size, "healthy, %zu of the %zu monitored nodes suspect", suspects, count);
     } else {
         snprintf(text, size, "healthy");
     }
-    return HM_OK;
+}
+
+/* Writes the summary of a fenced node, and returns the conditions of that summary. */
+static unsigned describe_fence(const struct hm_node *node, char *text, size_t size)
+{
+    if (node->generation && node->generation >> 32 == node->generation_seen >> 32) {
+        snprintf(text, size,
+                 "fenced: another restore or recovery has the same epoch as this node. Run "
+                 "`hivemind control recover` on the node whose log you want to keep, then "
+                 "`hivemind control rejoin` on the others");
+        return HM_NODE_HAS_EPOCH_CONFLICT;
+    }
+    snprintf(text, size, "fenced: %s", hm_generation_fence_text());
+    return 0;
 }
 
 static size_t count_suspects(struct hm_node *node, const struct hm_peer *subjects, size_t count)
@@ -187,12 +231,14 @@ static size_t count_suspects(struct hm_node *node, const struct hm_peer *subject
     return suspects;
 }
 
-enum hm_status hm_node_health_summary(struct hm_node *node, char *text, size_t size)
+enum hm_status hm_health_describe(struct hm_node *node, char *text, size_t size,
+                                  unsigned *conditions)
 {
     const char *role = hm_required_roles_missing(node);
     struct hm_peer subjects[HM_RINGS_MAX];
     size_t count = hm_partial_view_subjects(&node->slice, subjects);
     size_t suspects = count_suspects(node, subjects, count);
+    *conditions = find_phase_condition(node);
     if (node->disk_failure != HM_OK) {
         snprintf(text, size,
                  "degraded: this node cannot write to its disk: %s; until writes succeed, %s",
@@ -200,15 +246,10 @@ enum hm_status hm_node_health_summary(struct hm_node *node, char *text, size_t s
         return node->disk_failure;
     }
     if (node->phase == HM_PHASE_FENCED) {
-        snprintf(text, size, "fenced: %s",
-                 node->generation && node->generation >> 32 == node->generation_seen >> 32
-                     ? "another restore or recovery has the same epoch as this node. Run `hivemind "
-                       "control recover` on the node whose log you want to keep, then `hivemind "
-                       "control rejoin` on the others"
-                     : hm_generation_fence_text());
+        *conditions |= describe_fence(node, text, size);
         return HM_STALE;
     }
-    if (hm_generation_change_text(node, text, size)) {
+    if (hm_generation_change_text(node, text, size, conditions)) {
         return HM_NOT_READY;
     }
     if (hm_local_services_is_outdated(node)) {
@@ -219,6 +260,7 @@ enum hm_status hm_node_health_summary(struct hm_node *node, char *text, size_t s
         return HM_STALE;
     }
     if (node->trouble[0]) {
+        *conditions |= HM_NODE_IS_PARTITIONED;
         snprintf(text, size, "cut off: %s", node->trouble);
         return HM_NOT_READY;
     }
@@ -233,7 +275,7 @@ enum hm_status hm_node_health_summary(struct hm_node *node, char *text, size_t s
                  "state has loaded");
         return HM_NOT_READY;
     }
-    if (!waits && is_outside(node, text, size)) {
+    if (!waits && is_outside(node, text, size, conditions)) {
         return HM_NOT_READY;
     }
     if (node->control.raft && !hm_raft_has_quorum(node->control.raft, node->now)) {
@@ -245,6 +287,7 @@ enum hm_status hm_node_health_summary(struct hm_node *node, char *text, size_t s
         return HM_NO_QUORUM;
     }
     if (waits) {
+        *conditions |= HM_NODE_NEEDS_ALLOW;
         snprintf(text, size,
                  "%s is waiting for authorization of role%s. On a control node, run: hivemind "
                  "allow %s%s",
@@ -281,11 +324,19 @@ enum hm_status hm_node_health_summary(struct hm_node *node, char *text, size_t s
         return HM_NOT_READY;
     }
     if (count && suspects == count && !node->control.raft) {
+        *conditions |= HM_NODE_IS_PARTITIONED;
         snprintf(text, size,
                  "cut off: none of the %zu monitored nodes responds; serving the last known state "
                  "and retrying the nodes listed under `join`",
                  count);
         return HM_NOT_READY;
     }
-    return describe_healthy(node, suspects, count, text, size);
+    describe_healthy(node, suspects, count, text, size, conditions);
+    return HM_OK;
+}
+
+enum hm_status hm_node_health_summary(struct hm_node *node, char *text, size_t size)
+{
+    unsigned conditions;
+    return hm_health_describe(node, text, size, &conditions);
 }

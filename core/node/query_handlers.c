@@ -19,6 +19,7 @@
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/wire/message.h"
+#include "core/wire/node_conditions.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -146,11 +147,15 @@ void hm_query_on_status_query(struct hm_node *node, const struct hm_request *req
 {
     char text[1024];
     char addr[HM_ADDR_TEXT_BYTES];
-    enum hm_status status = hm_node_health_summary(node, text, sizeof text);
+    HM_LOCAL(hm_buf, condition_names);
+    unsigned conditions;
+    enum hm_status status = hm_health_describe(node, text, sizeof text, &conditions);
+    hm_node_conditions_print(conditions, &condition_names);
     add_field(node, "name", "%s", node->config.name.text);
     add_field(node, "addr", "%s", hm_addr_format(&node->config.addr, addr));
     add_field(node, "release", "%s", HM_VERSION);
     add_field(node, "phase", "%s", hm_health_phase_text(node));
+    add_field(node, HM_NODE_CONDITIONS_FIELD, "%s", hm_buf_text(&condition_names));
     if (node->phase == HM_PHASE_JOINING && hm_joining_obstacle(node)) {
         add_field(node, "joining.obstacle", "%s", hm_joining_obstacle(node));
     }

@@ -66,3 +66,24 @@ bool hm_phrase_reports_generated_name(struct hm_bytes lines);
 
 /* Returns true if `record`, the value of an order's record, belongs to a running order. */
 bool hm_phrase_reports_running_order(struct hm_bytes record);
+
+/* ---- the status of a node ---- */
+
+/* A node of release 1.1 reports no conditions. Its field `phase` or its summary begins with: */
+#define HM_PHRASE_READY          "ready"
+#define HM_PHRASE_MEMBER         "member"
+#define HM_PHRASE_JOINING        "joining"
+#define HM_PHRASE_NO_ADDRESS     "waiting for an address"
+#define HM_PHRASE_WARNING        "healthy, but"
+#define HM_PHRASE_PARTITIONED    "cut off"
+#define HM_PHRASE_EPOCH_CONFLICT "fenced: another restore or recovery has the same epoch"
+/* Its summary contains: */
+#define HM_PHRASE_MISSED_RESTORE     "the control plane was restored there"
+#define HM_PHRASE_REVOKED_IN_RESTORE "the control plane was restored at"
+#define HM_PHRASE_RUN_ALLOW          "hivemind allow "
+#define HM_PHRASE_CREATE_TOKEN       "`hivemind token create "
+#define HM_PHRASE_RUN_JOIN           "`hivemind join TOKEN`"
+#define HM_PHRASE_UPGRADE            "upgrade it"
+
+/* Returns a mask of enum hm_node_condition. Only for hm_node_conditions_read. */
+unsigned hm_phrase_decode_conditions(struct hm_bytes phase, struct hm_bytes summary);

@@ -31,8 +31,7 @@ static bool has_field_value(struct hm_doctor *doctor, const char *key, const cha
 
 static bool is_member(struct hm_doctor *doctor)
 {
-    const char *phase = hm_doctor_status_field(doctor, "phase");
-    return phase && (strncmp(phase, "ready", 5) == 0 || strncmp(phase, "member", 6) == 0);
+    return doctor->conditions & HM_NODE_IS_MEMBER;
 }
 
 /* ---- joining ---- */
@@ -113,7 +112,7 @@ static void report_unanswered(struct hm_doctor *doctor)
             "hivemind doctor  # if no node has that address, correct `join` on the joining node: "
             "use `addr` from a member's `hivemind status`, or run `hivemind join TOKEN`");
     } else if (strcmp(doctor->file, HM_SETUP_FILE) == 0 &&
-               strstr(doctor->verdict, "`hivemind join TOKEN`")) {
+               (doctor->conditions & HM_NODE_NEEDS_JOIN)) {
         hm_doctor_fix(doctor, HM_DOCTOR_JOIN);
     } else if (doctor->neighbour_count == 0) {
         hm_doctor_fix(doctor, "${EDITOR:-vi} %s  # add the address of a cluster member to `join`",
@@ -122,7 +121,7 @@ static void report_unanswered(struct hm_doctor *doctor)
     } else {
         hm_doctor_fix_composed(
             doctor, "%s",
-            strstr(doctor->verdict, "upgrade it")
+            (doctor->conditions & HM_NODE_NEEDS_UPGRADE)
                 ? choose_upgrade_command()
                 : "hivemind status  # check again shortly: the nodes in `join` are reachable");
     }
@@ -147,8 +146,7 @@ static void report_no_address(struct hm_doctor *doctor)
  * found. */
 static void report_unhealthy(struct hm_doctor *doctor)
 {
-    bool is_healthy =
-        doctor->status.status == HM_OK && strncmp(doctor->verdict, "healthy, but", 12) != 0;
+    bool is_healthy = doctor->status.status == HM_OK && !(doctor->conditions & HM_NODE_HAS_WARNING);
     struct hm_bytes reported = is_healthy ? doctor->control.verdict : doctor->status.verdict;
     if (!is_healthy || doctor->control.status == HM_NO_QUORUM) {
         hm_doctor_problem(doctor, "%.*s", HM_TEXT(reported));
@@ -181,7 +179,7 @@ static bool report_waiting(struct hm_doctor *doctor)
 {
     bool is_refused = has_field_value(doctor, "joining.obstacle", "trust") ||
                       has_field_value(doctor, "joining.obstacle", "allow");
-    if (!is_refused && !strstr(doctor->verdict, "hivemind allow ")) {
+    if (!is_refused && !(doctor->conditions & HM_NODE_NEEDS_ALLOW)) {
         return false;
     }
     const char *token_file =
@@ -191,7 +189,7 @@ static bool report_waiting(struct hm_doctor *doctor)
     hm_doctor_problem(doctor, "%s", doctor->verdict);
     if (!is_refused) {
         hm_doctor_fix(doctor, "# run the command above on a control node");
-    } else if (token_file && strstr(doctor->verdict, "`hivemind token create ")) {
+    } else if (token_file && (doctor->conditions & HM_NODE_NEEDS_TOKEN)) {
         fix_token_file(doctor, token_file);
     } else if (is_set_up_by_join) {
         hm_doctor_fix(doctor, HM_DOCTOR_JOIN);
@@ -214,7 +212,7 @@ void hm_check_joined(struct hm_doctor *doctor)
         report_unhealthy(doctor);
         return;
     }
-    if (strncmp(phase, "waiting for an address", 22) == 0) {
+    if (doctor->conditions & HM_NODE_LACKS_ADDRESS) {
         report_no_address(doctor);
         return;
     }
@@ -359,8 +357,7 @@ void hm_check_voters(struct hm_doctor *doctor)
     if (hm_doctor_has_problem(doctor, "fencing")) {
         return; /* its view of the control plane predates the recovery */
     }
-    if (!doctor->verdict ||
-        !strstr(doctor->verdict, "hivemind allow ")) { /* may become the third */
+    if (!(doctor->conditions & HM_NODE_NEEDS_ALLOW)) { /* may become the third */
         check_voter_count(doctor);
     }
     report_excluded(doctor);
@@ -388,7 +385,7 @@ void hm_check_fenced(struct hm_doctor *doctor)
         const char *reason = strstr(doctor->verdict, ": "); /* after the name of this finding */
         hm_doctor_problem(doctor, "%s", reason ? reason + 2 : doctor->verdict);
         hm_doctor_fix_composed(doctor, "%s",
-                               strstr(doctor->verdict, "control recover")
+                               (doctor->conditions & HM_NODE_HAS_EPOCH_CONFLICT)
                                    ? "hivemind control status --local  # run on each control node "
                                      "to decide which log to keep"
                                    : "hivemind control rejoin --yes");

@@ -82,7 +82,7 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, co
     bool all;
     const struct hm_neighbour *to = list_lost(doctor, packets, false, &outbound, &all);
     const struct hm_neighbour *from = list_lost(doctor, packets, true, &back, &all);
-    if (doctor->verdict && strstr(doctor->verdict, "the control plane was restored there")) {
+    if (doctor->conditions & HM_NODE_MISSED_RESTORE) {
         return; /* other nodes ignore a node that is not admitted */
     }
     if (doctor->missing_key_id) {

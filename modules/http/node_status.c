@@ -1,4 +1,5 @@
 /* Routes for this node's status and health probes. */
+#include "core/wire/node_conditions.h"
 #include "modules/http/route_table.h"
 
 const struct hm_http_route hm_http_get_status = {
@@ -53,6 +54,9 @@ static void get_readyz(struct hm_http_call *call, const struct hm_message *reply
     bool verbose = hm_conf_flag(call->values, "verbose") && call->grant->right >= HM_HTTP_READ;
     for (uint32_t i = 0; verbose && i < status->details_count; i++) {
         const struct hm_pair *status_field = &status->details[i];
+        if (hm_text_is(status_field->key, HM_NODE_CONDITIONS_FIELD)) {
+            continue;
+        }
         hm_buf_printf(&text, "%.*s: %.*s\n", HM_TEXT(status_field->key),
                       HM_TEXT(status_field->value));
     }

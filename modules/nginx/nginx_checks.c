@@ -151,7 +151,7 @@ static void check_nginx_node(struct hm_doctor *doctor, const struct hm_nginx_ins
             hm_doctor_fix(doctor, HM_DOCTOR_JOIN);
         } else if (obstacle && strcmp(obstacle, "allow") == 0) {
             hm_doctor_fix(doctor, "# run the command above on a control node");
-        } else if (strncmp(node.verdict, "cut off", 7) == 0) {
+        } else if (node.conditions & HM_NODE_IS_PARTITIONED) {
             hm_doctor_fix(doctor,
                           "hivemind doctor --socket /run/hivemind/%s.sock  # checks whether a "
                           "firewall blocks the nginx node's port",

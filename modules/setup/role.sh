@@ -96,7 +96,10 @@ hand_over() {
 }
 
 # Prints the node's status if the node is waiting for `hivemind allow`.
-waits() { hivemind status 2>/dev/null | head -n 1 | grep -F 'hivemind allow '; }
+waits() {
+    hivemind status --format json 2>/dev/null | grep '^ *"conditions":' | grep -qw needs_allow || return 1
+    hivemind status 2>/dev/null | head -n 1
+}
 
 restart() {
     if [ ! -d /run/systemd/system ]; then

@@ -1,5 +1,6 @@
 /* `hivemind status`: prints a node's health summary, then its status fields. */
 #include "core/cli/framework/cli.h"
+#include "core/wire/node_conditions.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -23,9 +24,14 @@ static void print_fields(const struct hm_status_reply *reply, bool all)
     size_t hidden = 0;
     printf("%.*s\n", HM_TEXT(reply->verdict));
     for (uint32_t i = 0; i < reply->details_count; i++) {
-        width = hm_max(reply->details[i].key.size, width);
+        if (!hm_text_is(reply->details[i].key, HM_NODE_CONDITIONS_FIELD)) {
+            width = hm_max(reply->details[i].key.size, width);
+        }
     }
     HM_EACH(reply->details, reply->details_count, field) {
+        if (hm_text_is(field->key, HM_NODE_CONDITIONS_FIELD)) {
+            continue;
+        }
         if (!all && is_counter(field)) {
             hidden++;
             continue;

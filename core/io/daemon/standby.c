@@ -3,6 +3,7 @@
 #include "core/base/memory.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/node/runtime/incoming_requests.h"
+#include "core/wire/node_conditions.h"
 
 #include <stdio.h>
 
@@ -22,10 +23,13 @@ static void answer_request(struct hm_standby *standby, uint64_t connection,
 {
     char verdict[512];
     HM_LOCAL(hm_buf, bytes);
+    HM_LOCAL(hm_buf, conditions);
+    hm_node_conditions_print(HM_NODE_LACKS_ADDRESS, &conditions);
     const struct hm_pair details[] = {
         make_status_field("name", standby->name->text),
         make_status_field("addr", "none"),
         make_status_field("phase", "waiting for an address"),
+        make_status_field(HM_NODE_CONDITIONS_FIELD, hm_buf_text(&conditions)),
     };
     snprintf(verdict, sizeof verdict, "%s: %s", standby->name->text, standby->why);
     struct hm_message reply =

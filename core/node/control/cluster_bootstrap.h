@@ -65,6 +65,10 @@ bool hm_cluster_bootstrap_is_marked(const struct hm_node *node);
 
 /* Writes the explanation to `text`. Returns false if this node is not waiting for a bootstrap. */
 bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, size_t size);
+/* Returns true if this node knows no other node and may not bootstrap a cluster. That happens
+ * when the first machine of a cluster loses its data, because its configuration needs no `join`
+ * entries. */
+bool hm_cluster_bootstrap_is_stranded(const struct hm_node *node);
 /* Logs the explanation and emits HM_IO_ACTION_WAITING whenever the number of reachable control
  * nodes changes. */
 void hm_cluster_bootstrap_status_report(struct hm_node *node);

@@ -75,10 +75,7 @@ static bool may_any_node_bootstrap(const struct hm_node *node)
                    one->bootstrap && hm_cluster_bootstrap_applicant(node, &one->peer.id));
 }
 
-/* Returns true if this node knows no other node and may not bootstrap a cluster. That happens
- * when the first machine of a cluster loses its data, because its configuration needs no `join`
- * entries. */
-static bool is_stranded(const struct hm_node *node)
+bool hm_cluster_bootstrap_is_stranded(const struct hm_node *node)
 {
     return node->config.join_count == 0 && node->config.join_missing == 0 &&
            node->known_count == 0 && !node->config.bootstrap;
@@ -91,7 +88,7 @@ bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, si
         !hm_addr_is_none(&node->cluster_bootstrap->existing_member)) {
         return false;
     }
-    if (is_stranded(node)) {
+    if (hm_cluster_bootstrap_is_stranded(node)) {
         snprintf(
             text, size,
             "no cluster: this node is new or has lost its data. To join a cluster, run `hivemind "
@@ -148,15 +145,15 @@ void hm_cluster_bootstrap_status_report(struct hm_node *node)
 {
     struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     char text[512];
-    bool listened =
-        node->now >= cluster_bootstrap->began_at + HM_NODE_LISTEN_MS || is_stranded(node);
+    bool listened = node->now >= cluster_bootstrap->began_at + HM_NODE_LISTEN_MS ||
+                    hm_cluster_bootstrap_is_stranded(node);
     if (!listened || !hm_cluster_bootstrap_status_text(node, text, sizeof text)) {
         return;
     }
     size_t reachable = hm_cluster_bootstrap_electorate(node).reachable;
     if (reachable != cluster_bootstrap->logged_reachable) {
         cluster_bootstrap->logged_reachable = reachable;
-        if (is_stranded(node)) {
+        if (hm_cluster_bootstrap_is_stranded(node)) {
             hm_io_queue_log(node, HM_LOG_ERROR, "not in a cluster", "reason=\"%s\"", text);
         } else {
             hm_io_queue_log(node, HM_LOG_INFO, "waiting for other control nodes", "reason=\"%s\"",

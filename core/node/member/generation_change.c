@@ -11,6 +11,7 @@
 #include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
+#include "core/wire/node_conditions.h"
 
 #include <stdio.h>
 
@@ -209,7 +210,8 @@ void hm_generation_change_note_answer(struct hm_node *node, const struct hm_send
     }
 }
 
-bool hm_generation_change_text(const struct hm_node *node, char *text, size_t size)
+bool hm_generation_change_text(const struct hm_node *node, char *text, size_t size,
+                               unsigned *conditions)
 {
     const struct hm_generation_change *following = node->generation_change;
     if (node->phase != HM_PHASE_MEMBER ||
@@ -217,6 +219,8 @@ bool hm_generation_change_text(const struct hm_node *node, char *text, size_t si
         number_of(following->answered_in) <= number_of(node->generation)) {
         return false;
     }
+    *conditions |= HM_NODE_NEEDS_JOIN;
+    *conditions |= following->is_revoked ? HM_NODE_REVOKED_IN_RESTORE : HM_NODE_MISSED_RESTORE;
     if (following->is_revoked) {
         snprintf(text, size,
                  "stale: the control plane was restored at %s and lists this node's key as "

@@ -23,8 +23,9 @@ void hm_generation_change_note_answer(struct hm_node *node, const struct hm_send
                                       const struct hm_joined *digest);
 /* Writes the health summary of a member that has contacted a newer generation but does not
  * follow it, because the member was not admitted or does not trust that control node. Returns
- * false in any other state. */
-bool hm_generation_change_text(const struct hm_node *node, char *text, size_t size);
+ * false in any other state. Adds the codes of the summary to `conditions`. */
+bool hm_generation_change_text(const struct hm_node *node, char *text, size_t size,
+                               unsigned *conditions);
 /* Schedules a join request to a trusted control node that is not a member, unless such a request
  * is already scheduled. If that node was recovered and admits this node, this node follows it. */
 void hm_generation_change_query_absent(struct hm_node *node);

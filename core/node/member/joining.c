@@ -24,6 +24,7 @@
 #include "core/state/authorization.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/limits.h"
+#include "core/wire/node_conditions.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -69,6 +70,7 @@ struct hm_joining {
     const char *obstacle; /* the reason as a keyword; NULL: there is no keyword */
     bool is_revoked;      /* the reason is a revocation that a trusted control node has reported */
     bool is_clone;        /* a trusted control node has refused this node as a clone */
+    unsigned conditions;  /* what `why` reports and proposes: enum hm_node_condition */
     uint32_t next_consumer; /* next consumer to contact, from the end of the trusted list */
     hm_ms proved_until;     /* until this time, a trusted control node's reason takes precedence */
 };
@@ -81,6 +83,11 @@ struct hm_bytes hm_joining_why(const struct hm_node *node)
 const char *hm_joining_obstacle(const struct hm_node *node)
 {
     return node->joining->obstacle;
+}
+
+unsigned hm_joining_conditions(const struct hm_node *node)
+{
+    return node->joining->conditions;
 }
 
 bool hm_joining_is_revoked(const struct hm_node *node)
@@ -101,6 +108,7 @@ void hm_joining_begin(struct hm_node *node)
     joining->immediate_attempts = 0;
     joining->skips_backoff = joining->by_datagram = joining->by_stream = joining->connects = false;
     joining->obstacle = NULL;
+    joining->conditions = 0;
     joining->is_revoked = false;
     joining->is_clone = false;
     joining->is_queued = false;
@@ -351,6 +359,7 @@ void hm_joining_on_member(struct hm_node *node, const struct hm_peer *member)
 static void keep_reason(struct hm_node *node, struct hm_bytes reason, const char *obstacle)
 {
     node->joining->obstacle = obstacle;
+    node->joining->conditions = 0;
     node->joining->is_revoked = false;
     node->joining->is_clone = false;
     hm_buf_set(&node->joining->why, reason);
@@ -567,6 +576,7 @@ static void tick_joining(struct hm_node *node)
             hm_io_queue_log(node, HM_LOG_ERROR, "no node to join", "hint=\"%s\"", hint);
         }
         keep_reason(node, hm_bytes_of_text(hint), NULL);
+        joining->conditions = HM_NODE_NEEDS_JOIN;
         return;
     }
     hm_ms wait = joining->backoff_ms + hm_random_below(&node->random, joining->backoff_ms);
@@ -656,8 +666,8 @@ static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *
 }
 
 /* Appends instructions for authorizing this node: with a token, or as the nginx instance of its
- * machine. */
-static void advise_token(const struct hm_node *node, bool needs_new_key, struct hm_buf *out)
+ * machine. Returns the instructions as conditions. */
+static unsigned advise_token(const struct hm_node *node, bool needs_new_key, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message endorsement;
@@ -667,18 +677,18 @@ static void advise_token(const struct hm_node *node, bool needs_new_key, struct 
                                &endorsement) == HM_OK &&
         endorsement.signed_endorsement.endorsement.kind == HM_ENDORSEMENT_NGINX) {
         hm_buf_printf(out, ". On a control node, run `hivemind allow %s nginx`", machine.text);
-        return;
+        return HM_NODE_NEEDS_ALLOW;
     }
     hm_buf_printf(out, ". Run `hivemind token create --name %s` on a control node, then ",
                   node->config.name.text);
     if (node->config.token_file) {
         hm_buf_printf(out, "write the token to %s%s and restart this node", node->config.token_file,
                       needs_new_key ? ", delete " HM_NODE_KEY_FILE " in the data directory," : "");
-    } else {
-        hm_buf_printf(out, "run `hivemind join TOKEN` here, or %sset `token_file`",
-                      needs_new_key ? "delete " HM_NODE_KEY_FILE " in the data directory and "
-                                    : "");
+        return HM_NODE_NEEDS_TOKEN;
     }
+    hm_buf_printf(out, "run `hivemind join TOKEN` here, or %sset `token_file`",
+                  needs_new_key ? "delete " HM_NODE_KEY_FILE " in the data directory and " : "");
+    return HM_NODE_NEEDS_TOKEN | HM_NODE_NEEDS_JOIN;
 }
 
 /* Returns the advice for a rejected join that depends only on the status, or an empty string. */
@@ -731,20 +741,23 @@ static void record_refusal_reason(struct hm_node *node, const struct hm_sender *
     }
     quote_reason(reason, is_proved, &why);
     hm_buf_append_text(&why, why.size || status == HM_OK ? "" : hm_status_text(status));
+    unsigned conditions = status == HM_REMOVED ? HM_NODE_IS_UNAUTHORIZED : 0;
     if (status == HM_REMOVED || status == HM_CONFLICT) {
-        advise_token(node, is_revoked, &why);
+        conditions |= advise_token(node, is_revoked, &why);
     } else if (is_clone) {
         hm_buf_append_text(&why, "; on a clone, run `hivemind join --move --name NEW TOKEN` to "
                                  "generate new keys for the daemon and nginx");
     } else if (is_rejection && (is_proved || status != HM_STALE)) {
         /* Only a control node may cause the advice to discard data. */
         hm_buf_append_text(&why, advice_for(status));
+        conditions |= status == HM_WRONG_FEATURE ? HM_NODE_NEEDS_UPGRADE : 0;
     }
     if (is_rejection) {
         note_reason(node, status, hm_buf_view(&why), obstacle);
     } else {
         keep_reason(node, hm_buf_view(&why), obstacle);
     }
+    node->joining->conditions = conditions;
     node->joining->is_revoked = is_revoked;
     node->joining->is_clone = is_clone;
 }

@@ -9,6 +9,8 @@ struct hm_bytes hm_joining_why(const struct hm_node *node);
 /* Returns that reason as a keyword for `hivemind doctor`: udp, tcp, "udp, tcp", key, trust,
  * allow, name, copy or cluster. Returns NULL for any other reason. */
 const char *hm_joining_obstacle(const struct hm_node *node);
+/* Returns what hm_joining_why() reports and proposes, as a mask of enum hm_node_condition. */
+unsigned hm_joining_conditions(const struct hm_node *node);
 /* Returns true if a trusted control node has rejected the join because this node's key is revoked.
  * The text of the reason is no evidence of that: anyone with the cluster key can supply it. */
 bool hm_joining_is_revoked(const struct hm_node *node);

@@ -7,6 +7,7 @@
 #include "core/cli/framework/node_paths.h"
 #include "core/cli/framework/settings_reader.h"
 #include "core/machine/port_owner.h"
+#include "core/wire/node_conditions.h"
 #include "modules/lib/common/connection_probe.h"
 
 #include <limits.h>
@@ -96,6 +97,7 @@ struct hm_doctor {
     struct hm_arena arena; /* memory of its answers */
     struct hm_status_reply status;
     const char *verdict; /* the summary from `status` */
+    unsigned conditions; /* the codes from `status`: enum hm_node_condition */
     struct hm_control_reply control;
     bool has_control; /* `control` is set */
     struct hm_paths paths;

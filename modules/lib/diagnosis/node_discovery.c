@@ -324,6 +324,7 @@ void hm_doctor_query_status(struct hm_doctor *doctor)
             return;
         }
         doctor->status = reply.status_reply;
+        doctor->conditions = hm_node_conditions_read(&doctor->status);
         doctor->verdict = hm_arena_text(&doctor->arena, (const char *)doctor->status.verdict.data,
                                         doctor->status.verdict.size);
         phase = hm_doctor_status_field(doctor, "phase");

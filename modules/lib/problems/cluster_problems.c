@@ -7,6 +7,7 @@
 #include "core/service/availability_text.h"
 #include "core/state/authorization.h"
 #include "core/wire/lost_services_text.h"
+#include "core/wire/node_conditions.h"
 
 #include <hivemind/json.h>
 
@@ -48,8 +49,7 @@ static void check_health(struct report *report)
                            "be removed, and the last known data is served. If the nodes are "
                            "permanently lost, see `hivemind help recovery`");
         hm_problem_set_command(&report->list, NULL, "hivemind control status");
-    } else if (status->status != HM_OK ||
-               hm_bytes_has_prefix(status->verdict, hm_bytes_of_text("healthy, but"))) {
+    } else if (status->status != HM_OK || (hm_node_conditions_read(status) & HM_NODE_HAS_WARNING)) {
         bool is_healthy = status->status == HM_OK;
         hm_problem_list_add(&report->list,
                             is_healthy ? HM_PROBLEM_NODE_WARNING : HM_PROBLEM_NODE_UNHEALTHY,

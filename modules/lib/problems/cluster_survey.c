@@ -5,6 +5,7 @@
 #include "core/output/service_errors.h"
 #include "core/service/traffic_split.h"
 #include "core/state/members.h"
+#include "core/wire/node_conditions.h"
 #include "core/wire/setting_review.h"
 
 #include <hivemind/sites.h>
@@ -36,8 +37,7 @@ bool hm_cluster_survey_has_role(const struct hm_cluster_survey *survey, const ch
 
 static bool is_member(const struct hm_cluster_survey *survey)
 {
-    struct hm_bytes phase = hm_cluster_survey_status_field(survey, "phase");
-    return hm_text_is(phase, "ready") || hm_bytes_has_prefix(phase, hm_bytes_of_text("member"));
+    return hm_node_conditions_read(&survey->status) & HM_NODE_IS_MEMBER;
 }
 
 static bool make_role_query(const struct hm_cluster_survey *survey, struct hm_message *query)

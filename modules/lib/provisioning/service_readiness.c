@@ -5,7 +5,7 @@
 #include "core/io/os/text_file.h"
 #include "core/machine/http_probe.h"
 #include "core/machine/program.h"
-#include "core/wire/legacy_phrases.h"
+#include "core/wire/node_conditions.h"
 #include "modules/lib/machine/dns_probe.h"
 #include "modules/lib/provisioning/nginx_generator.h"
 #include "modules/lib/provisioning/node_keys.h"
@@ -66,10 +66,27 @@ enum hm_status hm_setup_read_refusal(const struct hm_pair *field)
                                                                     : HM_OK;
 }
 
+static enum hm_status classify_status(const struct hm_status_reply *reply)
+{
+    HM_EACH(reply->details, reply->details_count, field) {
+        enum hm_status refusal = hm_setup_read_refusal(field);
+        if (refusal != HM_OK) {
+            return refusal;
+        }
+        if (hm_text_is(field->key, "phase") && hm_text_is(field->value, "stopping")) {
+            return HM_REMOVED;
+        }
+    }
+    bool is_joining = hm_node_conditions_read(reply) & HM_NODE_IS_JOINING;
+    return is_joining ? HM_NOT_FOUND : (enum hm_status)reply->status;
+}
+
 /* Queries the node's status, writes its summary to `why`, and closes the connection. For
  * HM_NAME_TAKEN and HM_DENIED, see hm_setup_read_refusal. HM_NOT_FOUND: the node is still
- * joining. HM_REMOVED: it is stopping, or is an nginx node that has left. */
-static enum hm_status query_and_close(struct hm_control_client *client, struct hm_buf *why)
+ * joining. HM_REMOVED: it is stopping, or is an nginx node that has left. If the node responds,
+ * sets `conditions`, which may be NULL. */
+static enum hm_status query_and_close(struct hm_control_client *client, struct hm_buf *why,
+                                      unsigned *conditions)
 {
     struct hm_message reply;
     HM_LOCAL(hm_arena, arena);
@@ -77,14 +94,9 @@ static enum hm_status query_and_close(struct hm_control_client *client, struct h
                                                HM_MSG_status_reply, &arena, &reply);
     if (status == HM_OK) {
         hm_buf_set(why, reply.status_reply.verdict);
-        status = (enum hm_status)reply.status_reply.status;
-        HM_EACH(reply.status_reply.details, reply.status_reply.details_count, field) {
-            enum hm_status refusal = hm_setup_read_refusal(field);
-            status = refusal != HM_OK                                                 ? refusal
-                     : !hm_text_is(field->key, "phase")                               ? status
-                     : hm_bytes_has_prefix(field->value, hm_bytes_of_text("joining")) ? HM_NOT_FOUND
-                     : hm_text_is(field->value, "stopping")                           ? HM_REMOVED
-                                                                                      : status;
+        status = classify_status(&reply.status_reply);
+        if (conditions) {
+            *conditions = hm_node_conditions_read(&reply.status_reply);
         }
     } else {
         status = HM_NOT_READY; /* no response, for example from a node that is exiting */
@@ -94,19 +106,21 @@ static enum hm_status query_and_close(struct hm_control_client *client, struct h
 }
 
 /* Like query_and_close, for the node at `socket`. Returns HM_UNREACHABLE if it is not running. */
-static enum hm_status query_summary_at(const char *socket, struct hm_buf *why)
+static enum hm_status query_summary_at(const char *socket, struct hm_buf *why, unsigned *conditions)
 {
     HM_LOCAL(hm_buf, error);
     struct hm_control_client client;
-    return hm_control_connect(socket, &client, &error) == HM_OK ? query_and_close(&client, why)
-                                                                : HM_UNREACHABLE;
+    return hm_control_connect(socket, &client, &error) == HM_OK
+               ? query_and_close(&client, why, conditions)
+               : HM_UNREACHABLE;
 }
 
-static enum hm_status query_summary(const struct hm_setup_plan *plan, struct hm_buf *why)
+static enum hm_status query_summary(const struct hm_setup_plan *plan, struct hm_buf *why,
+                                    unsigned *conditions)
 {
     HM_LOCAL(hm_buf, path);
     hm_setup_find_socket(plan, &path);
-    return query_summary_at((const char *)path.data, why);
+    return query_summary_at((const char *)path.data, why, conditions);
 }
 
 /* Returns true if the node responds with a status that has the field `key`. Closes the connection.
@@ -147,7 +161,7 @@ bool hm_setup_is_revoked(void)
 enum hm_status hm_setup_query_any_nginx(struct hm_buf *why)
 {
     struct hm_control_client client;
-    return hm_control_find_nginx(&client) ? query_and_close(&client, why) : HM_UNREACHABLE;
+    return hm_control_find_nginx(&client) ? query_and_close(&client, why, NULL) : HM_UNREACHABLE;
 }
 
 static bool reaches_control(const char *socket)
@@ -174,7 +188,7 @@ struct hm_setup_present hm_setup_inspect_node(void)
         return (struct hm_setup_present){0};
     }
     const char *socket = hm_buf_text(&plan.location.control);
-    enum hm_status status = query_summary_at(socket, &text);
+    enum hm_status status = query_summary_at(socket, &text, NULL);
     bool is_joining = status == HM_NOT_FOUND || status == HM_DENIED || status == HM_NAME_TAKEN;
     return (struct hm_setup_present){
         .name = plan.name,
@@ -202,11 +216,11 @@ static void read_log(struct hm_buf *why)
 }
 
 /* Returns true if the node needs the operator to admit it or to allow a role. */
-static bool needs_operator(enum hm_status status, struct hm_buf *verdict)
+static bool needs_operator(enum hm_status status, unsigned conditions)
 {
     return status == HM_NAME_TAKEN || status == HM_DENIED ||
-           (status == HM_NOT_READY && (strstr(hm_buf_text(verdict), "hivemind allow ") ||
-                                       strstr(hm_buf_text(verdict), HM_PHRASE_NOT_AUTHORIZED)));
+           (status == HM_NOT_READY &&
+            (conditions & (HM_NODE_NEEDS_ALLOW | HM_NODE_IS_UNAUTHORIZED)));
 }
 
 bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, struct hm_buf *why)
@@ -214,12 +228,13 @@ bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, 
     hm_ms now = hm_now_ms();
     hm_ms end = now + timeout_ms;
     hm_ms joins_until = now + REFUSED_MS;
-    enum hm_status status = query_summary(plan, why);
-    while (status != HM_OK && now < (needs_operator(status, why) ? joins_until : end)) {
+    unsigned conditions = 0;
+    enum hm_status status = query_summary(plan, why, &conditions);
+    while (status != HM_OK && now < (needs_operator(status, conditions) ? joins_until : end)) {
         pause_step();
         now = hm_now_ms();
-        joins_until = needs_operator(status, why) ? joins_until : now + REFUSED_MS;
-        status = query_summary(plan, why);
+        joins_until = needs_operator(status, conditions) ? joins_until : now + REFUSED_MS;
+        status = query_summary(plan, why, &conditions);
     }
     if (status == HM_UNREACHABLE || why->size == 0) {
         hm_buf_clear(why);
@@ -306,9 +321,11 @@ enum hm_status hm_setup_query_nginx(const struct hm_setup_plan *plan, struct hm_
     HM_LOCAL(hm_buf, verdict);
     hm_control_path(hm_setup_name_nginx(plan).text, &path);
     why = why ? why : &verdict;
-    enum hm_status status = query_summary_at(hm_buf_text(&path), why);
+    unsigned conditions = 0;
+    enum hm_status status = query_summary_at(hm_buf_text(&path), why, &conditions);
     /* The node still belongs to the cluster from before a restore. */
-    bool is_left = status == HM_NOT_READY && strstr(hm_buf_text(why), "control plane was restored");
+    bool is_left = status == HM_NOT_READY &&
+                   (conditions & (HM_NODE_MISSED_RESTORE | HM_NODE_REVOKED_IN_RESTORE));
     return is_left ? HM_DENIED : status;
 }
 

@@ -1,6 +1,7 @@
 /* Pins the phrases that release 1.1 sends or expects. The literals are those of release 1.1.0: if a
  * test fails, restore the phrase. */
 #include "core/wire/legacy_phrases.h"
+#include "core/wire/node_conditions.h"
 #include "tests/unit/test.h"
 
 TEST(test_the_phrases_of_refused_joins_are_unchanged)
@@ -59,4 +60,52 @@ TEST(test_the_phrase_of_a_running_order_is_unchanged)
     assert_true(hm_phrase_reports_running_order(hm_bytes_of_text("9 1 a asks the authority ")));
     assert_false(hm_phrase_reports_running_order(hm_bytes_of_text("9 1 a: b asks the authority ")));
     assert_false(hm_phrase_reports_running_order((struct hm_bytes){0}));
+}
+
+/* `list` is the field `conditions`; NULL: the node has release 1.1. */
+static unsigned read_conditions(const char *phase, const char *summary, const char *list)
+{
+    struct hm_pair fields[] = {
+        {hm_bytes_of_text("phase"), hm_bytes_of_text(phase)},
+        {hm_bytes_of_text("conditions"), hm_bytes_of_text(list ? list : "")},
+    };
+    return hm_node_conditions_read(&(struct hm_status_reply){
+        .verdict = hm_bytes_of_text(summary), .details = fields, .details_count = list ? 2 : 1});
+}
+
+TEST(test_the_status_of_release_1_1_is_decoded)
+{
+    static const struct {
+        const char *phase, *summary, *conditions;
+    } rows[] = {
+        {"starting", "a: starting", ""},
+        {"ready", "healthy, 1 of the 3 monitored nodes suspect", "member"},
+        {"ready", "healthy, but no control node responds", "member warning"},
+        {"ready", "cut off: none of the 2 monitored nodes responds", "member partitioned"},
+        {"ready", "stale: 10.0.0.1:9610 reports that the control plane was restored there, but",
+         "member missed_restore"},
+        {"ready", "stale: the control plane was restored at 10.0.0.1:9610 and lists",
+         "member revoked_in_restore"},
+        {"member, not ready", "On a control node, run: hivemind allow a dns", "member needs_allow"},
+        {"waiting for an address", "a: no route", "no_address"},
+        {"fenced", "fenced: another restore or recovery has the same epoch as this node.",
+         "epoch_conflict"},
+        {"fenced", "fenced: the control plane was recovered without this node", ""},
+        {"joining; no node listed under `join` has responded yet", "a: joining", "joining"},
+        {"joining", "a: joining; not admitted yet: too old: upgrade it", "joining needs_upgrade"},
+        {"joining",
+         "a: joining; not admitted yet: this node is not authorized. Run `hivemind token create "
+         "--name a` on a control node, then run `hivemind join TOKEN` here",
+         "joining unauthorized needs_token needs_join"},
+    };
+    for (size_t i = 0; i < HM_COUNT(rows); i++) {
+        HM_LOCAL(hm_buf, list);
+        unsigned conditions = read_conditions(rows[i].phase, rows[i].summary, NULL);
+        hm_node_conditions_print(conditions, &list);
+        assert_string_equal(hm_buf_text(&list), rows[i].conditions);
+        /* If a node reports conditions, its text is irrelevant. */
+        assert_int_equal(read_conditions("other", "words", rows[i].conditions), conditions);
+        assert_int_equal(read_conditions(rows[i].phase, rows[i].summary, "future_name"), 0);
+    }
+    assert_int_equal(hm_node_conditions_read(&(struct hm_status_reply){0}), 0);
 }

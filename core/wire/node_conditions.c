@@ -1,0 +1,60 @@
+#include "core/wire/node_conditions.h"
+
+#include "core/wire/legacy_phrases.h"
+
+/* The commands of the next release read these names. */
+static const struct {
+    unsigned condition;
+    const char *name;
+} names[] = {
+    {HM_NODE_IS_MEMBER, "member"},
+    {HM_NODE_IS_JOINING, "joining"},
+    {HM_NODE_LACKS_ADDRESS, "no_address"},
+    {HM_NODE_HAS_WARNING, "warning"},
+    {HM_NODE_IS_PARTITIONED, "partitioned"},
+    {HM_NODE_IS_UNAUTHORIZED, "unauthorized"},
+    {HM_NODE_MISSED_RESTORE, "missed_restore"},
+    {HM_NODE_REVOKED_IN_RESTORE, "revoked_in_restore"},
+    {HM_NODE_HAS_EPOCH_CONFLICT, "epoch_conflict"},
+    {HM_NODE_NEEDS_ALLOW, "needs_allow"},
+    {HM_NODE_NEEDS_TOKEN, "needs_token"},
+    {HM_NODE_NEEDS_JOIN, "needs_join"},
+    {HM_NODE_NEEDS_UPGRADE, "needs_upgrade"},
+};
+
+void hm_node_conditions_print(unsigned conditions, struct hm_buf *out)
+{
+    const char *separator = "";
+    for (size_t i = 0; i < HM_COUNT(names); i++) {
+        if (conditions & names[i].condition) {
+            hm_buf_printf(out, "%s%s", separator, names[i].name);
+            separator = " ";
+        }
+    }
+}
+
+static unsigned parse_names(struct hm_bytes list)
+{
+    unsigned conditions = 0;
+    for (struct hm_bytes word; list.size && (word = hm_text_word(&list)).size;) {
+        for (size_t i = 0; i < HM_COUNT(names); i++) {
+            conditions |= hm_text_is(word, names[i].name) ? names[i].condition : 0;
+        }
+    }
+    return conditions;
+}
+
+static const struct hm_pair *find_field(const struct hm_status_reply *reply, const char *key)
+{
+    return HM_FIND(reply->details, reply->details_count, field, hm_text_is(field->key, key));
+}
+
+unsigned hm_node_conditions_read(const struct hm_status_reply *reply)
+{
+    const struct hm_pair *list = find_field(reply, HM_NODE_CONDITIONS_FIELD);
+    if (list) {
+        return parse_names(list->value);
+    }
+    const struct hm_pair *phase = find_field(reply, "phase");
+    return phase ? hm_phrase_decode_conditions(phase->value, reply->verdict) : 0;
+}

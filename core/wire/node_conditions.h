@@ -1,0 +1,33 @@
+/* The codes behind a node's health summary and phase. Programs read these codes, never the text. */
+#pragma once
+
+#include "core/wire/message.h"
+
+/* The status field that lists the names of the conditions, separated by spaces. The field is for
+ * programs, so human-readable output omits it. */
+#define HM_NODE_CONDITIONS_FIELD "conditions"
+
+/* A set of conditions is a bit mask. */
+enum hm_node_condition {
+    HM_NODE_IS_MEMBER = 1 << 0,
+    HM_NODE_IS_JOINING = 1 << 1,
+    HM_NODE_LACKS_ADDRESS = 1 << 2,
+    HM_NODE_HAS_WARNING = 1 << 3, /* the status is HM_OK, but the summary has a problem */
+    HM_NODE_IS_PARTITIONED = 1 << 4,
+    HM_NODE_IS_UNAUTHORIZED = 1 << 5,
+    HM_NODE_MISSED_RESTORE = 1 << 6,     /* a restored control plane has not admitted the node */
+    HM_NODE_REVOKED_IN_RESTORE = 1 << 7, /* a restored control plane has revoked the node */
+    HM_NODE_HAS_EPOCH_CONFLICT = 1 << 8, /* fenced by another recovery with the same epoch */
+    /* The remedies that the summary proposes. */
+    HM_NODE_NEEDS_ALLOW = 1 << 9,  /* `hivemind allow` on a control node */
+    HM_NODE_NEEDS_TOKEN = 1 << 10, /* a new join token for the node's name */
+    HM_NODE_NEEDS_JOIN = 1 << 11,  /* `hivemind join` on this machine */
+    HM_NODE_NEEDS_UPGRADE = 1 << 12,
+};
+
+/* Appends the value of the status field. */
+void hm_node_conditions_print(unsigned conditions, struct hm_buf *out);
+/* Returns the conditions that a node reports, and 0 for a zeroed reply. Ignores unknown names. For
+ * a node of release 1.1, the conditions are decoded from its text, which can quote other nodes. Use
+ * them for diagnosis, and never as a reason to discard data. */
+unsigned hm_node_conditions_read(const struct hm_status_reply *reply);
