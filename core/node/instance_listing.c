@@ -12,7 +12,7 @@
 #include "core/service/instance_pager.h"
 #include "core/service/legacy_listing.h"
 #include "core/wire/feature.h"
-#include "core/wire/lost_services_text.h"
+#include "core/wire/legacy_phrases.h"
 
 /* Timeout for a forwarded query; less than the local call's timeout. */
 #define FORWARD_WAIT_MS 2000u
@@ -136,11 +136,12 @@ static struct hm_bytes describe_lost_services(const struct hm_node *node, struct
         }
     }
     if (omitted_count > 0) {
-        hm_buf_printf(&names, HM_LOST_SERVICES_OMITTED, omitted_count);
+        hm_buf_printf(&names, HM_PHRASE_LOST_SERVICES_OMITTED, omitted_count);
     }
-    return names.size ? hm_node_text(arena, HM_LOST_SERVICES_PREFIX "%s" HM_LOST_SERVICES_SUFFIX,
-                                     hm_buf_text(&names))
-                      : (struct hm_bytes){0};
+    return names.size
+               ? hm_node_text(arena, HM_PHRASE_LOST_SERVICES "%s" HM_PHRASE_LOST_SERVICES_END,
+                              hm_buf_text(&names))
+               : (struct hm_bytes){0};
 }
 
 /* Returns true, with an error in `status` and `reason`, if an empty catalog would be misleading. */

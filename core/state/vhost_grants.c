@@ -16,6 +16,7 @@
 #include "core/base/search.h"
 #include "core/service/tags.h"
 #include "core/state/state_internal.h"
+#include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -62,7 +63,7 @@ static bool explain_reserved(const struct hm_state *state, const struct hm_allow
     uint64_t left_min = left_ms / 60000 + 1;
     snprintf(reason, HM_REASON_BYTES,
              "%.*s belongs to service %s, which is offline, and stays reserved for %llu %s; to "
-             "claim it, use `hivemind announce --take-over`",
+             "claim it, use `hivemind announce " HM_PHRASE_TAKE_OVER "`",
              hm_state_display_size(claim->key), (const char *)claim->key.data,
              reserved.service.text,
              (unsigned long long)(left_min >= 120 ? left_min / 60 : left_min),
@@ -147,8 +148,8 @@ static bool explain_restricted(const struct hm_state *state, const struct sites 
         return false;
     }
     snprintf(reason, HM_REASON_BYTES,
-             "%.*s is still restricted by an earlier --internal: specify --internal again, or "
-             "--public (the tag " HM_ALLOW_TAG HM_ALLOW_ANY ") to allow all clients",
+             "%.*s is still restricted by an earlier --internal: specify --internal again, "
+             "or " HM_PHRASE_PUBLIC " (the tag " HM_ALLOW_TAG HM_ALLOW_ANY ") to allow all clients",
              hm_state_display_size(claim->key), (const char *)claim->key.data);
     return true;
 }
@@ -667,7 +668,8 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
     grant_claims(state, &own, 1, SIZE_MAX, out);
     if (!hm_state_keep_rules(state, change.host, out)) {
         snprintf(out->reason, sizeof out->reason,
-                 "an --internal rule will not outlast its virtual host, because the cluster can "
+                 "an " HM_PHRASE_INTERNAL
+                 " rule will not outlast its virtual host, because the cluster can "
                  "hold only %u such rules; # remove the rules of unused virtual hosts: hivemind "
                  "help ip-allowlists",
                  CLOSED_MAX);

@@ -75,3 +75,72 @@ unsigned hm_phrase_decode_conditions(struct hm_bytes phase, struct hm_bytes summ
     }
     return conditions;
 }
+
+bool hm_phrase_lists_instance(const char *list, const char *service, uint16_t port, const char *ip)
+{
+    HM_LOCAL(hm_buf, items);
+    HM_LOCAL(hm_buf, item);
+    hm_buf_printf(&items, ", %s,", list);
+    hm_buf_printf(&item, ", %s:%u%s%s,", service, port, ip ? HM_PHRASE_INSTANCE_ADDRESS : "",
+                  ip ? ip : "");
+    return contains_phrase(hm_buf_view(&items), hm_buf_text(&item));
+}
+
+bool hm_phrase_reports_uncommitted_zone(struct hm_bytes value)
+{
+    return contains_phrase(value, HM_PHRASE_COMMIT_ZONE);
+}
+
+const char *hm_phrase_find_key_removal_time(const char *value)
+{
+    const char *phrase = strstr(value, HM_PHRASE_DS_UNTIL);
+    return phrase ? phrase + strlen(HM_PHRASE_DS_UNTIL) : NULL;
+}
+
+/* ---- the status of the control plane ---- */
+
+bool hm_phrase_reports_revoked_voter(struct hm_bytes summary, const char *address)
+{
+    HM_LOCAL(hm_buf, phrase);
+    hm_buf_printf(&phrase, HM_PHRASE_VOTER_REVOKED, address);
+    return contains_phrase(summary, hm_buf_text(&phrase));
+}
+
+/* ---- lost services ---- */
+
+struct hm_bytes hm_phrase_find_lost_services(struct hm_bytes reason)
+{
+    const size_t prefix = strlen(HM_PHRASE_LOST_SERVICES);
+    const size_t suffix = strlen(HM_PHRASE_LOST_SERVICES_END);
+    if (reason.size <= prefix + suffix) {
+        return hm_bytes_of_text("");
+    }
+    return (struct hm_bytes){reason.data + prefix, reason.size - prefix - suffix};
+}
+
+/* ---- refused virtual hosts ---- */
+
+/* The space before each option keeps a name such as a--public.example.org from matching. */
+enum hm_claim_obstacle hm_phrase_decode_claim_obstacle(struct hm_bytes reason)
+{
+    if (contains_phrase(reason, " " HM_PHRASE_TAKE_OVER)) {
+        return HM_CLAIM_OBSTACLE_RESERVED;
+    }
+    if (contains_phrase(reason, " " HM_PHRASE_PUBLIC)) {
+        return HM_CLAIM_OBSTACLE_RESTRICTED;
+    }
+    return contains_phrase(reason, " " HM_PHRASE_INTERNAL) ? HM_CLAIM_OBSTACLE_RULE_LIMIT
+                                                           : HM_CLAIM_OBSTACLE_OTHER;
+}
+
+/* ---- the list of certificates ---- */
+
+bool hm_phrase_reports_missing_uacme(const char *fix)
+{
+    return contains_phrase(hm_bytes_of_text(fix), HM_PHRASE_INSTALL_UACME);
+}
+
+bool hm_phrase_reports_unreadable_certificate(const char *state)
+{
+    return contains_phrase(hm_bytes_of_text(state), HM_PHRASE_NOT_READABLE);
+}

@@ -87,3 +87,62 @@ bool hm_phrase_reports_running_order(struct hm_bytes record);
 
 /* Returns a mask of enum hm_node_condition. Only for hm_node_conditions_read. */
 unsigned hm_phrase_decode_conditions(struct hm_bytes phase, struct hm_bytes summary);
+
+/* The key of a status field that lists "NAME:PORT" or "NAME:PORT at IP", separated by ", ". */
+#define HM_PHRASE_UNDRAIN_PENDING  "undrain pending"
+#define HM_PHRASE_INSTANCE_ADDRESS " at "
+/* Part of the status field of a zone whose settings or file differ from the committed version. */
+#define HM_PHRASE_COMMIT_ZONE "`hivemind dns commit "
+/* In the field dns.ds-before.ZONE, precedes the time at which the old key is removed. */
+#define HM_PHRASE_DS_UNTIL " until "
+
+/* Returns true if such a list has the instance. `ip` is its custom address, or NULL. */
+bool hm_phrase_lists_instance(const char *list, const char *service, uint16_t port, const char *ip);
+bool hm_phrase_reports_uncommitted_zone(struct hm_bytes value);
+/* Returns the time, which points into `value`, or NULL if the key's removal is not scheduled. */
+const char *hm_phrase_find_key_removal_time(const char *value);
+
+/* ---- the status of the control plane ---- */
+
+/* Part of the summary of a control_reply. The argument is the address of the voter. */
+#define HM_PHRASE_VOTER_REVOKED "(%s) was revoked"
+
+bool hm_phrase_reports_revoked_voter(struct hm_bytes summary, const char *address);
+
+/* ---- lost services ---- */
+
+/* The field `reason` of a successful instances_reply for all services lists the services whose last
+ * host failed, separated by ", ". Further names after HM_LOST_SERVICES_BYTES_MAX bytes are only
+ * counted, in words that are not valid service names. modules/setup/role.sh also reads the list. */
+#define HM_PHRASE_LOST_SERVICES         "services that lost their last host: "
+#define HM_PHRASE_LOST_SERVICES_END     "."
+#define HM_PHRASE_LOST_SERVICES_OMITTED " (%zu more)"
+#define HM_LOST_SERVICES_BYTES_MAX      3500u
+
+/* Returns the part of `reason` that has the names; empty: there is no list. */
+struct hm_bytes hm_phrase_find_lost_services(struct hm_bytes reason);
+
+/* ---- refused virtual hosts ---- */
+
+/* The field `reason` of a claim_refusal names the option that resolves the refusal. */
+#define HM_PHRASE_TAKE_OVER "--take-over"
+#define HM_PHRASE_PUBLIC    "--public"
+#define HM_PHRASE_INTERNAL  "--internal"
+
+enum hm_claim_obstacle {
+    HM_CLAIM_OBSTACLE_OTHER,
+    HM_CLAIM_OBSTACLE_RESERVED,   /* the name is reserved for an offline service */
+    HM_CLAIM_OBSTACLE_RESTRICTED, /* an earlier allowlist still applies */
+    HM_CLAIM_OBSTACLE_RULE_LIMIT, /* the cluster cannot retain another allowlist */
+};
+
+enum hm_claim_obstacle hm_phrase_decode_claim_obstacle(struct hm_bytes reason);
+
+/* ---- the list of certificates ---- */
+
+/* An nginx of release 1.1 reports no `details`. These phrases are part of `fix` and `state`. */
+#define HM_PHRASE_INSTALL_UACME "install uacme"
+#define HM_PHRASE_NOT_READABLE  "not readable"
+
+bool hm_phrase_reports_missing_uacme(const char *fix);
+bool hm_phrase_reports_unreadable_certificate(const char *state);

@@ -2,6 +2,7 @@
  * external DNS server, which may be unreachable. */
 #include "modules/dns_admin/admin.h"
 
+#include "core/wire/legacy_phrases.h"
 #include "modules/lib/machine/dns_probe.h"
 #include "modules/lib/machine/known_resolvers.h"
 
@@ -92,7 +93,7 @@ static void fix_record(struct hm_doctor *doctor, const char *zone, struct hm_byt
 static void check_records(struct hm_doctor *doctor, const char *zone, struct hm_bytes wanted,
                           const char *before, const struct parent *parent)
 {
-    const char *until = strstr(before, "until ");
+    const char *until = hm_phrase_find_key_removal_time(before);
     if (parent->count == 0) {
         hm_doctor_note(
             doctor,
@@ -109,7 +110,7 @@ static void check_records(struct hm_doctor *doctor, const char *zone, struct hm_
             doctor,
             "the parent zone of %s has only the DS record of the old key, which will be removed at "
             "%s. After that, validating resolvers will reject all answers from the zone",
-            zone, until + strlen("until "));
+            zone, until);
         fix_record(doctor, zone, wanted);
     } else if (!parent->has_wanted && parent->has_before) {
         hm_doctor_note(

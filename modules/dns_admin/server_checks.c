@@ -4,6 +4,7 @@
 
 #include "core/io/os/text_file.h"
 #include "core/state/members.h"
+#include "core/wire/legacy_phrases.h"
 #include "core/wire/message.h"
 #include "modules/lib/machine/dns_probe.h"
 #include "modules/lib/machine/known_resolvers.h"
@@ -268,10 +269,9 @@ void hm_check_zones(struct hm_doctor *doctor)
     }
     probe_servers(doctor);
     /* A node starts with the committed settings, even if its file was changed before the start. */
-    static const char way_out[] = "`hivemind dns commit ";
     const struct hm_pair *differs =
         HM_FIND(doctor->status.details, doctor->status.details_count, field,
-                memmem(field->value.data, field->value.size, way_out, sizeof way_out - 1));
+                hm_phrase_reports_uncommitted_zone(field->value));
     if (differs) {
         hm_doctor_note(doctor, "%.*s: %.*s", HM_TEXT(differs->key), HM_TEXT(differs->value));
     }

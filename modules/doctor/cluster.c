@@ -3,6 +3,7 @@
 #include "core/base/words.h"
 #include "core/node/control/restore.h"
 #include "core/node/runtime/data_directory.h"
+#include "core/wire/legacy_phrases.h"
 #include "core/wire/limits.h"
 #include "modules/doctor/checks.h"
 #include "modules/lib/machine/package_manager.h"
@@ -286,12 +287,10 @@ static void check_control_node(struct hm_doctor *doctor, const struct hm_neighbo
     bool is_outside = (seen ? seen->responsive : !quorum) &&
                       neighbour->dial == HM_CONNECTION_GREETED && doctor->paths.paths_count &&
                       !has_inbound_result(neighbour);
-    HM_LOCAL(hm_buf, revoked);
-    hm_buf_printf(&revoked, "(%s) was revoked", HM_ADDR_TEXT(&neighbour->addr));
-    struct hm_bytes reported = doctor->control.verdict;
-    if (reported.size && memmem(reported.data, reported.size, revoked.data, revoked.size)) {
-        hm_doctor_problem(doctor, "control node %s %s. Join another machine to replace it",
-                          hm_neighbour_name(neighbour).text, hm_buf_text(&revoked));
+    if (hm_phrase_reports_revoked_voter(doctor->control.verdict, HM_ADDR_TEXT(&neighbour->addr))) {
+        hm_doctor_problem(doctor,
+                          "control node %s (%s) was revoked. Join another machine to replace it",
+                          hm_neighbour_name(neighbour).text, HM_ADDR_TEXT(&neighbour->addr));
         hm_doctor_fix(doctor,
                       "hivemind token create  # then run `hivemind join TOKEN` on the new machine");
         return;

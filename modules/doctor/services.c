@@ -7,6 +7,7 @@
 #include "core/service/availability.h"
 #include "core/service/lost_check.h"
 #include "core/service/tags.h"
+#include "core/wire/legacy_phrases.h"
 #include "core/wire/role_request.h"
 #include "modules/lib/problems/problem_query.h"
 #include "modules/lib/provisioning/request.h"
@@ -202,18 +203,13 @@ static void note_drained_instance(struct hm_doctor *doctor, const struct hm_inst
 }
 
 /* Until its check passes, an undrained instance is listed as draining. Only its host knows the
- * difference, and lists such instances as "NAME:PORT" or "NAME:PORT at IP". */
+ * difference. */
 static bool is_undrain_pending(struct hm_doctor *doctor, const struct hm_instance_view *instance)
 {
-    HM_LOCAL(hm_buf, list);
-    HM_LOCAL(hm_buf, item);
-    const char *pending = hm_doctor_status_field(doctor, "undrain pending");
+    const char *pending = hm_doctor_status_field(doctor, HM_PHRASE_UNDRAIN_PENDING);
     const struct hm_addr own = hm_tags_address(instance->tags, instance->tags_count);
-    bool has_own = !hm_addr_is_none(&own);
-    hm_buf_printf(&list, ", %s,", pending ? pending : "");
-    hm_buf_printf(&item, ", %s:%u%s%s,", instance->service.text, instance->addr.port,
-                  has_own ? " at " : "", has_own ? HM_IP_TEXT(&own) : "");
-    return strstr(hm_buf_text(&list), hm_buf_text(&item)) != NULL;
+    return pending && hm_phrase_lists_instance(pending, instance->service.text, instance->addr.port,
+                                               hm_addr_is_none(&own) ? NULL : HM_IP_TEXT(&own));
 }
 
 static void report_pending_undrain(struct hm_doctor *doctor,

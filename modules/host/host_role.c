@@ -6,6 +6,7 @@
 #include "core/service/lost_check.h"
 #include "core/service/name_list.h"
 #include "core/service/tags.h"
+#include "core/wire/legacy_phrases.h"
 #include "modules/host/extension.h"
 #include "modules/host/host.h"
 #include "modules/modules.h"
@@ -345,12 +346,13 @@ static void report_refusal(struct hm_module_ctx *ctx, const char *key,
                            const struct hm_service *service, bool in_container,
                            struct hm_bytes refusal)
 {
+    enum hm_claim_obstacle obstacle = hm_phrase_decode_claim_obstacle(refusal);
     const uint8_t *end = memchr(refusal.data, ';', refusal.size);
     struct hm_bytes why = {refusal.data, end ? (size_t)(end - refusal.data) : refusal.size};
     struct hm_bytes site = hm_text_word(&refusal);
     bool is_own = HM_FIND(service->vhosts, service->vhosts_count, one,
                           hm_bytes_equal(one->name, site)) != NULL;
-    if (is_own && memmem(refusal.data, refusal.size, "--take-over", strlen("--take-over"))) {
+    if (is_own && obstacle == HM_CLAIM_OBSTACLE_RESERVED) {
         hm_module_status_field(
             ctx, key,
             "%.*s; hivemind announce %s 0 --vhost '%.*s' --take-over  # run on a "
@@ -359,7 +361,7 @@ static void report_refusal(struct hm_module_ctx *ctx, const char *key,
     } else {
         hm_module_status_field(ctx, key, "%.*s; # %s", HM_TEXT(why),
                                in_container ? "change the container's label"
-                               : memmem(why.data, why.size, "--public", strlen("--public"))
+                               : obstacle == HM_CLAIM_OBSTACLE_RESTRICTED
                                    ? "announce the service with one of these options"
                                    : "announce the service with a different --vhost");
     }
@@ -385,10 +387,11 @@ static void report_refusals(const struct hm_host *host)
         struct hm_bytes name = container ? hm_text_word(&words) /* omit the engine */
                                          : hm_name_bytes(&refusal->service);
         snprintf(key, sizeof key, "failing %.*s %.*s", HM_TEXT(kind), HM_TEXT(name));
+        enum hm_claim_obstacle obstacle = hm_phrase_decode_claim_obstacle(refusal->reason);
         if (own) {
             report_refusal(host->ctx, key, &(*own)->service, container, refusal->reason);
-        } else if (refusal->reason.size && memmem(refusal->reason.data, refusal->reason.size,
-                                                  "--internal", strlen("--internal"))) {
+        } else if (obstacle == HM_CLAIM_OBSTACLE_RULE_LIMIT ||
+                   obstacle == HM_CLAIM_OBSTACLE_RESTRICTED) {
             hm_module_status_field(host->ctx, "failing rules", "%.*s", HM_TEXT(refusal->reason));
         } else if (refusal->service.size == 0) { /* the whole host was rejected */
             hm_module_status_field(
@@ -470,7 +473,7 @@ static void report_status(struct hm_module_ctx *ctx)
         bool (*chosen)(const struct hm_host_service *);
     } lists[] = {
         {"draining services", is_draining},
-        {"undrain pending", is_to_pass},
+        {HM_PHRASE_UNDRAIN_PENDING, is_to_pass},
         {"failing health check", is_failing},
         {"awaiting first check", is_waiting},
     };

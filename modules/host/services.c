@@ -6,6 +6,7 @@
 #include "core/service/lost_check.h"
 #include "core/service/service_rules.h"
 #include "core/service/tags.h"
+#include "core/wire/legacy_phrases.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -113,7 +114,7 @@ void hm_host_service_list(const struct hm_host_service *service, struct hm_buf *
 {
     bool is_own = !hm_addr_is_none(&service->address);
     hm_buf_printf(out, "%s%s:%u%s%s", out->size ? ", " : "", service->service.name.text,
-                  service->service.port, is_own ? " at " : "",
+                  service->service.port, is_own ? HM_PHRASE_INSTANCE_ADDRESS : "",
                   is_own ? HM_IP_TEXT(&service->address) : "");
 }
 

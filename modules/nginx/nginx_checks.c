@@ -4,7 +4,9 @@
 
 #include "core/base/words.h"
 #include "core/io/os/text_file.h"
+#include "core/machine/generated_file.h"
 #include "core/machine/program.h"
+#include "core/wire/legacy_phrases.h"
 #include "core/wire/message.h"
 #include "modules/lib/machine/nginx_includes.h"
 #include "modules/lib/machine/nginx_install.h"
@@ -355,7 +357,6 @@ void hm_check_retained_rules(struct hm_doctor *doctor)
 
 static const char compare_certificates_script[] = {
 #include "compare_certificates.h"
-#include "core/machine/generated_file.h"
     0};
 
 /* Tests the certificates of some virtual hosts on all nginx instances in parallel, as a client. */
@@ -427,6 +428,21 @@ static void probe_certificates(struct hm_doctor *doctor, const json_t *sites)
     }
 }
 
+/* An nginx of release 1.1 reports no `details`. */
+static bool lacks_uacme(const json_t *site)
+{
+    const json_t *details = json_object_get(site, "details");
+    return details ? json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_LACKS_UACME))
+                   : hm_phrase_reports_missing_uacme(hm_json_text_at(site, "fix"));
+}
+
+static bool is_certificate_unreadable(const json_t *site)
+{
+    const json_t *details = json_object_get(site, "details");
+    return details ? json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_UNREADABLE))
+                   : hm_phrase_reports_unreadable_certificate(hm_json_text_at(site, "state"));
+}
+
 void hm_check_certificates(struct hm_doctor *doctor)
 {
     size_t i;
@@ -436,14 +452,14 @@ void hm_check_certificates(struct hm_doctor *doctor)
         if (*hm_json_text_at(site, "fix")) {
             hm_doctor_problem(doctor, "certificate for %s: %s", hm_json_text_at(site, "site"),
                               hm_json_text_at(site, "state"));
-            if (strstr(hm_json_text_at(site, "fix"), "install uacme")) {
+            if (lacks_uacme(site)) {
                 hm_doctor_fix_composed(doctor, "%s uacme  # on each machine with nginx",
                                        hm_package_find_install_command());
                 continue;
             }
             hm_doctor_fix(
                 doctor,
-                strstr(hm_json_text_at(site, "state"), "not readable")
+                is_certificate_unreadable(site)
                     ? "hivemind https remove SITE  # if no former nginx node returns, remove the "
                       "certificates that you added; ACME certificates are then reissued"
                 : json_integer_value(json_object_get(site, "ends"))

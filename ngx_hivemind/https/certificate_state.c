@@ -1,5 +1,6 @@
 /* Reports the state and problems of each certificate, for `hivemind https list`, `doctor` and
  * the web UI. */
+#include "modules/lib/nginx_protocol/requests.h"
 #include "ngx_hivemind/https/certificate_orders.h"
 
 #include <hivemind/system.h>
@@ -42,15 +43,29 @@ static bool describe_state(const struct hm_https *https, struct hm_bytes site,
     return !ends && https->uses_certificates;
 }
 
+/* The codes for the texts `state` and `fix`. */
+struct problem_codes {
+    bool lacks_uacme;
+    bool is_unreadable;
+    bool is_only_expiring;
+};
+
 /* Appends a site to `list`. `fix` is a command, or "" if no action is needed. */
 static void list_site(json_t *list, struct hm_bytes site, const char *issuer, hm_ms until_ms,
-                      struct hm_buf *state, const char *fix)
+                      struct hm_buf *state, const char *fix, struct problem_codes codes)
 {
-    json_array_append_new(
-        list,
+    json_t *entry =
         json_pack("{s:s%, s:s, s:s%, s:s, s:s, s:I}", "site", site.data, site.size, "issuer",
                   issuer, "until", HM_TIME_TEXT(until_ms), strlen(until_ms ? "2027-01-01" : ""),
-                  "state", hm_buf_text(state), "fix", fix, "ends", (json_int_t)(until_ms / 1000)));
+                  "state", hm_buf_text(state), "fix", fix, "ends", (json_int_t)(until_ms / 1000));
+    if (*fix) {
+        json_object_set_new(entry, "details",
+                            json_pack("{s:b, s:b, s:b}", HM_CERTIFICATE_KEY_LACKS_UACME,
+                                      codes.lacks_uacme, HM_CERTIFICATE_KEY_UNREADABLE,
+                                      codes.is_unreadable, HM_CERTIFICATE_KEY_ONLY_EXPIRING,
+                                      codes.is_only_expiring));
+    }
+    json_array_append_new(list, entry);
 }
 
 void hm_https_report_states(const struct hm_https *https, uint64_t token)
@@ -68,24 +83,32 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
         bool read = hm_https_read_sealed(https, record->value, &details);
         hm_buf_append_text(&state, read ? "" : HM_HTTPS_NOT_READABLE);
         bool is_healthy = read && describe_state(https, site, &details, &state);
+        struct problem_codes codes = {
+            .is_unreadable = !read,
+            .is_only_expiring = read && https->uses_certificates && details.until_ms > hm_wall_ms(),
+        };
         if (hm_https_is_exposed(https, site)) {
+            codes.is_only_expiring = false;
             hm_buf_append_text(
                 &state,
                 "; a revoked machine has its private key, so the next certificate needs a new key");
             is_healthy = is_healthy && hm_https_find(https, HM_HTTPS_ORDER, site) &&
                          hm_orders_authority(https, site);
         }
+        codes.lacks_uacme = !is_healthy && hm_orders_miss_program(https, site);
         list_site(list, site, details.issuer, details.until_ms, &state,
-                  is_healthy                            ? ""
-                  : hm_orders_miss_program(https, site) ? install
-                                                        : add);
+                  is_healthy          ? ""
+                  : codes.lacks_uacme ? install
+                                      : add,
+                  codes);
     }
     for (size_t cursor = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &cursor, &site));) {
         HM_LOCAL(hm_buf, state);
         /* An order whose authority is unreachable or untrusted has time 0 and counts no failure. */
         bool is_silent = hm_orders_read(record->value, &count, &state) == 0;
         if (state.size && is_announced(https, site)) {
-            list_site(list, site, "", 0, &state, count <= 1 && !is_silent ? "" : again);
+            list_site(list, site, "", 0, &state, count <= 1 && !is_silent ? "" : again,
+                      (struct problem_codes){0});
         }
     }
     for (size_t cursor = 0; hm_https_next(https, HM_HTTPS_VHOST, &cursor, &site);) {
@@ -100,7 +123,8 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
             list_site(list, site, "", 0, &state,
                       misses ? install
                              : "hivemind https on --wildcard ZONE  # or add your own certificate "
-                               "with `https add`");
+                               "with `https add`",
+                      (struct problem_codes){.lacks_uacme = misses});
         }
     }
     HM_AUTO_FREE char *text = json_dumps(list, 0);

@@ -4,6 +4,7 @@
 
 #include "core/node/runtime/peers.h"
 #include "core/state/authorization.h"
+#include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -124,7 +125,7 @@ void hm_lost_voters_put_revoked(const struct hm_node *node, struct hm_buf *out)
         struct hm_lost_voter gone = {.name = hm_name_of("?")};
         if (voter->voting && hm_authorization_is_revoked(node->view, &voter->id)) {
             (void)hm_lost_voters_find(node, &voter->id, &gone);
-            hm_buf_printf(out, "control node %s (%s) was revoked; ", gone.name.text,
+            hm_buf_printf(out, "control node %s " HM_PHRASE_VOTER_REVOKED "; ", gone.name.text,
                           HM_ADDR_TEXT(&voter->addr));
         }
     }

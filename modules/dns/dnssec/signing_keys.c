@@ -4,6 +4,7 @@
 #include "core/base/words.h"
 #include "modules/lib/common/clock_check.h"
 
+#include "core/wire/legacy_phrases.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/dnssec/p256.h"
 #include "dns_processor/role/subsystems.h"
@@ -727,12 +728,12 @@ static void report_ds(struct hm_dns *dns, const char *kind, const char *zone,
 static void report_records(struct hm_dns *dns, const char *zone,
                            const struct hm_dnssec_state *state)
 {
-    char until[HM_TIME_TEXT_BYTES + sizeof " until "] = "";
+    char until[HM_TIME_TEXT_BYTES + sizeof HM_PHRASE_DS_UNTIL] = "";
     uint32_t active = hm_dnssec_active(state);
     report_ds(dns, "ds", zone, state, active, "");
     if (state->stage == HM_DNSSEC_RETIRING) {
         uint64_t end_s = (uint64_t)state->since + HM_DNSSEC_RETIRE_S;
-        snprintf(until, sizeof until, " until %s", HM_TIME_TEXT(end_s * 1000));
+        snprintf(until, sizeof until, HM_PHRASE_DS_UNTIL "%s", HM_TIME_TEXT(end_s * 1000));
     }
     if (active > 0) {
         report_ds(dns, "ds-before", zone, state, active - 1, until);

@@ -8,6 +8,7 @@
 #include "core/base/hash_index.h"
 #include "core/base/memory.h"
 #include "core/conf/error_list.h"
+#include "core/wire/legacy_phrases.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/settings/zone_options.h"
@@ -309,14 +310,15 @@ static const char *describe_difference(const struct source *source, char text[DI
         snprintf(text, DIFFERENCE_BYTES,
                  "not loaded, because the file has errors; serving the last committed version");
     } else if (source->path) {
-        snprintf(text, DIFFERENCE_BYTES,
-                 "differs from the committed zone file: to commit this file, run `hivemind dns "
-                 "commit %s` on this node",
-                 source->zone);
+        snprintf(
+            text, DIFFERENCE_BYTES,
+            "differs from the committed zone file: to commit this file, run " HM_PHRASE_COMMIT_ZONE
+            "%s` on this node",
+            source->zone);
     } else {
         snprintf(text, DIFFERENCE_BYTES,
                  "another node committed a zone file: add it to `sources` on this node, or delete "
-                 "its records with `hivemind dns commit %s`",
+                 "its records with " HM_PHRASE_COMMIT_ZONE "%s`",
                  source->zone);
     }
     return text;

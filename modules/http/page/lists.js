@@ -83,7 +83,7 @@ function describeCertificate(site, certificatesByName) {
     if (!certificate.ends) return {state: certificate.fix ? "doubt" : "rest", text: "not issued yet", detail: certificate.state};
     if (secondsLeft(certificate) <= 0) return {state: "bad", text: `expired ${certificate.until}`, detail: ""};
     const days = Math.floor(secondsLeft(certificate) / 86400);
-    const hasOtherProblem = certificate.fix && !/^expires in \d+ days$/.test(certificate.state);
+    const hasOtherProblem = certificate.fix && !certificate.details?.only_expiring;
     return {state: certificate.fix ? "doubt" : "ok", isValid: true, text: `${certificate.until} (in ${count(days, "day")})`, detail: hasOtherProblem ? certificate.state : ""};
 }
 

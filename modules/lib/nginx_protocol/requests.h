@@ -26,3 +26,9 @@ enum hm_nginx_request {
      * the name of a service for that service, its versions and its instances. */
     HM_NGINX_REQUEST_TRAFFIC,
 };
+
+/* In the response to HM_NGINX_REQUEST_CERTIFICATES, an entry with a `fix` has the object `details`.
+ * These keys of the object are booleans. */
+#define HM_CERTIFICATE_KEY_LACKS_UACME   "lacks_uacme"
+#define HM_CERTIFICATE_KEY_UNREADABLE    "unreadable"
+#define HM_CERTIFICATE_KEY_ONLY_EXPIRING "only_expiring" /* the near expiry is the only problem */

@@ -6,7 +6,7 @@
 #include "core/output/service_errors.h"
 #include "core/service/availability_text.h"
 #include "core/state/authorization.h"
-#include "core/wire/lost_services_text.h"
+#include "core/wire/legacy_phrases.h"
 #include "core/wire/node_conditions.h"
 
 #include <hivemind/json.h>
@@ -281,13 +281,7 @@ static void check_lost_services(struct report *report, json_t *seen)
             }
         }
     }
-    struct hm_bytes list = report->survey->lost_services;
-    const size_t prefix = strlen(HM_LOST_SERVICES_PREFIX);
-    const size_t suffix = strlen(HM_LOST_SERVICES_SUFFIX);
-    if (list.size <= prefix + suffix) {
-        return;
-    }
-    list = (struct hm_bytes){list.data + prefix, list.size - prefix - suffix};
+    struct hm_bytes list = hm_phrase_find_lost_services(report->survey->lost_services);
     struct hm_bytes word;
     while ((word = hm_text_word(&list)).size) {
         struct hm_name service;

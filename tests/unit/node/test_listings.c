@@ -3,7 +3,7 @@
 #include "core/service/availability.h"
 #include "core/service/instance_pager.h"
 #include "core/service/legacy_listing.h"
-#include "core/wire/lost_services_text.h"
+#include "core/wire/legacy_phrases.h"
 #include "tests/publish_config.h"
 #include "tests/unit/secure_world.h"
 
@@ -399,7 +399,8 @@ TEST(test_all_lost_services_are_counted)
         request_reply(&cluster, DNS, &HM_MSG(instances_page_query), &arena).instances_page.reason;
     const char *text = (const char *)hm_arena_copy(&arena, note).data;
     size_t omitted_count = 0;
-    assert_int_equal(sscanf(strrchr(text, '(') - 1, HM_LOST_SERVICES_OMITTED, &omitted_count), 1);
+    assert_int_equal(
+        sscanf(strrchr(text, '(') - 1, HM_PHRASE_LOST_SERVICES_OMITTED, &omitted_count), 1);
     assert_int_equal(HM_SUM(text, note.size, character, *character == ',') + 1 + omitted_count,
                      1000);
     finish(&cluster);

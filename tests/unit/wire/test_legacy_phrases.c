@@ -109,3 +109,53 @@ TEST(test_the_status_of_release_1_1_is_decoded)
     }
     assert_int_equal(hm_node_conditions_read(&(struct hm_status_reply){0}), 0);
 }
+
+TEST(test_the_phrases_of_status_fields_are_unchanged)
+{
+    assert_string_equal(HM_PHRASE_UNDRAIN_PENDING, "undrain pending");
+    assert_string_equal(HM_PHRASE_INSTANCE_ADDRESS, " at ");
+    assert_string_equal(HM_PHRASE_COMMIT_ZONE, "`hivemind dns commit ");
+    assert_string_equal(HM_PHRASE_DS_UNTIL, " until ");
+    assert_string_equal(HM_PHRASE_VOTER_REVOKED, "(%s) was revoked");
+    assert_true(hm_phrase_lists_instance("a:1, web:80 at 10.0.0.7", "web", 80, "10.0.0.7"));
+    assert_false(hm_phrase_lists_instance("web:8080, web:80 at 10.0.0.7", "web", 80, NULL));
+    assert_true(
+        hm_phrase_reports_uncommitted_zone(hm_bytes_of_text("run `hivemind dns commit a`")));
+    assert_string_equal(hm_phrase_find_key_removal_time("1 13 2 AB until 2027-01-01"),
+                        "2027-01-01");
+    assert_null(hm_phrase_find_key_removal_time("1 13 2 AB"));
+    struct hm_bytes summary = hm_bytes_of_text("control node b (10.0.0.2:9610) was revoked; ");
+    assert_true(hm_phrase_reports_revoked_voter(summary, "10.0.0.2:9610"));
+    assert_false(hm_phrase_reports_revoked_voter(summary, "10.0.0.3:9610"));
+}
+
+TEST(test_the_phrases_of_lost_services_are_unchanged)
+{
+    assert_string_equal(HM_PHRASE_LOST_SERVICES, "services that lost their last host: ");
+    assert_string_equal(HM_PHRASE_LOST_SERVICES_END, ".");
+    assert_string_equal(HM_PHRASE_LOST_SERVICES_OMITTED, " (%zu more)");
+    struct hm_bytes reason = hm_bytes_of_text("services that lost their last host: a, b.");
+    assert_true(hm_text_is(hm_phrase_find_lost_services(reason), "a, b"));
+    assert_int_equal(hm_phrase_find_lost_services((struct hm_bytes){0}).size, 0);
+}
+
+TEST(test_the_refusals_of_virtual_hosts_are_decoded)
+{
+    static const char *const reasons[] = {
+        [HM_CLAIM_OBSTACLE_OTHER] = "a--public.example.org belongs to service web",
+        [HM_CLAIM_OBSTACLE_RESERVED] = "to claim it, use `hivemind announce --take-over`",
+        [HM_CLAIM_OBSTACLE_RESTRICTED] = "specify --internal again, or --public (the tag",
+        [HM_CLAIM_OBSTACLE_RULE_LIMIT] = "an --internal rule will not outlast its virtual host",
+    };
+    for (size_t i = 0; i < HM_COUNT(reasons); i++) {
+        assert_int_equal(hm_phrase_decode_claim_obstacle(hm_bytes_of_text(reasons[i])), i);
+    }
+}
+
+TEST(test_the_problems_of_certificates_are_decoded)
+{
+    assert_true(hm_phrase_reports_missing_uacme("# install uacme on every nginx machine"));
+    assert_false(hm_phrase_reports_missing_uacme("hivemind https add FILE.pem"));
+    assert_true(hm_phrase_reports_unreadable_certificate("not readable: the nodes that could"));
+    assert_false(hm_phrase_reports_unreadable_certificate("has expired"));
+}
