@@ -24,6 +24,13 @@ void hm_made_file_seal(const char *command, struct hm_bytes text, struct hm_buf 
     hm_buf_append(out, text.data, text.size);
 }
 
+bool hm_made_file_is_written_by(const char *content, const char *command)
+{
+    HM_LOCAL(hm_buf, header);
+    hm_buf_printf(&header, MARK "%s`", command);
+    return strstr(content, hm_buf_text(&header)) != NULL;
+}
+
 /* Reads the checksum from a file's first line. False: it has none. */
 static bool read_sum(struct hm_bytes line, uint32_t *sum)
 {

@@ -17,6 +17,8 @@ enum hm_made_file {
 /* Appends a first line with the checksum, which names `command` ("hivemind init"), and `text`,
  * whose comments begin with #. */
 void hm_made_file_seal(const char *command, struct hm_bytes text, struct hm_buf *out);
+/* Returns true if `content` has the line with which hm_made_file_seal names `command`. */
+bool hm_made_file_is_written_by(const char *content, const char *command);
 /* Compares a file with the output of hm_made_file_seal. */
 enum hm_made_file hm_made_file_check(const char *path, struct hm_bytes sealed);
 enum hm_made_file hm_made_file_compare(struct hm_bytes existing, struct hm_bytes sealed);

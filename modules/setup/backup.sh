@@ -23,7 +23,7 @@ has_store() { hivemind role list | grep -q '^store '; }
 room() { df --output=avail "$here" | awk -v kept=$reserve 'END { print ($1 > kept ? $1 - kept : 0) "K" }'; }
 
 # Reads a backup's cluster ID and source node. Both are used in commands, and come from a node that is not root.
-about() { hivemind control backup --check "$1" 2>/dev/null | sed -n "s/^complete backup of cluster \([0-9a-f]*\).*/\1/p; s/^  created .*, on \([A-Za-z0-9-]*\).*/\1/p"; }
+about() { hivemind control backup --check "$1" --format json 2>/dev/null | sed -n 's/^  "cluster": "\([0-9a-f]*\).*/\1/p; s/^  "node": "\([A-Za-z0-9-]*\).*/\1/p'; }
 
 # A recreated log has index 0.
 has_names() { hivemind control backup --check "$1" 2>/dev/null | grep -qE '^role\.names +[0-9]+ +[1-9]'; }

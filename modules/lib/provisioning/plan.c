@@ -587,8 +587,8 @@ static enum hm_status check_key(const struct hm_setup_plan *plan, struct hm_buf 
 {
     HM_LOCAL(hm_buf, text);
     (void)hm_text_read(hm_nginx_locate_files().node, &text);
-    bool joins =
-        access(HM_SETUP_SECRET, F_OK) == 0 || strstr(hm_buf_text(&text), "`hivemind join`");
+    bool joins = access(HM_SETUP_SECRET, F_OK) == 0 ||
+                 hm_made_file_is_written_by(hm_buf_text(&text), "hivemind join");
     if (!hm_setup_bootstraps(plan) || plan->cluster != 0 || !joins ||
         access(HM_SETUP_KEY, F_OK) != 0) {
         return HM_OK;

@@ -481,7 +481,8 @@ def test_a_host_brings_the_cluster_back():
 # Stands for a node: the file of a backup is the cluster's id.
 NODE = """#!/bin/sh
 case "$*" in
-"control backup --check "*) read -r id log <"$4" && printf 'complete backup of cluster %s\n  created   today, on n1%s\n%s\n' "$id" "$ODD" "$log" ;;
+"control backup --check "*json) read -r id log <"$4" && printf '{\n  "cluster": "%s",\n  "node": "n1%s"\n}\n' "$id" "$ODD" ;;
+"control backup --check "*) read -r id log <"$4" && echo "$log" ;;
 "control backup "*) echo $CLUSTER $LOG >"$3" ;;
 "role list") [ -e "$GONE" ] || echo "store  n1" ;;
 "store create "*) touch "$GONE"; exit 4 ;;
