@@ -18,6 +18,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
+#include "core/wire/legacy_phrases.h"
 #include "core/wire/message.h"
 #include "core/wire/node_conditions.h"
 
@@ -289,13 +290,15 @@ void hm_query_on_events_query(struct hm_node *node, const struct hm_request *req
 
 /* Error format for the last control node, which may not leave. Arguments: the node's name, and
  * HM_LAST_MACHINE or an empty string. */
-#define HM_LAST_CONTROL                                                                           \
-    "node %s is the whole control plane%s: removing it would destroy the cluster. Add a control " \
+#define HM_LAST_CONTROL                                         \
+    "node %s is the " HM_PHRASE_LAST_VOTER                      \
+    "%s: removing it would destroy the cluster. Add a control " \
     "node first, or stop the node instead"
-#define HM_LAST_MACHINE " (the control role is on no other machine)"
+#define HM_LAST_MACHINE " (the control role is on " HM_PHRASE_NO_OTHER "machine)"
 /* Error format for the last node that has a role's data. Arguments: the role name, three times. */
-#define HM_LAST_OF_ROLE                                                                          \
-    "the data of role %s is on no other machine: run `hivemind role add %s` on another control " \
+#define HM_LAST_OF_ROLE                                       \
+    "the data of role %s is on " HM_PHRASE_NO_OTHER           \
+    "machine: run `hivemind role add %s` on another control " \
     "node to replicate it, or `hivemind role remove %s` here to discard it"
 
 /* Rejects the leave and returns true if this node has data that no other machine has. */
@@ -308,7 +311,8 @@ static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
         hm_incoming_answer_status(
             node, request->token, HM_DENIED,
             role ? HM_LAST_OF_ROLE
-                 : "log %s is on no other machine: replicate it to another control node with "
+                 : "log %s is on " HM_PHRASE_NO_OTHER
+                   "machine: replicate it to another control node with "
                    "`hivemind log add %s NODE`, or delete it with `hivemind log delete %s`",
             name, name, name);
         return true;
@@ -375,7 +379,8 @@ void hm_query_on_leave(struct hm_node *node, const struct hm_request *request)
     if (node->control.raft && hm_named_logs_has_all(node, node->control.raft)) {
         hm_incoming_answer_status(
             node, request->token, HM_BUSY,
-            "no other control node is reachable and has a full copy of the log yet: try again when "
+            HM_PHRASE_NO_OTHER
+            "control node is reachable and has a full copy of the log yet: try again when "
             "`hivemind control status` shows such a node");
         return;
     }

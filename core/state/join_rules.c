@@ -4,6 +4,7 @@
 #include "core/state/rule_retention.h"
 #include "core/state/scopes.h"
 #include "core/state/state_internal.h"
+#include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -270,7 +271,7 @@ static bool is_last_with(const struct hm_state *state, const struct hm_member *m
 
 static void refuse_leave(struct hm_state *state, const char *role, struct hm_outcome *out)
 {
-    hm_state_refuse(out, HM_DENIED, "role %s is on no other machine", role);
+    hm_state_refuse(out, HM_DENIED, "role %s is on " HM_PHRASE_NO_OTHER "machine", role);
     hm_state_set_result(state, &HM_MSG(leave_refusal, .role = hm_name_of(role)), out);
 }
 

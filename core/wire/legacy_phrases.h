@@ -146,3 +146,17 @@ enum hm_claim_obstacle hm_phrase_decode_claim_obstacle(struct hm_bytes reason);
 
 bool hm_phrase_reports_missing_uacme(const char *fix);
 bool hm_phrase_reports_unreadable_certificate(const char *state);
+
+/* ---- shell scripts ---- */
+
+/* The scripts repeat these phrases; tests/system/install/test_script_phrases.py compares the
+ * copies. debian/hivemind.prerm distinguishes the refusals of a leave, which share their status
+ * codes: */
+#define HM_PHRASE_NO_OTHER       "no other " /* another machine or the data depends on this node */
+#define HM_PHRASE_QUORUM_AT_RISK "would be no quorum"
+#define HM_PHRASE_LAST_VOTER     "whole control plane"
+/* modules/setup/backup.sh reads the refusal to create a dataset: */
+#define HM_PHRASE_REPLICAS_OFFLINE "replicas are offline"
+/* modules/setup/role.sh reads the status field `unreplicated`, and `hivemind check-config`: */
+#define HM_PHRASE_DATASET       "dataset "
+#define HM_PHRASE_NEEDS_RESTART "require a restart"

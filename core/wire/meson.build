@@ -7,7 +7,8 @@ wire_sources = files(
   'message_plain.c',
   'message_printer.c',
   'metrics_text.c',
-  'node_conditions.c', 'role_request.c',
+  'node_conditions.c',
+  'role_request.c',
   'secret_requests.c',
 )
 wire_lib = static_library('hm_wire', wire_sources, dependencies: [base, sodium])

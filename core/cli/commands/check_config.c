@@ -11,6 +11,7 @@
 #include "core/io/os/text_file.h"
 #include "core/machine/systemd.h"
 #include "core/node/node.h"
+#include "core/wire/legacy_phrases.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -273,7 +274,7 @@ static bool print_restarts(const char *file, const struct hm_settings *settings)
         hm_print_error("the node cannot load the file and keeps its previous configuration: %s",
                        hm_buf_text(&keys));
     } else if (needs_restart) {
-        fprintf(stderr, "%s: these changes require a restart of the node: %s", file,
+        fprintf(stderr, "%s: these changes " HM_PHRASE_NEEDS_RESTART " of the node: %s", file,
                 hm_buf_text(&keys));
         print_restart(path);
     }

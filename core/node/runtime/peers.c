@@ -1,6 +1,8 @@
 /* Finds peers among the members and voters that this node knows. */
 #include "core/node/runtime/peers.h"
 
+#include "core/wire/legacy_phrases.h"
+
 #include <stdio.h>
 
 struct hm_member hm_peers_own_member(const struct hm_node *node, struct hm_label *roles)
@@ -163,11 +165,11 @@ struct hm_other_voters hm_peers_other_voters(const struct hm_node *node, const s
 bool hm_peers_lack_quorum(const struct hm_other_voters *others, bool leaves, struct hm_outcome *out)
 {
     bool lack = others->count && 2 * others->available <= others->count;
-    if (lack) { /* debian/hivemind.prerm matches the text "would be no quorum" */
+    if (lack) {
         out->status = HM_DENIED;
         snprintf(out->reason, sizeof out->reason,
-                 "control node %s is offline or cannot write to its disk, and without %s there "
-                 "would be no quorum: bring it back, or %s",
+                 "control node %s is offline or cannot write to its disk, and without %s "
+                 "there " HM_PHRASE_QUORUM_AT_RISK ": bring it back, or %s",
                  others->missing.text, leaves ? "this node" : "that vote",
                  leaves ? "try again after it has been removed"
                         : "join another machine; otherwise see `hivemind help recovery`");

@@ -159,3 +159,13 @@ TEST(test_the_problems_of_certificates_are_decoded)
     assert_true(hm_phrase_reports_unreadable_certificate("not readable: the nodes that could"));
     assert_false(hm_phrase_reports_unreadable_certificate("has expired"));
 }
+
+TEST(test_the_phrases_of_scripts_are_unchanged)
+{
+    assert_string_equal(HM_PHRASE_NO_OTHER, "no other ");
+    assert_string_equal(HM_PHRASE_QUORUM_AT_RISK, "would be no quorum");
+    assert_string_equal(HM_PHRASE_LAST_VOTER, "whole control plane");
+    assert_string_equal(HM_PHRASE_REPLICAS_OFFLINE, "replicas are offline");
+    assert_string_equal(HM_PHRASE_DATASET, "dataset ");
+    assert_string_equal(HM_PHRASE_NEEDS_RESTART, "require a restart");
+}
