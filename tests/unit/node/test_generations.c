@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/wire/node_conditions.h"
 #include "tests/node_inside.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
@@ -85,6 +86,9 @@ static void expect_verdict(struct cluster *cluster, size_t number, const char *w
         fail_msg("%.*s", (int)verdict.size, (const char *)verdict.data);
     }
     assert_int_equal(reply.status_reply.status, HM_OK);
+    bool has_warning = hm_bytes_has_prefix(verdict, hm_bytes_of_text("healthy, but"));
+    assert_int_equal(hm_node_conditions_read(&reply.status_reply),
+                     HM_NODE_IS_MEMBER | (has_warning ? HM_NODE_HAS_WARNING : 0));
     hm_arena_fini(&arena);
 }
 
