@@ -21,6 +21,15 @@ def test_api_token_file_with_wrong_mode():
         assert found[0]["check"] == "configuration" and found[0]["fix"].strip() == f"chmod 0600 {tokens}", found
 
 
+def test_misspelled_settings():
+    """Each error carries its own remedy."""
+    with Cluster() as cluster:
+        node = cluster.add("n1", free_ports(1)[0], "hots", "jion: []\n")
+        found = json.loads(hivemind("doctor", "-c", node.file, "--format", "json").stdout)["findings"]
+        fixes = [finding["fix"] for finding in found if finding["check"] == "configuration"]
+        assert len(fixes) == 2 and "s/hots/host/" in fixes[0] and "s/jion/join/" in fixes[1], found
+
+
 def test_empty_key():
     """After the printed fix for an empty or plain key file, the only node of a cluster starts."""
     def find(node):
