@@ -197,6 +197,26 @@ PLUGIN_WORD_EXCEPTIONS = {
 }
 PLUGIN_WORD_EXCEPTIONS_MAX = 15
 
+# Program logic reads codes, not sentences. Only this file decodes the phrases of release 1.1.
+PHRASE_DECODERS = "core/wire/legacy_phrases."
+# A call that searches or compares text: functions of libc and nginx, and helpers with the usual names.
+TEXT_SEARCH = re.compile(r"\b(\w*str[nl]?(?:case)?(?:strn?|cmp)|\w*mem(?:mem|cmp)|sscanf|fnmatch|hm_text_is|hm_bytes_equal"
+                         r"|(?:\w+_)?(?:contains|has|mentions|says|(?:begins|starts|ends)_with)(?:_\w+)?)\(")
+TEXT_CONSTANT = re.compile(r'^#define (\w+) ((?:.*\\\n)*.*)|\bconst char (?:\*(?:const )?)?(\w+)(?:\[\])? =((?:\s*"(?:\\.|[^"\\])*"|\s*[A-Z]\w+)+);', re.M)
+TWO_WORDS = re.compile(r"[A-Za-z]{2}[,:;.`]? [`(\\\"]*[A-Za-z]{2}")
+# The phrases that the product may search for, because they are not Hivemind's messages: their source -> parts of them.
+FOREIGN_PHRASES = {
+    "nginx's errors": ["directive is duplicate", "unknown directive", "is specified too late", "version %9u instead of",
+                       "is not binary compatible", "still could not bind()", "worker_connections are not enough"],
+    "nginx's version and process titles": ["nginx version: ", "master process", "nginx: worker", "shutting down"],
+    "errors of the dynamic linker, libyaml and SQLite": [": undefined symbol", "control characters are not allowed", "no such"],
+    "/proc/PID/limits": ["Max open files"],
+    "HTTP headers": ["Content-Type: ", "CDN-Loop: "],
+    "the name of a configuration source in the HTTP API": ["the body"],
+    "Hivemind's stored formats, which never change": ["# Written by `", "format %u, written by hivemind ", "log time",
+                                                      "told id=lost-in-restore"],
+}
+
 README_HEADINGS = ["Description", "Configuration", "Commands", "Metrics", "Examples"]
 
 FUNCTION_LINES_MAX = 100  # aim at 70
@@ -564,6 +584,45 @@ def plugin_words(tree):
         yield f"tests/tidy.py: {len(PLUGIN_WORD_EXCEPTIONS)} exceptions; at most {PLUGIN_WORD_EXCEPTIONS_MAX} are allowed"
 
 
+def text_constants(source):
+    """Returns the source text of the macros and string constants of a file, by name."""
+    return {match[1] or match[3]: match[2] or match[4] or "" for match in TEXT_CONSTANT.finditer(source)}
+
+
+def expand_literals(source, constants, seen=()):
+    """Yields the string literals of C source, and those of the constants that it names."""
+    yield from (literal for _, literal in literals(source))
+    for name in re.findall(r"(?<![.>])\b\w+\b(?!\()", COMMENT_OR_TEXT.sub(blank, source)):
+        if name in constants and name not in seen:
+            yield from expand_literals(constants[name], constants, (*seen, name))
+
+
+def text_searches(source):
+    """Yields (offset, source of the arguments) for each call that searches or compares text."""
+    code = COMMENT_OR_TEXT.sub(lambda match: " " * len(match[0]), source)
+    for call in TEXT_SEARCH.finditer(code):
+        end, depth = call.end(), 1
+        while depth and end < len(code):
+            depth += {"(": 1, ")": -1}.get(code[end], 0)
+            end += 1
+        yield call.start(), source[call.end():end]
+
+
+def phrase_searches(tree):
+    """Finds searches for text of several words. A single word is a keyword, and therefore a code."""
+    own = {path: text_constants(tree.text[path]) for path in tree.c if not is_test(path)}
+    shared = {name: text for path in own if path.endswith(".h") for name, text in own[path].items() if name.isupper()}
+    foreign = [phrase for phrases in FOREIGN_PHRASES.values() for phrase in phrases]
+    for path in own:
+        if path.startswith(PHRASE_DECODERS):
+            continue
+        for at, arguments in text_searches(tree.text[path]):
+            for literal in sorted(set(expand_literals(arguments, collections.ChainMap(own[path], shared)))):
+                words = re.sub(r"%[*\d]*(\[.*?\]|[a-z]+)", "%", literal)  # without the conversions of sscanf
+                if TWO_WORDS.search(words) and not any(phrase in literal for phrase in foreign):
+                    yield f'{path}:{line_of(tree.text[path], at)}: read a code instead of searching for "{literal}"'
+
+
 def module_readmes(tree):
     for path, text in tree.text.items():
         if re.fullmatch(r"modules/(dns/)?\w+/meson\.build", path) and re.search(r"^(module|plugin) = ", text, re.M):
@@ -744,6 +803,7 @@ RULES = [
     ("dialect", "standard terms in the manual and in messages", dialect),
     ("core-readme", "the README of the core names every folder, and only existing files", core_readme),
     ("plugin-words", "the core names no plugin and no foreign product", plugin_words),
+    ("phrases", "program logic reads codes, not messages", phrase_searches),
     ("readmes", "each module has a README.md with the fixed headings", module_readmes),
     ("dns-layout", "DNS features are plugins, and the adapter is described", dns_layout),
     ("functions", f"functions of at most {FUNCTION_LINES_MAX} lines", long_functions),

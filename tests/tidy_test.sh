@@ -159,6 +159,9 @@ planted floors dns_processor/server/up.c '#include "modules/dns/low/low.h"\n'
 planted dns-layout modules/dns/unlisted/filter.c 'int x;\n'
 planted dns-layout dns_processor/adapter/undescribed.c 'int x;\n'
 planted dns-layout dns_processor/large.txt "$(printf 'x\\n%.0s' {1..29000})"
+planted phrases core/wire/reader.c 'char *x = strstr(f(why, ")"), "healthy, but");\n'
+planted phrases core/wire/reader.c '#define ADVICE "upgrade it"\nbool x = has_prefix(why, ADVICE);\n'
+planted phrases core/wire/reader.c 'const char end[] = "is full";\nint x = memcmp(why, end, 7);\n'
 planted functions core/base/long.c "int f(void)\n{\n$(printf '    g();\\n%.0s' {1..101})}\n"
 planted names core/wire/vague.c 'static int run(void)\n{\n    return 1;\n}\n'
 planted structs core/wire/twice.c 'struct hm_a {\n    int b;\n};\n\nstruct hm_a {\n    int c;\n};\n'
