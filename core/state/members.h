@@ -56,9 +56,6 @@ uint32_t hm_members_number(const struct hm_member *member);
 #define HM_MEMBER_CONSUMES      2u
 #define HM_MEMBER_GIVES_UP      4u /* leaves the control role when another node replaces it */
 
-/* The phrase in a refusal from which a joining node detects that another machine uses its ID. */
-#define HM_COPY_REFUSAL "does not admit a clone"
-
 bool hm_member_has_role(const struct hm_member *member, const char *role);
 /* Returns the member in a joined, changed, left or failed event; NULL for any other event. */
 const struct hm_member *hm_event_member(const struct hm_message *body);

@@ -25,10 +25,5 @@
 /* The user event that announces a new name list. Its data is the name of the machine. */
 #define HM_NAMES_EVENT "hivemind.names"
 
-/* The status of a node that needs a token contains one of these; `join` and `doctor` look for them.
- */
-#define HM_NOT_AUTHORIZED "this node is not authorized"
-#define HM_KEY_REVOKED    "the cluster has revoked the key of this node"
-
 /* The values of `what` in a message key_command. */
 enum { HM_KEYS_ALLOW = 1, HM_KEYS_REVOKE };
