@@ -101,7 +101,7 @@ const struct sim_bug sim_core_bugs[] = {
     {"many_ids_per_key", "byzantine", 6},
     {"revocation_keeps_key", "byzantine", 2},
     {"revocation_keeps_secret", "byzantine", 6},
-    {"revoked_member_is_trusted", "byzantine", 24},
+    {"revoked_member_is_trusted", "byzantine", 168},
     {"secret_for_any_role", "byzantine", 13},
     {"sends_to_any_peer", "byzantine", 27},
     {"allows_impersonation", "byzantine", 1},
