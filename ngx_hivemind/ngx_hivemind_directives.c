@@ -226,7 +226,7 @@ static char *make_state(ngx_conf_t *cf, ngx_str_t *dir)
     HM_LOCAL(hm_buf, path);
     HM_LOCAL(hm_buf, why);
     hm_buf_append(&path, dir->data, dir->len);
-    enum hm_status status = hm_disk_make(hm_buf_text(&path), &why);
+    enum hm_status status = hm_disk_make_directory(hm_buf_text(&path), &why);
     if (status != HM_OK) {
         ngx_conf_log_error(NGX_LOG_EMERG, cf, 0, "%*s", why.size, why.data);
     }

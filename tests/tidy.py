@@ -23,7 +23,7 @@ NODE = "core/node"
 BELOW_NODE = STATE + [ABI, "core/conf", "core/private_api"]
 ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
-# What a module may include of core/io: functions that are whole in their header, hm_disk_do, and the machine's addresses.
+# What a module may include of core/io: functions that are whole in their header, hm_disk_run_ops, and the machine's addresses.
 IO = ["core/io/os/library_loader.h", "core/io/disk/disk.h", "core/io/os/interface_addresses.h", "core/io/os/address_cache.h"]
 DNS_BELOW = FOUNDATION + [ABI, "core/conf", "core/private_api", "modules/lib/common", "modules/lib/dns_protocol"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "dnssec", "answers", "server", "settings", "role", "commands")]

@@ -33,4 +33,4 @@ bool hm_addr_is_unicast(const struct hm_addr *addr);
 void hm_addr_unmap(struct hm_addr *addr);
 /* Returns the IPv4 address embedded in an IPv4-mapped, NAT64 (RFC 6052, RFC 8215) or 6to4 (RFC
  * 3056) address. Other addresses are returned unchanged. */
-struct hm_addr hm_addr_led_to(const struct hm_addr *addr);
+struct hm_addr hm_addr_embedded_ipv4(const struct hm_addr *addr);

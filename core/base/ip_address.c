@@ -66,7 +66,7 @@ bool hm_addr_is_unicast(const struct hm_addr *addr)
                : addr->ip[0] >> 4 != 0xe && memcmp(addr->ip, broadcast, sizeof broadcast) != 0;
 }
 
-struct hm_addr hm_addr_led_to(const struct hm_addr *addr)
+struct hm_addr hm_addr_embedded_ipv4(const struct hm_addr *addr)
 {
     static const struct {
         uint8_t prefix[12];
@@ -88,7 +88,7 @@ struct hm_addr hm_addr_led_to(const struct hm_addr *addr)
 
 enum hm_reach hm_addr_reach(const struct hm_addr *addr)
 {
-    struct hm_addr plain = hm_addr_led_to(addr);
+    struct hm_addr plain = hm_addr_embedded_ipv4(addr);
     bool is_4 = plain.family == 4;
     if (plain.family == 0 || !hm_addr_is_unicast(&plain) || (is_4 && plain.ip[0] == 0)) {
         return HM_REACH_NONE;

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 /* Smaller arrays are not shrunk. */
-#define WORTH_BYTES (32u << 10)
+#define SHRINK_BYTES_MIN (32u << 10)
 
 void *hm_alloc(size_t count, size_t size)
 {
@@ -92,7 +92,7 @@ void hm_sort(void *array, size_t count, size_t size, int (*compare)(const void *
 
 void *hm_shrink(void *array, size_t count, size_t size)
 {
-    size_t bytes = hm_max(2 * capacity_for(count) * size, WORTH_BYTES);
+    size_t bytes = hm_max(2 * capacity_for(count) * size, SHRINK_BYTES_MIN);
     return bytes <= malloc_usable_size(array) / 2 ? hm_resize(array, bytes, 1) : array;
 }
 

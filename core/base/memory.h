@@ -30,7 +30,7 @@ void *hm_make_queue_room(void *array, size_t *first, size_t count, size_t size);
     } while (0)
 
 /* Evaluates to the minimum of `value` over an array, or UINT64_MAX if the array is empty. */
-#define HM_LEAST(array, count, item, value)               \
+#define HM_MIN_OF(array, count, item, value)              \
     ({                                                    \
         uint64_t least_ = UINT64_MAX;                     \
         for (size_t i_ = 0; i_ < (count); i_++) {         \

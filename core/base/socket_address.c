@@ -56,7 +56,7 @@ struct hm_addr hm_socket_addr(const void *from)
     return addr;
 }
 
-void hm_socket_prefer_lasting(int fd)
+void hm_socket_prefer_stable_source(int fd)
 {
     int preference = PREFER_SRC_PUBLIC;
     (void)setsockopt(fd, IPPROTO_IPV6, ADDR_PREFERENCES, &preference, sizeof preference);

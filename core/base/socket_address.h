@@ -5,4 +5,4 @@
 
 /* Makes an IPv6 socket prefer a stable source address over a temporary one (RFC 8981), which
  * changes daily. Has no effect on other sockets. */
-void hm_socket_prefer_lasting(int fd);
+void hm_socket_prefer_stable_source(int fd);

@@ -26,7 +26,7 @@ const struct hm_command hm_command_hivemind = {
     .doc = "Self-hosted service discovery for nginx and DNS.\v --version prints the version.\n"
            "Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 unreachable, 5 degraded.",
     .verbs = commands,
-    .others = hm_module_commands,
+    .module_commands = hm_module_commands,
 };
 
 /* Opens /dev/null in place of closed standard streams. Otherwise the next file that is opened, such

@@ -10,8 +10,8 @@ struct hm_conf {
     struct hm_conf_node *root; /* root of the configuration tree; never NULL */
     uint32_t documents;        /* files read so far */
     bool is_yaml;              /* the current document is YAML, so errors may explain YAML */
-    bool cut;                  /* a file could not be read to its end, so missing keys are not
-                                  reported */
+    bool is_truncated;         /* a file could not be read to its end, so missing keys are not
+                         reported */
 };
 
 /* Adds a node to `parent` (may be NULL) for the row `key`, in the given shape. */
@@ -20,5 +20,5 @@ struct hm_conf_node *hm_conf_node_new(struct hm_conf *conf, struct hm_conf_node 
                                       const char *name);
 /* Appends a suggestion for fixing an unknown key in a map of this schema (unknown_key.c). Returns
  * the intended key if the suggestion corrects a misspelling, and otherwise NULL. */
-const char *hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_schema *schema,
-                                  const char *name, struct hm_buf *text);
+const char *hm_conf_suggest_key(const struct hm_conf *conf, const struct hm_conf_schema *schema,
+                                const char *name, struct hm_buf *text);

@@ -21,33 +21,33 @@ bool hm_networks_is_private(const struct hm_addr *addr)
                                                 hm_addr_same_network(&one->addr, one->bits, addr));
 }
 
-static enum hm_listed find_in_item(struct hm_bytes item, const struct hm_addr *addr)
+static enum hm_network_match find_in_item(struct hm_bytes item, const struct hm_addr *addr)
 {
     char text[HM_ADDR_TEXT_BYTES];
     struct hm_addr network;
     int64_t bits;
     if (hm_text_is(item, "private")) {
-        return addr && hm_networks_is_private(addr) ? HM_LISTED_WITHIN : HM_LISTED_NOT;
+        return addr && hm_networks_is_private(addr) ? HM_MATCH_NETWORK : HM_MATCH_NONE;
     }
     (void)hm_text_copy(item, text, sizeof text);
     if (hm_addr_parse(text, 0, &network) && network.port == 0) {
-        return addr && hm_addr_same_ip(&network, addr) ? HM_LISTED_ITSELF : HM_LISTED_NOT;
+        return addr && hm_addr_same_ip(&network, addr) ? HM_MATCH_ADDRESS : HM_MATCH_NONE;
     }
     if (!hm_conf_read_prefix(text, &network, &bits) || bits == 0) {
-        return HM_LISTED_INVALID;
+        return HM_MATCH_INVALID_LIST;
     }
-    return addr && hm_addr_same_network(&network, (unsigned)bits, addr) ? HM_LISTED_WITHIN
-                                                                        : HM_LISTED_NOT;
+    return addr && hm_addr_same_network(&network, (unsigned)bits, addr) ? HM_MATCH_NETWORK
+                                                                        : HM_MATCH_NONE;
 }
 
-enum hm_listed hm_networks_find(struct hm_bytes list, const struct hm_addr *addr)
+enum hm_network_match hm_networks_find(struct hm_bytes list, const struct hm_addr *addr)
 {
-    enum hm_listed best = HM_LISTED_NOT;
-    for (size_t at = 0, size; at <= list.size && best != HM_LISTED_INVALID; at += size + 1) {
+    enum hm_network_match best = HM_MATCH_NONE;
+    for (size_t at = 0, size; at <= list.size && best != HM_MATCH_INVALID_LIST; at += size + 1) {
         const uint8_t *comma = memchr(list.data + at, ',', list.size - at);
         size = (comma ? (size_t)(comma - list.data) : list.size) - at;
-        enum hm_listed listed = find_in_item((struct hm_bytes){list.data + at, size}, addr);
-        best = listed > best || listed == HM_LISTED_INVALID ? listed : best;
+        enum hm_network_match listed = find_in_item((struct hm_bytes){list.data + at, size}, addr);
+        best = listed > best || listed == HM_MATCH_INVALID_LIST ? listed : best;
     }
     return best;
 }
@@ -73,8 +73,8 @@ static bool includes_network(struct hm_bytes list, const struct network *network
     }
     while (list.size) {
         struct hm_bytes item = take_item(&list);
-        if (find_in_item(item, &network->addr) >= HM_LISTED_WITHIN &&
-            find_in_item(item, &last) >= HM_LISTED_WITHIN) {
+        if (find_in_item(item, &network->addr) >= HM_MATCH_NETWORK &&
+            find_in_item(item, &last) >= HM_MATCH_NETWORK) {
             return true;
         }
     }
@@ -92,7 +92,7 @@ static bool includes_item(struct hm_bytes list, struct hm_bytes item)
     }
     (void)hm_text_copy(item, text, sizeof text);
     if (hm_addr_parse(text, 0, &addr)) {
-        return hm_networks_find(list, &addr) >= HM_LISTED_WITHIN;
+        return hm_networks_find(list, &addr) >= HM_MATCH_NETWORK;
     }
     return !hm_conf_read_prefix(text, &addr, &bits) ||
            includes_network(list, &(struct network){addr, (unsigned)bits});

@@ -9,17 +9,17 @@
     "203.0.113.7,2001:db8:1::/48, with all host bits zero; allow=any must be used alone"
 
 /* The result of matching an address against a list. */
-enum hm_listed {
-    HM_LISTED_INVALID, /* the list is malformed */
-    HM_LISTED_NOT,
-    HM_LISTED_WITHIN, /* the address is in a listed network */
-    HM_LISTED_ITSELF
+enum hm_network_match {
+    HM_MATCH_INVALID_LIST, /* the list is malformed */
+    HM_MATCH_NONE,
+    HM_MATCH_NETWORK, /* the address is in a listed network */
+    HM_MATCH_ADDRESS
 };
 
 /* Returns true if the keyword `private` matches the address. */
 bool hm_networks_is_private(const struct hm_addr *addr);
 /* Matches `addr` against the list. If `addr` is NULL, only validates the list. */
-enum hm_listed hm_networks_find(struct hm_bytes list, const struct hm_addr *addr);
+enum hm_network_match hm_networks_find(struct hm_bytes list, const struct hm_addr *addr);
 /* Returns true if each network of `other` lies within one network of `list`. Invalid items match no
  * address. The time is proportional to the product of the sizes. */
 bool hm_networks_include(struct hm_bytes list, struct hm_bytes other);

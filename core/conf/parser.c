@@ -53,7 +53,7 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
                       node->shape == HM_CONF_LIST  ? "a list"
                       : node->shape == HM_CONF_ONE ? wanted
                                                    : "a map",
-                      hm_conf_events_at_nothing(&reader->events)
+                      hm_conf_events_at_null(&reader->events)
                           ? "null"
                           : hm_conf_events_kind_text(&reader->events));
     } else if (node->shape == HM_CONF_LIST) {
@@ -63,7 +63,7 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
     } else if (node->shape != HM_CONF_ONE || !key || key->type == HM_CONF_MAP) {
         hm_conf_error(reader->errors, &at, "%s must be a map, not %s: write 'name: value' lines",
                       name, hm_conf_events_kind_text(&reader->events));
-    } else if (hm_conf_events_at_nothing(&reader->events)) {
+    } else if (hm_conf_events_at_null(&reader->events)) {
         hm_conf_error(reader->errors, &at, "%s has no value: specify %s, or remove the line", name,
                       wanted);
     } else {
@@ -89,7 +89,7 @@ static const char *skip_leading_zeros(enum hm_conf_type type, const char *text)
 static void read_scalar(struct reader *reader, struct hm_conf_node *node)
 {
     if (!hm_conf_events_at(&reader->events, YAML_SCALAR_EVENT) ||
-        hm_conf_events_at_nothing(&reader->events)) {
+        hm_conf_events_at_null(&reader->events)) {
         refuse_form(reader, node);
         return;
     }
@@ -121,7 +121,7 @@ static void read_item(struct reader *reader, struct hm_conf_node *list)
 
 static void read_list(struct reader *reader, struct hm_conf_node *list)
 {
-    if (hm_conf_events_at_nothing(&reader->events)) {
+    if (hm_conf_events_at_null(&reader->events)) {
         return;
     }
     bool lone = hm_conf_events_at(&reader->events, YAML_MAPPING_START_EVENT)
@@ -137,7 +137,8 @@ static void read_list(struct reader *reader, struct hm_conf_node *list)
         return;
     }
     hm_conf_events_advance(&reader->events);
-    while (!reader->events.over && !hm_conf_events_at(&reader->events, YAML_SEQUENCE_END_EVENT)) {
+    while (!reader->events.has_ended &&
+           !hm_conf_events_at(&reader->events, YAML_SEQUENCE_END_EVENT)) {
         read_item(reader, list);
         hm_conf_events_advance(&reader->events);
     }
@@ -154,7 +155,7 @@ static void report_unknown(struct reader *reader, const struct hm_conf_node *map
     HM_LOCAL(hm_buf, text);
     hm_buf_printf(&text, "unknown key %s%s%s: ", HM_QUOTED(name), map->key ? " in " : "",
                   map->key ? map->key->name : "");
-    const char *intended = hm_conf_print_way_out(reader->conf, map->schema, name, &text);
+    const char *intended = hm_conf_suggest_key(reader->conf, map->schema, name, &text);
     struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
     hm_conf_error(reader->errors, &at, "%s", hm_buf_text(&text));
     hm_conf_errors_suggest_word(reader->errors, name, intended);
@@ -282,7 +283,7 @@ static void read_entry(struct reader *reader, struct hm_conf_node *map)
     hm_conf_events_advance(&reader->events);
     if (!node) {
         hm_conf_events_skip(&reader->events);
-    } else if (reader->events.over) {
+    } else if (reader->events.has_ended) {
         node->broken = true; /* the value of this key could not be read */
     } else {
         read_value(reader, node);
@@ -291,7 +292,7 @@ static void read_entry(struct reader *reader, struct hm_conf_node *map)
 
 static void read_map(struct reader *reader, struct hm_conf_node *map)
 {
-    if (hm_conf_events_at_nothing(&reader->events)) {
+    if (hm_conf_events_at_null(&reader->events)) {
         return; /* a section with all lines commented out */
     }
     if (!hm_conf_events_at(&reader->events, YAML_MAPPING_START_EVENT)) {
@@ -299,7 +300,8 @@ static void read_map(struct reader *reader, struct hm_conf_node *map)
         return;
     }
     hm_conf_events_advance(&reader->events);
-    while (!reader->events.over && !hm_conf_events_at(&reader->events, YAML_MAPPING_END_EVENT)) {
+    while (!reader->events.has_ended &&
+           !hm_conf_events_at(&reader->events, YAML_MAPPING_END_EVENT)) {
         read_entry(reader, map);
         hm_conf_events_advance(&reader->events);
     }
@@ -308,7 +310,7 @@ static void read_map(struct reader *reader, struct hm_conf_node *map)
 /* Reads a value. The reader is at its first event before, and at its last event after the call. */
 static void read_value(struct reader *reader, struct hm_conf_node *node)
 {
-    if (reader->events.over) {
+    if (reader->events.has_ended) {
         return;
     }
     if (node->shape == HM_CONF_LIST) {
@@ -339,16 +341,16 @@ static void read_file(struct reader *reader)
 {
     hm_conf_events_advance(&reader->events); /* stream start */
     hm_conf_events_advance(&reader->events); /* document start, or stream end */
-    if (hm_conf_events_at(&reader->events, YAML_STREAM_END_EVENT) || reader->events.over) {
+    if (hm_conf_events_at(&reader->events, YAML_STREAM_END_EVENT) || reader->events.has_ended) {
         return;
     }
     hm_conf_events_advance(&reader->events);
     read_value(reader, reader->conf->root);
-    reader->conf->cut |= reader->conf->root->broken;
+    reader->conf->is_truncated |= reader->conf->root->broken;
     reader->conf->root->broken = false;
     hm_conf_events_advance(&reader->events); /* document end */
     hm_conf_events_advance(&reader->events);
-    if (!reader->events.over && !hm_conf_events_at(&reader->events, YAML_STREAM_END_EVENT)) {
+    if (!reader->events.has_ended && !hm_conf_events_at(&reader->events, YAML_STREAM_END_EVENT)) {
         struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
         hm_conf_error(reader->errors, &at,
                       "multiple YAML documents (---) are not supported: move this document to a "
@@ -374,7 +376,7 @@ void hm_conf_add_tokens(struct hm_conf *conf, const char *source,
     hm_conf_events_init_tokens(&reader.events, begin_document(conf, source), tokens, errors);
     hm_conf_events_advance(&reader.events);
     read_value(&reader, conf->root);
-    conf->cut |= reader.events.over;
+    conf->is_truncated |= reader.events.has_ended;
 }
 
 void hm_conf_add(struct hm_conf *conf, const char *file, struct hm_bytes text,
@@ -385,13 +387,13 @@ void hm_conf_add(struct hm_conf *conf, const char *file, struct hm_bytes text,
     if (text.size > HM_CONF_BYTES_MAX) {
         hm_conf_error(errors, &start,
                       "the file is larger than 4 MiB: split it into files in conf.d");
-        conf->cut = true;
+        conf->is_truncated = true;
         return;
     }
     struct reader reader = {.conf = conf, .errors = errors};
     hm_conf_events_init(&reader.events, start, text, errors);
     read_file(&reader);
-    conf->cut |= reader.events.over;
+    conf->is_truncated |= reader.events.has_ended;
     hm_conf_events_fini(&reader.events);
 }
 

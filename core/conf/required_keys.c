@@ -190,6 +190,6 @@ static void finish_map(struct hm_conf *conf, struct hm_conf_node *map,
 
 enum hm_status hm_conf_finish(struct hm_conf *conf, struct hm_conf_errors *errors)
 {
-    finish_map(conf, conf->root, NULL, conf->mode != HM_CONF_PEEK && !conf->cut, errors);
+    finish_map(conf, conf->root, NULL, conf->mode != HM_CONF_PEEK && !conf->is_truncated, errors);
     return errors->count == 0 ? HM_OK : HM_BAD_CONFIG;
 }

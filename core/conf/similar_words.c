@@ -8,7 +8,7 @@
 #define WORD_BYTES_MAX 63u
 
 /* Optimal string alignment distance, with three rows of the matrix. */
-size_t hm_conf_distance(const char *a, const char *b)
+size_t hm_conf_edit_distance(const char *a, const char *b)
 {
     size_t a_size = strlen(a);
     size_t b_size = strlen(b);
@@ -43,9 +43,9 @@ const char *hm_text_best_match(const char *word, const char *best, const char *c
 {
     size_t allowed = strlen(word) < 4 ? 1 : hm_min(strlen(word) / 3 + 1, 3);
     /* At least half of a short word must match: "ttl" is not a misspelling of "tcp". */
-    size_t distance = hm_conf_distance(word, candidate);
+    size_t distance = hm_conf_edit_distance(word, candidate);
     if (distance > allowed || distance * 2 > strlen(candidate)) {
         return best;
     }
-    return best && hm_conf_distance(word, best) <= distance ? best : candidate;
+    return best && hm_conf_edit_distance(word, best) <= distance ? best : candidate;
 }

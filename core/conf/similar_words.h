@@ -5,4 +5,4 @@
 
 /* The edit distance (insert, delete, replace, swap neighbours), ignoring case. SIZE_MAX for words
  * of more than 63 bytes. */
-size_t hm_conf_distance(const char *a, const char *b);
+size_t hm_conf_edit_distance(const char *a, const char *b);

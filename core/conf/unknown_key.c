@@ -27,8 +27,8 @@ static bool find_elsewhere(const struct hm_conf_schema *schema, const char *name
     return false;
 }
 
-const char *hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_schema *schema,
-                                  const char *name, struct hm_buf *text)
+const char *hm_conf_suggest_key(const struct hm_conf *conf, const struct hm_conf_schema *schema,
+                                const char *name, struct hm_buf *text)
 {
     const char *best = NULL;
     for (size_t i = 0; i < schema->count; i++) {

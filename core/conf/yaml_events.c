@@ -55,7 +55,7 @@ struct hm_conf_origin hm_conf_events_origin(const struct hm_conf_events *events)
 static void give_up(struct hm_conf_events *events, struct hm_conf_origin at, const char *text)
 {
     hm_conf_error(events->errors, &at, "%s", text);
-    events->over = true;
+    events->has_ended = true;
 }
 
 /* Converts an offset to line and column. libyaml only gives the offset of bytes that it cannot
@@ -186,7 +186,7 @@ static yaml_event_t convert_token(struct hm_conf_token token)
 
 void hm_conf_events_advance(struct hm_conf_events *events)
 {
-    if (events->over) {
+    if (events->has_ended) {
         return;
     }
     if (events->tokens) {
@@ -205,7 +205,7 @@ void hm_conf_events_advance(struct hm_conf_events *events)
 
 bool hm_conf_events_at(const struct hm_conf_events *events, yaml_event_type_t type)
 {
-    return !events->over && events->event.type == type;
+    return !events->has_ended && events->event.type == type;
 }
 
 void hm_conf_events_skip(struct hm_conf_events *events)
@@ -215,7 +215,7 @@ void hm_conf_events_skip(struct hm_conf_events *events)
         !hm_conf_events_at(events, YAML_SEQUENCE_START_EVENT)) {
         return;
     }
-    while (!events->over && events->depth >= depth) {
+    while (!events->has_ended && events->depth >= depth) {
         hm_conf_events_advance(events);
     }
 }
@@ -237,7 +237,7 @@ const char *hm_conf_events_text(struct hm_conf_events *events)
 }
 
 /* True at an empty plain value, as in "key:" with nothing after it. */
-bool hm_conf_events_at_nothing(const struct hm_conf_events *events)
+bool hm_conf_events_at_null(const struct hm_conf_events *events)
 {
     if (!hm_conf_events_at(events, YAML_SCALAR_EVENT) ||
         events->event.data.scalar.style != YAML_PLAIN_SCALAR_STYLE) {

@@ -15,10 +15,10 @@ struct hm_conf_events {
     const struct hm_conf_tokens *tokens; /* NULL: libyaml parses `text` */
     struct hm_bytes text;
     yaml_parser_t yaml;
-    yaml_event_t event; /* the current event; meaningless once `over` is set */
+    yaml_event_t event; /* the current event; meaningless once `has_ended` is set */
     unsigned depth;     /* open maps and lists, including the current one */
     size_t values;
-    bool over; /* a syntax error or a limit was reported, and reading has ended */
+    bool has_ended; /* a syntax error or a limit was reported, and reading has ended */
 };
 
 /* Starts reading. `text` and the file name of `start` must outlive `events`. The first event comes
@@ -38,7 +38,7 @@ void hm_conf_events_advance(struct hm_conf_events *events);
 bool hm_conf_events_at(const struct hm_conf_events *events, yaml_event_type_t type);
 
 /* True at a plain scalar that is empty, ~ or null. */
-bool hm_conf_events_at_nothing(const struct hm_conf_events *events);
+bool hm_conf_events_at_null(const struct hm_conf_events *events);
 
 struct hm_conf_origin hm_conf_events_origin(const struct hm_conf_events *events);
 

@@ -162,7 +162,7 @@ void hm_enroll_prove(const uint8_t secret[HM_ENROLL_SECRET_BYTES],
     hm_wipe(secret_key, sizeof secret_key);
 }
 
-bool hm_enroll_is_of(struct hm_bytes frame, struct hm_bytes public_key)
+bool hm_enroll_is_from_key(struct hm_bytes frame, struct hm_bytes public_key)
 {
     uint8_t text[SIGNED_BYTES_MAX];
     size_t body_size = (size_t)hm_seal_get_le(frame.data + LENGTH_AT, 2);
@@ -239,7 +239,7 @@ bool hm_enroll_is_authentic(const struct hm_key *key, const uint8_t question[HM_
     const struct hm_roots roots = hm_roots_of(key);
     const struct hm_enroll_digest digest =
         hm_enroll_digest_of((struct hm_bytes){question, HM_ENROLL_FRAME_BYTES});
-    struct hm_bytes body = hm_signature_cut(answer);
+    struct hm_bytes body = hm_signature_strip(answer);
     return body.size < answer.size &&
            hm_message_decode_only(
                (struct hm_bytes){answer.data + body.size, answer.size - body.size},

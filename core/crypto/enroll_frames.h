@@ -110,7 +110,7 @@ bool hm_enroll_unwrap(struct hm_message *message, struct hm_arena *arena);
  * hm_enroll_read or hm_enroll_unwrap must have accepted. Takes about 100 us. */
 HM_MUST_USE bool hm_enroll_is_signed(struct hm_bytes frame, struct hm_bytes public_key);
 /* Returns true if the node key with this public key signed the frame. */
-HM_MUST_USE bool hm_enroll_is_of(struct hm_bytes frame, struct hm_bytes public_key);
+HM_MUST_USE bool hm_enroll_is_from_key(struct hm_bytes frame, struct hm_bytes public_key);
 /* Appends an answer, which contains the cluster key only if `with_key` is true. `secret` is
  * random, and the caller wipes it. The message has at most HM_ENROLL_REPLY_MAX bytes (asserted).
  * Returns HM_BAD_BYTES, and appends nothing, if the request's fresh key is invalid. */

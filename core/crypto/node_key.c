@@ -32,7 +32,7 @@ struct hm_id hm_key_id_in(const struct hm_id *id)
     return key_id;
 }
 
-bool hm_id_fits(const struct hm_id *id, const struct hm_id *key_id)
+bool hm_id_matches_key(const struct hm_id *id, const struct hm_id *key_id)
 {
     struct hm_id its = hm_key_id_in(id);
     return !hm_id_is_none(key_id) && hm_id_equal(&its, key_id);

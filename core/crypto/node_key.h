@@ -25,7 +25,7 @@ struct hm_id hm_key_id_of_public(const uint8_t public_key[HM_PUBLIC_KEY_BYTES]);
 /* Returns the key ID that a node ID contains. */
 struct hm_id hm_key_id_in(const struct hm_id *id);
 /* Returns true if the node ID is derived from this key ID. */
-bool hm_id_fits(const struct hm_id *id, const struct hm_id *key_id);
+bool hm_id_matches_key(const struct hm_id *id, const struct hm_id *key_id);
 /* Returns a node ID for the key, taking the first 4 bytes from `random`. */
 struct hm_id hm_node_key_name(const struct hm_node_key *key, struct hm_id random);
 

@@ -63,7 +63,7 @@ static enum hm_status find_secret(struct hm_peer_seal *seal, const struct hm_end
         return has_public_key(peer, sibling->peer.public_key) ? HM_OK : HM_DENIED;
     }
     struct hm_id key_id = hm_key_id_in(&peer->id);
-    struct hm_agreement *cached =
+    struct hm_key_agreement *cached =
         &seal->cache[hm_hash_id(seal->sessions.seed, &key_id) % HM_COUNT(seal->cache)];
     if (!cached->is_valid || !has_public_key(peer, cached->public_key)) {
         bool is_known = hm_peer_sessions_knows(&seal->sessions, &peer->id);
@@ -90,7 +90,7 @@ static void hash_endpoint(crypto_generichash_state *state, const struct hm_endpo
 
 static void derive_direction(const uint8_t cluster_key[HM_KEY_BYTES],
                              const uint8_t secret[HM_KEY_BYTES], const struct hm_endpoint *from,
-                             const struct hm_endpoint *to, struct hm_direction *out)
+                             const struct hm_endpoint *to, struct hm_session_direction *out)
 {
     static const char context[] = "hivemind datagram session";
     uint8_t derived[HM_KEY_BYTES + LABEL_BYTES];
@@ -176,8 +176,9 @@ static void put_session_frame(struct hm_peer_seal *seal, uint8_t kind, uint64_t 
 
 static struct hm_bytes skip_sender(struct hm_bytes payload)
 {
-    HM_ASSERT(payload.size >= HM_SEAL_WHO_BYTES);
-    return (struct hm_bytes){payload.data + HM_SEAL_WHO_BYTES, payload.size - HM_SEAL_WHO_BYTES};
+    HM_ASSERT(payload.size >= HM_SEAL_IDENTITY_BYTES);
+    return (struct hm_bytes){payload.data + HM_SEAL_IDENTITY_BYTES,
+                             payload.size - HM_SEAL_IDENTITY_BYTES};
 }
 
 void hm_peer_seal_hello(struct hm_peer_seal *seal, uint64_t cluster, const struct hm_id *to,
@@ -348,7 +349,8 @@ static enum hm_status open_introduced(struct hm_peer_seal *seal, struct hm_bytes
         .kind = HM_PEER_PAYLOAD, .session = session, .cluster = introduction.header.cluster};
     if (kind == HM_FRAME_ANSWER) {
         opened->kind = HM_PEER_ANSWER;
-        opened->named_salt = hm_seal_get_le(out->data + before + HM_SEAL_WHO_BYTES, SALT_BYTES);
+        opened->named_salt =
+            hm_seal_get_le(out->data + before + HM_SEAL_IDENTITY_BYTES, SALT_BYTES);
         out->size = before;
     }
     return HM_OK;

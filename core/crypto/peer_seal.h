@@ -29,22 +29,22 @@
  *
  *   brief:  kind u8 | label u32 | low bytes of the counter u32 | sealed payload | tag
  *
- * The first HM_SEAL_WHO_BYTES of a payload, the sender's id and a zero byte, are never sent. The
- * receiver restores them from the session, so a payload cannot name another sender. */
+ * The first HM_SEAL_IDENTITY_BYTES of a payload, the sender's id and a zero byte, are never sent.
+ * The receiver restores them from the session, so a payload cannot name another sender. */
 #pragma once
 
 #include "core/crypto/peer_sessions.h"
 
 #define HM_INTRODUCTION_BYTES (4 + HM_PUBLIC_KEY_BYTES + 8)
 #define HM_SEAL_HELLO_BYTES   (HM_SEAL_HEADER_BYTES + HM_INTRODUCTION_BYTES + HM_SEAL_TAG_BYTES)
-#define HM_SEAL_FULL_EXTRA    (HM_SEAL_HELLO_BYTES + HM_SEAL_TAG_BYTES - HM_SEAL_WHO_BYTES)
+#define HM_SEAL_FULL_EXTRA    (HM_SEAL_HELLO_BYTES + HM_SEAL_TAG_BYTES - HM_SEAL_IDENTITY_BYTES)
 #define HM_SEAL_BRIEF_BYTES   9
 /* Key agreements in one turn of the event loop, for keys that the node knows and for all others. */
 #define HM_KNOWN_AGREEMENTS_MAX   64u
 #define HM_UNKNOWN_AGREEMENTS_MAX 32u
 
 /* A cached key agreement. It depends only on the public key, so any frame may replace it. */
-struct hm_agreement {
+struct hm_key_agreement {
     bool is_valid;
     uint8_t public_key[HM_PUBLIC_KEY_BYTES];
     uint8_t secret[HM_KEY_BYTES];
@@ -60,8 +60,8 @@ struct hm_peer_seal {
      * context of `sessions`. May be NULL. */
     bool (*is_impostor)(void *context, const uint8_t public_key[HM_PUBLIC_KEY_BYTES]);
 
-    struct hm_peer_sessions sessions; /* initialized by the caller */
-    struct hm_agreement cache[32];    /* key agreements, indexed by a hash of the key id */
+    struct hm_peer_sessions sessions;  /* initialized by the caller */
+    struct hm_key_agreement cache[32]; /* key agreements, indexed by a hash of the key id */
     /* Key agreements in this loop iteration; the caller resets both counters to 0. */
     unsigned known_agreements;
     unsigned unknown_agreements;
@@ -84,7 +84,7 @@ struct hm_peer_frame {
 };
 
 /* Each of these appends one frame to `out`. `cluster` is the sender's cluster id, 0 before it has
- * joined. A payload has at least HM_SEAL_WHO_BYTES (asserted). */
+ * joined. A payload has at least HM_SEAL_IDENTITY_BYTES (asserted). */
 void hm_peer_seal_hello(struct hm_peer_seal *seal, uint64_t cluster, const struct hm_id *to,
                         uint64_t challenge, struct hm_buf *out);
 void hm_peer_seal_full(struct hm_peer_seal *seal, uint64_t cluster,

@@ -12,7 +12,7 @@ void hm_peer_sessions_init(struct hm_peer_sessions *sessions, size_t known_max, 
     HM_ASSERT(known_max >= 1 && known_max < HM_INDEX_END);
     *sessions = (struct hm_peer_sessions){.known = {.count_max = known_max},
                                           .unknown = {.count_max = HM_UNKNOWN_SESSIONS_MAX},
-                                          .knows = knows,
+                                          .knows_key = knows,
                                           .context = context,
                                           .seed = seed};
 }
@@ -40,7 +40,7 @@ void hm_peer_sessions_clear(struct hm_peer_sessions *sessions)
 bool hm_peer_sessions_knows(const struct hm_peer_sessions *sessions, const struct hm_id *id)
 {
     struct hm_id key_id = hm_key_id_in(id);
-    return !sessions->knows || sessions->knows(sessions->context, id, &key_id);
+    return !sessions->knows_key || sessions->knows_key(sessions->context, id, &key_id);
 }
 
 /* ---- searching ---- */
@@ -80,7 +80,7 @@ struct hm_peer_session *hm_peer_sessions_next_of_key(const struct hm_peer_sessio
     struct hm_peer_session *session;
     do {
         session = next_session(sessions, false, hash_key(sessions, id), cursor);
-    } while (session && !hm_id_fits(&session->peer.id, &key_id));
+    } while (session && !hm_id_matches_key(&session->peer.id, &key_id));
     return session;
 }
 
@@ -144,7 +144,7 @@ static uint32_t find_victim(const struct hm_peer_sessions *sessions,
     size_t cursor = 0;
     size_t count = 0;
     for (uint32_t slot; (slot = hm_index_next(&table->by_key, hash, &cursor)) != HM_INDEX_END;) {
-        if (hm_id_fits(&table->items[slot]->peer.id, &key_id)) {
+        if (hm_id_matches_key(&table->items[slot]->peer.id, &key_id)) {
             idlest = choose_less_recently_used(table, idlest, slot);
             count++;
         }

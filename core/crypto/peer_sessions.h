@@ -19,7 +19,7 @@ struct hm_endpoint {
 };
 
 /* One direction of a session. */
-struct hm_direction {
+struct hm_session_direction {
     uint8_t key[HM_KEY_BYTES];
     uint32_t label; /* identifies the session in brief frames; derived together with the key */
 };
@@ -27,8 +27,8 @@ struct hm_direction {
 struct hm_peer_session {
     struct hm_endpoint peer;
     uint8_t secret[HM_KEY_BYTES]; /* agreed with peer.public_key; the same for all its sessions */
-    struct hm_direction in;
-    struct hm_direction out;
+    struct hm_session_direction in;
+    struct hm_session_direction out;
     uint64_t highest; /* counter of the newest frame that was accepted */
     /* Bit c % 1024: counter c was accepted, for highest - 1024 < c <= highest. */
     uint64_t window[HM_SEAL_WINDOW_FRAMES / 64];
@@ -57,9 +57,9 @@ typedef bool hm_knows_key(void *context, const struct hm_id *id, const struct hm
 struct hm_peer_sessions {
     struct hm_session_table known;
     struct hm_session_table unknown;
-    hm_knows_key *knows; /* returns whether a key is known; NULL: all keys are known */
-    void *context;       /* context of `knows` */
-    uint64_t seed;       /* seed of the hash indexes; random */
+    hm_knows_key *knows_key; /* returns whether a key is known; NULL: all keys are known */
+    void *context;           /* context of `knows_key` */
+    uint64_t seed;           /* seed of the hash indexes; random */
     uint64_t uses;
 };
 

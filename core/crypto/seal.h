@@ -73,7 +73,7 @@ enum hm_frame_kind {
 #define HM_SEAL_HEADER_BYTES 27
 #define HM_SEAL_TAG_BYTES    16
 #define HM_SEAL_FRAME_EXTRA  (HM_SEAL_HEADER_BYTES + HM_SEAL_TAG_BYTES)
-#define HM_SEAL_WHO_BYTES                                                   \
+#define HM_SEAL_IDENTITY_BYTES                                              \
     17 /* the sender's id and a zero byte, which begin a datagram's payload \
         */
 

@@ -2,7 +2,7 @@
 
 #include <sodium.h>
 
-struct hm_bytes hm_signature_cut(struct hm_bytes body)
+struct hm_bytes hm_signature_strip(struct hm_bytes body)
 {
     struct hm_reader in = hm_reader_of(body);
     (void)hm_get_varint(&in); /* skips the kind of the message; its length follows */
@@ -17,7 +17,7 @@ static bool read_signature(struct hm_bytes body, struct hm_signature *out)
     HM_LOCAL(hm_arena, arena);
     struct hm_message message = {0};
     struct hm_reader in = hm_reader_of(body);
-    (void)hm_get_bytes(&in, hm_signature_cut(body).size);
+    (void)hm_get_bytes(&in, hm_signature_strip(body).size);
     struct hm_bytes rest = hm_get_bytes(&in, hm_reader_left(&in));
     bool is_read = hm_message_decode_only(rest, HM_MSG_signature, &arena, &message) == HM_OK;
     *out = message.signature;
@@ -63,7 +63,7 @@ static bool is_body_signed(const struct hm_buf *text, struct hm_bytes body)
 struct hm_event hm_event_unsigned(const struct hm_event *event)
 {
     struct hm_event bare = *event;
-    bare.body = hm_signature_cut(event->body);
+    bare.body = hm_signature_strip(event->body);
     return bare;
 }
 
@@ -98,7 +98,7 @@ static void put_config_text(const struct hm_host_state *state, uint64_t cluster,
     hm_buf_append_text(out, "hivemind config");
     hm_put_u64(out, cluster);
     hm_message_encode(
-        out, &HM_MSG(push, {state->host, state->version, hm_signature_cut(state->config)}));
+        out, &HM_MSG(push, {state->host, state->version, hm_signature_strip(state->config)}));
 }
 
 struct hm_host_state hm_host_state_sign(const struct hm_node_key *signer, uint64_t cluster,

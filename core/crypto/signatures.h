@@ -8,7 +8,7 @@
 
 /* Returns an event body or a pushed config without its signature. Returns malformed input
  * unchanged. */
-struct hm_bytes hm_signature_cut(struct hm_bytes body);
+struct hm_bytes hm_signature_strip(struct hm_bytes body);
 /* Returns the key ID of the claimed signer without verifying it, or the zero ID if `body` is
  * unsigned. */
 struct hm_id hm_signature_signer(struct hm_bytes body);

@@ -72,7 +72,7 @@ void hm_outbox_fini(struct hm_outbox *outbox);
 
 /* Do more than 16 MiB wait to be taken out? Then questions of other nodes get no answer: a few
  * bytes may ask for many, and they ask again. */
-static inline bool hm_outbox_is_crowded(const struct hm_outbox *outbox)
+static inline bool hm_outbox_is_congested(const struct hm_outbox *outbox)
 {
     return !hm_outbox_is_empty(outbox) && outbox->bytes.size > HM_OUTBOX_BYTES_MAX;
 }

@@ -15,7 +15,7 @@
  *     4800     the inquiry closes after ROUNDS_MAX rounds without a report
  *
  * If other members are suspected meanwhile, as in a power outage, the decision waits up to
- * TOGETHER_MS for them, so that 50 simultaneous failures take one or two batches. If an observer
+ * BATCH_WAIT_MS for them, so that 50 simultaneous failures take one or two batches. If an observer
  * found the member alive, the decision waits up to UNSETTLED_MS for other disputed inquiries. It
  * waits as long for all other inquiries if no observer responds at all. */
 #define OBSERVERS_FULL   8u /* size of a full set of observers (Rapid's K) */
@@ -25,12 +25,12 @@
 #define PROBE_RESULT_MS  200u  /* time for an observer to find a live node alive */
 #define ANSWER_MS        1200u /* time after which an observer is unresponsive */
 /* How long a response stays valid; observers repeat their reports every second. */
-#define VOICE_MS     5000u
-#define VOICES_MAX   32u   /* maximum number of observers in one inquiry */
-#define ROUNDS_MAX   4u    /* rounds before an inquiry without reports closes */
-#define TOGETHER_MS  1600u /* maximum wait for other decisions to share a batch */
-#define APART_MS     100u  /* interval between two batches */
-#define UNSETTLED_MS 4000u /* maximum wait of a disputed decision for others */
+#define VOTE_VALID_MS     5000u
+#define VOTES_MAX         32u   /* maximum number of observers in one inquiry */
+#define ROUNDS_MAX        4u    /* rounds before an inquiry without reports closes */
+#define BATCH_WAIT_MS     1600u /* maximum wait for other decisions to share a batch */
+#define BATCH_INTERVAL_MS 100u  /* interval between two batches */
+#define UNSETTLED_MS      4000u /* maximum wait of a disputed decision for others */
 #define UNSETTLED_ROUNDS                                                     \
     8u /* rounds for which decisions wait for an undecided, disputed inquiry \
         */
@@ -40,13 +40,14 @@
 #define RELAYED_MAX 4u
 /* With this many inquiries, suspicions are not relayed, which saves half of the leader's messages.
  * The leader's own query then shortens the observers' timeouts instead. */
-#define INQUIRIES_MANY 128u
+#define RELAY_INQUIRIES_MAX 128u
 /* To an overloaded leader, every observer seems unresponsive, and inquiries about those observers
- * would sustain the overload. Each such inquiry that finds the observer alive adds DEBT_EACH_MS to
- * a debt, which time repays. Above DEBT_FREE_MS, opening an inquiry adds to the debt too. */
-#define DEBT_EACH_MS 20u
-#define DEBT_FREE_MS 1000u
-#define DEBT_MAX_MS  2000u
+ * would sustain the overload. Each such inquiry that finds the observer alive adds
+ * DEBT_PER_INQUIRY_MS to a debt, which time repays. Above DEBT_FREE_MS, opening an inquiry adds to
+ * the debt too. */
+#define DEBT_PER_INQUIRY_MS 20u
+#define DEBT_FREE_MS        1000u
+#define DEBT_MAX_MS         2000u
 
 /* An observer's response about the target. */
 enum {
@@ -163,11 +164,11 @@ static void send_suspect(struct hm_failure_decision *decision, const struct hm_p
                            .suspected = suspected, .by = *by));
 }
 
-/* Returns a slot for another observer. At VOICES_MAX, reuses the slot of an unresponsive
+/* Returns a slot for another observer. At VOTES_MAX, reuses the slot of an unresponsive
  * observer, or returns NULL if there is none. */
 static struct hm_failure_decision_vote *make_room(struct hm_failure_decision_inquiry *inquiry)
 {
-    if (inquiry->vote_count < VOICES_MAX) {
+    if (inquiry->vote_count < VOTES_MAX) {
         inquiry->votes =
             hm_resize(inquiry->votes, (size_t)inquiry->vote_count + 1, sizeof *inquiry->votes);
         return &inquiry->votes[inquiry->vote_count++];
@@ -191,7 +192,7 @@ static void query_observer(struct hm_failure_decision *decision, hm_ms now,
         vote->has_family =
             config->family && config->family(config->context, &peer->id, &vote->family);
     }
-    if (vote && decision->count >= INQUIRIES_MANY) {
+    if (vote && decision->count >= RELAY_INQUIRIES_MAX) {
         send_suspect(decision, peer, inquiry, &(struct hm_id){{0}}, false);
     } else if (vote && !is_reporter) {
         send_suspect(decision, peer, inquiry, by, false);
@@ -254,8 +255,8 @@ static size_t count_witnesses(const struct hm_failure_decision_inquiry *inquiry,
 static void query_control_nodes(struct hm_failure_decision *decision, hm_ms now,
                                 struct hm_failure_decision_inquiry *inquiry, const struct hm_id *by)
 {
-    struct hm_peer peers[VOICES_MAX];
-    size_t count = decision->config.controls(decision->config.context, peers, VOICES_MAX);
+    struct hm_peer peers[VOTES_MAX];
+    size_t count = decision->config.controls(decision->config.context, peers, VOTES_MAX);
     inquiry->controls = true;
     HM_EACH(peers, count, peer) {
         struct hm_failure_decision_vote *vote = find_vote(inquiry, &peer->id);
@@ -271,7 +272,7 @@ static void query_control_nodes(struct hm_failure_decision *decision, hm_ms now,
 static void query_observers(struct hm_failure_decision *decision, hm_ms now,
                             struct hm_failure_decision_inquiry *inquiry, const struct hm_id *by)
 {
-    struct hm_peer peers[VOICES_MAX];
+    struct hm_peer peers[VOTES_MAX];
     struct search search = {decision, now};
     const struct hm_failure_decision_config *config = &decision->config;
     inquiry->next_at = now + CONFIRM_MS;
@@ -279,7 +280,7 @@ static void query_observers(struct hm_failure_decision *decision, hm_ms now,
     bool is_full = count_witnesses(inquiry, &search) >= OBSERVERS_FULL;
     size_t count = is_full ? 0
                            : config->observers(config->context, &inquiry->target.id, may_answer,
-                                               &search, peers, VOICES_MAX);
+                                               &search, peers, VOTES_MAX);
     for (size_t i = 0; i < count; i++) {
         query_observer(decision, now, inquiry, &peers[i], by);
     }
@@ -307,7 +308,7 @@ static struct hm_failure_decision_inquiry *open_inquiry(struct hm_failure_decisi
                                                     .probe_failed = !hm_id_is_none(by),
                                                     .opened_at = now,
                                                     .round_at = now + ANSWER_MS};
-    inquiry->relayed = decision->count >= INQUIRIES_MANY ? RELAYED_MAX : 0;
+    inquiry->relayed = decision->count >= RELAY_INQUIRIES_MAX ? RELAYED_MAX : 0;
     query_observers(decision, now, inquiry, by);
     return inquiry;
 }
@@ -436,14 +437,14 @@ void hm_failure_decision_deny_grace(struct hm_failure_decision *decision, hm_ms 
 static bool may_report(struct hm_failure_decision *decision, const struct hm_id *target,
                        const struct hm_id *from)
 {
-    struct hm_peer peers[VOICES_MAX];
+    struct hm_peer peers[VOTES_MAX];
     const struct hm_failure_decision_config *config = &decision->config;
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, target);
     if (inquiry && find_vote(inquiry, from)) {
         return true;
     }
     size_t count =
-        config->observers(config->context, target, everyone_is_live, NULL, peers, VOICES_MAX);
+        config->observers(config->context, target, everyone_is_live, NULL, peers, VOTES_MAX);
     return HM_FIND(peers, count, peer, hm_id_equal(&peer->id, from)) != NULL;
 }
 
@@ -494,7 +495,7 @@ static void handle_report(struct hm_failure_decision *decision, hm_ms now,
     }
     if (!report->gone && !inquiry->probe_failed && !inquiry->disputed) {
         decision->debt_until =
-            hm_min(hm_max(decision->debt_until, now) + DEBT_EACH_MS, now + DEBT_MAX_MS);
+            hm_min(hm_max(decision->debt_until, now) + DEBT_PER_INQUIRY_MS, now + DEBT_MAX_MS);
     }
     vote->response = report->gone ? GONE : ALIVE;
     vote->at = now;
@@ -524,7 +525,7 @@ static void assert_inquiry_invariants(const struct hm_failure_decision *decision
         const struct hm_failure_decision_inquiry *inquiry =
             &decision->inquiries[hm_check_at(decision->count, now, i)];
         HM_ASSERT(find_inquiry(decision, &inquiry->target.id) == inquiry);
-        HM_ASSERT(inquiry->vote_count <= VOICES_MAX);
+        HM_ASSERT(inquiry->vote_count <= VOTES_MAX);
         HM_ASSERT(inquiry->relayed <= RELAYED_MAX);
         HM_ASSERT(!inquiry->decided || has_batch); /* every decision has a batch scheduled */
     }
@@ -556,7 +557,7 @@ static bool may_speculate(struct hm_failure_decision *decision, hm_ms now)
     if (decision->debt_until >= now + DEBT_MAX_MS) {
         return false;
     }
-    decision->debt_until += decision->debt_until > now + DEBT_FREE_MS ? DEBT_EACH_MS : 0;
+    decision->debt_until += decision->debt_until > now + DEBT_FREE_MS ? DEBT_PER_INQUIRY_MS : 0;
     return true;
 }
 
@@ -574,11 +575,11 @@ static void review_votes(struct hm_failure_decision *decision, hm_ms now, size_t
         struct hm_failure_decision_vote *vote = &decision->inquiries[at].votes[i];
         /* An old ALIVE response conflicts with newer reports. The observer may have stopped
          * monitoring the target, which it does not announce. */
-        if (disputed && vote->response == ALIVE && now >= vote->at + VOICE_MS) {
+        if (disputed && vote->response == ALIVE && now >= vote->at + VOTE_VALID_MS) {
             requery_observer(decision, now, &decision->inquiries[at], vote);
             continue;
         }
-        hm_ms limit = vote->response == GONE ? VOICE_MS : ANSWER_MS;
+        hm_ms limit = vote->response == GONE ? VOTE_VALID_MS : ANSWER_MS;
         bool silent = vote->response != ALIVE && now >= vote->at + limit;
         bool is_unresponsive =
             probe_failed && vote->response == QUERIED && now >= vote->at + CONFIRM_MS;
@@ -704,11 +705,12 @@ static bool may_be_isolated(const struct hm_failure_decision *decision)
 /* Returns when the next batch of decisions is due. */
 static hm_ms removal_due(const struct hm_failure_decision *decision)
 {
-    hm_ms earliest_report_at = decision->reported_at ? decision->reported_at + APART_MS : 0;
+    hm_ms earliest_report_at =
+        decision->reported_at ? decision->reported_at + BATCH_INTERVAL_MS : 0;
     hm_ms at = HM_NEVER;
     if (decision->decided_at != HM_NEVER) {
         hm_ms wait_ms = may_be_isolated(decision) ? UNSETTLED_MS
-                        : awaits_more(decision)   ? TOGETHER_MS
+                        : awaits_more(decision)   ? BATCH_WAIT_MS
                                                   : 0;
         at = decision->decided_at + wait_ms;
     }

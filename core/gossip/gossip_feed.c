@@ -32,11 +32,11 @@ void hm_feed_init(struct hm_feed *feed, const struct hm_feed_config *config, uin
     hm_random_init(&feed->random, seed);
 }
 
-static void free_held(struct hm_feed_held *held)
+static void free_held(struct hm_feed_buffered_event *held)
 {
     if (held->bytes.data) { /* do not touch unused entries, so their pages stay unmapped */
         hm_bytes_free(held->bytes);
-        *held = (struct hm_feed_held){0};
+        *held = (struct hm_feed_buffered_event){0};
     }
 }
 
@@ -69,7 +69,7 @@ static void forget_tries(struct hm_feed *feed)
     feed->rounds_without_progress = 0;
     for (size_t i = 0; i <= feed->count; i++) {
         feed->links[i].tried = false;
-        feed->links[i].behind = false;
+        feed->links[i].lacks_history = false;
     }
 }
 
@@ -78,7 +78,7 @@ void hm_feed_start(struct hm_feed *feed, struct hm_feed_position cursor)
     drop_all(feed);
     hm_outbox_drop(&feed->outbox, HM_EFFECT_APPLY); /* the queued events precede the new position */
     feed->started = true;
-    feed->gave_up = false;
+    feed->reported_lag = false;
     /* An unverified position may be bogus. Clamp it to prevent overflow. */
     cursor.position = hm_min(cursor.position, (uint64_t)INT64_MAX);
     feed->cursor = cursor;
@@ -120,8 +120,8 @@ static struct hm_feed_position event_position(const struct hm_feed *feed,
 
 static void give_up(struct hm_feed *feed)
 {
-    if (!feed->gave_up && !feed->config.source) {
-        feed->gave_up = true;
+    if (!feed->reported_lag && !feed->config.source) {
+        feed->reported_lag = true;
         hm_outbox_notify(&feed->outbox, HM_FEED_BEHIND, NULL, feed->cursor.position);
     }
 }
@@ -130,7 +130,8 @@ static void give_up(struct hm_feed *feed)
  * events. */
 static bool is_too_far_behind(struct hm_feed *feed, struct hm_feed_position cursor)
 {
-    bool far = feed->config.leap && cursor.position > feed->cursor.position + feed->config.leap;
+    bool far =
+        feed->config.lag_max && cursor.position > feed->cursor.position + feed->config.lag_max;
     if (far) {
         give_up(feed);
     }
@@ -177,7 +178,7 @@ static bool may_deliver(struct hm_feed *feed, const struct hm_event *event)
     if (continues_history(feed, event)) {
         return is_accepted(feed, event);
     }
-    if (!feed->gave_up && is_accepted(feed, event)) {
+    if (!feed->reported_lag && is_accepted(feed, event)) {
         give_up(feed);
     }
     return false;
@@ -185,7 +186,7 @@ static bool may_deliver(struct hm_feed *feed, const struct hm_event *event)
 
 /* ---- retained events ---- */
 
-static struct hm_feed_held *held_at(const struct hm_feed *feed, uint64_t position)
+static struct hm_feed_buffered_event *held_at(const struct hm_feed *feed, uint64_t position)
 {
     return &feed->held[position % feed->held_capacity];
 }
@@ -197,7 +198,7 @@ static uint64_t epoch_at(const struct hm_feed *feed, uint64_t position)
 
 static void drop_oldest(struct hm_feed *feed)
 {
-    struct hm_feed_held *oldest = held_at(feed, feed->first_held);
+    struct hm_feed_buffered_event *oldest = held_at(feed, feed->first_held);
     HM_ASSERT(oldest->position == feed->first_held);
     feed->base_epoch = oldest->epoch;
     feed->held_bytes -= oldest->bytes.size;
@@ -218,7 +219,7 @@ static void make_room(struct hm_feed *feed, uint64_t position)
     }
     uint32_t more = old ? 2 * old : RING_FIRST;
     more = hm_min(more, feed->config.ring_events);
-    struct hm_feed_held *held = hm_alloc(more, sizeof *held);
+    struct hm_feed_buffered_event *held = hm_alloc(more, sizeof *held);
     for (uint64_t i = feed->first_held; i < position; i++) {
         held[i % more] = feed->held[i % old];
     }
@@ -248,7 +249,7 @@ static void check_feed(const struct hm_feed *feed, hm_ms now)
     HM_ASSERT(feed->pull_until == HM_NEVER || (feed->pull_at == HM_NEVER && !feed->config.source));
     HM_ASSERT(feed->early_count <= (feed->early ? EARLY_MAX : 0));
     for (size_t i = 0; feed->early_count && i < hm_check_count(EARLY_MAX); i++) {
-        const struct hm_feed_held *early = &feed->early[hm_check_at(EARLY_MAX, now, i)];
+        const struct hm_feed_buffered_event *early = &feed->early[hm_check_at(EARLY_MAX, now, i)];
         HM_ASSERT(!early->bytes.data || early->position > feed->cursor.position);
     }
     hm_feed_check_links(feed);
@@ -278,11 +279,11 @@ static void forward_event(struct hm_feed *feed, hm_ms now, struct hm_feed_positi
         if (has_it || (except && hm_id_equal(except, &link->id))) {
             continue;
         }
-        if (link->ours == HM_FEED_PUSHES) {
+        if (link->own_mode == HM_FEED_PUSHES) {
             struct hm_effect effect = {
                 .kind = HM_EFFECT_SEND, .peer = {.id = link->id}, .message = bytes};
             hm_outbox_push(&feed->outbox, &effect, NULL);
-        } else if (link->ours == HM_FEED_ANNOUNCES && feed->announce_at == HM_NEVER) {
+        } else if (link->own_mode == HM_FEED_ANNOUNCES && feed->announce_at == HM_NEVER) {
             feed->announce_at = now + ANNOUNCE_MS;
         }
     }
@@ -291,7 +292,7 @@ static void forward_event(struct hm_feed *feed, hm_ms now, struct hm_feed_positi
 /* Drops a buffered out-of-order event that has since been delivered by another path. */
 static void drop_out_of_order_event(struct hm_feed *feed, uint64_t position)
 {
-    struct hm_feed_held *early = feed->early ? &feed->early[position % EARLY_MAX] : NULL;
+    struct hm_feed_buffered_event *early = feed->early ? &feed->early[position % EARLY_MAX] : NULL;
     if (early && early->bytes.data && early->position == position) {
         free_held(early);
         feed->early_count--;
@@ -308,7 +309,7 @@ static void deliver_next(struct hm_feed *feed, hm_ms now, const struct hm_event 
     struct hm_bytes bytes = encode_event(feed, event);
     make_room(feed, cursor.position);
     *held_at(feed, cursor.position) =
-        (struct hm_feed_held){cursor.epoch, cursor.position, hm_bytes_copy(bytes)};
+        (struct hm_feed_buffered_event){cursor.epoch, cursor.position, hm_bytes_copy(bytes)};
     feed->held_bytes += bytes.size;
     if (cursor.epoch != feed->cursor.epoch) {
         struct hm_message body;
@@ -361,7 +362,7 @@ static struct hm_feed_link *choose_link(struct hm_feed *feed)
     uint64_t seen = 0;
     for (size_t i = 0; i <= feed->count; i++) {
         struct hm_feed_link *link = &feed->links[i];
-        if (hm_feed_is_ahead(link->cursor, feed->cursor) && !link->tried && !link->behind &&
+        if (hm_feed_is_ahead(link->cursor, feed->cursor) && !link->tried && !link->lacks_history &&
             hm_random_below(&feed->random, ++seen) == 0) {
             chosen = link;
         }
@@ -380,7 +381,7 @@ static bool is_behind(const struct hm_feed *feed)
 static void retry_links(struct hm_feed *feed, hm_ms now)
 {
     for (size_t i = 0; i <= feed->count; i++) {
-        if (feed->links[i].behind && hm_feed_is_ahead(feed->links[i].cursor, feed->cursor)) {
+        if (feed->links[i].lacks_history && hm_feed_is_ahead(feed->links[i].cursor, feed->cursor)) {
             give_up(feed);
             return;
         }
@@ -394,7 +395,7 @@ static void retry_links(struct hm_feed *feed, hm_ms now)
 static void send_pull(struct hm_feed *feed, hm_ms now)
 {
     feed->pull_at = HM_NEVER;
-    if (feed->config.source || feed->gave_up) {
+    if (feed->config.source || feed->reported_lag) {
         return;
     }
     if (!is_behind(feed)) {
@@ -409,7 +410,7 @@ static void send_pull(struct hm_feed *feed, hm_ms now)
     struct hm_message message = HM_MSG(feed_pull, .feed = feed->config.feed, .after = feed->cursor);
     struct hm_peer peer = hm_feed_peer_of(feed, link);
     hm_outbox_send(&feed->outbox, &peer, &message);
-    link->theirs = HM_FEED_PUSHES; /* a pull also asks for pushes */
+    link->peer_mode = HM_FEED_PUSHES; /* a pull also asks for pushes */
     feed->puller = link->id;
     feed->pull_until = now + PULL_TIMEOUT_MS;
 }
@@ -432,7 +433,8 @@ static void announce_position(struct hm_feed *feed, bool all)
         HM_MSG(feed_news, .feed = feed->config.feed, .cursor = feed->cursor);
     feed->announce_at = HM_NEVER;
     HM_EACH(feed->links, feed->count, link) {
-        bool wants = link->ours == HM_FEED_ANNOUNCES || (all && link->ours == HM_FEED_PUSHES);
+        bool wants =
+            link->own_mode == HM_FEED_ANNOUNCES || (all && link->own_mode == HM_FEED_PUSHES);
         if (wants && hm_feed_is_ahead(feed->cursor, link->cursor)) {
             struct hm_peer peer = hm_feed_peer_of(feed, link);
             hm_outbox_send(&feed->outbox, &peer, &message);
@@ -517,7 +519,7 @@ static void send_range(struct hm_feed *feed, const struct hm_peer *to,
     size_t bytes = 0;
     uint64_t position = after.position;
     while (position < feed->cursor.position && count < RANGE_EVENTS_MAX) {
-        const struct hm_feed_held *held = held_at(feed, ++position);
+        const struct hm_feed_buffered_event *held = held_at(feed, ++position);
         bytes += held->bytes.size;
         if (bytes > RANGE_BYTES_MAX && count) {
             break;
@@ -535,7 +537,7 @@ static enum hm_status answer_pull(struct hm_feed *feed, const struct hm_peer *fr
 {
     struct hm_feed_link *link = hm_feed_link_of(feed, &from->id);
     if (link) {
-        link->ours = hm_feed_is_unknown_peer(feed, link) ? HM_FEED_SILENT : HM_FEED_PUSHES;
+        link->own_mode = hm_feed_is_unknown_peer(feed, link) ? HM_FEED_SILENT : HM_FEED_PUSHES;
     }
     bool ended = after.epoch < feed->cursor.epoch && after.position > feed->cursor.position;
     if (!ended && (after.epoch > feed->cursor.epoch || after.position > feed->cursor.position)) {
@@ -559,12 +561,12 @@ static enum hm_status answer_pull(struct hm_feed *feed, const struct hm_peer *fr
 static void deliver_buffered(struct hm_feed *feed, hm_ms now)
 {
     while (feed->early_count) {
-        struct hm_feed_held early = feed->early[(feed->cursor.position + 1) % EARLY_MAX];
+        struct hm_feed_buffered_event early = feed->early[(feed->cursor.position + 1) % EARLY_MAX];
         struct hm_message message;
         if (!early.bytes.data || early.position != feed->cursor.position + 1) {
             return;
         }
-        feed->early[early.position % EARLY_MAX] = (struct hm_feed_held){0};
+        feed->early[early.position % EARLY_MAX] = (struct hm_feed_buffered_event){0};
         feed->early_count--;
         const struct hm_event *event = decode_event(feed, early.bytes, &message);
         bool is_continuous = continues_history(feed, event);
@@ -585,7 +587,7 @@ static bool buffer_out_of_order_event(struct hm_feed *feed, const struct hm_even
     if (!feed->early) {
         feed->early = hm_alloc(EARLY_MAX, sizeof *feed->early);
     }
-    struct hm_feed_held *early = &feed->early[cursor.position % EARLY_MAX];
+    struct hm_feed_buffered_event *early = &feed->early[cursor.position % EARLY_MAX];
     if (cursor.position - feed->cursor.position >= EARLY_MAX ||
         event->body.size > EARLY_BYTES_MAX) {
         return true; /* too large or too far ahead: pull it later */
@@ -598,8 +600,8 @@ static bool buffer_out_of_order_event(struct hm_feed *feed, const struct hm_even
     }
     feed->early_count += early->bytes.data == NULL;
     free_held(early);
-    *early = (struct hm_feed_held){cursor.epoch, cursor.position,
-                                   hm_bytes_copy(encode_event(feed, event))};
+    *early = (struct hm_feed_buffered_event){cursor.epoch, cursor.position,
+                                             hm_bytes_copy(encode_event(feed, event))};
     return true;
 }
 
@@ -696,7 +698,7 @@ static enum hm_status handle_behind(struct hm_feed *feed, hm_ms now, const struc
         return HM_STALE;
     }
     struct hm_feed_link *link = hm_feed_link_for(feed, from);
-    link->behind = true;
+    link->lacks_history = true;
     plan_pull(feed, now);
     return HM_OK;
 }
@@ -706,7 +708,7 @@ static enum hm_status handle_quiet(struct hm_feed *feed, const struct hm_peer *f
 {
     struct hm_feed_link *link = hm_feed_link_of(feed, &from->id);
     if (link) {
-        link->ours = wants_news ? HM_FEED_ANNOUNCES : HM_FEED_SILENT;
+        link->own_mode = wants_news ? HM_FEED_ANNOUNCES : HM_FEED_SILENT;
     }
     return link ? HM_OK : HM_STALE;
 }

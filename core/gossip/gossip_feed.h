@@ -24,7 +24,7 @@ struct hm_feed_config {
     uint32_t ring_events; /* events retained for pulls; 0: 4,096 */
     uint32_t ring_bytes;  /* size limit of retained events, except the newest; 0: 4 MiB */
     bool source;          /* a control node: its events come from Raft, and it never pulls */
-    uint32_t leap;        /* a larger lag, in events, triggers HM_FEED_BEHIND; 0: no limit */
+    uint32_t lag_max;     /* a larger lag, in events, triggers HM_FEED_BEHIND; 0: no limit */
     /* Returns true if the event may be delivered and forwarded. hm_feed_input calls this for
      * each new event. NULL accepts all events. */
     bool (*accepts)(void *context, uint8_t feed, const struct hm_event *event, uint64_t position);
@@ -39,7 +39,7 @@ enum hm_feed_notice {
 };
 
 /* How one end of a link propagates new events, as requested by the other end. */
-enum hm_feed_voice {
+enum hm_feed_link_mode {
     HM_FEED_PUSHES,    /* sends each new event; the default */
     HM_FEED_ANNOUNCES, /* only announces new events, with feed_news */
     HM_FEED_SILENT,
@@ -49,16 +49,17 @@ enum hm_feed_voice {
 struct hm_feed_link {
     struct hm_feed_position cursor; /* the neighbour has at least the events up to here */
     struct hm_id id;
-    hm_ms requested_at; /* when this node last asked the neighbour to change `theirs` */
-    uint8_t theirs; /* how the neighbour announces events; at most one link has HM_FEED_ANNOUNCES */
-    uint8_t ours;   /* how this node announces events to the neighbour */
-    bool first;     /* the eager link, which pushes events to this node; at most one */
-    bool tried;     /* the neighbour did not answer the last pull */
-    bool behind;    /* the neighbour no longer has the events that this node misses */
+    hm_ms requested_at; /* when this node last asked the neighbour to change `peer_mode` */
+    /* How the neighbour announces events; at most one link has HM_FEED_ANNOUNCES. */
+    uint8_t peer_mode;
+    uint8_t own_mode;   /* how this node announces events to the neighbour */
+    bool first;         /* the eager link, which pushes events to this node; at most one */
+    bool tried;         /* the neighbour did not answer the last pull */
+    bool lacks_history; /* the neighbour no longer has the events that this node misses */
 };
 
 /* An encoded feed_event with its position. bytes.data is NULL in an unused slot. */
-struct hm_feed_held {
+struct hm_feed_buffered_event {
     uint64_t epoch;
     uint64_t position;
     struct hm_bytes bytes;
@@ -69,7 +70,7 @@ struct hm_feed {
     uint32_t held_capacity; /* capacity of `held`; grows up to config.ring_events */
     uint32_t early_count;
     bool started;
-    bool gave_up;                     /* HM_FEED_BEHIND has been notified */
+    bool reported_lag;                /* HM_FEED_BEHIND has been notified */
     uint32_t rounds_without_progress; /* consecutive rounds of pulls that made no progress */
     struct hm_random random;
     struct hm_outbox outbox;
@@ -78,12 +79,13 @@ struct hm_feed {
     struct hm_feed_position cursor; /* all events up to here are delivered */
     struct hm_id history;           /* history id of cursor.epoch; zero if unknown */
     /* Ring of the events first_held .. place.position, indexed by position % held_capacity. */
-    struct hm_feed_held *held;
+    struct hm_feed_buffered_event *held;
     /* Position of the oldest held event; place.position + 1 if no event is held. */
     uint64_t first_held;
     uint64_t base_epoch; /* epoch of the event at first_held - 1 */
     size_t held_bytes;
-    struct hm_feed_held *early; /* out-of-order events, a ring indexed by position; may be NULL */
+    /* Out-of-order events, a ring indexed by position; may be NULL. */
+    struct hm_feed_buffered_event *early;
     struct hm_feed_link *links; /* `count` neighbours, then the latest non-neighbour sender */
     size_t count;
     struct hm_addr unknown_peer; /* address of the latest non-neighbour sender */

@@ -21,7 +21,7 @@ void hm_feed_set_neighbours(struct hm_feed *feed, const struct hm_peer *peers, s
         const struct hm_feed_link *old = hm_feed_link_of(feed, &peers[i].id);
         if (old) {
             links[i] = *old;
-            links[i].ours = hm_feed_is_unknown_peer(feed, old) ? HM_FEED_PUSHES : old->ours;
+            links[i].own_mode = hm_feed_is_unknown_peer(feed, old) ? HM_FEED_PUSHES : old->own_mode;
         }
         links[i].id = peers[i].id;
     }
@@ -35,7 +35,7 @@ struct hm_feed_link *hm_feed_link_for(struct hm_feed *feed, const struct hm_peer
     struct hm_feed_link *link = hm_feed_link_of(feed, &from->id);
     if (!link) {
         link = &feed->links[feed->count];
-        *link = (struct hm_feed_link){.id = from->id, .ours = HM_FEED_SILENT};
+        *link = (struct hm_feed_link){.id = from->id, .own_mode = HM_FEED_SILENT};
         feed->unknown_peer = from->addr;
     }
     return link;
@@ -60,9 +60,9 @@ void hm_feed_check_links(const struct hm_feed *feed)
     unsigned first = 0;
     unsigned announcer_count = 0;
     HM_EACH(feed->links, feed->count, link) {
-        HM_ASSERT(!link->first || link->theirs == HM_FEED_PUSHES);
+        HM_ASSERT(!link->first || link->peer_mode == HM_FEED_PUSHES);
         first += link->first;
-        announcer_count += link->theirs == HM_FEED_ANNOUNCES;
+        announcer_count += link->peer_mode == HM_FEED_ANNOUNCES;
     }
     HM_ASSERT(first <= 1 && announcer_count <= 1);
     HM_ASSERT(!feed->links[feed->count].first);
@@ -75,13 +75,13 @@ static struct hm_feed_link *first_link(const struct hm_feed *feed)
 
 static bool has_announcer(const struct hm_feed *feed)
 {
-    return HM_FIND(feed->links, feed->count, link, link->theirs == HM_FEED_ANNOUNCES) != NULL;
+    return HM_FIND(feed->links, feed->count, link, link->peer_mode == HM_FEED_ANNOUNCES) != NULL;
 }
 
 static void set_voice(struct hm_feed *feed, hm_ms now, struct hm_feed_link *link,
-                      enum hm_feed_voice voice)
+                      enum hm_feed_link_mode voice)
 {
-    link->theirs = (uint8_t)voice;
+    link->peer_mode = (uint8_t)voice;
     link->requested_at = now;
     struct hm_message message =
         HM_MSG(feed_quiet, .feed = feed->config.feed, .wants_news = voice == HM_FEED_ANNOUNCES);
@@ -99,7 +99,7 @@ static void choose_announcer(struct hm_feed *feed, hm_ms now)
         return;
     }
     for (size_t i = 0; i < feed->count; i++) {
-        if (feed->links[i].theirs == HM_FEED_SILENT &&
+        if (feed->links[i].peer_mode == HM_FEED_SILENT &&
             hm_random_below(&feed->random, ++seen) == 0) {
             chosen = &feed->links[i];
         }
@@ -120,17 +120,17 @@ static void make_link_eager(struct hm_feed *feed, struct hm_feed_link *link)
         before->first = false;
     }
     link->first = true;
-    link->theirs = HM_FEED_PUSHES;
+    link->peer_mode = HM_FEED_PUSHES;
 }
 
 void hm_feed_link_repeated(struct hm_feed *feed, hm_ms now, struct hm_feed_link *link)
 {
-    bool quiet = link->theirs != HM_FEED_PUSHES;
+    bool quiet = link->peer_mode != HM_FEED_PUSHES;
     if (link->first || (quiet && now < link->requested_at + QUIET_AGAIN_MS)) {
         return; /* the duplicate may predate the mute request */
     }
     if (quiet) {
-        set_voice(feed, now, link, (enum hm_feed_voice)link->theirs);
+        set_voice(feed, now, link, (enum hm_feed_link_mode)link->peer_mode);
     } else if (feed->config.source || hm_feed_is_unknown_peer(feed, link)) {
         set_voice(feed, now, link, HM_FEED_SILENT);
     } else if (first_link(feed)) {
@@ -144,7 +144,7 @@ void hm_feed_link_delivered(struct hm_feed *feed, hm_ms now, struct hm_feed_link
 {
     if (link->first) {
         choose_announcer(feed, now);
-    } else if (link->theirs != HM_FEED_PUSHES && first_link(feed)) {
+    } else if (link->peer_mode != HM_FEED_PUSHES && first_link(feed)) {
         hm_feed_link_repeated(feed, now, link); /* the eager link also pushes this event */
     } else {
         make_link_eager(feed, link);

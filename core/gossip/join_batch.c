@@ -2,15 +2,15 @@
 
 #include "core/base/assert.h"
 
-#define HALF_MS         4000u /* half-life of the count of recent joins */
-#define EACH_MS         2u    /* delay added per recent join */
-#define WAIT_MAX_MS     400u
-#define BATCH_JOINS_MAX 10000u
+#define HALF_LIFE_MS      4000u /* half-life of the count of recent joins */
+#define DELAY_PER_JOIN_MS 2u    /* delay added per recent join */
+#define WAIT_MAX_MS       400u
+#define BATCH_JOINS_MAX   10000u
 
-/* Halves the count for each HALF_MS that has passed, and returns it. */
+/* Halves the count for each HALF_LIFE_MS that has passed, and returns it. */
 static uint32_t count_recent(struct hm_join_batch *batch, hm_ms now)
 {
-    for (; batch->count && now >= batch->since + HALF_MS; batch->since += HALF_MS) {
+    for (; batch->count && now >= batch->since + HALF_LIFE_MS; batch->since += HALF_LIFE_MS) {
         batch->count /= 2;
     }
     batch->since = batch->count ? batch->since : now;
@@ -26,6 +26,6 @@ void hm_join_batch_add(struct hm_join_batch *batch, hm_ms now, uint32_t count)
 
 hm_ms hm_join_batch_wait(struct hm_join_batch *batch, hm_ms now)
 {
-    hm_ms wait = (hm_ms)count_recent(batch, now) * EACH_MS;
+    hm_ms wait = (hm_ms)count_recent(batch, now) * DELAY_PER_JOIN_MS;
     return hm_min(wait, WAIT_MAX_MS);
 }

@@ -113,7 +113,7 @@ static bool is_nearer(const struct hm_partial_view *slice, uint32_t side, const 
 
 static uint64_t wanted_count(const struct hm_partial_view *slice)
 {
-    return hm_min(slice->others, HM_RINGS_DEPTH);
+    return hm_min(slice->other_member_count, HM_RINGS_DEPTH);
 }
 
 /* Returns true if the node is farther away than all HM_RINGS_DEPTH members of a full side. This
@@ -211,7 +211,7 @@ void hm_partial_view_start(struct hm_partial_view *slice, hm_ms now, uint64_t po
     slice->reported_count = 0;
     slice->started = true;
     slice->position = position;
-    slice->others = others;
+    slice->other_member_count = others;
     slice->request_at = HM_NEVER;
     for (size_t i = 0; is_complete && i < count; i++) {
         uint64_t hash = hm_ring_hash(&peers[i].id);
@@ -241,10 +241,10 @@ bool hm_partial_view_join(struct hm_partial_view *slice, hm_ms now, const struct
     bool changed = false;
     for (uint32_t side = 0; side < side_count(slice); side++) {
         /* All members are known on this side, so a new one can be appended. */
-        bool closed = slice->sides[side].known == slice->others;
+        bool closed = slice->sides[side].known == slice->other_member_count;
         changed = insert_on_ring(slice, side, peer, hash, closed) || changed;
     }
-    slice->others++;
+    slice->other_member_count++;
     if (changed) {
         drop_unused_peers(slice);
     }
@@ -260,7 +260,7 @@ bool hm_partial_view_leave(struct hm_partial_view *slice, hm_ms now, const struc
     }
     size_t gone = find_member(slice, id);
     bool changed = false;
-    slice->others -= slice->others > 0;
+    slice->other_member_count -= slice->other_member_count > 0;
     for (uint32_t number = 0; gone < slice->count && number < side_count(slice); number++) {
         struct hm_partial_view_side *side = &slice->sides[number];
         for (uint8_t i = 0; i < side->known; i++) {
@@ -294,7 +294,7 @@ bool hm_partial_view_move(struct hm_partial_view *slice, const struct hm_peer *p
 /* Appends the members in a response to their side, provided that the response comes from the
  * farthest known member and is in ring order. */
 static bool add_followers(struct hm_partial_view *slice,
-                          const struct hm_partial_view_on_reply *reported)
+                          const struct hm_partial_view_deferred_reply *reported)
 {
     struct hm_partial_view_side *side = &slice->sides[reported->side];
     bool changed = false;
@@ -323,7 +323,7 @@ bool hm_partial_view_reach(struct hm_partial_view *slice, hm_ms now, uint64_t po
     }
     slice->position = position;
     for (uint8_t i = slice->reported_count; i > 0; i--) {
-        struct hm_partial_view_on_reply reported = slice->reported[i - 1];
+        struct hm_partial_view_deferred_reply reported = slice->reported[i - 1];
         if (reported.position <= position) {
             slice->reported[i - 1] = slice->reported[--slice->reported_count];
             changed = (reported.position == position && add_followers(slice, &reported)) || changed;
@@ -348,10 +348,10 @@ bool hm_partial_view_input(struct hm_partial_view *slice, hm_ms now, const struc
         reply->ring >= slice->config.rings || reply->position < slice->position) {
         return false; /* a stale response; the request will be retried */
     }
-    struct hm_partial_view_on_reply reported = {.position = reply->position,
-                                                .side =
-                                                    (uint8_t)(2 * reply->ring + !reply->forward),
-                                                .after = from->id};
+    struct hm_partial_view_deferred_reply reported = {
+        .position = reply->position,
+        .side = (uint8_t)(2 * reply->ring + !reply->forward),
+        .after = from->id};
     for (uint32_t i = 0; i < reply->members_count && reported.count < HM_RINGS_DEPTH; i++) {
         reported.peers[reported.count++] =
             (struct hm_peer){reply->members[i].id, reply->members[i].addr};
@@ -449,8 +449,8 @@ size_t hm_partial_view_neighbours(const struct hm_partial_view *slice, struct hm
     return count;
 }
 
-size_t hm_partial_view_neighbors(const struct hm_partial_view *slice, uint32_t ring, bool forward,
-                                 struct hm_peer *out)
+size_t hm_partial_view_side_peers(const struct hm_partial_view *slice, uint32_t ring, bool forward,
+                                  struct hm_peer *out)
 {
     const struct hm_partial_view_side *side = &slice->sides[2 * ring + !forward];
     for (uint8_t i = 0; i < side->known; i++) {

@@ -41,7 +41,7 @@ struct hm_partial_view_side {
 };
 
 /* A neighbors_reply from a later feed position, deferred until this node reaches that position. */
-struct hm_partial_view_on_reply {
+struct hm_partial_view_deferred_reply {
     uint64_t position;
     uint8_t side;
     uint8_t count;
@@ -54,16 +54,16 @@ struct hm_partial_view {
     struct hm_random random;
     struct hm_outbox outbox;
     uint64_t self_hash;
-    uint64_t position;     /* last applied position of the `members` feed */
-    uint64_t others;       /* number of members other than this node */
-    struct hm_peer *peers; /* every peer is on at least one of the `sides` */
+    uint64_t position;           /* last applied position of the `members` feed */
+    uint64_t other_member_count; /* number of members other than this node */
+    struct hm_peer *peers;       /* every peer is on at least one of the `sides` */
     uint8_t count;
     uint8_t capacity;
     bool started;
     uint8_t reported_count;
     uint32_t tries;                     /* requests since the slice was last complete */
     struct hm_partial_view_side *sides; /* 2 * ring: forward; 2 * ring + 1: backward */
-    struct hm_partial_view_on_reply *reported;
+    struct hm_partial_view_deferred_reply *reported;
     hm_ms request_at; /* time of the next request; HM_NEVER exactly if the view is complete */
 };
 
@@ -104,8 +104,8 @@ size_t hm_partial_view_observers(const struct hm_partial_view *slice, struct hm_
 size_t hm_partial_view_neighbours(const struct hm_partial_view *slice, struct hm_peer *out);
 /* Writes the known members of one side, nearest first, and returns the count. `out` must hold
  * HM_RINGS_DEPTH entries. */
-size_t hm_partial_view_neighbors(const struct hm_partial_view *slice, uint32_t ring, bool forward,
-                                 struct hm_peer *out);
+size_t hm_partial_view_side_peers(const struct hm_partial_view *slice, uint32_t ring, bool forward,
+                                  struct hm_peer *out);
 
 /* Returns true if `id` is in the slice or in a deferred response. */
 bool hm_partial_view_holds(const struct hm_partial_view *slice, const struct hm_id *id);

@@ -4,10 +4,10 @@
 #include "core/base/memory.h"
 #include "core/gossip/swim_internal.h"
 
-#define INDIRECT_EACH 4u   /* concurrent indirect probes per requester */
-#define TIMEOUT_MS    150u /* timeout of each probe phase, in addition to latency_allowance_ms() */
-#define LINE_MAX_MS   1000u
-#define NONCE_TIME    0xfffull
+#define INDIRECT_PER_PEER 4u /* concurrent indirect probes per requester */
+#define TIMEOUT_MS        150u /* timeout of each probe phase, in addition to latency_allowance_ms() */
+#define RTT_MAX_MS        1000u
+#define NONCE_TIME        0xfffull
 /* Number of helpers for indirect probes after a failed direct probe. */
 #define HELPERS           3u
 #define REFUSAL_WINDOW_MS 300u /* HM_SWIM_REFUSALS within this time mean a crash */
@@ -17,20 +17,20 @@
 #define GRACE_MAX_S       3600u
 #define STOP_MAX_MS       10000u /* a stopping member that acks after this is alive */
 #define STALLED_MS        100u   /* a tick delayed by more indicates a local stall */
-/* This many pings of one probe within TOGETHER_MS indicate a local stall. */
-#define COPIES                    3u
-#define TOGETHER_MS               10u
+/* This many pings of one probe within STALL_SPAN_MS indicate a local stall. */
+#define STALL_PINGS               3u
+#define STALL_SPAN_MS             10u
 #define STALL_REPORT_MS           10000u /* how long acks report a stall */
 #define SLOWDOWN_MAX              10u    /* maximum probe delay in poor health, in intervals */
 #define REQUESTED_DELAY_MAX       32u    /* maximum probe delay an ack may request, in intervals */
 #define NEWCOMERS_FEW             2u
 #define NEW_MEMBER_TIMEOUT_FACTOR 4u /* timeout multiplier for a new member's first ack */
 /* Number of probe intervals in which every observer probes a subject once. */
-#define ROUND         8u
-#define REFUTED_AHEAD 1024u /* maximum incarnation increase per refutation */
+#define ROUND_INTERVALS 8u
+#define REFUTE_STEP_MAX 1024u /* maximum incarnation increase per refutation */
 /* Minimum time that the refusals must span, in round-trip times. */
-#define ANSWERS     4u
-#define SAMPLED_MAX 64u /* members from which an unknown round-trip time is estimated */
+#define REFUSAL_RTTS 4u
+#define SAMPLED_MAX  64u /* members from which an unknown round-trip time is estimated */
 
 /* ---- setting up ---- */
 
@@ -83,7 +83,7 @@ static uint32_t new_nonce(struct hm_swim *swim, hm_ms now)
 static void note_answer_time(struct hm_swim_member *member, hm_ms took)
 {
     hm_ms usual = member->answer_ms ? (member->answer_ms + took + 1) / 2 : took + 1;
-    member->answer_ms = (uint16_t)hm_min(usual, LINE_MAX_MS);
+    member->answer_ms = (uint16_t)hm_min(usual, RTT_MAX_MS);
 }
 
 /* Returns the extra probe timeout for a distant member: enough time to retry one lost ping. */
@@ -91,7 +91,7 @@ static uint32_t latency_allowance_ms(const struct hm_swim *swim,
                                      const struct hm_swim_member *member)
 {
     hm_ms twice = 2 * answer_time(swim, member);
-    return (uint32_t)hm_min(twice, LINE_MAX_MS);
+    return (uint32_t)hm_min(twice, RTT_MAX_MS);
 }
 
 /* ---- the state of a member ---- */
@@ -173,7 +173,7 @@ static void note_incarnation(struct hm_swim *swim, struct hm_swim_member *member
     if (member->lossy) { /* an ack does not refute one-way loss: report it again */
         hm_swim_notify(swim, HM_SWIM_GONE, member);
     } else if (was_gone || was_lossy) {
-        hm_swim_notify(swim, HM_SWIM_BACK, member);
+        hm_swim_notify(swim, HM_SWIM_RETURNED, member);
     } else if (was_suspected) {
         hm_swim_notify(swim, HM_SWIM_ALIVE, member);
     }
@@ -187,7 +187,7 @@ static void review_loss(struct hm_swim *swim, struct hm_swim_member *member)
     uint32_t count = (uint32_t)__builtin_popcount(member->failures);
     bool lossy = count > (member->lossy ? HM_SWIM_HISTORY_RECOVERED : HM_SWIM_HISTORY_BAD - 1);
     if (lossy != member->lossy && member->state != HM_SWIM_STATE_GONE) {
-        hm_swim_notify(swim, lossy ? HM_SWIM_GONE : HM_SWIM_BACK, member);
+        hm_swim_notify(swim, lossy ? HM_SWIM_GONE : HM_SWIM_RETURNED, member);
     }
     member->lossy = lossy;
 }
@@ -242,8 +242,8 @@ static void send_probe_ping(struct hm_swim *swim, hm_ms now, struct hm_swim_memb
      * delaying the other observers. Use a brief frame only if the member acked the last ping;
      * otherwise it may have restarted and be unable to decrypt the frame. */
     unsigned wants = (probe->regular && !member->failures ? HM_SWIM_WANTS_TURN : 0u) |
-                     (member->knows ? 0u : HM_SWIM_WANTS_FULL);
-    member->knows = false;
+                     (member->has_session ? 0u : HM_SWIM_WANTS_FULL);
+    member->has_session = false;
     if (member->state == HM_SWIM_STATE_SUSPECT || member->state == HM_SWIM_STATE_GONE) {
         hm_swim_send_suspect(swim, &member->peer, member);
     }
@@ -286,12 +286,12 @@ static void begin_probe(struct hm_swim *swim, hm_ms now, struct hm_swim_member *
 static bool is_newly_inherited(hm_ms now, const struct hm_swim_member *member)
 {
     return member->inherited && !member->temporary && member->state == HM_SWIM_STATE_ALIVE &&
-           now < member->since + ROUND * HM_SWIM_INTERVAL_MS;
+           now < member->since + ROUND_INTERVALS * HM_SWIM_INTERVAL_MS;
 }
 
-/* Returns true if an inherited subject should be probed every interval during the first ROUND,
- * to cover the turns of its failed observer. Not done if many subjects are new: after a mass
- * failure, all surviving nodes would probe at this rate. */
+/* Returns true if an inherited subject should be probed every interval during the first
+ * ROUND_INTERVALS, to cover the turns of its failed observer. Not done if many subjects are new:
+ * after a mass failure, all surviving nodes would probe at this rate. */
 static bool fills_gap(const struct hm_swim *swim, hm_ms now, const struct hm_swim_member *member)
 {
     hm_ms interval = HM_SWIM_INTERVAL_MS;
@@ -333,7 +333,7 @@ static void probe_answered(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
     }
     end_probe(swim, now, member);
     forget_refusals(member);
-    member->sign_at = now;
+    member->host_up_at = now;
     member->requested = false;
     member->relayed = !directly && (member->lossy || member->state == HM_SWIM_STATE_GONE);
     member->wants_helpers = false;
@@ -344,7 +344,7 @@ static void probe_answered(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
         note_regular_probe(swim, now, member, !directly);
     }
     if (requested && member->state == HM_SWIM_STATE_ALIVE && !member->lossy) {
-        hm_swim_notify(swim, HM_SWIM_WELL, member);
+        hm_swim_notify(swim, HM_SWIM_PROBE_OK, member);
     }
 }
 
@@ -441,7 +441,7 @@ static void shift_clocks(struct hm_swim *swim, hm_ms now, hm_ms late)
         member->probe.begun += late;
         member->probe.try_at += member->probe.try_at == HM_NEVER ? 0 : late;
         member->since += late;
-        member->sign_at += late;
+        member->host_up_at += late;
     }
     for (size_t i = 0; i < swim->indirect_count; i++) {
         swim->indirect_probes[i].until += late;
@@ -461,7 +461,7 @@ static enum hm_status begin_indirect(struct hm_swim *swim, hm_ms now, const stru
     }
     size_t same = HM_SUM(swim->indirect_probes, swim->indirect_count, one,
                          hm_id_equal(&one->requester.id, &from->id));
-    if (same == INDIRECT_EACH || swim->indirect_count == HM_SWIM_INDIRECT_MAX) {
+    if (same == INDIRECT_PER_PEER || swim->indirect_count == HM_SWIM_INDIRECT_MAX) {
         return HM_FULL;
     }
     struct hm_swim_indirect_probe *indirect =
@@ -524,11 +524,11 @@ static hm_ms assign_probe_delay(struct hm_swim *swim, hm_ms now, uint32_t nonce)
  * they were queued locally. */
 static void note_queued_pings(struct hm_swim *swim, hm_ms now, uint32_t nonce)
 {
-    bool copy = nonce == swim->seen_nonce && now - swim->seen_at <= TOGETHER_MS;
+    bool copy = nonce == swim->seen_nonce && now - swim->seen_at <= STALL_SPAN_MS;
     swim->seen_count = copy ? swim->seen_count + 1 : 1;
     swim->seen_nonce = nonce;
     swim->seen_at = now;
-    if (swim->seen_count >= COPIES) {
+    if (swim->seen_count >= STALL_PINGS) {
         swim->stalled_until = now + STALL_REPORT_MS;
     }
 }
@@ -582,8 +582,8 @@ static enum hm_status handle_ack(struct hm_swim *swim, hm_ms now, const struct h
             again <= REQUESTED_DELAY_MAX * interval && !member->failures) {
             member->regular_at = now + slow_down(again, swim->health, SLOWDOWN_MAX * interval);
         }
-        member->knows = true;
-        if (member->incarnation > ack->incarnation + REFUTED_AHEAD) {
+        member->has_session = true;
+        if (member->incarnation > ack->incarnation + REFUTE_STEP_MAX) {
             /* Another node reported a false incarnation, which the member cannot refute. */
             member->incarnation = 0;
         }
@@ -621,7 +621,7 @@ static enum hm_status handle_result(struct hm_swim *swim, hm_ms now,
 static enum hm_status refute_suspicion(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
                                        uint64_t suspected_incarnation)
 {
-    if (suspected_incarnation > swim->incarnation + REFUTED_AHEAD) {
+    if (suspected_incarnation > swim->incarnation + REFUTE_STEP_MAX) {
         return HM_STALE; /* bogus incarnation; refuting it could overflow into the next boot */
     }
     if (suspected_incarnation >= swim->incarnation) {
@@ -676,12 +676,12 @@ static enum hm_status handle_stopping(struct hm_swim *swim, hm_ms now, const str
     member->state = HM_SWIM_STATE_STOPPING;
     member->grace_s = grace_s;
     member->since = now;
-    member->sign_at = now;
+    member->host_up_at = now;
     member->urgent_at = now + STOPPING_PROBE_MS;
     hm_swim_keep_stopping(member);
     forget_refusals(member);
     if (was_gone && !member->lossy) {
-        hm_swim_notify(swim, HM_SWIM_BACK, member);
+        hm_swim_notify(swim, HM_SWIM_RETURNED, member);
     }
     hm_swim_notify(swim, HM_SWIM_STOPPING, member);
     hm_swim_plan(swim);
@@ -745,7 +745,7 @@ void hm_swim_probe_now(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
 /* Counts a refused ping. Returns true if the refusals now indicate a crash. */
 static bool is_crash(const struct hm_swim *swim, hm_ms now, struct hm_swim_member *member)
 {
-    hm_ms min_ms = ANSWERS * answer_time(swim, member);
+    hm_ms min_ms = REFUSAL_RTTS * answer_time(swim, member);
     hm_ms max_ms = REFUSAL_WINDOW_MS + min_ms;
     if (!member->refusable) {
         return false;
@@ -769,7 +769,7 @@ void hm_swim_refused(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
         return;
     }
     if (member->state == HM_SWIM_STATE_STOPPING) {
-        member->sign_at = member->refusable ? now : member->sign_at;
+        member->host_up_at = member->refusable ? now : member->host_up_at;
         member->refusable = false;
         return;
     }

@@ -36,8 +36,8 @@ enum hm_swim_notice {
     HM_SWIM_ALIVE,    /* the member is no longer suspect or stopping */
     HM_SWIM_STOPPING, /* the member announced a temporary shutdown */
     HM_SWIM_GONE,     /* report the member to the control plane as failed */
-    HM_SWIM_BACK,     /* retract the HM_SWIM_GONE report */
-    HM_SWIM_WELL,     /* the member responded to a probe that the control plane requested */
+    HM_SWIM_RETURNED, /* retract the HM_SWIM_GONE report */
+    HM_SWIM_PROBE_OK, /* the member responded to a probe that the control plane requested */
 };
 
 enum hm_swim_state {
@@ -73,7 +73,7 @@ struct hm_swim_member {
     hm_ms regular_at; /* time of the next regular probe; for a temporary member, its expiry */
     hm_ms urgent_at;  /* time of the next urgent probe; HM_NEVER: none */
     hm_ms since;      /* when the member became suspect or stopping, or was added */
-    hm_ms sign_at;    /* while stopping: last ack or refusal, which shows that the machine is up */
+    hm_ms host_up_at; /* while stopping: last ack or refusal, which shows that the machine is up */
     hm_ms refused_at; /* time of the first of `refusals` */
     /* Bit i is set if the regular direct probe i probes ago failed; HM_SWIM_HISTORY bits. */
     uint16_t failures;
@@ -83,7 +83,7 @@ struct hm_swim_member {
     uint8_t confirmed;      /* entries in `confirmers`; <= HM_SWIM_CONFIRMERS_MAX */
     uint8_t refusals;       /* number of recently refused pings; < HM_SWIM_REFUSALS */
     bool refusable : 1;     /* no refusal has been counted for the latest ping */
-    bool knows : 1;         /* the last ping was acked, so the next may use a brief frame */
+    bool has_session : 1;   /* the last ping was acked, so the next may use a brief frame */
     bool lossy : 1;         /* reported as gone for one-way loss */
     bool requested : 1;     /* an inquiry from the control plane is pending */
     bool temporary : 1;     /* not a subject; monitored for a limited time on request */
@@ -184,7 +184,7 @@ void hm_swim_greet(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer);
 
 /* Returns true if most subjects are suspect or gone, which suggests that this node is
  * partitioned. */
-bool hm_swim_is_cut_off(const struct hm_swim *swim);
+bool hm_swim_is_partitioned(const struct hm_swim *swim);
 
 void hm_swim_tick(struct hm_swim *swim, hm_ms now);
 hm_ms hm_swim_deadline(const struct hm_swim *swim);

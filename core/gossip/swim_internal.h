@@ -32,7 +32,7 @@ void hm_swim_forget_temporary(struct hm_swim *swim, hm_ms now);
 
 /* Flags for a ping's `wants`. TURN requests the time of the next probe. FULL requests an ack in
  * a full frame, which a node can decrypt without prior contact. */
-enum hm_swim_wants { HM_SWIM_WANTS_TURN = 1, HM_SWIM_WANTS_FULL = 2 };
+enum hm_swim_ping_flag { HM_SWIM_WANTS_TURN = 1, HM_SWIM_WANTS_FULL = 2 };
 
 /* Sends a ping, in a brief frame unless HM_SWIM_WANTS_FULL is set. */
 void hm_swim_send_ping(struct hm_swim *swim, const struct hm_peer *to, uint32_t nonce,

@@ -24,7 +24,7 @@ hm_ms hm_swim_state_due(const struct hm_swim_member *member)
     }
     if (member->state == HM_SWIM_STATE_STOPPING) {
         hm_ms grace = member->since + member->grace_s * 1000u;
-        hm_ms silence = member->sign_at + SILENCE_MS;
+        hm_ms silence = member->host_up_at + SILENCE_MS;
         return hm_min(grace, silence);
     }
     return HM_NEVER;

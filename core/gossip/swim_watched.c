@@ -5,7 +5,7 @@
 #include "core/base/memory.h"
 
 #define WATCHED_MAX    1024u /* no temporary member is added beyond this number of members */
-#define HELPERS_ENOUGH 7u    /* helpers for indirect probes, including the subjects */
+#define HELPERS_TARGET 7u    /* helpers for indirect probes, including the subjects */
 
 struct hm_swim_member *hm_swim_find(const struct hm_swim *swim, const struct hm_id *id)
 {
@@ -135,7 +135,7 @@ void hm_swim_set_helpers(struct hm_swim *swim, const struct hm_peer *helpers, si
     size_t retained_count = 0;
     size_t subjects = subject_count(swim);
     struct hm_peer *list = hm_alloc(count, sizeof *list);
-    for (size_t i = 0; i < count && subjects + retained_count < HELPERS_ENOUGH; i++) {
+    for (size_t i = 0; i < count && subjects + retained_count < HELPERS_TARGET; i++) {
         const struct hm_swim_member *member = hm_swim_find(swim, &helpers[i].id);
         if (!hm_id_equal(&helpers[i].id, &swim->config.self.id) && (!member || member->temporary)) {
             list[retained_count++] = helpers[i];
@@ -190,7 +190,7 @@ void hm_swim_forget_temporary(struct hm_swim *swim, hm_ms now)
     }
 }
 
-bool hm_swim_is_cut_off(const struct hm_swim *swim)
+bool hm_swim_is_partitioned(const struct hm_swim *swim)
 {
     size_t subjects = subject_count(swim);
     size_t away = HM_SUM(swim->members, subjects, one,

@@ -26,15 +26,15 @@ void embed_calls_init(struct hivemind_participant *participant)
     uint64_t first = hm_random_u64(&participant->server->random) >> 2;
     participant->submits =
         (struct hm_calls){.call_bytes = sizeof(struct embed_call), .last_id = first};
-    participant->others = (struct hm_calls){.call_bytes = sizeof(struct embed_call),
-                                            .last_id = first ^ (UINT64_C(1) << 61)};
+    participant->other_calls = (struct hm_calls){.call_bytes = sizeof(struct embed_call),
+                                                 .last_id = first ^ (UINT64_C(1) << 61)};
     /* Allow one open request per session, because the log stores only a session's latest result. */
     participant->sessions.window = 1;
 }
 
 static struct hm_calls *calls_of(struct hivemind_participant *participant, unsigned kind)
 {
-    return kind == EMBED_SUBMIT ? &participant->submits : &participant->others;
+    return kind == EMBED_SUBMIT ? &participant->submits : &participant->other_calls;
 }
 
 static struct embed_call *call_at(const struct hm_calls *calls, size_t i)
@@ -48,7 +48,7 @@ static enum hm_status open_call(struct hivemind_participant *participant, enum e
                                 struct embed_call **out)
 {
     struct hivemind_server *server = participant->server;
-    size_t count = participant->submits.count + participant->others.count;
+    size_t count = participant->submits.count + participant->other_calls.count;
     if (embed_check_started(participant) != HM_OK) {
         return HM_NOT_STARTED;
     }
@@ -62,7 +62,7 @@ static enum hm_status open_call(struct hivemind_participant *participant, enum e
     hm_buf_append(&call->message, data.data, data.size);
     hm_calls_try_at(calls, call, 0);
     participant->queued_bytes += data.size + CALL_BYTES;
-    participant->settles = true;
+    participant->needs_settling = true;
     embed_wake(server);
     *out = (struct embed_call *)call;
     (*out)->done = done;
@@ -93,7 +93,7 @@ static void end_call(struct hivemind_participant *participant, struct embed_call
                                &call->call.request_id, status);
     hm_calls_resume(&participant->submits); /* another submission may take over its session */
     if (call->done) {
-        HM_APPEND(participant->ends, participant->end_count) = call;
+        HM_APPEND(participant->completed_calls, participant->completed_count) = call;
     } else {
         free_call(call);
     }
@@ -101,10 +101,10 @@ static void end_call(struct hivemind_participant *participant, struct embed_call
 
 bool embed_calls_deliver(struct hivemind_participant *participant)
 {
-    size_t count = participant->end_count;
-    struct embed_call **ends = participant->ends;
-    participant->ends = NULL; /* callbacks may add ended calls */
-    participant->end_count = 0;
+    size_t count = participant->completed_count;
+    struct embed_call **ends = participant->completed_calls;
+    participant->completed_calls = NULL; /* callbacks may add ended calls */
+    participant->completed_count = 0;
     for (size_t i = 0; i < count; i++) {
         const struct embed_call *call = ends[i];
         char reason[sizeof((struct hm_outcome *)0)->reason];
@@ -122,14 +122,14 @@ bool embed_calls_deliver(struct hivemind_participant *participant)
 
 void embed_calls_fini(struct hivemind_participant *participant)
 {
-    struct hm_calls *both[] = {&participant->submits, &participant->others};
+    struct hm_calls *both[] = {&participant->submits, &participant->other_calls};
     for (size_t c = 0; c < 2; c++) {
         for (size_t i = 0; i < both[c]->count; i++) {
             hm_bytes_free(call_at(both[c], i)->reason);
         }
         hm_calls_fini(both[c]);
     }
-    HM_FREE_ALL(participant->ends, participant->end_count, call, free_call(*call));
+    HM_FREE_ALL(participant->completed_calls, participant->completed_count, call, free_call(*call));
     hm_client_sessions_fini(&participant->sessions);
 }
 
@@ -251,7 +251,7 @@ static bool target_of(struct hivemind_participant *participant, struct hm_peer *
     if (!hm_id_is_none(&leader) && embed_find_peer(participant, &leader, out)) {
         return true;
     }
-    if (embed_is_in(participant) || participant->removed) {
+    if (embed_is_member(participant) || participant->removed) {
         return false;
     }
     if (!hm_id_is_none(&participant->hint.id)) {
@@ -311,7 +311,7 @@ static enum hm_status send_to_leader(struct hivemind_participant *participant,
     }
     if (status == HM_OK) {
         uint32_t doublings = hm_min(requested->attempt, RESEND_DOUBLINGS);
-        hm_ms wait = embed_is_in(participant) ? (hm_ms)RESEND_MS << doublings : CONTACT_MS;
+        hm_ms wait = embed_is_member(participant) ? (hm_ms)RESEND_MS << doublings : CONTACT_MS;
         requested->peer = *to;
         requested->attempt++;
         /* A request that is pending in the local log always completes, so it needs no retry
@@ -338,7 +338,7 @@ static bool try_complete_call(struct hivemind_participant *participant, struct e
     } else if (call->answered && kind == EMBED_BARRIER && index >= call->index) {
         end_call(participant, call, HM_OK, index, (struct hm_bytes){0});
     } else if (call->answered && kind == EMBED_SUBMIT &&
-               (!embed_is_in(participant) || (call->index > 0 && index >= call->index))) {
+               (!embed_is_member(participant) || (call->index > 0 && index >= call->index))) {
         end_call(participant, call, call->status, call->index, call->reason);
     } else {
         return false;
@@ -377,7 +377,7 @@ static bool send_due_calls(struct hivemind_participant *participant, struct hm_c
         }
         if (!target_of(participant, &to) ||
             send_to_leader(participant, (struct embed_call *)call, &to) != HM_OK) {
-            hm_ms wait = embed_is_in(participant) ? BACK_OFF_MS : CONTACT_MS;
+            hm_ms wait = embed_is_member(participant) ? BACK_OFF_MS : CONTACT_MS;
             /* No timer is needed to wait for a session: a completing call frees one and resumes
              * the list. */
             hm_calls_pause(calls, needs_session(call) ? HM_NEVER : now + wait);
@@ -393,20 +393,20 @@ bool embed_calls_pump(struct hivemind_participant *participant)
     if (!participant->raft) {
         return false;
     }
-    if (participant->settles) {
-        participant->settles = false;
-        settle_calls(participant, &participant->others);
+    if (participant->needs_settling) {
+        participant->needs_settling = false;
+        settle_calls(participant, &participant->other_calls);
         settle_calls(participant, &participant->submits);
     }
-    bool requested = send_due_calls(participant, &participant->others);
+    bool requested = send_due_calls(participant, &participant->other_calls);
     return send_due_calls(participant, &participant->submits) || requested;
 }
 
 hm_ms embed_calls_deadline(const struct hivemind_participant *participant)
 {
     hm_ms submits = hm_calls_deadline(&participant->submits);
-    hm_ms others = hm_calls_deadline(&participant->others);
-    return participant->settles ? 0 : hm_min(submits, others);
+    hm_ms others = hm_calls_deadline(&participant->other_calls);
+    return participant->needs_settling ? 0 : hm_min(submits, others);
 }
 
 /* Resends a call immediately to the current leader. */
@@ -418,7 +418,7 @@ static void resend_call(struct hivemind_participant *participant, struct embed_c
 
 void embed_calls_resend(struct hivemind_participant *participant, const struct hm_id *to)
 {
-    struct hm_calls *both[] = {&participant->submits, &participant->others};
+    struct hm_calls *both[] = {&participant->submits, &participant->other_calls};
     for (size_t c = 0; c < 2; c++) {
         for (size_t i = 0; i < both[c]->count; i++) {
             struct embed_call *call = call_at(both[c], i);
@@ -428,12 +428,12 @@ void embed_calls_resend(struct hivemind_participant *participant, const struct h
             }
         }
     }
-    participant->settles = true;
+    participant->needs_settling = true;
 }
 
-void embed_calls_again(struct hivemind_participant *participant)
+void embed_calls_on_snapshot(struct hivemind_participant *participant)
 {
-    struct hm_calls *both[] = {&participant->submits, &participant->others};
+    struct hm_calls *both[] = {&participant->submits, &participant->other_calls};
     for (size_t c = 0; c < 2; c++) {
         for (size_t i = 0; i < both[c]->count; i++) {
             struct embed_call *call = call_at(both[c], i);
@@ -454,7 +454,7 @@ void embed_calls_applied(struct hivemind_participant *participant, const struct 
                          uint64_t seq, const struct hm_outcome *outcome)
 {
     const struct hm_calls *calls = &participant->submits;
-    participant->settles = true; /* a call may be waiting for this index */
+    participant->needs_settling = true; /* a call may be waiting for this index */
     for (size_t i = 0; i < calls->count; i++) {
         struct embed_call *call = call_at(calls, i);
         const struct hm_request_id *request = &call->call.request_id;
@@ -485,7 +485,7 @@ static void handle_outcome(struct hivemind_participant *participant, struct embe
             call->reason = hm_bytes_copy(answer->reason);
         }
         hm_calls_try_at(calls_of(participant, kind), &call->call, HM_NEVER);
-        participant->settles = true;
+        participant->needs_settling = true;
     } else {
         /* Complete the call now. A local submission gets here only if the applied entry has
          * completed a different call with the same request. */
@@ -496,7 +496,7 @@ static void handle_outcome(struct hivemind_participant *participant, struct embe
 static void handle_refusal(struct hivemind_participant *participant, struct embed_call *call,
                            const struct hm_participant_refusal *answer)
 {
-    bool is_redirect = answer->status == HM_NOT_LEADER && !embed_is_in(participant);
+    bool is_redirect = answer->status == HM_NOT_LEADER && !embed_is_member(participant);
     if (is_redirect) {
         participant->hint = (struct hm_peer){answer->leader, answer->addr};
     }
@@ -514,7 +514,7 @@ void embed_handle_reply(struct hivemind_participant *participant, const struct h
     bool refusal = answer->kind == HM_MSG_participant_refusal;
     uint64_t id = refusal ? answer->participant_refusal.call : answer->submitted.call;
     struct hm_call *found = hm_calls_find(&participant->submits, id);
-    found = found ? found : hm_calls_find(&participant->others, id);
+    found = found ? found : hm_calls_find(&participant->other_calls, id);
     if (!found || !hm_id_equal(&found->peer.id, &from->id)) {
         return; /* the call has ended, or was sent to another participant since */
     }
@@ -527,7 +527,7 @@ void embed_handle_reply(struct hivemind_participant *participant, const struct h
 
 void embed_calls_removed(struct hivemind_participant *participant)
 {
-    const struct hm_calls *calls = &participant->others;
+    const struct hm_calls *calls = &participant->other_calls;
     for (size_t i = 0; i < calls->count;) {
         struct embed_call *call = call_at(calls, i);
         if (call->call.kind == EMBED_CHANGE_REMOVE &&
@@ -537,5 +537,5 @@ void embed_calls_removed(struct hivemind_participant *participant)
             i++;
         }
     }
-    participant->settles = true;
+    participant->needs_settling = true;
 }

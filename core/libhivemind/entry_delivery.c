@@ -5,7 +5,7 @@
 #include "core/base/search.h"
 
 /* Maximum entries delivered to one watch per round, so that heartbeats are not delayed. */
-#define ENTRIES_A_ROUND 256u
+#define ENTRIES_PER_ROUND 256u
 
 static const struct hm_replica *replica_of(const struct hivemind_participant *participant)
 {
@@ -109,12 +109,12 @@ bool embed_watches_push(struct hivemind_participant *participant)
     for (size_t at = 0; at < participant->watch_count;) {
         uint64_t number = participant->watches[at].number;
         size_t reported = 0;
-        while (reported < ENTRIES_A_ROUND && at < participant->watch_count &&
+        while (reported < ENTRIES_PER_ROUND && at < participant->watch_count &&
                participant->watches[at].number == number &&
                push_one(participant, &participant->watches[at])) {
             reported++;
         }
-        more |= reported == ENTRIES_A_ROUND;
+        more |= reported == ENTRIES_PER_ROUND;
         /* Callbacks may append or remove watches. The numbers are ascending, so continue after
          * this number. */
         at = HM_SEARCH(participant->watch_count, i, participant->watches[i].number <= number);

@@ -197,7 +197,7 @@ enum hm_status hivemind_step(struct hivemind_server *server)
     }
     server->stepping = true;
     for (size_t i = 0; i < server->participant_count; i++) {
-        embed_shorten(server->participants[i]);
+        embed_compact_log(server->participants[i]);
     }
     bool more = true;
     for (int i = 0; i < ROUNDS_MAX && more; i++) {

@@ -7,7 +7,7 @@
 
 /* Maximum number of addresses tracked for a custom transport, because frames can contain any
  * address. */
-#define LINES_MAX 1024u
+#define DESTINATIONS_MAX 1024u
 
 /* ---- sending ---- */
 
@@ -23,14 +23,15 @@ bool embed_find_peer(const struct hivemind_participant *participant, const struc
     return voter || peer;
 }
 
-static struct embed_line *line_to(struct hivemind_server *server, const struct hm_addr *addr)
+static struct embed_destination *line_to(struct hivemind_server *server, const struct hm_addr *addr)
 {
-    struct embed_line *found =
-        HM_FIND(server->lines, server->line_count, line, hm_addr_equal(&line->addr, addr));
+    struct embed_destination *found = HM_FIND(server->destinations, server->destination_count, line,
+                                              hm_addr_equal(&line->addr, addr));
     if (!found) {
-        server->line_count %= LINES_MAX; /* a full table is cleared; peers reconnect */
-        found = &HM_APPEND(server->lines, server->line_count);
-        *found = (struct embed_line){.addr = *addr};
+        /* A full table is cleared; peers reconnect. */
+        server->destination_count %= DESTINATIONS_MAX;
+        found = &HM_APPEND(server->destinations, server->destination_count);
+        *found = (struct embed_destination){.addr = *addr};
     }
     return found;
 }
@@ -41,7 +42,7 @@ static void hand_over(struct hivemind_server *server, const struct hm_addr *to,
                       struct hm_bytes frame)
 {
     const struct hivemind_transport *transport = &server->transport;
-    struct embed_line *line = line_to(server, to);
+    struct embed_destination *line = line_to(server, to);
     const char *text = HM_ADDR_TEXT(to);
     if (!line->connected) {
         line->connected = transport->connect(transport->context, text) == HM_OK;
@@ -184,9 +185,9 @@ static void lost_in(struct hivemind_participant *participant, const struct hm_ad
 
 void embed_on_lost(struct hivemind_server *server, const struct hm_addr *addr)
 {
-    for (size_t i = 0; i < server->line_count; i++) {
-        if (hm_addr_equal(&server->lines[i].addr, addr)) {
-            server->lines[i].connected = false;
+    for (size_t i = 0; i < server->destination_count; i++) {
+        if (hm_addr_equal(&server->destinations[i].addr, addr)) {
+            server->destinations[i].connected = false;
         }
     }
     for (size_t i = 0; i < server->participant_count; i++) {

@@ -40,7 +40,7 @@ struct embed_call {
 /* A membership change that is queued or waiting to be committed. */
 struct embed_change {
     uint64_t token;
-    enum embed_call_kind what;
+    enum embed_call_kind kind;
     struct hm_peer peer;
     uint64_t index; /* Raft index of its entry; 0: not started */
 };
@@ -62,7 +62,7 @@ struct hivemind_participant {
     void (*closed)(void *context);
     bool joins;
     struct hm_bytes snapshot; /* initial snapshot; owned; may be empty */
-    struct hm_keep keep;
+    struct hm_log_retention keep;
     struct hm_peer peers[HIVEMIND_MEMBERS_MAX]; /* initial members, from the application */
     size_t peer_count;
 
@@ -72,23 +72,23 @@ struct hivemind_participant {
     bool in_machine; /* a state machine callback is running */
     /* Compact the log in the next step. Entries that the application has read stay valid until
      * then. */
-    bool shortens;
+    bool needs_compaction;
     bool removed;
-    bool set_back;
+    bool is_rolled_back;
     bool changed;                 /* the application must be notified of a state change */
     struct hm_id applied_session; /* session of the last applied entry, or zero */
     uint64_t applied_seq;
 
-    struct hm_calls submits; /* submissions, in order */
-    struct hm_calls others;  /* barriers and membership changes; independent of `submits` */
+    struct hm_calls submits;     /* submissions, in order */
+    struct hm_calls other_calls; /* barriers and membership changes; independent of `submits` */
     struct hm_client_sessions sessions; /* for submissions without an explicit session */
     uint64_t queued_bytes;
-    bool settles;        /* settle_calls must check for completed calls */
+    bool needs_settling; /* settle_calls must check for completed calls */
     struct hm_peer hint; /* the leader according to a redirect; zero if unknown */
     size_t turn;         /* index of the peer to ask next */
     /* Completed calls, whose `done` runs in the next round of the step. Owned. */
-    struct embed_call **ends;
-    size_t end_count;
+    struct embed_call **completed_calls;
+    size_t completed_count;
 
     /* Requests that wait for a commit on this leader. `peer` is the requester, possibly this
      * server, and `user` is the requester's call id. */
@@ -100,11 +100,11 @@ struct hivemind_participant {
     struct embed_watch *watches;
     size_t watch_count;
     uint64_t next_watch;
-    struct hm_buf taken; /* the last snapshot returned to the application */
+    struct hm_buf last_snapshot; /* the last snapshot returned to the application */
 };
 
 /* A destination address on a custom transport. */
-struct embed_line {
+struct embed_destination {
     struct hm_addr addr;
     bool connected;
 };
@@ -125,8 +125,8 @@ struct hivemind_server {
     struct hm_transport *tcp;
     bool own_transport;
     struct hivemind_transport transport;
-    struct embed_line *lines;
-    size_t line_count;
+    struct embed_destination *destinations;
+    size_t destination_count;
     struct hm_buf frame;
     uint64_t refused;
 
@@ -187,7 +187,7 @@ void embed_calls_applied(struct hivemind_participant *participant, const struct 
 void embed_calls_resend(struct hivemind_participant *participant, const struct hm_id *to);
 /* Resends pending requests after a snapshot was installed, because the snapshot may have
  * replaced the entries that would have completed them. */
-void embed_calls_again(struct hivemind_participant *participant);
+void embed_calls_on_snapshot(struct hivemind_participant *participant);
 /* Handles a `submitted` or `participant_refusal` message from the leader, which may be this server
  * itself. */
 void embed_handle_reply(struct hivemind_participant *participant, const struct hm_peer *from,
@@ -218,16 +218,16 @@ uint32_t embed_number_of(const char *name);
 enum hm_status embed_check_started(const struct hivemind_participant *participant);
 /* Returns the participant for this log id, or NULL. */
 struct hivemind_participant *embed_participant_of(struct hivemind_server *server, uint32_t log);
-bool embed_is_in(const struct hivemind_participant *participant);
+bool embed_is_member(const struct hivemind_participant *participant);
 uint64_t embed_index(const struct hivemind_participant *participant);
 enum hm_status embed_begin(struct hivemind_participant *participant);
 /* Frees the initial snapshot after the log has started. */
-void embed_begun(struct hivemind_participant *participant);
+void embed_free_initial_snapshot(struct hivemind_participant *participant);
 void embed_participant_config(struct hivemind_participant *participant,
                               struct hm_participant_config *out);
 /* Executes the logs' effects and advances the calls until no work is left. Returns true if there
  * was any work. */
 bool embed_pump(struct hivemind_server *server);
 /* Compacts the log after the application has taken a snapshot. Runs at the start of a step. */
-void embed_shorten(struct hivemind_participant *participant);
+void embed_compact_log(struct hivemind_participant *participant);
 void embed_participant_free(struct hivemind_participant *participant);

@@ -104,7 +104,7 @@ static enum hm_status queue_change(struct hivemind_participant *participant,
     }
     participant->changes[participant->change_count++] =
         (struct embed_change){.token = token,
-                              .what = (enum embed_call_kind)change->what,
+                              .kind = (enum embed_call_kind)change->what,
                               .peer = {change->id, change->addr}};
     participant->changes_at = 0;
     return HM_OK;
@@ -161,7 +161,7 @@ static enum hm_status try_change(struct hivemind_participant *participant,
                                  const struct embed_change *change)
 {
     hm_ms now = embed_now(participant->server);
-    switch (change->what) {
+    switch (change->kind) {
     case EMBED_CHANGE_ADD:
         return hm_raft_add_learner(participant->raft, now, &change->peer);
     case EMBED_CHANGE_REMOVE:
@@ -175,9 +175,9 @@ static enum hm_status try_change(struct hivemind_participant *participant,
 static bool begin_change(struct hivemind_participant *participant)
 {
     struct embed_change *change = &participant->changes[0];
-    bool removes = change->what == EMBED_CHANGE_REMOVE;
+    bool removes = change->kind == EMBED_CHANGE_REMOVE;
     enum hm_status status = try_change(participant, change);
-    if (status == HM_OK && change->what != EMBED_CHANGE_TRANSFER) {
+    if (status == HM_OK && change->kind != EMBED_CHANGE_TRANSFER) {
         change->index = hm_raft_last_index(participant->raft);
     } else if (status == HM_OK) {
         pop_change(participant, HM_OK, "");

@@ -106,7 +106,7 @@ static const struct hm_voter *find_self(const struct hivemind_participant *parti
     return hm_raft_voter(participant->raft, &participant->server->self.id);
 }
 
-bool embed_is_in(const struct hivemind_participant *participant)
+bool embed_is_member(const struct hivemind_participant *participant)
 {
     return find_self(participant) != NULL;
 }
@@ -151,12 +151,12 @@ enum hm_status hivemind_state(const struct hivemind_participant *participant,
         .ready = hm_raft_has_quorum(raft, embed_now(server)),
         .broken = participant->broken,
         .disk_failing = hm_logs_disk_failed(server->logs),
-        .set_back = participant->set_back,
+        .set_back = participant->is_rolled_back,
         .term = hm_raft_term(raft),
         .index = replica->index,
         .oldest = hm_replica_oldest(replica),
         .pending = hm_raft_last_index(raft) - hm_raft_commit(raft),
-        .waiting = participant->submits.count + participant->others.count,
+        .waiting = participant->submits.count + participant->other_calls.count,
         .refused = server->refused,
     };
     memcpy(&out->leader, &leader, sizeof leader);
@@ -184,10 +184,10 @@ static enum hm_status may_shorten(const struct hivemind_participant *participant
     return hm_raft_may_compact(participant->raft, hm_participant_applied(participant->log_end));
 }
 
-void embed_shorten(struct hivemind_participant *participant)
+void embed_compact_log(struct hivemind_participant *participant)
 {
-    if (participant->shortens && may_shorten(participant) != HM_NOT_READY) {
-        participant->shortens = false;
+    if (participant->needs_compaction && may_shorten(participant) != HM_NOT_READY) {
+        participant->needs_compaction = false;
         hm_participant_compact_in_background(participant->log_end);
     }
 }
@@ -206,18 +206,18 @@ enum hm_status hivemind_snapshot(struct hivemind_participant *participant, const
     }
     status = participant->broken ? HM_DAMAGED : may_shorten(participant);
     if (status == HM_OK || status == HM_STALE) { /* HM_STALE: the log's snapshot is up to date */
-        participant->shortens |= status == HM_OK;
-        hm_buf_clear(&participant->taken);
-        status = hm_participant_snapshot(participant->log_end, &participant->taken);
+        participant->needs_compaction |= status == HM_OK;
+        hm_buf_clear(&participant->last_snapshot);
+        status = hm_participant_snapshot(participant->log_end, &participant->last_snapshot);
     }
     if (status != HM_OK) {
         status = status == HM_BAD_ARGUMENT || status == HM_STALE ? HM_NOT_READY : status;
         return embed_fail(participant->server, status, "cannot take a snapshot of log %s: %s",
                           participant->name.text, hm_status_text(status));
     }
-    hm_put_u32(&participant->taken, hm_crc32c(0, hm_buf_view(&participant->taken)));
-    *data = participant->taken.data;
-    *size = participant->taken.size;
+    hm_put_u32(&participant->last_snapshot, hm_crc32c(0, hm_buf_view(&participant->last_snapshot)));
+    *data = participant->last_snapshot.data;
+    *size = participant->last_snapshot.size;
     embed_wake(participant->server);
     return HM_OK;
 }
@@ -368,7 +368,7 @@ enum hm_status hivemind_open(struct hivemind_server *server,
         return status;
     }
     if (server->started) {
-        embed_begun(participant);
+        embed_free_initial_snapshot(participant);
     }
     server->participants[server->participant_count++] = participant;
     embed_wake(server);
@@ -461,7 +461,7 @@ enum hm_status embed_begin(struct hivemind_participant *participant)
     return status;
 }
 
-void embed_begun(struct hivemind_participant *participant)
+void embed_free_initial_snapshot(struct hivemind_participant *participant)
 {
     hm_bytes_free(participant->snapshot);
     participant->snapshot = (struct hm_bytes){0};
@@ -475,7 +475,7 @@ static bool is_free_to_go(const struct hivemind_participant *participant)
     size_t count;
     (void)hm_raft_voters(raft, &count);
     bool settled = hm_raft_commit(raft) == hm_raft_last_index(raft);
-    return participant->removed || (settled && (!embed_is_in(participant) ||
+    return participant->removed || (settled && (!embed_is_member(participant) ||
                                                 (count == 1 && find_self(participant)->voting)));
 }
 
@@ -542,7 +542,7 @@ void embed_participant_free(struct hivemind_participant *participant)
     hm_bytes_free(participant->snapshot);
     hm_calls_fini(&participant->pending_requests);
     hm_free(participant->watches);
-    hm_buf_fini(&participant->taken);
+    hm_buf_fini(&participant->last_snapshot);
     hm_free(participant);
 }
 
@@ -569,12 +569,12 @@ static void handle_notice(struct hivemind_participant *participant,
         embed_calls_resend(participant, NULL);
         break;
     case HM_RAFT_VOTERS_CHANGED:
-        participant->removed = participant->removed && !embed_is_in(participant);
+        participant->removed = participant->removed && !embed_is_member(participant);
         participant->changes_at = 0;
         break;
     case HM_RAFT_FORGOTTEN:
     case HM_RAFT_CONTRADICTED:
-        participant->set_back = true;
+        participant->is_rolled_back = true;
         break;
     case HM_RAFT_REMOVED:
         participant->removed = true;
@@ -606,7 +606,7 @@ static void do_effect(struct hivemind_server *server, const struct hm_log_effect
     case HM_LOG_INSTALLED:
         participant->changed = true;
         participant->applied_seq = 0;
-        embed_calls_again(participant);
+        embed_calls_on_snapshot(participant);
         (void)embed_watches_push(participant);
         break;
     case HM_LOG_ANSWER:

@@ -191,7 +191,7 @@ static void free_components(struct hivemind_server *server)
     hm_close(server->lock);
     hm_buf_fini(&server->frame);
     hm_disk_source_free(server->source);
-    hm_free(server->lines);
+    hm_free(server->destinations);
     hm_free(server->directory);
     hm_key_wipe(&server->key);
     hm_free(server);
@@ -310,7 +310,7 @@ enum hm_status hivemind_start(struct hivemind_server *server)
             hm_disk_new(&server->loop, server->directory, NULL, embed_on_disk_done, server);
     }
     for (size_t i = 0; i < server->participant_count; i++) {
-        embed_begun(server->participants[i]);
+        embed_free_initial_snapshot(server->participants[i]);
     }
     server->started = true;
     embed_wake(server);

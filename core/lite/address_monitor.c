@@ -28,7 +28,7 @@ bool lite_socket_connect(struct lite_socket *own, const struct hm_addr *addr)
     }
     if (own->fd < 0) {
         own->fd = socket(name.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        hm_socket_prefer_lasting(own->fd);
+        hm_socket_prefer_stable_source(own->fd);
     }
     own->peer = *addr;
     return own->fd >= 0 && connect(own->fd, (struct sockaddr *)&name, size) == 0;

@@ -149,7 +149,7 @@ static void put_keepalive(struct lite_lease *lease, struct hm_buf *payload)
     hm_buf_append(payload, lease->id.bytes, sizeof lease->id.bytes);
     hm_put_u8(payload, 0);
     hm_message_encode(payload, &message);
-    if (hm_id_fits(&lease->id, &lease->key.id)) {
+    if (hm_id_matches_key(&lease->id, &lease->key.id)) {
         struct hm_endorsement endorsement = hm_endorsement_of_keepalive(&message);
         hm_endorsement_sign(&lease->key, &endorsement, &arena);
         hm_message_encode(payload, &HM_MSG(signed_endorsement, endorsement));
@@ -163,7 +163,7 @@ static bool is_lost(const struct lite_lease *lease, hm_ms now)
 }
 
 bool lite_lease_tick(struct lite_lease *lease, hm_ms now, struct hm_buf *payload,
-                     enum lite_news *news)
+                     enum lite_lease_event *news)
 {
     *news = LITE_NOTHING;
     if (now >= lease->give_up_at) {
@@ -225,8 +225,9 @@ static bool note_reason(struct lite_lease *lease, struct hm_bytes reason)
     return strcmp(before, lease->reason) != 0;
 }
 
-static enum lite_news handle_lease_granted(struct lite_lease *lease, hm_ms now,
-                                           const struct hm_keepalive_reply *reply, bool is_awaited)
+static enum lite_lease_event handle_lease_granted(struct lite_lease *lease, hm_ms now,
+                                                  const struct hm_keepalive_reply *reply,
+                                                  bool is_awaited)
 {
     bool news = !lease->is_held || (reply->committed && !lease->committed);
     lease->is_held = true;
@@ -247,8 +248,8 @@ static enum lite_news handle_lease_granted(struct lite_lease *lease, hm_ms now,
     return !news ? LITE_NOTHING : lease->committed ? LITE_COMMITTED : LITE_LEASED;
 }
 
-static enum lite_news handle_refusal(struct lite_lease *lease, hm_ms now,
-                                     const struct hm_keepalive_reply *reply)
+static enum lite_lease_event handle_refusal(struct lite_lease *lease, hm_ms now,
+                                            const struct hm_keepalive_reply *reply)
 {
     hm_ms wait = lease->refused_wait_ms ? lease->refused_wait_ms * 2 : lease->interval_ms;
     /* This client's own lease from a former address may hold the name, so retry within one
@@ -291,8 +292,8 @@ static void raise_version(struct lite_lease *lease, const struct hm_version *rep
     version->seq = (version->seq | 1) + 1;
 }
 
-static enum lite_news handle_reply(struct lite_lease *lease, hm_ms now,
-                                   const struct hm_keepalive_reply *reply)
+static enum lite_lease_event handle_reply(struct lite_lease *lease, hm_ms now,
+                                          const struct hm_keepalive_reply *reply)
 {
     bool answer = lease->waiting && reply->call == lease->call;
     bool gone = hm_version_is_end(&reply->version);
@@ -342,12 +343,13 @@ static enum lite_news handle_reply(struct lite_lease *lease, hm_ms now,
     }
 }
 
-enum lite_news lite_lease_receive(struct lite_lease *lease, hm_ms now, struct hm_bytes payload)
+enum lite_lease_event lite_lease_receive(struct lite_lease *lease, hm_ms now,
+                                         struct hm_bytes payload)
 {
     struct hm_reader in = hm_reader_of(payload);
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
-    enum lite_news news = LITE_NOTHING;
+    enum lite_lease_event news = LITE_NOTHING;
     (void)hm_get_bytes(&in, ENVELOPE_BYTES);
     while (news == LITE_NOTHING && hm_reader_left(&in) &&
            hm_message_decode(&in, &arena, &message) == HM_OK) {

@@ -13,7 +13,7 @@
 /* The maximum size of a config, so that the keepalive fits into a datagram. */
 #define LITE_CONFIG_BYTES_MAX 960u
 
-enum lite_news {
+enum lite_lease_event {
     LITE_NOTHING,
     LITE_LEASED,    /* `current` holds the lease, which is not committed yet */
     LITE_COMMITTED, /* `current` holds the lease, which is committed */
@@ -70,9 +70,10 @@ hm_ms lite_lease_deadline(const struct lite_lease *lease);
 /* Appends the payload to seal and send to lease->current if one is due; false: there is nothing
  * to send. `news` is set in both cases. */
 bool lite_lease_tick(struct lite_lease *lease, hm_ms now, struct hm_buf *payload,
-                     enum lite_news *news);
+                     enum lite_lease_event *news);
 /* Handles a decrypted payload from lease->current. */
-enum lite_news lite_lease_receive(struct lite_lease *lease, hm_ms now, struct hm_bytes payload);
+enum lite_lease_event lite_lease_receive(struct lite_lease *lease, hm_ms now,
+                                         struct hm_bytes payload);
 /* Handles an ICMP error or a send failure for lease->current. */
 void lite_lease_unreachable(struct lite_lease *lease, hm_ms now);
 /* Handles a change of this machine's address by sending the next keepalive immediately. */

@@ -76,7 +76,7 @@ size_t lite_look_up(struct lite_join_name *targets, size_t count, struct hm_addr
              * loopback. */
             struct hm_addr own;
             if (read_resolved(at, target->port, &addr)) {
-                if (hm_route_means_self(target->host, &addr) &&
+                if (hm_route_is_own_hostname(target->host, &addr) &&
                     hm_route_default_source(addr.family, &own)) {
                     own.port = addr.port;
                     found_count = add_address(out, found_count, capacity, &own);

@@ -181,8 +181,8 @@ static void collect_lookup(struct lite *lite)
 }
 
 /* Prints a change of the lease's state. Returns true if the program must exit with `*code`. */
-static bool report_state_change(struct lite *lite, enum lite_news news, const struct hm_addr *from,
-                                int *code)
+static bool report_state_change(struct lite *lite, enum lite_lease_event news,
+                                const struct hm_addr *from, int *code)
 {
     const char *addr = HM_ADDR_TEXT(from);
     switch (news) {
@@ -253,7 +253,7 @@ static bool receive_datagrams(struct lite *lite, int *code)
         if (hm_open_shared(&lite->key, (struct hm_bytes){bytes, (size_t)size}, &cluster,
                            &lite->payload) == HM_OK) {
             struct hm_addr from = lite->socket.peer;
-            enum lite_news news =
+            enum lite_lease_event news =
                 lite_lease_receive(&lite->lease, now, hm_buf_view(&lite->payload));
             if (report_state_change(lite, news, &from, code)) {
                 return true;
@@ -296,7 +296,7 @@ static int keep_lease(struct lite *lite)
     sigaction(SIGTERM, &action, NULL);
     sigaction(SIGINT, &action, NULL);
     for (;;) {
-        enum lite_news news;
+        enum lite_lease_event news;
         hm_ms now = hm_now_ms();
         if (stopping && !lite->lease.withdrawing && !lite_lease_withdraw(&lite->lease, now)) {
             return 0;

@@ -47,7 +47,7 @@ struct hm_logs *hm_logs_new(const struct hm_logs_config *config)
             hm_journal_new(&(struct hm_journal_config){.owner = config->self.id,
                                                        .seed = config->secret,
                                                        .segment_bytes = config->segment_bytes,
-                                                       .sides = config->sides});
+                                                       .has_side_output = config->has_side_output});
     }
     return logs;
 }
@@ -423,7 +423,7 @@ enum hm_status hm_logs_close(struct hm_logs *logs, hm_ms now, uint32_t log)
 {
     struct hm_participant *participant = hm_logs_find(logs, log);
     HM_LOCAL(hm_buf, snapshot);
-    HM_ASSERT(participant != NULL && logs->config.resumes && !logs->config.sides);
+    HM_ASSERT(participant != NULL && logs->config.resumes && !logs->config.has_side_output);
     struct hm_raft *raft = hm_participant_raft(participant);
     enum hm_status status = hm_participant_snapshot(participant, &snapshot);
     /* HM_BAD_ARGUMENT: nothing is applied yet; HM_STALE: Raft has a newer snapshot. */

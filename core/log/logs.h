@@ -18,8 +18,8 @@ struct hm_logs_config {
     uint64_t secret;        /* seeds the journal's salt; values from `seed` are visible to peers */
     bool durable;           /* there is a data directory; otherwise writes complete immediately */
     uint64_t segment_bytes; /* journal segment size; 0: default */
-    bool sides;             /* the caller also calls hm_logs_side_output */
-    bool resumes;           /* idle logs stay in memory and can be reopened; excludes `sides` */
+    bool has_side_output;   /* the caller also calls hm_logs_side_output */
+    bool resumes; /* idle logs stay in memory and can be reopened; excludes `has_side_output` */
     /* With `resumes`: reads the snapshots of idle logs back from disk, so that they need not
      * stay in memory. If NULL, the snapshots stay in memory. */
     const struct hm_disk_source *source;

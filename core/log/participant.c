@@ -24,7 +24,7 @@
 #define SLOT_MASK 0x7fffffffu
 
 /* A request that is in the log and waits for its commit. */
-struct pending {
+struct pending_request {
     uint64_t index; /* Raft index */
     uint64_t term;
     struct hm_id session;
@@ -35,13 +35,13 @@ struct pending {
 
 /* A snapshot without the retained entries. It can replace the Raft log up to `index` once all
  * retained entries are newer than `index`, and therefore remain in the log. */
-struct light {
+struct light_snapshot {
     uint64_t index;         /* index of the replica's last entry */
     struct hm_buf snapshot; /* encoded log_snapshot */
 };
 
 /* A snapshot in progress, which captures the state at its start. */
-struct writing {
+struct snapshot_job {
     uint64_t index;        /* index of the replica's last entry */
     uint64_t applied;      /* Raft index of the last applied entry */
     struct hm_buf raft;    /* see hm_raft_begin_snapshot */
@@ -50,7 +50,7 @@ struct writing {
 };
 
 /* The purpose of a snapshot. All except TO_SHORTEN include the retained entries. */
-enum purpose { FOR_NOTHING, TO_SHORTEN, TO_COMPACT, TO_SERVE };
+enum snapshot_purpose { FOR_NOTHING, TO_SHORTEN, TO_COMPACT, TO_SERVE };
 
 struct answer {
     uint64_t token;
@@ -70,17 +70,18 @@ struct hm_participant {
     uint64_t snapshot_bytes; /* size of the last snapshot taken here */
     uint64_t applied_bytes;  /* bytes applied since the last snapshot */
     uint64_t work;           /* replay cost since compaction: sessions moved, entries searched */
-    enum purpose purpose;    /* purpose of the snapshot in progress, or FOR_NOTHING */
-    struct writing writing;
-    hm_ms write_at;                /* when to write the next piece */
-    struct light *light_snapshots; /* oldest first */
+    enum snapshot_purpose purpose; /* purpose of the snapshot in progress, or FOR_NOTHING */
+    struct snapshot_job writing;
+    hm_ms write_at;                         /* when to write the next piece */
+    struct light_snapshot *light_snapshots; /* oldest first */
     size_t light_count;
 
-    struct pending *pending; /* pending requests by ascending index, starting at pending_first */
+    /* Pending requests by ascending index, starting at pending_first. */
+    struct pending_request *pending;
     size_t pending_first;
     size_t pending_count;
-    uint32_t passed;        /* requests that have left the queue, modulo SLOT_MASK + 1 */
-    struct hm_index by_seq; /* (session, seq) -> (passed + queue position) & SLOT_MASK */
+    uint32_t dequeued_count; /* requests that have left the queue, modulo SLOT_MASK + 1 */
+    struct hm_index by_seq;  /* (session, seq) -> (passed + queue position) & SLOT_MASK */
 
     struct hm_arena arena;           /* for the entry being applied */
     struct hm_outcome outcome;       /* result of the last applied entry */
@@ -117,7 +118,7 @@ static void drop_light_snapshots(struct hm_participant *participant, size_t coun
     HM_REMOVE(participant->light_snapshots, participant->light_count, 0, count);
 }
 
-static void writing_fini(struct writing *writing)
+static void writing_fini(struct snapshot_job *writing)
 {
     hm_buf_fini(&writing->raft);
     hm_buf_fini(&writing->replica);
@@ -170,14 +171,14 @@ static uint64_t hash_of(const struct hm_id *session, uint64_t seq)
 }
 
 /* Returns the request for a slot of `by_seq`. */
-static struct pending *pending_at(const struct hm_participant *participant, uint32_t slot)
+static struct pending_request *pending_at(const struct hm_participant *participant, uint32_t slot)
 {
-    return &participant
-                ->pending[participant->pending_first + ((slot - participant->passed) & SLOT_MASK)];
+    return &participant->pending[participant->pending_first +
+                                 ((slot - participant->dequeued_count) & SLOT_MASK)];
 }
 
-static struct pending *find_pending(struct hm_participant *participant, const struct hm_id *session,
-                                    uint64_t seq)
+static struct pending_request *find_pending(struct hm_participant *participant,
+                                            const struct hm_id *session, uint64_t seq)
 {
     uint32_t at = HM_INDEX_FIND(&participant->by_seq, hash_of(session, seq), slot,
                                 pending_at(participant, slot)->seq == seq &&
@@ -189,11 +190,12 @@ static void add_pending(struct hm_participant *participant, const struct hm_subm
                         uint64_t index, uint64_t term)
 {
     if (submission->seq) {
-        uint32_t slot = (participant->passed + (uint32_t)participant->pending_count) & SLOT_MASK;
+        uint32_t slot =
+            (participant->dequeued_count + (uint32_t)participant->pending_count) & SLOT_MASK;
         hm_index_add(&participant->by_seq, hash_of(&submission->session, submission->seq), slot);
     }
     HM_ENQUEUE(participant->pending, participant->pending_first, participant->pending_count) =
-        (struct pending){
+        (struct pending_request){
             .index = index,
             .term = term,
             .session = submission->session,
@@ -204,15 +206,15 @@ static void add_pending(struct hm_participant *participant, const struct hm_subm
 }
 
 /* Pops the oldest request, which is valid until the next add_pending. */
-static const struct pending *pop_pending(struct hm_participant *participant)
+static const struct pending_request *pop_pending(struct hm_participant *participant)
 {
     HM_ASSERT(participant->pending_count > 0);
-    const struct pending *oldest = &participant->pending[participant->pending_first++];
+    const struct pending_request *oldest = &participant->pending[participant->pending_first++];
     if (oldest->seq) {
         hm_index_remove(&participant->by_seq, hash_of(&oldest->session, oldest->seq),
-                        participant->passed);
+                        participant->dequeued_count);
     }
-    participant->passed = (participant->passed + 1) & SLOT_MASK;
+    participant->dequeued_count = (participant->dequeued_count + 1) & SLOT_MASK;
     if (--participant->pending_count == 0) {
         participant->pending_first = 0;
     }
@@ -233,7 +235,7 @@ static void disown_pending(struct hm_participant *participant)
     uint64_t term = hm_raft_term(participant->raft);
     while (participant->pending_count &&
            (!leads || participant->pending[participant->pending_first].term < term)) {
-        const struct pending *pending = pop_pending(participant);
+        const struct pending_request *pending = pop_pending(participant);
         for (size_t i = 0; i < pending->token_count; i++) {
             answer_call(participant, pending->tokens[i], HM_NOT_LEADER);
         }
@@ -261,9 +263,10 @@ uint64_t hm_participant_time(struct hm_participant *participant, hm_ms now)
 enum hm_status hm_participant_propose(struct hm_participant *participant, hm_ms now,
                                       const struct hm_submission *submission)
 {
-    struct pending *twin = submission->seq && hm_raft_role(participant->raft) == HM_RAFT_LEADER
-                               ? find_pending(participant, &submission->session, submission->seq)
-                               : NULL;
+    struct pending_request *twin =
+        submission->seq && hm_raft_role(participant->raft) == HM_RAFT_LEADER
+            ? find_pending(participant, &submission->session, submission->seq)
+            : NULL;
     if (twin && twin->token_count == WAITERS_MAX) {
         return HM_BUSY;
     }
@@ -293,7 +296,7 @@ enum hm_status hm_participant_read(struct hm_participant *participant, hm_ms now
     return participant->broken ? HM_NOT_LEADER : hm_raft_read(participant->raft, now, token);
 }
 
-void hm_participant_keep(struct hm_participant *participant, struct hm_keep keep)
+void hm_participant_keep(struct hm_participant *participant, struct hm_log_retention keep)
 {
     hm_retained_limit(&participant->replica.retained, keep);
 }
@@ -316,9 +319,10 @@ enum hm_status hm_participant_recover(struct hm_participant *participant, hm_ms 
 
 /* Captures all parts of a snapshot except the machine state. */
 static enum hm_status capture_metadata(struct hm_participant *participant, bool with_retained,
-                                       struct writing *out)
+                                       struct snapshot_job *out)
 {
-    *out = (struct writing){.index = participant->replica.index, .applied = participant->applied};
+    *out =
+        (struct snapshot_job){.index = participant->replica.index, .applied = participant->applied};
     enum hm_status status = hm_raft_begin_snapshot(participant->raft, out->applied, &out->raft);
     if (status == HM_OK) { /* otherwise the log lacks some retained entries */
         hm_replica_describe(&participant->replica, with_retained, &out->replica);
@@ -327,14 +331,14 @@ static enum hm_status capture_metadata(struct hm_participant *participant, bool 
 }
 
 /* Wraps the fully serialized machine state into a snapshot. */
-static enum hm_status complete_snapshot(struct writing *writing)
+static enum hm_status complete_snapshot(struct snapshot_job *writing)
 {
     hm_message_complete(hm_buf_view(&writing->replica), &writing->state);
     return hm_raft_end_snapshot(&writing->raft, &writing->state);
 }
 
 /* Writes a whole snapshot synchronously. */
-static enum hm_status write_now(struct hm_participant *participant, struct writing *out)
+static enum hm_status write_now(struct hm_participant *participant, struct snapshot_job *out)
 {
     const struct hm_machine *machine = participant->config.machine;
     enum hm_status status = capture_metadata(participant, true, out);
@@ -347,7 +351,7 @@ static enum hm_status write_now(struct hm_participant *participant, struct writi
     return complete_snapshot(out);
 }
 
-static enum hm_status compact_log(struct hm_participant *participant, struct writing *writing)
+static enum hm_status compact_log(struct hm_participant *participant, struct snapshot_job *writing)
 {
     size_t size = writing->state.size;
     enum hm_status status = hm_raft_compact(participant->raft, &writing->state);
@@ -361,7 +365,7 @@ static enum hm_status compact_log(struct hm_participant *participant, struct wri
 
 enum hm_status hm_participant_compact(struct hm_participant *participant)
 {
-    struct writing writing;
+    struct snapshot_job writing;
     if (participant->broken) {
         return HM_DAMAGED;
     }
@@ -381,7 +385,7 @@ enum hm_status hm_participant_compact(struct hm_participant *participant)
 
 enum hm_status hm_participant_snapshot(struct hm_participant *participant, struct hm_buf *out)
 {
-    struct writing writing;
+    struct snapshot_job writing;
     if (participant->broken) {
         return HM_DAMAGED;
     }
@@ -413,13 +417,13 @@ static void compact_with_light_snapshot(struct hm_participant *participant)
                                                                                 : usable_count);
 }
 
-static void add_light(struct hm_participant *participant, struct writing *writing)
+static void add_light(struct hm_participant *participant, struct snapshot_job *writing)
 {
     size_t count = participant->light_count;
     HM_ASSERT(count == 0 || participant->light_snapshots[count - 1].index <= writing->index);
     participant->snapshot_bytes = writing->state.size;
     HM_APPEND(participant->light_snapshots, participant->light_count) =
-        (struct light){writing->index, writing->state};
+        (struct light_snapshot){writing->index, writing->state};
     writing->state = (struct hm_buf){0};
 }
 
@@ -431,7 +435,7 @@ static void give_up_writing(struct hm_participant *participant)
 
 static void end_writing(struct hm_participant *participant)
 {
-    struct writing *writing = &participant->writing;
+    struct snapshot_job *writing = &participant->writing;
     enum hm_status status = complete_snapshot(writing);
     if (status == HM_OK && participant->purpose == TO_SHORTEN) {
         add_light(participant, writing);
@@ -447,10 +451,10 @@ static void end_writing(struct hm_participant *participant)
 
 /* Begins a snapshot. If the machine supports incremental snapshots, one piece is written per
  * tick. */
-static void begin_writing(struct hm_participant *participant, enum purpose purpose)
+static void begin_writing(struct hm_participant *participant, enum snapshot_purpose purpose)
 {
     const struct hm_machine *machine = participant->config.machine;
-    struct writing *writing = &participant->writing;
+    struct snapshot_job *writing = &participant->writing;
     bool with_retained = purpose == TO_COMPACT || purpose == TO_SERVE;
     if (participant->purpose != FOR_NOTHING || participant->broken ||
         capture_metadata(participant, with_retained, writing) != HM_OK) {
@@ -533,7 +537,7 @@ static void apply_request(struct hm_participant *participant, uint64_t index,
     }
     if (participant->pending_count &&
         participant->pending[participant->pending_first].index == index) {
-        const struct pending *oldest = pop_pending(participant);
+        const struct pending_request *oldest = pop_pending(participant);
         participant->answering_count = oldest->token_count;
         memcpy(participant->answering, oldest->tokens, sizeof oldest->tokens);
     }
@@ -546,8 +550,8 @@ static void forget_entries(struct hm_participant *participant)
     if (participant->applied % participant->forget_every == 0 && !participant->broken) {
         /* The follower will need the entries after the snapshot. */
         bool serves = participant->purpose == TO_SERVE;
-        uint64_t index = hm_raft_unneeded(participant->raft, serves ? participant->writing.applied
-                                                                    : participant->applied);
+        uint64_t index = hm_raft_evictable_index(
+            participant->raft, serves ? participant->writing.applied : participant->applied);
         hm_retained_pack(&participant->replica.retained, index);
         hm_raft_forget(participant->raft, index);
     }

@@ -14,8 +14,8 @@ struct hm_participant;
 struct hm_participant_config {
     struct hm_raft_config raft; /* see struct hm_raft_config for the defaults */
     const struct hm_machine *machine;
-    void *context;       /* passed to the machine */
-    struct hm_keep keep; /* Retention limits. An installed snapshot overrides them. */
+    void *context;                /* passed to the machine */
+    struct hm_log_retention keep; /* Retention limits. An installed snapshot overrides them. */
 };
 
 enum hm_log_effect_kind {
@@ -91,7 +91,7 @@ HM_MUST_USE enum hm_status hm_participant_read(struct hm_participant *participan
                                                uint64_t token);
 
 /* Changes the retention limits, which must be the same on all participants. */
-void hm_participant_keep(struct hm_participant *participant, struct hm_keep keep);
+void hm_participant_keep(struct hm_participant *participant, struct hm_log_retention keep);
 
 /* Like hm_raft_recover. Appends the request in `submission`, if not NULL, and ignores its
  * session, seq and token. */

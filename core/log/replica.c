@@ -157,9 +157,9 @@ enum hm_status hm_replica_install(struct hm_replica *replica, struct hm_bytes sn
         status = hm_sessions_load(&sessions, state->sessions, state->sessions_count);
     }
     if (status == HM_OK) {
-        status =
-            hm_retained_load(&retained, (struct hm_keep){state->keep_entries, state->keep_bytes},
-                             state->items, state->items_count, state->index);
+        status = hm_retained_load(&retained,
+                                  (struct hm_log_retention){state->keep_entries, state->keep_bytes},
+                                  state->items, state->items_count, state->index);
     }
     if (status == HM_OK && replica->machine->install) {
         status = replica->machine->install(replica->context, state->machine);

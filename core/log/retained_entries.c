@@ -26,7 +26,7 @@ static void trim_entries(struct hm_retained_entries *retained)
     HM_ASSERT(count == hm_retained_count(retained) && (count > 0 || retained->bytes == 0));
 }
 
-void hm_retained_limit(struct hm_retained_entries *retained, struct hm_keep keep)
+void hm_retained_limit(struct hm_retained_entries *retained, struct hm_log_retention keep)
 {
     retained->keep.entries = hm_min(keep.entries, HM_KEEP_ENTRIES_MAX);
     retained->keep.bytes = hm_min(keep.bytes, HM_KEEP_BYTES_MAX);
@@ -51,8 +51,9 @@ void hm_retained_add(struct hm_retained_entries *retained, const struct hm_log_e
     retained->bytes += entry->request.size;
     if (retained->body) {
         HM_ENQUEUE(retained->locations, retained->location_first, retained->location_count) =
-            (struct hm_retained_in_raft){raft_index, entry->time_ms, (uint32_t)entry->request.size,
-                                         hm_packed_mark(&entry->session, entry->seq)};
+            (struct hm_retained_raft_entry){raft_index, entry->time_ms,
+                                            (uint32_t)entry->request.size,
+                                            hm_packed_mark(&entry->session, entry->seq)};
     } else {
         hm_packed_add(&retained->packed, &(struct hm_log_item){.index = entry->index,
                                                                .time_ms = entry->time_ms,
@@ -69,7 +70,7 @@ size_t hm_retained_count(const struct hm_retained_entries *retained)
 }
 
 static bool look_up(const struct hm_retained_entries *retained, uint64_t index,
-                    const struct hm_retained_in_raft *location, struct hm_log_item *out)
+                    const struct hm_retained_raft_entry *location, struct hm_log_item *out)
 {
     struct hm_arena arena = {0};
     struct hm_bytes body;
@@ -139,7 +140,7 @@ void hm_retained_pack(struct hm_retained_entries *retained, uint64_t raft_index)
     }
 }
 
-enum hm_status hm_retained_load(struct hm_retained_entries *retained, struct hm_keep keep,
+enum hm_status hm_retained_load(struct hm_retained_entries *retained, struct hm_log_retention keep,
                                 const struct hm_log_item *items, size_t count, uint64_t last)
 {
     for (size_t i = 0; i < count; i++) {

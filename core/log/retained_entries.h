@@ -11,7 +11,7 @@
 #define HM_KEEP_BYTES_MAX   (8u << 20)
 
 /* Retention limits of a log. Zero retains nothing. */
-struct hm_keep {
+struct hm_log_retention {
     uint32_t entries; /* maximum number of retained entries; <= HM_KEEP_ENTRIES_MAX */
     /* Maximum size of the retained entries; <= HM_KEEP_BYTES_MAX. The newest entry is always
      * retained. */
@@ -19,7 +19,7 @@ struct hm_keep {
 };
 
 /* A retained entry that is still in the Raft log. */
-struct hm_retained_in_raft {
+struct hm_retained_raft_entry {
     uint64_t raft_index;
     uint64_t time_ms;
     uint32_t bytes; /* size of the entry's data */
@@ -32,21 +32,21 @@ typedef bool hm_retained_body(void *context, uint64_t raft_index, struct hm_byte
 /* Retained entries with contiguous ascending indexes: first `packed`, then `locations`. A zeroed
  * struct is valid and retains nothing. */
 struct hm_retained_entries {
-    struct hm_keep keep;
+    struct hm_log_retention keep;
     /* Reads an entry's body from the Raft log; NULL: all entries are packed. */
     hm_retained_body *body;
     void *context; /* passed to `body` */
     uint64_t last; /* index of the newest entry */
     struct hm_packed packed;
     /* Entries held in the Raft log: `location_count` items from index `location_first`. */
-    struct hm_retained_in_raft *locations;
+    struct hm_retained_raft_entry *locations;
     size_t location_first;
     size_t location_count;
     uint64_t bytes;
 };
 
 /* Changes the limits, and immediately drops the oldest entries that exceed them. */
-void hm_retained_limit(struct hm_retained_entries *retained, struct hm_keep keep);
+void hm_retained_limit(struct hm_retained_entries *retained, struct hm_log_retention keep);
 /* Appends the next entry. `raft_index` is the index at which `body` finds the entry. */
 void hm_retained_add(struct hm_retained_entries *retained, const struct hm_log_entry *entry,
                      uint64_t raft_index);
@@ -62,6 +62,7 @@ void hm_retained_pack(struct hm_retained_entries *retained, uint64_t raft_index)
 /* Replaces the retained entries. Returns HM_BAD_BYTES, and changes nothing, if the indexes have
  * gaps or do not end at `last`. */
 HM_MUST_USE enum hm_status hm_retained_load(struct hm_retained_entries *retained,
-                                            struct hm_keep keep, const struct hm_log_item *items,
-                                            size_t count, uint64_t last);
+                                            struct hm_log_retention keep,
+                                            const struct hm_log_item *items, size_t count,
+                                            uint64_t last);
 void hm_retained_entries_fini(struct hm_retained_entries *retained);

@@ -16,7 +16,7 @@
 
 /* ---- content ---- */
 
-void hm_made_file_seal(const char *command, struct hm_bytes text, struct hm_buf *out)
+void hm_generated_file_seal(const char *command, struct hm_bytes text, struct hm_buf *out)
 {
     hm_buf_printf(
         out, MARK "%s" BEFORE_SUM "%08x). If you edit this file, it is no longer regenerated.\n",
@@ -24,7 +24,7 @@ void hm_made_file_seal(const char *command, struct hm_bytes text, struct hm_buf 
     hm_buf_append(out, text.data, text.size);
 }
 
-bool hm_made_file_is_written_by(const char *content, const char *command)
+bool hm_generated_file_is_written_by(const char *content, const char *command)
 {
     HM_LOCAL(hm_buf, header);
     hm_buf_printf(&header, MARK "%s`", command);
@@ -39,7 +39,8 @@ static bool read_sum(struct hm_bytes line, uint32_t *sum)
            sscanf(text, MARK "%*[^`]" BEFORE_SUM "%8x", sum) == 1;
 }
 
-enum hm_made_file hm_made_file_compare(struct hm_bytes existing, struct hm_bytes sealed)
+enum hm_generated_file_state hm_generated_file_compare(struct hm_bytes existing,
+                                                       struct hm_bytes sealed)
 {
     struct hm_bytes first;
     uint32_t sum;
@@ -47,19 +48,19 @@ enum hm_made_file hm_made_file_compare(struct hm_bytes existing, struct hm_bytes
     (void)hm_text_line(&sealed, &first);
     bool marked = hm_text_line(&existing, &first) && read_sum(first, &sum);
     if (hm_bytes_equal(marked ? existing : full_content, sealed)) {
-        return HM_MADE_SAME;
+        return HM_GENERATED_SAME;
     }
-    return marked && hm_crc32c(0, existing) == sum ? HM_MADE_STALE : HM_MADE_EDITED;
+    return marked && hm_crc32c(0, existing) == sum ? HM_GENERATED_STALE : HM_GENERATED_EDITED;
 }
 
-enum hm_made_file hm_made_file_check(const char *path, struct hm_bytes sealed)
+enum hm_generated_file_state hm_generated_file_check(const char *path, struct hm_bytes sealed)
 {
     HM_LOCAL(hm_buf, existing);
-    enum hm_made_file how = HM_MADE_EDITED;
+    enum hm_generated_file_state how = HM_GENERATED_EDITED;
     if (hm_text_read(path, &existing)) {
-        how = hm_made_file_compare(hm_buf_view(&existing), sealed);
+        how = hm_generated_file_compare(hm_buf_view(&existing), sealed);
     } else if (errno == ENOENT || errno == ENOTDIR) {
-        how = HM_MADE_MISSING;
+        how = HM_GENERATED_MISSING;
     }
     return how;
 }

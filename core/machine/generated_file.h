@@ -7,21 +7,22 @@
 
 #include <sys/types.h>
 
-enum hm_made_file {
-    HM_MADE_MISSING,
-    HM_MADE_SAME,   /* the content is already as wanted */
-    HM_MADE_STALE,  /* generated with other content, and not edited since */
-    HM_MADE_EDITED, /* edited by the user, or not readable */
+enum hm_generated_file_state {
+    HM_GENERATED_MISSING,
+    HM_GENERATED_SAME,   /* the content is already as wanted */
+    HM_GENERATED_STALE,  /* generated with other content, and not edited since */
+    HM_GENERATED_EDITED, /* edited by the user, or not readable */
 };
 
 /* Appends a first line with the checksum, which names `command` ("hivemind init"), and `text`,
  * whose comments begin with #. */
-void hm_made_file_seal(const char *command, struct hm_bytes text, struct hm_buf *out);
-/* Returns true if `content` has the line with which hm_made_file_seal names `command`. */
-bool hm_made_file_is_written_by(const char *content, const char *command);
-/* Compares a file with the output of hm_made_file_seal. */
-enum hm_made_file hm_made_file_check(const char *path, struct hm_bytes sealed);
-enum hm_made_file hm_made_file_compare(struct hm_bytes existing, struct hm_bytes sealed);
+void hm_generated_file_seal(const char *command, struct hm_bytes text, struct hm_buf *out);
+/* Returns true if `content` has the line with which hm_generated_file_seal names `command`. */
+bool hm_generated_file_is_written_by(const char *content, const char *command);
+/* Compares a file with the output of hm_generated_file_seal. */
+enum hm_generated_file_state hm_generated_file_check(const char *path, struct hm_bytes sealed);
+enum hm_generated_file_state hm_generated_file_compare(struct hm_bytes existing,
+                                                       struct hm_bytes sealed);
 
 struct hm_file_owner {
     uid_t uid;

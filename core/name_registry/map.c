@@ -17,7 +17,7 @@ struct names_block {
 
 /* A frozen view of a map: its blocks at that time, and the removed items that they may still
  * reference. */
-struct names_past {
+struct names_frozen_view {
     struct names_block **blocks;
     size_t blocks_count;
     size_t visited; /* number of blocks that names_map_visit_frozen has visited */
@@ -205,7 +205,7 @@ void names_map_walk(const struct names_map *map, struct hm_bytes from,
 
 /* ---- the frozen view ---- */
 
-void names_map_keep(struct names_map *map)
+void names_map_freeze(struct names_map *map)
 {
     HM_ASSERT(!map->past);
     map->past = hm_alloc(1, sizeof *map->past);
@@ -221,7 +221,7 @@ bool names_map_visit_frozen(struct names_map *map,
                             bool (*visit)(void *context, const struct names_entry *entry),
                             void *context)
 {
-    struct names_past *past = map->past;
+    struct names_frozen_view *past = map->past;
     if (past->visited == past->blocks_count) {
         return false;
     }
@@ -234,7 +234,7 @@ bool names_map_visit_frozen(struct names_map *map,
 
 void names_map_forget(struct names_map *map)
 {
-    struct names_past *past = map->past;
+    struct names_frozen_view *past = map->past;
     if (past) {
         HM_FREE_ALL(past->blocks, past->blocks_count, block, drop_block(*block));
         HM_FREE_ALL(past->removed, past->removed_count, removed, hm_free(*removed));

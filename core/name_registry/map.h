@@ -29,10 +29,10 @@ struct names_entry {
 struct names_map {
     struct names_block **blocks; /* in the order of their names; none is empty */
     size_t blocks_count;
-    size_t count;            /* number of names */
-    size_t text_bytes;       /* size of all names and owners, each counted once */
-    void *owners;            /* a tree of the owners of names, for tfind(3) */
-    struct names_past *past; /* the frozen view from names_map_keep, or NULL */
+    size_t count;                   /* number of names */
+    size_t text_bytes;              /* size of all names and owners, each counted once */
+    void *owners;                   /* a tree of the owners of names, for tfind(3) */
+    struct names_frozen_view *past; /* the frozen view from names_map_freeze, or NULL */
 };
 
 struct hm_bytes names_name(const struct names_entry *entry);
@@ -53,7 +53,7 @@ void names_map_walk(const struct names_map *map, struct hm_bytes from,
                     bool (*visit)(void *context, const struct names_entry *entry), void *context);
 /* Freezes a copy-on-write view of the map for names_map_visit_frozen. Only one view can exist at a
  * time (asserted). */
-void names_map_keep(struct names_map *map);
+void names_map_freeze(struct names_map *map);
 /* Calls `visit`, which must return true, for the next block of names in the frozen view, in
  * order. Returns false if there are no more names. */
 bool names_map_visit_frozen(struct names_map *map,

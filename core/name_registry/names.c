@@ -231,7 +231,7 @@ static void answer_query(void *context, struct hm_bytes question, struct hm_outc
  * numbered from 1 in order of first occurrence. The first occurrence is encoded as 0, size (u8)
  * and text, and later occurrences as the number (varint). */
 
-struct names_writing {
+struct names_snapshot_writer {
     struct hm_buf *out;
     bool in_pieces;
     uint32_t id;                        /* identifies this snapshot in names_owner.writing */
@@ -244,17 +244,19 @@ struct names_writing {
 #define PIECE_BYTES     (16u << 10)
 #define ENTRY_BYTES_MAX (3 + 2 * NAMES_TEXT_BYTES_MAX + 3 * HM_VARINT_BYTES_MAX)
 
-static struct names_writing begin_writing(struct names *names, struct hm_buf *out, bool in_pieces)
+static struct names_snapshot_writer begin_writing(struct names *names, struct hm_buf *out,
+                                                  bool in_pieces)
 {
     hm_put_u8(out, SNAPSHOT_FORMAT);
     hm_put_varint(out, names->map.count);
-    return (struct names_writing){.out = out, .in_pieces = in_pieces, .id = ++names->snapshots};
+    return (struct names_snapshot_writer){
+        .out = out, .in_pieces = in_pieces, .id = ++names->snapshots};
 }
 
 /* Avoids hm_message_encode for speed, because there can be millions of entries. */
 static bool put_entry(void *context, const struct names_entry *entry)
 {
-    struct names_writing *writing = context;
+    struct names_snapshot_writer *writing = context;
     struct hm_buf *out = writing->out;
     struct hm_bytes name = names_name(entry);
     struct names_owner *owner = entry->owner;
@@ -289,7 +291,7 @@ static bool put_entry(void *context, const struct names_entry *entry)
 static void write_snapshot(void *context, struct hm_buf *out)
 {
     struct names *names = context;
-    struct names_writing writing = begin_writing(names, out, false);
+    struct names_snapshot_writer writing = begin_writing(names, out, false);
     names_map_walk(&names->map, (struct hm_bytes){0}, put_entry, &writing);
 }
 
@@ -306,7 +308,7 @@ static void snapshot_begin(void *context, struct hm_buf *out)
     end_writing(names); /* discard an unfinished snapshot */
     names->writing = hm_alloc(1, sizeof *names->writing);
     *names->writing = begin_writing(names, out, true);
-    names_map_keep(&names->map);
+    names_map_freeze(&names->map);
 }
 
 static bool snapshot_more(void *context, struct hm_buf *out)
@@ -324,7 +326,7 @@ static bool snapshot_more(void *context, struct hm_buf *out)
 }
 
 /* Accepts only the encoding that this release writes. */
-struct reading {
+struct snapshot_reader {
     struct hm_reader in;
     struct names_map map;
     struct hm_bytes *owners; /* owners[i] is the owner with number i + 1 */
@@ -333,7 +335,7 @@ struct reading {
     size_t name_size;
 };
 
-static bool get_name(struct reading *reading, struct hm_bytes *name)
+static bool get_name(struct snapshot_reader *reading, struct hm_bytes *name)
 {
     size_t shared = hm_get_u8(&reading->in);
     struct hm_bytes rest = hm_get_bytes(&reading->in, hm_get_u8(&reading->in));
@@ -349,7 +351,7 @@ static bool get_name(struct reading *reading, struct hm_bytes *name)
 }
 
 /* `number` identifies a known owner, or is 0 for a new owner. */
-static bool get_owner(struct reading *reading, uint64_t number, struct hm_bytes *owner)
+static bool get_owner(struct snapshot_reader *reading, uint64_t number, struct hm_bytes *owner)
 {
     if (number) {
         *owner =
@@ -361,7 +363,7 @@ static bool get_owner(struct reading *reading, uint64_t number, struct hm_bytes 
     return !reading->in.bad && is_valid_text(*owner);
 }
 
-static bool get_entry(struct reading *reading)
+static bool get_entry(struct snapshot_reader *reading)
 {
     struct hm_bytes name;
     struct hm_bytes owner;
@@ -385,7 +387,7 @@ static bool get_entry(struct reading *reading)
 static enum hm_status install_snapshot(void *context, struct hm_bytes state)
 {
     struct names *names = context;
-    struct reading reading = {.in = hm_reader_of(state)};
+    struct snapshot_reader reading = {.in = hm_reader_of(state)};
     bool is_valid = hm_get_u8(&reading.in) == SNAPSHOT_FORMAT;
     uint64_t count = hm_get_varint(&reading.in);
     for (uint64_t i = 0; i < count && is_valid; i++) {

@@ -13,10 +13,10 @@
 struct names {
     size_t bytes_max; /* size limit; 0: NAMES_BYTES_MAX; must be the same on every participant */
     struct names_map map;
-    struct hm_arena arena;         /* memory for the current request */
-    struct hm_buf answer;          /* data of the last outcome */
-    uint32_t snapshots;            /* number of snapshots that were begun */
-    struct names_writing *writing; /* incremental snapshot in progress, or NULL */
+    struct hm_arena arena;                 /* memory for the current request */
+    struct hm_buf answer;                  /* data of the last outcome */
+    uint32_t snapshots;                    /* number of snapshots that were begun */
+    struct names_snapshot_writer *writing; /* incremental snapshot in progress, or NULL */
 };
 
 /* The state machine, whose context is a struct names. Requests: names_register, names_release.

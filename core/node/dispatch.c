@@ -729,7 +729,7 @@ static bool read_sender(const struct hm_node *node, const struct frame *frame, s
 {
     *sender = (struct hm_sender){.key = frame->key};
     if (!hm_envelope_get(in, &sender->peer) ||
-        (!hm_id_is_none(&frame->key) && !hm_id_fits(&sender->peer.id, &frame->key))) {
+        (!hm_id_is_none(&frame->key) && !hm_id_matches_key(&sender->peer.id, &frame->key))) {
         return false;
     }
     if (frame->source) {

@@ -32,7 +32,7 @@ static const char *who_knows_more(const struct hm_node *node)
 {
     static const char *const roles[] = {"dns", "nginx"};
     if (node->consumes || hm_raft_has_quorum(node->control.raft, node->now) ||
-        hm_swim_is_cut_off(&node->swim)) {
+        hm_swim_is_partitioned(&node->swim)) {
         return NULL;
     }
     for (size_t i = 0; i < HM_COUNT(roles); i++) {

@@ -139,10 +139,10 @@ bool hm_module_vhost_is_denied(const struct hm_module_ctx *ctx, struct hm_bytes 
 {
     const struct hm_records *records = hm_module_records(ctx);
     const struct hm_name scope = hm_name_of(HM_SCOPE_VHOSTS);
-    struct hm_allowed allowed = hm_state_allowed(records);
+    struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(records);
     char reason[HM_REASON_BYTES];
     if (allowed.first == allowed.end || hm_module_find_record(records, &scope, vhost) ||
-        hm_state_allows(&allowed, vhost)) {
+        hm_state_allows_vhost(&allowed, vhost)) {
         return false;
     }
     hm_state_explain_outside(&allowed, vhost, reason);

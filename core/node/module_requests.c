@@ -54,7 +54,7 @@ bool hm_request_changes(const struct hm_request *request)
     case HM_MSG_restricted_token_change:
         return true;
     case HM_MSG_change_instance:
-        return request->message->change_instance.what < HM_PASSES;
+        return request->message->change_instance.what < HM_REPORT_PASSING;
     default:
         return false;
     }

@@ -186,7 +186,7 @@ static void tick_modules(struct hm_node *node)
 
 static hm_ms modules_deadline(const struct hm_node *node)
 {
-    return HM_LEAST(node->modules, node->config.module_count, one, one->wake_at);
+    return HM_MIN_OF(node->modules, node->config.module_count, one, one->wake_at);
 }
 
 void hm_modules_catalog_changed(void *context, const struct hm_change_note *note)

@@ -48,11 +48,12 @@ __attribute__((format(printf, 3, 4))) static void add_field(struct hm_node *node
  * status lists the members with older releases. */
 static void add_feature_fields(struct hm_node *node)
 {
-    struct hm_older_list older = hm_older_list_find(&node->view->members, node->config.feature);
+    struct hm_outdated_members older =
+        hm_outdated_members_find(&node->view->members, node->config.feature);
     add_field(node, "control.feature", "%u", hm_state_feature(node->control.state));
     if (older.total) {
         HM_LOCAL(hm_buf, names);
-        hm_older_list_print(&older, &names);
+        hm_outdated_members_print(&older, &names);
         add_field(node, "control.older", "%s", hm_buf_text(&names));
     }
 }

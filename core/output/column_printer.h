@@ -11,7 +11,7 @@ struct hm_rows;
 
 struct hm_column {
     const char *heading; /* column heading; NULL: the column is omitted from the table */
-    const char *key;     /* JSON key, or HM_ITSELF; NULL: the column is omitted from JSON */
+    const char *key;     /* JSON key, or HM_BARE_VALUE; NULL: the column is omitted from JSON */
     uint8_t type;        /* enum hm_field_type */
     uint16_t offset;
     uint16_t count_offset;       /* offset of a list's length */
@@ -26,7 +26,7 @@ struct hm_column {
 };
 
 /* Key of the only column of a struct whose JSON is this value itself, not an object. */
-#define HM_ITSELF ""
+#define HM_BARE_VALUE ""
 
 struct hm_rows {
     const struct hm_column *columns;            /* terminated by {0} */

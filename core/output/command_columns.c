@@ -16,9 +16,9 @@ static json_t *status_json(const void *, const void *field)
     return json_string(hm_status_name((enum hm_status) * (const uint16_t *)field));
 }
 
-static const struct hm_column label_columns[] = {{.key = HM_ITSELF, HM_AT(label, name)}, {0}};
+static const struct hm_column label_columns[] = {{.key = HM_BARE_VALUE, HM_AT(label, name)}, {0}};
 static const struct hm_rows labels = {label_columns, sizeof(struct hm_label), NULL};
-static const struct hm_column domain_columns[] = {{.key = HM_ITSELF, HM_AT(domain, name)}, {0}};
+static const struct hm_column domain_columns[] = {{.key = HM_BARE_VALUE, HM_AT(domain, name)}, {0}};
 static const struct hm_rows domains = {domain_columns, sizeof(struct hm_domain), NULL};
 
 /* ---- services ---- */
@@ -104,7 +104,7 @@ static const struct hm_column instance_columns[] = {
     {0}};
 static const struct hm_rows instances = {instance_columns, sizeof(struct hm_instance_view), NULL};
 static const struct hm_column instances_reply[] = {
-    {.key = HM_ITSELF, HM_LIST_AT(instances_reply, instances, &instances)}, {0}};
+    {.key = HM_BARE_VALUE, HM_LIST_AT(instances_reply, instances, &instances)}, {0}};
 
 /* ---- members ---- */
 
@@ -263,7 +263,7 @@ static const struct hm_column name_list_columns[] = {{"NAME", "name", HM_AT(pair
                                                      {0}};
 static const struct hm_rows name_lists = {name_list_columns, sizeof(struct hm_pair), NULL};
 static const struct hm_column name_lists_reply[] = {
-    {.key = HM_ITSELF, HM_LIST_AT(name_lists_reply, lists, &name_lists)}, {0}};
+    {.key = HM_BARE_VALUE, HM_LIST_AT(name_lists_reply, lists, &name_lists)}, {0}};
 
 /* ---- join tokens ---- */
 
@@ -329,7 +329,7 @@ static const struct hm_column token_columns[] = {
     {0}};
 static const struct hm_rows tokens = {token_columns, sizeof(struct hm_listed_token), NULL};
 static const struct hm_column token_listing[] = {
-    {.key = HM_ITSELF, HM_LIST_AT(token_listing, tokens, &tokens)}, {0}};
+    {.key = HM_BARE_VALUE, HM_LIST_AT(token_listing, tokens, &tokens)}, {0}};
 
 /* ---- named logs ---- */
 
@@ -370,7 +370,7 @@ static const struct hm_column log_columns[] = {
     {0}};
 static const struct hm_rows logs = {log_columns, sizeof(struct hm_log_info), NULL};
 static const struct hm_column log_listed[] = {
-    {.key = HM_ITSELF, HM_LIST_AT(log_listed, logs, &logs)}, {0}};
+    {.key = HM_BARE_VALUE, HM_LIST_AT(log_listed, logs, &logs)}, {0}};
 
 static const struct hm_column log_member_columns[] = {{"NAME", "name", HM_AT(log_member, name),
                                                        .value = name_or_null,
@@ -382,7 +382,7 @@ static const struct hm_column log_member_columns[] = {{"NAME", "name", HM_AT(log
                                                       {0}};
 static const struct hm_rows log_members = {log_member_columns, sizeof(struct hm_log_member), NULL};
 static const struct hm_column log_members_reply[] = {
-    {.key = HM_ITSELF, HM_LIST_AT(log_members_reply, members, &log_members)}, {0}};
+    {.key = HM_BARE_VALUE, HM_LIST_AT(log_members_reply, members, &log_members)}, {0}};
 
 /* ---- messages ---- */
 

@@ -66,4 +66,4 @@ static const struct hm_column family_columns[] = {
     {0}};
 static const struct hm_rows families = {family_columns, sizeof(struct hm_metric_family), NULL};
 const struct hm_column hm_metrics_columns[] = {
-    {.key = HM_ITSELF, HM_LIST_AT(metrics_reply, families, &families)}, {0}};
+    {.key = HM_BARE_VALUE, HM_LIST_AT(metrics_reply, families, &families)}, {0}};

@@ -82,7 +82,8 @@ bool hm_lite_keepalive_is_stale(const struct hm_lease *lease, const struct hm_ve
     return !renews && !hm_version_is_newer(&alive->version, newest);
 }
 
-bool hm_lite_keepalive_is_second(const struct hm_lease *lease, const struct hm_keepalive *alive)
+bool hm_lite_keepalive_is_other_process(const struct hm_lease *lease,
+                                        const struct hm_keepalive *alive)
 {
     return lease && lease->call && !hm_version_is_end(&lease->version) && alive->cluster &&
            hm_version_is_newer(&lease->version, &alive->version);

@@ -22,7 +22,8 @@ bool hm_lite_keepalive_is_stale(const struct hm_lease *lease, const struct hm_ve
  * on one device share an id. Each sends the latest version it has seen, so a keepalive that is
  * older than the lease, from a client that has held a lease before, comes from a second process.
  * A newly started client may just have a clock that went backwards. */
-bool hm_lite_keepalive_is_second(const struct hm_lease *lease, const struct hm_keepalive *alive);
+bool hm_lite_keepalive_is_other_process(const struct hm_lease *lease,
+                                        const struct hm_keepalive *alive);
 
 /* Returns true if this keepalive or a later one was already received, so that it may be a
  * replay. */

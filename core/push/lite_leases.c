@@ -18,15 +18,15 @@
 #define ANSWER_MS      1000u  /* how long an expired lease waits for the log's answer */
 #define BRAKE_MS       30000u /* additional wait after a mass expiry */
 /* Minimum inactivity before a keepalive overrides an adopted lease; see is_overridden. */
-#define HEARSAY_MS         600000u
-#define LAPSED_MIN         3u
-#define LAPSED_TOGETHER_MS 10000u
-#define HOLDERS_PER_REPLY  3u
-#define CLAIMS_MAX         1024u
-#define CHECKS_MS          100u /* rate limit period for signature checks */
-#define CHECKS_MAX         400u /* signature checks per period; about 25 ms of CPU time */
-#define CHECKS_ANYBODY_MAX 100u /* checks per period after which only priority checks are made */
-#define CHECK_AGAIN_MS     300u /* interval between a recorded client's priority checks */
+#define OVERRIDE_IDLE_MS    600000u
+#define LAPSED_MIN          3u
+#define LAPSE_WINDOW_MS     10000u
+#define HOLDERS_PER_REPLY   3u
+#define CLAIMS_MAX          1024u
+#define CHECKS_MS           100u /* rate limit period for signature checks */
+#define CHECKS_MAX          400u /* signature checks per period; about 25 ms of CPU time */
+#define ORDINARY_CHECKS_MAX 100u /* checks per period after which only priority checks are made */
+#define CHECK_AGAIN_MS      300u /* interval between a recorded client's priority checks */
 /* Period of the challenge for a client without an entry. A challenge is valid for two periods. */
 #define FIRST_ROUND_MS 2000u
 
@@ -90,7 +90,7 @@ static struct hm_lite_leases_entry *find_entry(const struct hm_lite_leases *leas
 
 static uint32_t *forgotten_of(struct hm_lite_leases *leases, const struct hm_id *id)
 {
-    return &leases->forgotten[hm_hash_id(0, id) % HM_LITE_LEASES_CROWDS];
+    return &leases->forgotten[hm_hash_id(0, id) % HM_LITE_LEASES_BUCKETS];
 }
 
 /* Returns the challenge that a keepalive from this address must echo. It is sent only to that
@@ -174,7 +174,7 @@ static struct hm_lease *open_lease(struct hm_lite_leases *leases,
 
 static void review_entry(struct hm_lite_leases *leases, struct hm_lite_leases_entry *entry)
 {
-    if (!entry->recorded || entry->lease || !hm_lite_is_ours(leases, entry)) {
+    if (!entry->recorded || entry->lease || !hm_lite_is_own_client(leases, entry)) {
         entry->wanted = false;
     } else if (!entry->wanted) {
         entry->wanted = true;
@@ -490,7 +490,7 @@ static enum hm_status keep_lite_host(struct hm_lite_leases *leases, hm_ms now,
         notify_client(leases, &from->id, &from->addr, &reported);
         return HM_FULL;
     }
-    if (hm_lite_keepalive_is_second(entry->lease, alive)) {
+    if (hm_lite_keepalive_is_other_process(entry->lease, alive)) {
         refuse_second(leases, from, alive->call, &alive->name, &entry->lease->lite.addr);
         return HM_NAME_TAKEN;
     }
@@ -542,7 +542,7 @@ static enum hm_status check_signature(struct hm_lite_leases *leases, hm_ms now,
         leases->checks_until = now + CHECKS_MS;
         leases->checks = 0;
     }
-    if (leases->checks >= (is_due ? CHECKS_MAX : CHECKS_ANYBODY_MAX)) {
+    if (leases->checks >= (is_due ? CHECKS_MAX : ORDINARY_CHECKS_MAX)) {
         return HM_BUSY;
     }
     leases->checks++;
@@ -554,7 +554,7 @@ static enum hm_status check_signature(struct hm_lite_leases *leases, hm_ms now,
     wanted.signature = endorsement ? endorsement->signature : wanted.signature;
     struct hm_id signer = hm_endorsement_signer(&wanted);
     /* The ID contains only 96 bits of the key's hash, so the whole key must match the log. */
-    bool is_own_key = hm_id_fits(id, &signer) &&
+    bool is_own_key = hm_id_matches_key(id, &signer) &&
                       (!entry || !entry->recorded ||
                        hm_bytes_equal(wanted.signer, hm_lite_key_bytes(&entry->record.key)));
     return is_own_key && hm_endorsement_is_signed(&wanted) ? HM_OK : HM_DENIED;
@@ -562,13 +562,15 @@ static enum hm_status check_signature(struct hm_lite_leases *leases, hm_ms now,
 
 /* The address and duration of an adopted lease come from another lease holder. A signed keepalive
  * overrides them once the old address has been inactive for the keepalive's lease duration and
- * at least HEARSAY_MS. The wait guards against a clone whose original has a longer interval. */
+ * at least OVERRIDE_IDLE_MS. The wait guards against a clone whose original has a longer interval.
+ */
 static bool is_overridden(const struct hm_lite_leases_entry *entry, hm_ms now,
                           const struct hm_keepalive *alive)
 {
     const struct hm_lease *lease = entry->lease;
     return lease && !lease->call && hm_lite_id_has_key(&entry->id) &&
-           now + lease->lite.lease_ms >= lease->expires_at + hm_max(alive->lease_ms, HEARSAY_MS);
+           now + lease->lite.lease_ms >=
+               lease->expires_at + hm_max(alive->lease_ms, OVERRIDE_IDLE_MS);
 }
 
 enum hm_status hm_lite_leases_input(struct hm_lite_leases *leases, hm_ms now,
@@ -605,7 +607,7 @@ enum hm_status hm_lite_leases_input(struct hm_lite_leases *leases, hm_ms now,
         reported.status = HM_NOT_LEADER;
     } else if (is_elsewhere && !entry->lease &&
                (hm_lite_candidate(leases, &entry->record.lease_holder) ||
-                !hm_lite_is_ours(leases, entry))) {
+                !hm_lite_is_own_client(leases, entry))) {
         reported.status = HM_NOT_READY; /* the client tries other nodes to find its lease holder */
     } else if (has_moved && hm_lite_keepalive_is_repeated(entry->lease, alive)) {
         return HM_REPLAYED; /* no reply: the real client sends its next keepalive */
@@ -703,7 +705,7 @@ static bool retains_lease(const struct hm_lite_leases *leases,
                           const struct hm_lite_leases_entry *entry)
 {
     return entry->recorded && !hm_version_is_end(&entry->lease->version) &&
-           hm_lite_is_ours(leases, entry);
+           hm_lite_is_own_client(leases, entry);
 }
 
 void hm_lite_leases_pushed(struct hm_lite_leases *leases, hm_ms now,
@@ -816,7 +818,7 @@ static bool too_many_lapse(const struct hm_lite_leases *leases, hm_ms now)
     for (size_t i = 0; i < leases->count; i++) {
         const struct hm_lease *lease = leases->entries[i].lease;
         bool ended = lease && hm_version_is_end(&lease->version);
-        lapsed += ended && !lease->withdrawn && now < lease->expires_at + LAPSED_TOGETHER_MS;
+        lapsed += ended && !lease->withdrawn && now < lease->expires_at + LAPSE_WINDOW_MS;
         living += lease && !ended;
     }
     return lapsed >= LAPSED_MIN && lapsed > living;
@@ -840,7 +842,7 @@ static void tick_lease(struct hm_lite_leases *leases, hm_ms now, struct hm_lite_
 {
     struct hm_lease *lease = entry->lease;
     if (!hm_version_is_end(&lease->version) && now >= lease->expires_at) {
-        bool moved = entry->recorded && !hm_lite_is_ours(leases, entry) && !lease->submitted;
+        bool moved = entry->recorded && !hm_lite_is_own_client(leases, entry) && !lease->submitted;
         if (moved) {
             free_lease(leases, entry);
             return;

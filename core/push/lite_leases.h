@@ -29,7 +29,7 @@
 
 #define HM_LITE_LEASES_RANKED_MAX 8u
 /* Number of hash buckets for client ids. Each bucket counts its deleted entries. */
-#define HM_LITE_LEASES_CROWDS 64u
+#define HM_LITE_LEASES_BUCKETS 64u
 
 enum hm_lite_leases_notice {
     /* The lite client peer.id has no lease holder and this node is now responsible. Call
@@ -88,7 +88,7 @@ struct hm_lite_leases {
     hm_lite_leases_version *version_of;
     void *context;
     uint64_t seed; /* secret seed of the challenges */
-    uint32_t forgotten[HM_LITE_LEASES_CROWDS];
+    uint32_t forgotten[HM_LITE_LEASES_BUCKETS];
     uint32_t first_round; /* the `round` of clients without an entry, as of the last keepalive */
     uint64_t cluster;
     struct hm_outbox outbox;

@@ -52,7 +52,8 @@ size_t hm_lite_leases_rank(const struct hm_lite_leases *leases, const struct hm_
     return count;
 }
 
-bool hm_lite_is_ours(const struct hm_lite_leases *leases, const struct hm_lite_leases_entry *entry)
+bool hm_lite_is_own_client(const struct hm_lite_leases *leases,
+                           const struct hm_lite_leases_entry *entry)
 {
     const struct hm_lite_leases_candidate *recorded =
         hm_lite_candidate(leases, &entry->record.lease_holder);

@@ -9,4 +9,5 @@ const struct hm_lite_leases_candidate *hm_lite_candidate(const struct hm_lite_le
 /* Returns true if this node is responsible for the lite client according to the replicated
  * state. The recorded lease holder is responsible while it is a candidate; otherwise the top-ranked
  * candidate is. */
-bool hm_lite_is_ours(const struct hm_lite_leases *leases, const struct hm_lite_leases_entry *entry);
+bool hm_lite_is_own_client(const struct hm_lite_leases *leases,
+                           const struct hm_lite_leases_entry *entry);

@@ -62,8 +62,8 @@ static bool is_compared(const struct hm_reconcile *reconcile, const struct hm_re
     return host->shared && (!host->committed || reconcile->compares_committed);
 }
 
-static struct hm_reconcile_tracked *find_tracked(const struct hm_reconcile *reconcile,
-                                                 const struct hm_id *id)
+static struct hm_reconcile_tracked_host *find_tracked(const struct hm_reconcile *reconcile,
+                                                      const struct hm_id *id)
 {
     uint32_t at = HM_INDEX_FIND(&reconcile->tracked_by_id, hm_hash_id(0, id), slot,
                                 hm_id_equal(&reconcile->tracked[slot].id, id));
@@ -71,15 +71,15 @@ static struct hm_reconcile_tracked *find_tracked(const struct hm_reconcile *reco
 }
 
 /* Returns the entry of a host, which is added if necessary. */
-static struct hm_reconcile_tracked *track_host(struct hm_reconcile *reconcile,
-                                               const struct hm_id *id)
+static struct hm_reconcile_tracked_host *track_host(struct hm_reconcile *reconcile,
+                                                    const struct hm_id *id)
 {
-    struct hm_reconcile_tracked *tracked = find_tracked(reconcile, id);
+    struct hm_reconcile_tracked_host *tracked = find_tracked(reconcile, id);
     if (!tracked) {
         hm_index_add(&reconcile->tracked_by_id, hm_hash_id(0, id),
                      (uint32_t)reconcile->tracked_count);
         tracked = &HM_APPEND(reconcile->tracked, reconcile->tracked_count);
-        *tracked = (struct hm_reconcile_tracked){.id = *id};
+        *tracked = (struct hm_reconcile_tracked_host){.id = *id};
     }
     return tracked;
 }
@@ -138,7 +138,7 @@ static enum hm_status apply_config(struct hm_reconcile *reconcile, hm_ms now,
     if (status != HM_OK) {
         return status;
     }
-    struct hm_reconcile_tracked *tracked = track_host(reconcile, &state->host);
+    struct hm_reconcile_tracked_host *tracked = track_host(reconcile, &state->host);
     if (!tracked->is_fresh) {
         tracked->is_fresh = true;
         HM_APPEND(reconcile->fresh, reconcile->fresh_count) = state->host;
@@ -150,15 +150,15 @@ static enum hm_status apply_config(struct hm_reconcile *reconcile, hm_ms now,
 
 /* ---- buffered configs of hosts that are not members yet ---- */
 
-static struct hm_reconcile_held *find_held(const struct hm_reconcile *reconcile,
-                                           const struct hm_id *id)
+static struct hm_reconcile_held_config *find_held(const struct hm_reconcile *reconcile,
+                                                  const struct hm_id *id)
 {
     return HM_FIND(reconcile->held, reconcile->held_count, held,
                    hm_id_equal(&held->state.host, id));
 }
 
 /* Removes a buffered config. The last config moves into its slot. */
-static void drop_held(struct hm_reconcile *reconcile, struct hm_reconcile_held *held)
+static void drop_held(struct hm_reconcile *reconcile, struct hm_reconcile_held_config *held)
 {
     reconcile->held_bytes -= held->state.config.size;
     hm_bytes_free(held->state.config);
@@ -168,7 +168,7 @@ static void drop_held(struct hm_reconcile *reconcile, struct hm_reconcile_held *
 static enum hm_status hold_config(struct hm_reconcile *reconcile, hm_ms now,
                                   const struct hm_host_state *state)
 {
-    struct hm_reconcile_held *held = find_held(reconcile, &state->host);
+    struct hm_reconcile_held_config *held = find_held(reconcile, &state->host);
     size_t freed = held ? held->state.config.size : 0;
     if (held && !hm_version_is_newer(&state->version, &held->state.version)) {
         return HM_STALE;
@@ -181,7 +181,7 @@ static enum hm_status hold_config(struct hm_reconcile *reconcile, hm_ms now,
         drop_held(reconcile, held);
     }
     held = &HM_APPEND(reconcile->held, reconcile->held_count);
-    *held = (struct hm_reconcile_held){.state = *state, .until = now + HOLD_MS};
+    *held = (struct hm_reconcile_held_config){.state = *state, .until = now + HOLD_MS};
     held->state.config = hm_bytes_copy(state->config);
     reconcile->held_bytes += state->config.size;
     plan_round(reconcile, now);
@@ -203,7 +203,8 @@ enum hm_status hm_reconcile_offer(struct hm_reconcile *reconcile, hm_ms now,
     return status == HM_NOT_FOUND ? hold_config(reconcile, now, state) : status;
 }
 
-static void retry_held(struct hm_reconcile *reconcile, hm_ms now, struct hm_reconcile_held *held)
+static void retry_held(struct hm_reconcile *reconcile, hm_ms now,
+                       struct hm_reconcile_held_config *held)
 {
     if (now >= held->until || apply_config(reconcile, now, &held->state) != HM_NOT_FOUND) {
         drop_held(reconcile, held);
@@ -212,7 +213,7 @@ static void retry_held(struct hm_reconcile *reconcile, hm_ms now, struct hm_reco
 
 void hm_reconcile_admit(struct hm_reconcile *reconcile, hm_ms now, const struct hm_id *id)
 {
-    struct hm_reconcile_held *held = find_held(reconcile, id);
+    struct hm_reconcile_held_config *held = find_held(reconcile, id);
     if (held) {
         retry_held(reconcile, now, held);
     }
@@ -251,7 +252,7 @@ void hm_reconcile_drop_other_boots(struct hm_reconcile *reconcile,
                                    const struct hm_host_state *state)
 {
     for (size_t i = reconcile->held_count; i-- > 0;) {
-        struct hm_reconcile_held *held = &reconcile->held[i];
+        struct hm_reconcile_held_config *held = &reconcile->held[i];
         if (hm_id_equal(&held->state.host, &state->host) &&
             held->state.version.boot != state->version.boot) {
             drop_held(reconcile, held);
@@ -521,7 +522,7 @@ static void forward_configs(struct hm_reconcile *reconcile)
     HM_AUTO_FREE struct hm_reconcile_host *hosts = NULL;
     size_t count = 0;
     HM_EACH(reconcile->fresh, reconcile->fresh_count, id) {
-        struct hm_reconcile_tracked *tracked = find_tracked(reconcile, id);
+        struct hm_reconcile_tracked_host *tracked = find_tracked(reconcile, id);
         struct hm_reconcile_host host;
         if (!tracked || !tracked->is_fresh) {
             continue;

@@ -37,13 +37,13 @@ struct hm_reconcile_hosts {
 };
 
 /* A buffered config whose host is not a member yet. */
-struct hm_reconcile_held {
+struct hm_reconcile_held_config {
     struct hm_host_state state; /* owns the config that it points to */
     hm_ms until;
 };
 
 /* A host whose config may have to be compared with peers. */
-struct hm_reconcile_tracked {
+struct hm_reconcile_tracked_host {
     struct hm_id id;
     bool is_fresh; /* the host is in hm_reconcile.fresh */
 };
@@ -52,11 +52,11 @@ struct hm_reconcile {
     struct hm_reconcile_hosts hosts;
     struct hm_random random;
     struct hm_outbox outbox;
-    struct hm_reconcile_held *held; /* buffered configs, at most one for each host */
+    struct hm_reconcile_held_config *held; /* buffered configs, at most one for each host */
     size_t held_count;
     size_t held_bytes;
     /* Includes all hosts that are compared. Other hosts are removed before each comparison. */
-    struct hm_reconcile_tracked *tracked;
+    struct hm_reconcile_tracked_host *tracked;
     size_t tracked_count;
     struct hm_index tracked_by_id;
     struct hm_id *fresh; /* hosts whose config was accepted since the last forwarding */

@@ -17,7 +17,7 @@ static const struct {
     {" timeout=", offsetof(struct hm_check_tag, timeout_ms)},
     {" fall=", offsetof(struct hm_check_tag, fall)},
     {" gone=", offsetof(struct hm_check_tag, gone_ms)},
-    {" here=", offsetof(struct hm_check_tag, here)},
+    {" here=", offsetof(struct hm_check_tag, on_loopback)},
     {" tls=", offsetof(struct hm_check_tag, tls)},
 };
 /* The ID and the name come last, because both may contain spaces. */
@@ -71,17 +71,17 @@ static void write_name_field(const struct hm_check_tag *check, struct hm_buf *ou
 
 bool hm_check_tag_read_value(const char *text, struct hm_check_tag *out)
 {
-    *out = (struct hm_check_tag){.what = HM_CHECK_HTTP};
+    *out = (struct hm_check_tag){.kind = HM_CHECK_HTTP};
     for (size_t i = HM_CHECK_HTTPS; i < HM_COUNT(kind_names); i++) {
         if (strncmp(text, kind_names[i], strlen(kind_names[i])) == 0) {
-            out->what = (enum hm_check_what)i;
+            out->kind = (enum hm_check_kind)i;
             text += strlen(kind_names[i]);
             break;
         }
     }
     (void)read_number(&text, ":", &out->port);
     size_t size = *text == '/' ? strcspn(text, " ") : 0;
-    bool path_fits_kind = out->what == HM_CHECK_GRPC || (size > 0) == (out->what <= HM_CHECK_HTTPS);
+    bool path_fits_kind = out->kind == HM_CHECK_GRPC || (size > 0) == (out->kind <= HM_CHECK_HTTPS);
     if (size >= sizeof out->path || out->port > UINT16_MAX || !path_fits_kind) {
         return false;
     }
@@ -109,7 +109,7 @@ static bool has_prefix(const char *text, const char *prefix)
 
 static const char *get_tag_prefix(const struct hm_check_tag *check)
 {
-    return check->what == HM_CHECK_GRPC || check->tls ? HM_GRPC_CHECK_TAG : HM_CHECK_TAG;
+    return check->kind == HM_CHECK_GRPC || check->tls ? HM_GRPC_CHECK_TAG : HM_CHECK_TAG;
 }
 
 bool hm_check_tag_has_prefix(const char *tag)
@@ -125,7 +125,7 @@ bool hm_check_tag_read(const char *tag, struct hm_check_tag *out)
 
 void hm_check_tag_write(const struct hm_check_tag *check, struct hm_buf *out)
 {
-    hm_buf_printf(out, "%s%s", get_tag_prefix(check), kind_names[check->what]);
+    hm_buf_printf(out, "%s%s", get_tag_prefix(check), kind_names[check->kind]);
     if (check->port) {
         hm_buf_printf(out, ":%u", check->port);
     }

@@ -12,7 +12,7 @@
 /* Terminates the ID in a tag, so an ID must not contain this string. */
 #define HM_CHECK_NAME " name="
 
-enum hm_check_what {
+enum hm_check_kind {
     HM_CHECK_HTTP,
     HM_CHECK_HTTPS,
     HM_CHECK_TCP,
@@ -25,14 +25,14 @@ enum hm_check_what {
  * `none`, `tcp`, `told` (the result is reported from outside), `https`, `grpc`, or empty for HTTP.
  * The PATH of a gRPC check is the name of a gRPC service. */
 struct hm_check_tag {
-    enum hm_check_what what;
-    uint32_t port;       /* port to check; 0: the service's port */
-    uint32_t every_ms;   /* check interval; 0: the default. For `told`: a report's TTL; 0: none */
-    uint32_t timeout_ms; /* check timeout; 0: the default */
-    uint32_t fall;       /* consecutive failures until the check is failing; 0: the default */
-    uint32_t gone_ms;    /* withdraw the service after failing this long; 0: never */
-    uint32_t here;       /* 1: the application listens on the loopback address */
-    uint32_t tls;        /* 1: a TCP or gRPC check uses TLS */
+    enum hm_check_kind kind;
+    uint32_t port;        /* port to check; 0: the service's port */
+    uint32_t every_ms;    /* check interval; 0: the default. For `told`: a report's TTL; 0: none */
+    uint32_t timeout_ms;  /* check timeout; 0: the default */
+    uint32_t fall;        /* consecutive failures until the check is failing; 0: the default */
+    uint32_t gone_ms;     /* withdraw the service after failing this long; 0: never */
+    uint32_t on_loopback; /* 1: the application listens on the loopback address */
+    uint32_t tls;         /* 1: a TCP or gRPC check uses TLS */
     char path[HM_TAG_BYTES_MAX + 1]; /* path, with its leading slash; empty: none */
     char id[HM_TAG_BYTES_MAX + 1];   /* distinguishes several checks; may be empty */
     char name[HM_TAG_BYTES_MAX + 1]; /* display name; omitted if it does not fit */

@@ -148,10 +148,10 @@ static void list_dropped_options(const struct hm_announce *previous, const struc
     }
 }
 
-static enum hm_audience audience_of(const struct hm_announce *announce)
+static enum hm_site_access site_access_of(const struct hm_announce *announce)
 {
     HM_LOCAL(hm_buf, networks);
-    return hm_tags_only(announce->tags, announce->tags_count, &networks);
+    return hm_tags_site_access(announce->tags, announce->tags_count, &networks);
 }
 
 /* Returns a remark about an omitted allowlist, or "". The allowlist belongs to the virtual hosts.
@@ -159,7 +159,8 @@ static enum hm_audience audience_of(const struct hm_announce *announce)
 static const char *describe_allowlist(const struct hm_announce *previous,
                                       const struct hm_announce *next)
 {
-    if (audience_of(previous) != HM_FOR_LISTED || audience_of(next) != HM_FOR_UNSAID) {
+    if (site_access_of(previous) != HM_ACCESS_ALLOWLIST ||
+        site_access_of(next) != HM_ACCESS_UNSPECIFIED) {
         return "";
     }
     HM_EACH(previous->vhosts, previous->vhosts_count, vhost) {

@@ -21,7 +21,7 @@ static bool has_tag(const struct hm_service *service, bool (*matches)(const char
 static bool is_check(const char *tag)
 {
     struct hm_check_tag check;
-    return hm_check_tag_read(tag, &check) && check.what != HM_CHECK_NONE;
+    return hm_check_tag_read(tag, &check) && check.kind != HM_CHECK_NONE;
 }
 
 static bool is_lost_check(const char *tag)

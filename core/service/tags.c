@@ -10,13 +10,13 @@
 /* The continuation marker. A long tag is split into labels: every label except the last ends
  * with the marker, and every label except the first begins with it, so no part equals another
  * tag. */
-#define CUT       "…"
-#define CUT_BYTES (sizeof CUT - 1)
+#define CONTINUATION       "…"
+#define CONTINUATION_BYTES (sizeof CONTINUATION - 1)
 
 bool hm_tag_is_valid(struct hm_bytes tag)
 {
     return tag.size > 0 && tag.size <= HM_TAG_BYTES_MAX && hm_utf8_is_plain(tag) &&
-           !hm_bytes_has_prefix(tag, hm_bytes_of_text(CUT));
+           !hm_bytes_has_prefix(tag, hm_bytes_of_text(CONTINUATION));
 }
 
 bool hm_tags_add(struct hm_label *tags, uint32_t *count, const char *text)
@@ -27,15 +27,16 @@ bool hm_tags_add(struct hm_label *tags, uint32_t *count, const char *text)
     while (left > 0 && used < HM_TAGS_MAX) {
         char label[HM_NAME_MAX + 1];
         size_t room = HM_NAME_MAX - strlen(before);
-        size_t part = left <= room ? left : room - CUT_BYTES;
+        size_t part = left <= room ? left : room - CONTINUATION_BYTES;
         while (part < left && ((unsigned char)text[part] & 0xc0) == 0x80) {
             part--; /* do not split a UTF-8 character */
         }
-        snprintf(label, sizeof label, "%s%.*s%s", before, (int)part, text, part < left ? CUT : "");
+        snprintf(label, sizeof label, "%s%.*s%s", before, (int)part, text,
+                 part < left ? CONTINUATION : "");
         tags[used++].name = hm_name_of(label);
         text += part;
         left -= part;
-        before = CUT;
+        before = CONTINUATION;
     }
     *count = left > 0 ? *count : used;
     return left == 0;
@@ -63,10 +64,10 @@ bool hm_tags_next(const struct hm_label *tags, uint32_t count, uint32_t *at,
     bool found = has_more;
     while (has_more) {
         struct hm_bytes part = hm_name_bytes(&tags[(*at)++].name);
-        size_t skipped = size ? CUT_BYTES : 0;
-        has_more = *at < count &&
-                   hm_bytes_has_prefix(hm_name_bytes(&tags[*at].name), hm_bytes_of_text(CUT));
-        part.size -= has_more && part.size >= skipped + CUT_BYTES ? CUT_BYTES : 0;
+        size_t skipped = size ? CONTINUATION_BYTES : 0;
+        has_more = *at < count && hm_bytes_has_prefix(hm_name_bytes(&tags[*at].name),
+                                                      hm_bytes_of_text(CONTINUATION));
+        part.size -= has_more && part.size >= skipped + CONTINUATION_BYTES ? CONTINUATION_BYTES : 0;
         size_t more = hm_min(part.size - skipped, HM_TAG_BYTES_MAX - size);
         memcpy(out + size, part.data + skipped, more);
         size += more;
@@ -107,7 +108,8 @@ const char *hm_tags_renamed_error(const struct hm_label *tags, uint32_t count)
     return error;
 }
 
-enum hm_audience hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list)
+enum hm_site_access hm_tags_site_access(const struct hm_label *tags, uint32_t count,
+                                        struct hm_buf *list)
 {
     char tag[HM_TAG_BYTES_MAX + 1];
     bool found = false;
@@ -122,7 +124,7 @@ enum hm_audience hm_tags_only(const struct hm_label *tags, uint32_t count, struc
             found = true;
         }
     }
-    return !found                                         ? HM_FOR_UNSAID
-           : strcmp(hm_buf_text(list), HM_ALLOW_ANY) == 0 ? HM_FOR_ANYBODY
-                                                          : HM_FOR_LISTED;
+    return !found                                         ? HM_ACCESS_UNSPECIFIED
+           : strcmp(hm_buf_text(list), HM_ALLOW_ANY) == 0 ? HM_ACCESS_PUBLIC
+                                                          : HM_ACCESS_ALLOWLIST;
 }

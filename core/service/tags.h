@@ -45,10 +45,11 @@ const char *hm_tag_renamed_error(struct hm_bytes tag);
 /* Returns the error message for the first renamed tag in a list, or NULL. */
 const char *hm_tags_renamed_error(const struct hm_label *tags, uint32_t count);
 
-enum hm_audience { HM_FOR_UNSAID, HM_FOR_ANYBODY, HM_FOR_LISTED };
-/* Returns the audience that the allow= tags specify, and writes their networks to `list`. The
+enum hm_site_access { HM_ACCESS_UNSPECIFIED, HM_ACCESS_PUBLIC, HM_ACCESS_ALLOWLIST };
+/* Returns the access rule that the allow= tags specify, and writes their networks to `list`. The
  * former tag only= adds an invalid network, so that the virtual hosts deny all clients. */
-enum hm_audience hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list);
+enum hm_site_access hm_tags_site_access(const struct hm_label *tags, uint32_t count,
+                                        struct hm_buf *list);
 
 /* Reassembles the tag that starts at label `*at`, and advances `*at`. Returns false at the end. */
 HM_MUST_USE bool hm_tags_next(const struct hm_label *tags, uint32_t count, uint32_t *at,

@@ -9,7 +9,7 @@
 #include "core/state/state_internal.h"
 
 /* A machine that was admitted as a control node counts as one for this long before it joins. */
-#define CONTROL_COMING_MS      (10u * 60u * 1000u)
+#define CONTROL_PENDING_MS     (10u * 60u * 1000u)
 #define EPHEMERAL_RETENTION_MS HM_TOKEN_DAY_MS
 /* A table with more records than this is searched for expired records only when its size is a
  * multiple of this number, so that admitting n machines does not take n * n steps. */
@@ -67,7 +67,7 @@ static bool is_expired(const struct hm_authorization *machine, uint64_t time_ms)
 static bool is_joining_control(const struct hm_authorization *machine, uint64_t time_ms)
 {
     return machine->is_joining && hm_authorization_allows(machine, "control") &&
-           time_ms < machine->away_ms + CONTROL_COMING_MS;
+           time_ms < machine->away_ms + CONTROL_PENDING_MS;
 }
 
 size_t hm_state_count_controls(const struct hm_state *state, const struct hm_name *except,
@@ -78,7 +78,8 @@ size_t hm_state_count_controls(const struct hm_state *state, const struct hm_nam
     struct hm_members_walk walk = {0};
     size_t count = 0;
     for (const struct hm_member *one; (one = hm_members_next(&view->members, "control", &walk));) {
-        count += !(one->feeds & HM_MEMBER_GIVES_UP) && !hm_name_equal_nocase(&one->name, except);
+        count +=
+            !(one->feeds & HM_MEMBER_LEAVES_CONTROL) && !hm_name_equal_nocase(&one->name, except);
     }
     struct hm_range all = hm_authorization_range(view, "node");
     for (size_t i = all.first; time_ms && i < all.end && count < HM_STATE_CONTROLS_WANTED; i++) {

@@ -15,10 +15,10 @@ int hm_state_display_size(struct hm_bytes text)
     return text.size < KEY_DISPLAY_BYTES_MAX ? (int)text.size : KEY_DISPLAY_BYTES_MAX;
 }
 
-struct hm_allowed hm_state_allowed(const struct hm_records *records)
+struct hm_allowed_vhosts hm_state_allowed_vhosts(const struct hm_records *records)
 {
     struct hm_range range = hm_records_range(records, HM_SCOPE_VHOSTS_ALLOW);
-    return (struct hm_allowed){records, range.first, range.end};
+    return (struct hm_allowed_vhosts){records, range.first, range.end};
 }
 
 /* Returns true for the record with the key "ZONE ZONE", by which a zone allows its own domain. */
@@ -30,7 +30,7 @@ static bool is_zone_default(const struct hm_record *record)
 }
 
 /* Returns true if the zone has configured vhosts_allow entries in addition to its own domain. */
-static bool is_written(const struct hm_allowed *allowed, struct hm_bytes zone)
+static bool is_written(const struct hm_allowed_vhosts *allowed, struct hm_bytes zone)
 {
     size_t count = 0;
     for (size_t i = allowed->first; i < allowed->end; i++) {
@@ -43,7 +43,7 @@ static bool is_written(const struct hm_allowed *allowed, struct hm_bytes zone)
 
 /* Returns true if the name is reserved: a special name, a wildcard (which would match every name
  * on a secondary server of the zone), or a name under host.ZONE, where the hosts are. */
-static bool is_reserved_name(const struct hm_allowed *allowed, struct hm_bytes key)
+static bool is_reserved_name(const struct hm_allowed_vhosts *allowed, struct hm_bytes key)
 {
     bool more =
         hm_name_is_special(key) || (key.data[0] == '*' && (key.size == 1 || key.data[1] == '.'));
@@ -56,7 +56,7 @@ static bool is_reserved_name(const struct hm_allowed *allowed, struct hm_bytes k
     return more;
 }
 
-static bool is_named(const struct hm_allowed *allowed, struct hm_bytes key)
+static bool is_named(const struct hm_allowed_vhosts *allowed, struct hm_bytes key)
 {
     return HM_FIND(allowed->records->items + allowed->first, allowed->end - allowed->first, record,
                    hm_bytes_equal((*record)->value, key) &&
@@ -71,7 +71,7 @@ static bool is_vhost(struct hm_bytes key)
                     *character <= ' ' || (*character >= 'A' && *character <= 'Z'));
 }
 
-bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key)
+bool hm_state_allows_vhost(const struct hm_allowed_vhosts *allowed, struct hm_bytes key)
 {
     bool found = allowed->first == allowed->end;
     if (!is_vhost(key) || (is_reserved_name(allowed, key) && !is_named(allowed, key))) {
@@ -83,12 +83,12 @@ bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key)
     return found;
 }
 
-bool hm_state_is_ordinary_vhost(const struct hm_allowed *allowed, struct hm_bytes key)
+bool hm_state_is_ordinary_vhost(const struct hm_allowed_vhosts *allowed, struct hm_bytes key)
 {
     return is_vhost(key) && !is_reserved_name(allowed, key);
 }
 
-void hm_state_list_allowed_domains(const struct hm_allowed *allowed, struct hm_buf *out)
+void hm_state_list_allowed_domains(const struct hm_allowed_vhosts *allowed, struct hm_buf *out)
 {
     struct hm_bytes listed[HM_REASON_BYTES / 2 + 1]; /* each further entry uses at least 2 bytes */
     size_t count = 0;
@@ -103,7 +103,8 @@ void hm_state_list_allowed_domains(const struct hm_allowed *allowed, struct hm_b
     }
 }
 
-void hm_state_explain_outside(const struct hm_allowed *allowed, struct hm_bytes key, char *reason)
+void hm_state_explain_outside(const struct hm_allowed_vhosts *allowed, struct hm_bytes key,
+                              char *reason)
 {
     size_t size = HM_REASON_BYTES;
     if (!hm_state_is_ordinary_vhost(allowed, key)) {

@@ -185,7 +185,8 @@ bool hm_authorization_of_key(const struct hm_view *view, const struct hm_id *id,
          !hm_authorization_get(view, hm_authorization_path("node", &found.name), arena, &found))) {
         return false;
     }
-    *out = hm_id_fits(id, &found.nginx.id) ? hm_authorization_for_nginx_key(&found, arena) : found;
+    *out = hm_id_matches_key(id, &found.nginx.id) ? hm_authorization_for_nginx_key(&found, arena)
+                                                  : found;
     return true;
 }
 

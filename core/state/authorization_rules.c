@@ -107,7 +107,7 @@ void hm_authorization_trim(struct hm_state *state, const char *word, size_t max_
 
 /* Deletes one key's entry or moves it to the deny list, and removes the key's member. */
 static void retire_key(struct hm_state *state, struct hm_authorization authorization,
-                       enum hm_key_fate fate, struct hm_outcome *out)
+                       enum hm_key_removal fate, struct hm_outcome *out)
 {
     const struct hm_member *member =
         hm_members_find_name(&state->view.members, &authorization.name);
@@ -124,13 +124,13 @@ static void retire_key(struct hm_state *state, struct hm_authorization authoriza
         delete_record(state, hm_authorization_key_path(&authorization.key.id), out);
     }
     hm_state_forget_consumer(state, &authorization, out);
-    if (hm_id_fits(&id, &authorization.key.id)) {
+    if (hm_id_matches_key(&id, &authorization.key.id)) {
         hm_state_keep_last_nginx(state, &authorization.name, out);
-        hm_state_remove_member(state, &id, HM_GOING_LEFT, false, out);
+        hm_state_remove_member(state, &id, HM_REMOVAL_LEFT, false, out);
     }
 }
 
-void hm_authorization_remove_key(struct hm_state *state, struct hm_id key, enum hm_key_fate fate,
+void hm_authorization_remove_key(struct hm_state *state, struct hm_id key, enum hm_key_removal fate,
                                  struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
@@ -145,7 +145,7 @@ void hm_authorization_remove_key(struct hm_state *state, struct hm_id key, enum 
     if (!hm_id_is_none(&machine.nginx.id)) {
         retire_key(state, hm_authorization_for_nginx_key(&machine, &arena), fate, out);
     }
-    if (hm_id_fits(&key, &machine.nginx.id)) {
+    if (hm_id_matches_key(&key, &machine.nginx.id)) {
         machine.nginx = (struct hm_permitted_key){0};
         hm_authorization_put_machine(state, machine, out);
     } else {
@@ -166,7 +166,7 @@ void hm_state_note_authorization(struct hm_state *state, const struct hm_member 
     uint64_t index = out->index;
     if (!hm_authorization_get(&state->view, hm_authorization_path("node", &member->name), &arena,
                               &machine) ||
-        !hm_id_fits(&member->id, &machine.key.id) ||
+        !hm_id_matches_key(&member->id, &machine.key.id) ||
         hm_authorization_is_revoked(&state->view, &member->id)) {
         return;
     }
@@ -348,7 +348,7 @@ static const struct hm_label *find_used_role(const struct hm_view *view,
     struct hm_role_set used =
         member ? hm_authorization_wanted(member) : (struct hm_role_set){.count = 0};
     member = hm_members_find_name(&view->members, &nginx);
-    if (member && hm_id_fits(&member->id, &machine->nginx.id)) {
+    if (member && hm_id_matches_key(&member->id, &machine->nginx.id)) {
         hm_role_set_add(&used, member->roles, member->roles_count);
     }
     if (machine->is_control) { /* a voter that is offline keeps its vote */

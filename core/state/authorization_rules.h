@@ -12,13 +12,13 @@ void hm_authorization_put_machine(struct hm_state *state, struct hm_authorizatio
                                   struct hm_outcome *out);
 
 /* The outcome for a key that loses its authorization. */
-enum hm_key_fate {
+enum hm_key_removal {
     HM_KEY_FORGOTTEN, /* a token can admit the key again */
     HM_KEY_DENIED,    /* the key stays on the deny list */
 };
 /* Removes an authorized key and its member. Removing a machine's daemon key also removes the
  * machine's record and its nginx key. Does nothing if the key is not authorized. */
-void hm_authorization_remove_key(struct hm_state *state, struct hm_id key, enum hm_key_fate fate,
+void hm_authorization_remove_key(struct hm_state *state, struct hm_id key, enum hm_key_removal fate,
                                  struct hm_outcome *out);
 /* Deletes the oldest revocation among the records WORD/.. if there are more than `max_count`
  * records. The revocation of a former control node's key is never deleted. */

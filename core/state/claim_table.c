@@ -7,13 +7,13 @@
  * nodes must compute the same total. */
 #define CLAIM_BYTES 256u
 
-struct hm_claimed {
+struct hm_claimant {
     struct hm_id host;
     struct hm_claim *list;
     uint32_t count;
 };
 
-struct hm_wanted {
+struct hm_claim_hosts {
     struct hm_claim claim; /* owns its key */
     /* The hosts with this claim, sorted. A host that has the claim twice is listed twice. */
     struct hm_id *hosts;
@@ -41,7 +41,7 @@ static uint32_t find_wanted(const struct hm_claims *claims, struct hm_bytes key,
                              hm_name_equal(&claims->wanted[at].claim.owner, owner));
 }
 
-static size_t find_host(const struct hm_wanted *wanted, const struct hm_id *host)
+static size_t find_host(const struct hm_claim_hosts *wanted, const struct hm_id *host)
 {
     return HM_SEARCH(wanted->host_count, at, hm_id_compare(&wanted->hosts[at], host) < 0);
 }
@@ -52,11 +52,11 @@ static void add_wanted(struct hm_claims *claims, const struct hm_id *host,
     uint32_t at = find_wanted(claims, claim->key, &claim->owner);
     if (at == HM_INDEX_END) {
         at = (uint32_t)claims->wanted_count;
-        HM_APPEND(claims->wanted, claims->wanted_count) =
-            (struct hm_wanted){.claim = {.key = hm_bytes_copy(claim->key), .owner = claim->owner}};
+        HM_APPEND(claims->wanted, claims->wanted_count) = (struct hm_claim_hosts){
+            .claim = {.key = hm_bytes_copy(claim->key), .owner = claim->owner}};
         hm_index_add(&claims->by_key, hm_hash(0, claim->key), at);
     }
-    struct hm_wanted *wanted = &claims->wanted[at];
+    struct hm_claim_hosts *wanted = &claims->wanted[at];
     size_t position = find_host(wanted, host);
     HM_INSERT(wanted->hosts, wanted->host_count, position) = *host;
 }
@@ -65,7 +65,7 @@ static void remove_wanted(struct hm_claims *claims, const struct hm_id *host,
                           const struct hm_claim *claim)
 {
     uint32_t at = find_wanted(claims, claim->key, &claim->owner);
-    struct hm_wanted *wanted = &claims->wanted[at];
+    struct hm_claim_hosts *wanted = &claims->wanted[at];
     size_t position = find_host(wanted, host);
     HM_REMOVE(wanted->hosts, wanted->host_count, position, 1);
     if (wanted->host_count > 0) {
@@ -87,19 +87,19 @@ size_t hm_claims_bytes(const struct hm_claim *list, uint32_t count)
     return HM_SUM(list, count, claim, CLAIM_BYTES + claim->key.size);
 }
 
-static struct hm_claimed *find_claims(const struct hm_claims *claims, const struct hm_id *host)
+static struct hm_claimant *find_claims(const struct hm_claims *claims, const struct hm_id *host)
 {
     uint32_t at = HM_INDEX_FIND(&claims->by_host, hm_hash_id(0, host), slot,
                                 hm_id_equal(&claims->hosts[slot].host, host));
     return at == HM_INDEX_END ? NULL : &claims->hosts[at];
 }
 
-static void clear_claims(struct hm_claimed *claimed)
+static void clear_claims(struct hm_claimant *claimed)
 {
     HM_FREE_ALL(claimed->list, claimed->count, claim, hm_bytes_free(claim->key));
 }
 
-static void forget_claims(struct hm_claims *claims, struct hm_claimed *claimed)
+static void forget_claims(struct hm_claims *claims, struct hm_claimant *claimed)
 {
     uint32_t at = (uint32_t)(claimed - claims->hosts);
     uint32_t last = (uint32_t)--claims->count;
@@ -113,7 +113,7 @@ static void forget_claims(struct hm_claims *claims, struct hm_claimed *claimed)
     hm_index_move(&claims->by_host, hm_hash_id(0, &claimed->host), last, at);
 }
 
-static bool has_same_claims(const struct hm_claimed *claimed, const struct hm_claim *list,
+static bool has_same_claims(const struct hm_claimant *claimed, const struct hm_claim *list,
                             uint32_t count)
 {
     bool is_same = claimed->count == count;
@@ -127,7 +127,7 @@ static bool has_same_claims(const struct hm_claimed *claimed, const struct hm_cl
 void hm_claims_set(struct hm_claims *claims, const struct hm_id *host, const struct hm_claim *list,
                    uint32_t count)
 {
-    struct hm_claimed *claimed = find_claims(claims, host);
+    struct hm_claimant *claimed = find_claims(claims, host);
     if (claimed && has_same_claims(claimed, list, count)) {
         return;
     }
@@ -140,7 +140,7 @@ void hm_claims_set(struct hm_claims *claims, const struct hm_id *host, const str
     claims->bytes += hm_claims_bytes(list, count);
     hm_index_add(&claims->by_host, hm_hash_id(0, host), (uint32_t)claims->count);
     claimed = &HM_APPEND(claims->hosts, claims->count);
-    *claimed = (struct hm_claimed){
+    *claimed = (struct hm_claimant){
         .host = *host, .list = hm_alloc(count, sizeof *claimed->list), .count = count};
     for (uint32_t i = 0; i < count; i++) {
         claimed->list[i] =
@@ -155,7 +155,7 @@ bool hm_claims_held(const struct hm_claims *claims, struct hm_bytes key,
     return find_wanted(claims, key, owner) != HM_INDEX_END;
 }
 
-static const struct hm_claim *find_claim(const struct hm_claimed *claimed, struct hm_bytes key)
+static const struct hm_claim *find_claim(const struct hm_claimant *claimed, struct hm_bytes key)
 {
     return HM_FIND(claimed->list, claimed->count, claim, hm_bytes_equal(claim->key, key));
 }
@@ -186,7 +186,7 @@ bool hm_claims_next_owner(const struct hm_claims *claims, struct hm_bytes key,
 const struct hm_claim *hm_claims_of(const struct hm_claims *claims, const struct hm_id *host,
                                     uint32_t *count)
 {
-    const struct hm_claimed *claimed = find_claims(claims, host);
+    const struct hm_claimant *claimed = find_claims(claims, host);
     *count = claimed ? claimed->count : 0;
     return claimed ? claimed->list : NULL;
 }

@@ -6,15 +6,15 @@
 #include "core/base/hash_index.h"
 #include "core/wire/message.h"
 
-struct hm_claimed; /* one host's claims, owned */
-struct hm_wanted;  /* a claimed (key, owner) pair with its hosts */
+struct hm_claimant;    /* one host's claims, owned */
+struct hm_claim_hosts; /* a claimed (key, owner) pair with its hosts */
 
 /* A zero-initialized struct is a valid empty table. */
 struct hm_claims {
-    struct hm_claimed *hosts; /* unordered */
+    struct hm_claimant *hosts; /* unordered */
     size_t count;
     struct hm_index by_host; /* host id -> index in `hosts` */
-    struct hm_wanted *wanted;
+    struct hm_claim_hosts *wanted;
     size_t wanted_count;
     struct hm_index by_key; /* claim key -> index in `wanted` */
     size_t bytes;           /* hm_claims_bytes of all hosts */

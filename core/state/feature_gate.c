@@ -2,9 +2,10 @@
 
 #include "core/base/memory.h"
 
-struct hm_older_list hm_older_list_find(const struct hm_members *members, uint32_t level)
+struct hm_outdated_members hm_outdated_members_find(const struct hm_members *members,
+                                                    uint32_t level)
 {
-    struct hm_older_list list = {0};
+    struct hm_outdated_members list = {0};
     HM_EACH(members->items, members->count, member) {
         if ((*member)->feature >= level) {
             continue;
@@ -17,7 +18,7 @@ struct hm_older_list hm_older_list_find(const struct hm_members *members, uint32
     return list;
 }
 
-void hm_older_list_remove(struct hm_older_list *list, const struct hm_name *name)
+void hm_outdated_members_remove(struct hm_outdated_members *list, const struct hm_name *name)
 {
     struct hm_label *found =
         HM_FIND(list->names, list->names_count, one, hm_name_equal_nocase(&one->name, name));
@@ -27,7 +28,7 @@ void hm_older_list_remove(struct hm_older_list *list, const struct hm_name *name
     }
 }
 
-void hm_older_list_print(const struct hm_older_list *list, struct hm_buf *out)
+void hm_outdated_members_print(const struct hm_outdated_members *list, struct hm_buf *out)
 {
     for (uint32_t i = 0; i < list->names_count; i++) {
         hm_buf_printf(out, "%s%s", i ? ", " : "", list->names[i].name.text);
@@ -37,8 +38,8 @@ void hm_older_list_print(const struct hm_older_list *list, struct hm_buf *out)
     }
 }
 
-void hm_older_list_explain(const struct hm_older_list *list, uint32_t level, const char *what,
-                           struct hm_buf *why)
+void hm_outdated_members_explain(const struct hm_outdated_members *list, uint32_t level,
+                                 const char *what, struct hm_buf *why)
 {
     /* Each release of 1.x adds one feature level. */
     hm_buf_printf(why, "%s requires release 1.%u on all members, but ", what,
@@ -48,7 +49,7 @@ void hm_older_list_explain(const struct hm_older_list *list, uint32_t level, con
                                 "a few seconds");
         return;
     }
-    hm_older_list_print(list, why);
+    hm_outdated_members_print(list, why);
     hm_buf_append_text(why, list->total == 1 ? " runs an older release; upgrade that node first"
                                              : " run an older release; upgrade those nodes first");
 }
@@ -59,7 +60,8 @@ bool hm_state_refuses_feature(const struct hm_state *state, uint32_t level, cons
     if (hm_state_feature(state) >= level) {
         return false;
     }
-    struct hm_older_list older = hm_older_list_find(&hm_state_view(state)->members, level);
-    hm_older_list_explain(&older, level, what, why);
+    struct hm_outdated_members older =
+        hm_outdated_members_find(&hm_state_view(state)->members, level);
+    hm_outdated_members_explain(&older, level, what, why);
     return true;
 }

@@ -18,7 +18,7 @@ static void note_host(struct hm_state *state, const struct hm_id *id, const stru
         return;
     }
     HM_APPEND(state->moved, state->moved_count) =
-        (struct hm_moved){.id = *id, .lite = lite ? *lite : (struct hm_name){0}};
+        (struct hm_moved_host){.id = *id, .lite = lite ? *lite : (struct hm_name){0}};
 }
 
 static void note_brake(struct hm_state *state, const struct hm_change *change)
@@ -57,7 +57,7 @@ void hm_state_note_host_addresses(struct hm_state *state, const struct hm_messag
 }
 
 /* Finds the name and address of a host with a config. */
-static bool find_host_address(const struct hm_view *view, const struct hm_moved *moved,
+static bool find_host_address(const struct hm_view *view, const struct hm_moved_host *moved,
                               struct hm_host_address *out)
 {
     const struct hm_member *member = hm_members_find(&view->members, &moved->id);
@@ -83,7 +83,7 @@ static bool find_host_address(const struct hm_view *view, const struct hm_moved 
 
 /* Builds the change that updates a host's record, in `arena`. Returns false if the record is
  * already up to date. */
-static bool find_change(const struct hm_view *view, const struct hm_moved *moved,
+static bool find_change(const struct hm_view *view, const struct hm_moved_host *moved,
                         struct hm_arena *arena, struct hm_change *out)
 {
     struct hm_name hosts = hm_name_of(HM_SCOPE_HOSTS);

@@ -63,7 +63,7 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
                             hm_name_equal_nocase(&member->name, &request->survivor.name);
         if ((is_displaced || hm_member_has_role(member, "control")) &&
             !hm_id_equal(&id, &request->survivor.id)) {
-            hm_state_remove_member(state, &id, HM_GOING_FAILED, false, out);
+            hm_state_remove_member(state, &id, HM_REMOVAL_FAILED, false, out);
         }
     }
     hm_state_authorize_control(state, &request->survivor, request->key, out);
@@ -206,8 +206,8 @@ void hm_decide_joins(struct hm_state *state, const struct hm_request_joins *requ
     }
 }
 
-void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum hm_going how,
-                            bool is_held, struct hm_outcome *out)
+void hm_state_remove_member(struct hm_state *state, const struct hm_id *id,
+                            enum hm_removal_reason how, bool is_held, struct hm_outcome *out)
 {
     const struct hm_member *member = hm_members_find(&state->view.members, id);
     if (!member) {
@@ -221,9 +221,9 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
     hm_role_set_add(&roles, member->roles, member->roles_count);
     was.roles = roles.items;
     was.roles_count = roles.count;
-    if (how == HM_GOING_LEFT) {
+    if (how == HM_REMOVAL_LEFT) {
         body = HM_MSG(member_left, *member);
-    } else if (how == HM_GOING_STOPPED) {
+    } else if (how == HM_REMOVAL_STOPPED) {
         body = HM_MSG(member_stopped, *member);
     } else {
         body = HM_MSG(member_failed, *member);
@@ -231,17 +231,17 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
     hm_state_emit(state, &body, out);
     if (!is_held && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &gone)) {
         hm_state_keep_rules(state, &gone, out);
-        if (how != HM_GOING_LEFT) {
+        if (how != HM_REMOVAL_LEFT) {
             hm_retention_begin(state, &gone, &name, out);
         }
         hm_state_emit(state, &HM_MSG(host_removed, .host = gone), out);
     }
-    hm_state_displace_consumer(state, &name, how != HM_GOING_LEFT, out);
+    hm_state_displace_consumer(state, &name, how != HM_REMOVAL_LEFT, out);
     if (!is_held) {
         hm_state_change_claims(
-            state, (struct hm_claims_change){.host = &gone, .failed = how != HM_GOING_LEFT}, out);
+            state, (struct hm_claims_change){.host = &gone, .failed = how != HM_REMOVAL_LEFT}, out);
     }
-    hm_state_note_authorization(state, &was, false, how == HM_GOING_LEFT, out);
+    hm_state_note_authorization(state, &was, false, how == HM_REMOVAL_LEFT, out);
     hm_sessions_remove(state->sessions, &gone);
 }
 
@@ -293,5 +293,5 @@ void hm_decide_leave(struct hm_state *state, const struct hm_request_leave *requ
         }
         hm_retention_end_host(state, &member->name, out);
     }
-    hm_state_remove_member(state, &request->id, HM_GOING_LEFT, false, out);
+    hm_state_remove_member(state, &request->id, HM_REMOVAL_LEFT, false, out);
 }

@@ -51,18 +51,18 @@ uint32_t hm_members_number(const struct hm_member *member)
 
 static struct hm_members_slot *allocate_slot(struct hm_members *members)
 {
-    if (members->free == 0) {
+    if (members->first_free == 0) {
         struct hm_members_chunk *chunk = hm_alloc(1, sizeof *chunk);
         HM_APPEND(members->chunks, members->chunk_count) = chunk;
         for (uint32_t i = CHUNK; i > 0; i--) {
             uint32_t number = (uint32_t)(members->chunk_count - 1) * CHUNK + i - 1;
             chunk->slots[i - 1].number = number;
-            chunk->slots[i - 1].shared = members->free;
-            members->free = number + 1;
+            chunk->slots[i - 1].shared = members->first_free;
+            members->first_free = number + 1;
         }
     }
-    struct hm_members_slot *slot = slot_at(members, members->free - 1);
-    members->free = slot->shared;
+    struct hm_members_slot *slot = slot_at(members, members->first_free - 1);
+    members->first_free = slot->shared;
     return slot;
 }
 
@@ -89,7 +89,7 @@ static struct hm_label *copy_roles(const struct hm_member *member)
 /* Returns the head of the linked list of members that use this role list. */
 static uint32_t *chain_of(struct hm_members *members, uint32_t shared)
 {
-    return shared ? &members->roles[shared - 1].first : &members->odd;
+    return shared ? &members->roles[shared - 1].first : &members->first_unshared;
 }
 
 static void link_slot(struct hm_members *members, struct hm_members_slot *slot)
@@ -258,8 +258,8 @@ bool hm_members_remove(struct hm_members *members, const struct hm_id *id)
         hm_rings_remove(&members->rings, slot->number);
         unindex_member(members, &slot->member);
         drop_roles(members, slot);
-        slot->shared = members->free;
-        members->free = slot->number + 1;
+        slot->shared = members->first_free;
+        members->first_free = slot->number + 1;
         HM_REMOVE(members->items, members->count, at, 1);
     }
     return found;
@@ -325,7 +325,7 @@ const struct hm_member *hm_members_next(const struct hm_members *members, const 
             return NULL;
         } else {
             size_t list = walk->list++;
-            walk->next = list ? members->roles[list - 1].first : members->odd;
+            walk->next = list ? members->roles[list - 1].first : members->first_unshared;
         }
     }
 }

@@ -16,10 +16,10 @@ struct hm_members {
     struct hm_index by_addr;
     struct hm_members_chunk **chunks; /* memory of the members: number -> slot */
     size_t chunk_count;
-    uint32_t free;                  /* number + 1 of the first free slot; 0: none */
+    uint32_t first_free;            /* number + 1 of the first free slot; 0: none */
     struct hm_members_roles *roles; /* the shared role lists */
     size_t roles_count;
-    uint32_t odd; /* number + 1 of the first member with a private role list; 0: none */
+    uint32_t first_unshared; /* number + 1 of the first member with a private role list; 0: none */
     /* The rings of all members, and the rings of the members that receive feed `state`.
      * Maintained only after hm_members_keep_rings. */
     struct hm_rings rings;
@@ -52,9 +52,9 @@ uint32_t hm_members_number(const struct hm_member *member);
 /* The role of members that announce services. */
 #define HM_ROLE_HOST "host"
 /* Bits of a member's `feeds`. */
-#define HM_MEMBER_CARRIES_STATE 1u
-#define HM_MEMBER_CONSUMES      2u
-#define HM_MEMBER_GIVES_UP      4u /* leaves the control role when another node replaces it */
+#define HM_MEMBER_CARRIES_STATE  1u
+#define HM_MEMBER_CONSUMES       2u
+#define HM_MEMBER_LEAVES_CONTROL 4u /* leaves the control role when another node replaces it */
 
 bool hm_member_has_role(const struct hm_member *member, const char *role);
 /* Returns the member in a joined, changed, left or failed event; NULL for any other event. */

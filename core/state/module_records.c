@@ -5,15 +5,15 @@
 #include <hivemind/module.h>
 #include <stddef.h>
 
-#define SAME(ours, field, theirs, their_field)                                             \
+#define SAME_FIELD(ours, field, theirs, their_field)                                       \
     _Static_assert(offsetof(struct ours, field) == offsetof(struct theirs, their_field) && \
                        sizeof(((struct ours *)0)->field) ==                                \
                            sizeof(((struct theirs *)0)->their_field),                      \
                    #ours "." #field)
-SAME(hm_module_record, scope, hm_record, scope);
-SAME(hm_module_record, key, hm_record, key);
-SAME(hm_module_record, value, hm_record, value);
-SAME(hm_module_record, index, hm_record, index);
+SAME_FIELD(hm_module_record, scope, hm_record, scope);
+SAME_FIELD(hm_module_record, key, hm_record, key);
+SAME_FIELD(hm_module_record, value, hm_record, value);
+SAME_FIELD(hm_module_record, index, hm_record, index);
 
 static const struct hm_module_record *to_public_view(const struct hm_record *record)
 {

@@ -202,9 +202,9 @@ static uint32_t withdraw_services(struct hm_state *state, struct hm_id host,
 /* Returns true if the ID belongs to one of the keys in the authorization record. */
 static bool is_host_of(const struct hm_authorization *authorization, const struct hm_id *host)
 {
-    return !hm_id_is_none(host) &&
-           (hm_id_equal(host, &authorization->key.id) || hm_id_fits(host, &authorization->key.id) ||
-            hm_id_fits(host, &authorization->nginx.id));
+    return !hm_id_is_none(host) && (hm_id_equal(host, &authorization->key.id) ||
+                                    hm_id_matches_key(host, &authorization->key.id) ||
+                                    hm_id_matches_key(host, &authorization->nginx.id));
 }
 
 /* The record of all lite clients has no name. It covers every ID that belongs to no machine,

@@ -16,9 +16,9 @@
 #define HOSTS_MIN           3u
 #define RECENT_FAILURES_MAX 4096u
 /* Failed hosts are retained for a day, so that a backup made while a host is offline includes
- * its config (hm_state_past_host). */
-#define PAST_MS        (24u * 3600u * 1000u)
-#define PAST_BYTES_MAX (4u << 20)
+ * its config (hm_state_failed_host_config). */
+#define FAILED_HOST_RETENTION_MS (24u * 3600u * 1000u)
+#define FAILED_HOSTS_BYTES_MAX   (4u << 20)
 /* Limit for the events of one request; with those of the last removed member they stay below
  * HM_STATE_EVENTS_MAX. */
 #define FAIL_EVENTS_MAX 2048u
@@ -89,15 +89,16 @@ static void forget_old(struct hm_state *state)
     for (size_t bytes = 0; old > 0; old--) {
         const struct hm_recent_failure *last = &state->recent_failures[old - 1];
         bytes += last->host.size;
-        if (last->time_ms + PAST_MS <= state->time_ms || bytes > PAST_BYTES_MAX) {
+        if (last->time_ms + FAILED_HOST_RETENTION_MS <= state->time_ms ||
+            bytes > FAILED_HOSTS_BYTES_MAX) {
             break;
         }
     }
     drop_first(state, old);
 }
 
-bool hm_state_past_host(const struct hm_state *state, const struct hm_name *name,
-                        struct hm_arena *arena, struct hm_host_state *out)
+bool hm_state_failed_host_config(const struct hm_state *state, const struct hm_name *name,
+                                 struct hm_arena *arena, struct hm_host_state *out)
 {
     struct hm_failed_host host;
     for (size_t i = state->recent_failures_count; i > 0; i--) {
@@ -199,7 +200,7 @@ static void release_host(struct hm_state *state, const struct hm_id *id, const s
 }
 
 static void remove_one(struct hm_state *state, bool may_brake, const struct hm_id *id,
-                       enum hm_going how, uint64_t until_ms, struct hm_outcome *out)
+                       enum hm_removal_reason how, uint64_t until_ms, struct hm_outcome *out)
 {
     const struct hm_member *member = hm_members_find(&state->view.members, id);
     bool held = may_brake && member && must_hold(state, id);
@@ -303,7 +304,7 @@ void hm_decide_fail(struct hm_state *state, const struct hm_request_fail *reques
             ? hm_view_count_removals(&state->view, request->nodes, request->nodes_count)
             : request->nodes_count;
     for (uint32_t i = 0; i < count && out->events < FAIL_EVENTS_MAX; i++) {
-        enum hm_going how = i < request->stopped ? HM_GOING_STOPPED : HM_GOING_FAILED;
+        enum hm_removal_reason how = i < request->stopped ? HM_REMOVAL_STOPPED : HM_REMOVAL_FAILED;
         remove_one(state, may_brake, &request->nodes[i].id, how, until_ms, out);
     }
     if (may_brake) {

@@ -27,7 +27,7 @@ static void grow_event_ring(struct hm_state *state, uint64_t index)
     hm_free(old);
 }
 
-void hm_state_hold(struct hm_state *state, const struct hm_event *event)
+void hm_state_retain_event(struct hm_state *state, const struct hm_event *event)
 {
     while (state->oldest < hm_min(state->first_of_request, event->index) &&
            (event->index - state->oldest >= HM_STATE_EVENTS_MAX ||

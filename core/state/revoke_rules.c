@@ -161,7 +161,7 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
     struct hm_authorization authorization = {0};
     struct hm_authorization machine;
     bool is_bound = hm_authorization_of_name(view, name, &report->arena, &authorization);
-    if (hm_id_fits(&state->origin, &authorization.key.id)) {
+    if (hm_id_matches_key(&state->origin, &authorization.key.id)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "cannot revoke %s: it is the leader", name->text);
     } else if (hm_authorization_knows_lite(view, name)) {
         note_node(view, name, report);

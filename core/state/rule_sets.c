@@ -123,14 +123,15 @@ static void collect_instance(struct hm_records *sets, const struct hm_service *i
 {
     HM_LOCAL(hm_buf, networks);
     HM_LOCAL(hm_buf, routes);
-    enum hm_audience audience = hm_tags_only(instance->tags, instance->tags_count, &networks);
+    enum hm_site_access site_access =
+        hm_tags_site_access(instance->tags, instance->tags_count, &networks);
     write_routes(instance, &routes);
     HM_EACH(instance->vhosts, instance->vhosts_count, vhost) {
         HM_LOCAL(hm_buf, rules);
         struct hm_retained_key key = {vhost->name, hm_name_lower(&instance->name),
                                       hm_name_lower(host)};
         struct hm_name owner;
-        if (audience != HM_FOR_UNSAID) {
+        if (site_access != HM_ACCESS_UNSPECIFIED) {
             hm_buf_printf(&rules, HM_ALLOW_TAG "%s\n", hm_buf_text(&networks));
         }
         if (cluster && !hm_rule_site_is_granted(cluster, &key, &owner)) {
@@ -138,7 +139,7 @@ static void collect_instance(struct hm_records *sets, const struct hm_service *i
             merge_set(sets, &key, hm_buf_view(&rules));
             continue;
         }
-        if (audience == HM_FOR_UNSAID && cluster &&
+        if (site_access == HM_ACCESS_UNSPECIFIED && cluster &&
             hm_records_of(cluster, HM_SCOPE_VHOST_ALLOWLISTS, vhost->name)) {
             hm_buf_append_text(&rules, HM_RETAINED_STORED_ALLOWLIST "\n");
         }

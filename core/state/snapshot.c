@@ -107,7 +107,7 @@ static void fill_state(struct hm_state *state, const struct hm_state_snapshot *s
     hm_lookups_load(state);
     state->oldest = snapshot->index + 1 - snapshot->events_count;
     for (uint32_t i = 0; i < snapshot->events_count; i++) {
-        hm_state_hold(state, &snapshot->events[i]);
+        hm_state_retain_event(state, &snapshot->events[i]);
     }
 }
 

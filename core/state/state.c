@@ -118,7 +118,7 @@ void hm_state_emit(struct hm_state *state, const struct hm_message *body, struct
         raise_feature(state);
     }
     hm_state_note_host_addresses(state, body);
-    hm_state_hold(state, &event);
+    hm_state_retain_event(state, &event);
     out->index = event.index;
     out->events++;
 }

@@ -27,5 +27,5 @@ bool hm_state_refuses_takeover(const struct hm_state *state,
                                const struct hm_request_takeover *request, struct hm_outcome *out);
 /* Decodes the config of a member that failed within the last day and has not returned. Returns
  * false if there is none. */
-bool hm_state_past_host(const struct hm_state *state, const struct hm_name *name,
-                        struct hm_arena *arena, struct hm_host_state *out);
+bool hm_state_failed_host_config(const struct hm_state *state, const struct hm_name *name,
+                                 struct hm_arena *arena, struct hm_host_state *out);

@@ -7,7 +7,7 @@
 #include "core/state/claim_table.h"
 
 /* A host whose name or address may have changed. `lite` is the name of a lite client, or empty. */
-struct hm_moved {
+struct hm_moved_host {
     struct hm_id id;
     struct hm_name lite;
 };
@@ -27,9 +27,9 @@ struct hm_state {
     size_t recent_failures_count;
     /* Number of entries that are too old to count for the removal brake. */
     size_t recent_failures_expired;
-    struct hm_shares *shares;  /* the loss of each service (removal_brake_shares.c) */
-    struct hm_records lookups; /* see record_lookups.c */
-    struct hm_moved *moved;    /* hosts that the current request affected */
+    struct hm_shares *shares;    /* the loss of each service (removal_brake_shares.c) */
+    struct hm_records lookups;   /* see record_lookups.c */
+    struct hm_moved_host *moved; /* hosts that the current request affected */
     size_t moved_count;
     uint64_t oldest;           /* index of the oldest retained event; <= view.index + 1 */
     uint64_t first_of_request; /* index of the latest request's first event */
@@ -43,7 +43,7 @@ struct hm_state {
  * restores the index of the main change afterwards. */
 void hm_state_emit(struct hm_state *state, const struct hm_message *body, struct hm_outcome *out);
 /* Appends a copy of an event to the ring buffer. The event must follow the newest event. */
-void hm_state_hold(struct hm_state *state, const struct hm_event *event);
+void hm_state_retain_event(struct hm_state *state, const struct hm_event *event);
 void hm_state_forget_events(struct hm_state *state);
 
 /* snapshot.c: hooks of hm_state_machine. */
@@ -104,7 +104,7 @@ const struct hm_record *hm_state_find_vhost(const struct hm_state *state, struct
 /* ---- vhost_reservations.c ---- */
 
 /* Ensures that `more` reservations can be added, by evicting reservations if necessary. */
-void hm_state_make_room_reserved(struct hm_state *state, size_t more, struct hm_outcome *out);
+void hm_state_evict_reservations(struct hm_state *state, size_t more, struct hm_outcome *out);
 /* Reserves a virtual host that no host serves any longer for the service that owned it. */
 void hm_state_reserve(struct hm_state *state, const struct hm_id *host,
                       const struct hm_claim *claim, bool failed, struct hm_outcome *out);
@@ -184,13 +184,13 @@ void hm_state_keep_last_nginx(struct hm_state *state, const struct hm_name *name
 /* The reason for removing a member. The member's host config, consumer record, claims and
  * session are removed too, but the config and the claims stay if the removal brake holds the
  * member (`is_held`). */
-enum hm_going {
-    HM_GOING_LEFT,
-    HM_GOING_FAILED,
-    HM_GOING_STOPPED, /* like HM_GOING_FAILED, but the member had announced a graceful stop */
+enum hm_removal_reason {
+    HM_REMOVAL_LEFT,
+    HM_REMOVAL_FAILED,
+    HM_REMOVAL_STOPPED, /* like HM_REMOVAL_FAILED, but the member had announced a graceful stop */
 };
-void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum hm_going how,
-                            bool is_held, struct hm_outcome *out);
+void hm_state_remove_member(struct hm_state *state, const struct hm_id *id,
+                            enum hm_removal_reason how, bool is_held, struct hm_outcome *out);
 
 /* ---- removal_brake.c ---- */
 

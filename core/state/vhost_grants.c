@@ -40,19 +40,19 @@ const struct hm_record *hm_state_find_vhost(const struct hm_state *state, struct
 #define REST_BYTES sizeof "; also refused: 1000 more; earlier virtual hosts are kept"
 
 /* Returns true if the virtual host is reserved and this claim is not entitled to it. */
-static bool is_reserved_against(const struct hm_state *state, const struct hm_allowed *allowed,
-                                const struct hm_id *host, const struct hm_claim *claim,
-                                struct hm_vacant_vhost *reserved)
+static bool is_reserved_against(const struct hm_state *state,
+                                const struct hm_allowed_vhosts *allowed, const struct hm_id *host,
+                                const struct hm_claim *claim, struct hm_vacant_vhost *reserved)
 {
     return hm_view_reserved(&state->view, claim->key, reserved) &&
            !hm_name_equal(&reserved->service, &claim->owner) &&
-           !(hm_id_equal(&reserved->host, host) && hm_state_allows(allowed, claim->key) &&
+           !(hm_id_equal(&reserved->host, host) && hm_state_allows_vhost(allowed, claim->key) &&
              !hm_claims_held(&state->claims, claim->key, &reserved->service));
 }
 
 /* Returns true if the virtual host is reserved for another service, and writes a reason that
  * explains how to take it over. */
-static bool explain_reserved(const struct hm_state *state, const struct hm_allowed *allowed,
+static bool explain_reserved(const struct hm_state *state, const struct hm_allowed_vhosts *allowed,
                              const struct hm_id *host, const struct hm_claim *claim, char *reason)
 {
     struct hm_vacant_vhost reserved;
@@ -71,11 +71,12 @@ static bool explain_reserved(const struct hm_state *state, const struct hm_allow
     return true;
 }
 
-/* The audience (allow= tag) of one instance for one virtual host. Decoded once for all claims. */
+/* The access rule (allow= tag) of one instance for one virtual host. Decoded once for all claims.
+ */
 struct site {
     struct hm_bytes key;
     const struct hm_service *service;
-    enum hm_audience audience;
+    enum hm_site_access site_access;
 };
 
 struct sites {
@@ -105,11 +106,11 @@ static struct sites read_sites(const struct hm_state *state, const struct hm_id 
         arena, HM_SUM(config->services, config->services_count, one, one->vhosts_count) + 1,
         sizeof *sites.items);
     HM_EACH(config->services, config->services_count, one) {
-        enum hm_audience audience = hm_tags_only(one->tags, one->tags_count, &list);
-        for (uint32_t i = 0; i < one->vhosts_count && audience != HM_FOR_UNSAID; i++) {
+        enum hm_site_access site_access = hm_tags_site_access(one->tags, one->tags_count, &list);
+        for (uint32_t i = 0; i < one->vhosts_count && site_access != HM_ACCESS_UNSPECIFIED; i++) {
             struct hm_bytes key = one->vhosts[i].name;
             if (!HM_FIND(one->vhosts, i, earlier, hm_bytes_equal(earlier->name, key))) {
-                sites.items[sites.count++] = (struct site){key, one, audience};
+                sites.items[sites.count++] = (struct site){key, one, site_access};
             }
         }
     }
@@ -117,34 +118,34 @@ static struct sites read_sites(const struct hm_state *state, const struct hm_id 
     return sites;
 }
 
-/* Returns the audience that the instances specify for a claimed virtual host. For HM_FOR_LISTED,
- * `list` receives the networks. */
-static enum hm_audience audience_of(const struct sites *sites, const struct hm_claim *claim,
-                                    struct hm_buf *list)
+/* Returns the access rule that the instances specify for a claimed virtual host. For
+ * HM_ACCESS_ALLOWLIST, `list` receives the networks. */
+static enum hm_site_access site_access_of(const struct sites *sites, const struct hm_claim *claim,
+                                          struct hm_buf *list)
 {
-    enum hm_audience combined = HM_FOR_UNSAID;
+    enum hm_site_access combined = HM_ACCESS_UNSPECIFIED;
     size_t i = HM_SEARCH(sites->count, at, hm_bytes_compare(sites->items[at].key, claim->key) < 0);
     for (; i < sites->count && hm_bytes_equal(sites->items[i].key, claim->key); i++) {
         const struct hm_service *one = sites->items[i].service;
         if (!hm_name_equal_nocase(&one->name, &claim->owner)) {
             continue;
         }
-        if (sites->items[i].audience == HM_FOR_LISTED) {
-            return hm_tags_only(one->tags, one->tags_count, list);
+        if (sites->items[i].site_access == HM_ACCESS_ALLOWLIST) {
+            return hm_tags_site_access(one->tags, one->tags_count, list);
         }
-        combined = HM_FOR_ANYBODY;
+        combined = HM_ACCESS_PUBLIC;
     }
     return combined;
 }
 
 /* Returns true, and writes a reason, if a stored IP allowlist restricts the virtual host
- * although the host specifies no audience. */
+ * although the host specifies no access rule. */
 static bool explain_restricted(const struct hm_state *state, const struct sites *sites,
                                const struct hm_claim *claim, char *reason)
 {
     HM_LOCAL(hm_buf, list);
     if (!hm_records_of(&state->view.records, HM_SCOPE_VHOST_ALLOWLISTS, claim->key) ||
-        !sites->is_read || audience_of(sites, claim, &list) != HM_FOR_UNSAID) {
+        !sites->is_read || site_access_of(sites, claim, &list) != HM_ACCESS_UNSPECIFIED) {
         return false;
     }
     snprintf(reason, HM_REASON_BYTES,
@@ -155,12 +156,12 @@ static bool explain_restricted(const struct hm_state *state, const struct sites 
 }
 
 /* Returns true, and writes the reason, if the claim is rejected. */
-static bool explain_rejection(const struct hm_state *state, const struct hm_allowed *allowed,
+static bool explain_rejection(const struct hm_state *state, const struct hm_allowed_vhosts *allowed,
                               const struct hm_id *host, const struct hm_claim *claim, char *reason)
 {
     const struct hm_record *record = hm_state_find_vhost(state, claim->key);
     struct hm_bytes owner = hm_name_bytes(&claim->owner);
-    if ((record || hm_state_allows(allowed, claim->key)) &&
+    if ((record || hm_state_allows_vhost(allowed, claim->key)) &&
         explain_reserved(state, allowed, host, claim, reason)) {
         return true;
     }
@@ -170,7 +171,7 @@ static bool explain_rejection(const struct hm_state *state, const struct hm_allo
                  HM_TEXT(record->value));
         return true;
     }
-    if (!record && !hm_state_allows(allowed, claim->key)) {
+    if (!record && !hm_state_allows_vhost(allowed, claim->key)) {
         hm_state_explain_outside(allowed, claim->key, reason);
         return true;
     }
@@ -187,9 +188,10 @@ static bool explain_rejection(const struct hm_state *state, const struct hm_allo
 /* Appends the names of the same service's other rejected virtual hosts to the reason for
  * `claims[0]`, as far as they fit. */
 static void append_other_rejected_vhosts(const struct hm_state *state,
-                                         const struct hm_allowed *allowed, const struct hm_id *host,
-                                         const struct sites *sites, const struct hm_claim *claims,
-                                         uint32_t count, char *reason)
+                                         const struct hm_allowed_vhosts *allowed,
+                                         const struct hm_id *host, const struct sites *sites,
+                                         const struct hm_claim *claims, uint32_t count,
+                                         char *reason)
 {
     char why[HM_REASON_BYTES];
     size_t used = strlen(reason);
@@ -221,7 +223,7 @@ static bool has_public_tag(const struct hm_host_config *config, const struct hm_
     HM_LOCAL(hm_buf, list);
     return HM_FIND(config->services, config->services_count, one,
                    hm_name_equal_nocase(&one->name, service) &&
-                       hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_ANYBODY);
+                       hm_tags_site_access(one->tags, one->tags_count, &list) == HM_ACCESS_PUBLIC);
 }
 
 /* Lists the virtual hosts in `retained` that belong to the rejected service. The host announces
@@ -269,7 +271,7 @@ void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
     const struct hm_claim *held = hm_claims_of(&state->claims, host, &held_count);
     /* In `held`, the retained claims follow the requested claims. */
     uint32_t retained_count = held_count > count ? held_count - count : 0;
-    struct hm_allowed allowed = hm_state_allowed(&state->view.records);
+    struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&state->view.records);
     char reason[HM_REASON_BYTES];
     struct sites sites = count ? read_sites(state, host, &arena) : (struct sites){0};
     struct hm_message message = HM_MSG(refusals);
@@ -340,14 +342,14 @@ static void inherit_rule(struct hm_state *state, struct hm_bytes name, struct hm
     }
 }
 
-static void grant_claim(struct hm_state *state, const struct hm_allowed *allowed,
+static void grant_claim(struct hm_state *state, const struct hm_allowed_vhosts *allowed,
                         const struct hm_id *host, const struct hm_claim *claim,
                         struct hm_outcome *out)
 {
     struct hm_bytes owner = hm_name_bytes(&claim->owner);
     bool has_room = state->view.records.count < GRANTED_RECORDS_MAX;
     bool is_known = hm_state_find_vhost(state, claim->key) != NULL;
-    bool is_free = has_room && !is_known && hm_state_allows(allowed, claim->key);
+    bool is_free = has_room && !is_known && hm_state_allows_vhost(allowed, claim->key);
     struct hm_vacant_vhost reserved;
     if (hm_view_reserved(&state->view, claim->key, &reserved)) {
         if ((!is_free && !is_known) ||
@@ -439,7 +441,7 @@ static void reserve_claims(struct hm_state *state, const struct hm_claims_change
     bool is_own = going && hm_shares_read_config(change->before, &arena, &before) &&
                   hm_shares_read_config(change->after, &arena, &after);
     if (going) {
-        hm_state_make_room_reserved(state, going, out);
+        hm_state_evict_reservations(state, going, out);
     }
     bool *stays = hm_arena_alloc(&arena, change->old_count, sizeof *stays);
     for (uint32_t i = 0; i < change->old_count && is_own; i++) { /* once for each service */
@@ -454,8 +456,8 @@ static void reserve_claims(struct hm_state *state, const struct hm_claims_change
             continue;
         }
         const struct hm_claim *successor = find_claim(change->claims, change->count, old->key);
-        struct hm_allowed allowed = hm_state_allowed(&state->view.records);
-        if (successor && hm_state_allows(&allowed, old->key)) {
+        struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&state->view.records);
+        if (successor && hm_state_allows_vhost(&allowed, old->key)) {
             struct hm_bytes owner = hm_name_bytes(&successor->owner);
             hm_state_emit_record(state, HM_SCOPE_VHOSTS, old->key, &owner, out);
         } else if (is_own && stays[i]) {
@@ -469,7 +471,7 @@ static void reserve_claims(struct hm_state *state, const struct hm_claims_change
 /* ---- virtual hosts retained after a refusal ---- */
 
 /* Returns true if the claim will be rejected even after unclaimed virtual hosts are released. */
-static bool is_refused(const struct hm_state *state, const struct hm_allowed *allowed,
+static bool is_refused(const struct hm_state *state, const struct hm_allowed_vhosts *allowed,
                        const struct hm_id *host, const struct hm_claim *claim)
 {
     const struct hm_record *record = hm_state_find_vhost(state, claim->key);
@@ -479,7 +481,7 @@ static bool is_refused(const struct hm_state *state, const struct hm_allowed *al
         return true;
     }
     if (!record) {
-        return !hm_state_allows(allowed, claim->key);
+        return !hm_state_allows_vhost(allowed, claim->key);
     }
     if (record->value.size >= sizeof owner.text) {
         return true; /* the value is too long to be a service name */
@@ -516,7 +518,7 @@ static void add_retained_claims(struct hm_state *state, const struct hm_claims_c
     HM_LOCAL(hm_arena, arena);
     bool *refused = hm_arena_alloc(&arena, count, sizeof *refused);
     struct hm_claim *all = hm_arena_alloc(&arena, count + change->old_count, sizeof *all);
-    struct hm_allowed allowed = hm_state_allowed(&state->view.records);
+    struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&state->view.records);
     struct hm_host_config before = {0}, after = {0};
     uint32_t total = 0;
     if (count && change->old_count &&
@@ -581,18 +583,18 @@ static bool keep_rule(struct hm_state *state, const struct sites *sites,
                       const struct hm_claim *claim, struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, list);
-    enum hm_audience audience = audience_of(sites, claim, &list);
+    enum hm_site_access site_access = site_access_of(sites, claim, &list);
     struct hm_bytes networks = hm_buf_view(&list);
     const struct hm_record *stored_rule =
         hm_records_of(&state->view.records, HM_SCOPE_VHOST_ALLOWLISTS, claim->key);
     bool has_room = stored_rule || has_room_for_rule(state);
-    if (audience == HM_FOR_ANYBODY && stored_rule) {
+    if (site_access == HM_ACCESS_PUBLIC && stored_rule) {
         hm_state_emit_record(state, HM_SCOPE_VHOST_ALLOWLISTS, claim->key, NULL, out);
-    } else if (audience == HM_FOR_LISTED &&
+    } else if (site_access == HM_ACCESS_ALLOWLIST &&
                (stored_rule ? !hm_bytes_equal(stored_rule->value, networks) : has_room)) {
         hm_state_emit_record(state, HM_SCOPE_VHOST_ALLOWLISTS, claim->key, &networks, out);
     }
-    return has_room || audience != HM_FOR_LISTED;
+    return has_room || site_access != HM_ACCESS_ALLOWLIST;
 }
 
 bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struct hm_outcome *out)
@@ -635,7 +637,8 @@ static void grant_claims(struct hm_state *state, const struct hm_host_claims *ho
             HM_EACH(one->claims, one->claims_count, claim) {
                 if (round_of(claim->key) == round && out->events < events_max) {
                     /* A grant shifts the records, so the range must be looked up again. */
-                    struct hm_allowed allowed = hm_state_allowed(&state->view.records);
+                    struct hm_allowed_vhosts allowed =
+                        hm_state_allowed_vhosts(&state->view.records);
                     grant_claim(state, &allowed, &one->host, claim, out);
                     has_any = true;
                 }

@@ -20,7 +20,7 @@
  * remaining reservations. */
 #define END_EVENTS_MAX 2048u
 /* Reservations are evicted in batches of this size, because selecting them requires a full scan. */
-#define CROWDED_OUT 1024u
+#define EVICTION_BATCH 1024u
 
 /* ---- putting and deleting the records ---- */
 
@@ -33,8 +33,8 @@ static bool owner_of(const struct hm_state *state, struct hm_bytes key, struct h
 void hm_state_free_vhost(struct hm_state *state, struct hm_bytes key, struct hm_outcome *out)
 {
     struct hm_name next;
-    struct hm_allowed allowed = hm_state_allowed(&state->view.records);
-    if (hm_state_allows(&allowed, key) && hm_claims_next_owner(&state->claims, key, &next)) {
+    struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&state->view.records);
+    if (hm_state_allows_vhost(&allowed, key) && hm_claims_next_owner(&state->claims, key, &next)) {
         struct hm_bytes value = hm_name_bytes(&next);
         hm_state_emit_record(state, HM_SCOPE_VHOSTS, key, &value, out);
     } else if (hm_state_find_vhost(state, key)) {
@@ -69,7 +69,7 @@ static int latest_first(const void *left, const void *right)
 
 /* The table fills up when a client announces and withdraws thousands of names. The most recently
  * granted names are evicted first, so that established virtual hosts keep their reservations. */
-void hm_state_make_room_reserved(struct hm_state *state, size_t more, struct hm_outcome *out)
+void hm_state_evict_reservations(struct hm_state *state, size_t more, struct hm_outcome *out)
 {
     const struct hm_records *records = &state->view.records;
     struct hm_range range = hm_records_range(records, HM_SCOPE_RESERVED);
@@ -87,7 +87,7 @@ void hm_state_make_room_reserved(struct hm_state *state, size_t more, struct hm_
     }
     HM_SORT(all, count, latest_first);
     size_t too_many = count + more - RESERVED_MAX;
-    size_t going = hm_max(too_many, CROWDED_OUT);
+    size_t going = hm_max(too_many, EVICTION_BATCH);
     for (size_t i = 0; i < count; i++) {
         if (i < going) {
             end_reservation(state, all[i].key, out);
@@ -149,8 +149,8 @@ static bool is_takeover_refused(const struct hm_state *state, const struct hm_cl
 {
     struct hm_vacant_vhost reserved;
     struct hm_name owner;
-    struct hm_allowed allowed = hm_state_allowed(&state->view.records);
-    if (!hm_state_allows(&allowed, claim->key)) {
+    struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&state->view.records);
+    if (!hm_state_allows_vhost(&allowed, claim->key)) {
         hm_state_explain_outside(&allowed, claim->key, out->reason);
         out->status = HM_DENIED;
     } else if (!hm_view_reserved(&state->view, claim->key, &reserved) &&

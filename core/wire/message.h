@@ -52,7 +52,14 @@ enum hm_health {
     HM_HEALTH_CLOSED,
 };
 /* change_instance.what */
-enum hm_instance_change { HM_UNDRAIN, HM_DRAIN, HM_WITHDRAW, HM_SET_TAGS, HM_PASSES, HM_FAILS };
+enum hm_instance_change {
+    HM_UNDRAIN,
+    HM_DRAIN,
+    HM_WITHDRAW,
+    HM_SET_TAGS,
+    HM_REPORT_PASSING,
+    HM_REPORT_FAILING
+};
 /* role_call.source */
 enum hm_request_source { HM_SOURCE_CLIENT, HM_SOURCE_MODULE, HM_SOURCE_PEER };
 /* log_change.what */

@@ -79,7 +79,7 @@ static void add_machine(struct reached *reached, const struct hm_link_list *mach
         struct hm_addr addr = links[i].addr;
         addr.port = at->port;
         if (addr.family == at->family && (wildcard || hm_addr_same_ip(&addr, at)) &&
-            !is_on_loopback(&links[i]) && !links[i].passing && !links[i].is_floating &&
+            !is_on_loopback(&links[i]) && !links[i].is_transient && !links[i].is_floating &&
             !is_local_guest_bridge(machine, &links[i], own)) {
             add_reached(reached, &addr, own);
         }

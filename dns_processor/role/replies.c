@@ -187,7 +187,7 @@ static void send_due_replies(struct hm_dns *dns, hm_ms now)
 
 static hm_ms check_deadline(const struct hm_dns *dns)
 {
-    return HM_LEAST(dns->replies->items, dns->replies->count, one, due_at(dns, one));
+    return HM_MIN_OF(dns->replies->items, dns->replies->count, one, due_at(dns, one));
 }
 
 static void end_commands(struct hm_dns *dns)

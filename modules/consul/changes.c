@@ -97,7 +97,8 @@ struct hm_message hm_consul_step(const struct hm_instance_view *instance,
 void hm_consul_report_check(struct hm_http_call *call, const struct hm_instance_view *instance,
                             const struct hm_check_tag *tag, bool passes, const char *why)
 {
-    struct hm_message step = hm_consul_step(instance, passes ? HM_PASSES : HM_FAILS);
+    struct hm_message step =
+        hm_consul_step(instance, passes ? HM_REPORT_PASSING : HM_REPORT_FAILING);
     struct hm_bytes head = {(const uint8_t *)why, hm_min(strlen(why), WHY_BYTES_MAX)};
     step.change_instance.id = hm_arena_copy(&call->arena, hm_bytes_of_text(tag->id));
     step.change_instance.why = hm_arena_copy(&call->arena, head);
@@ -109,7 +110,7 @@ void hm_consul_register(struct hm_http_call *call, const struct hm_consul_regist
     hm_consul_add_step(call,
                        (struct hm_message){.kind = HM_MSG_announce, .announce = read->announce});
     HM_EACH(read->checks, read->checks_count, check) {
-        if (check->tag.what == HM_CHECK_REPORTED &&
+        if (check->tag.kind == HM_CHECK_REPORTED &&
             check->initial_status != HM_CONSUL_REPORTS_NOTHING) {
             hm_consul_report_check(call, &read->instance, &check->tag,
                                    check->initial_status == HM_CONSUL_REPORTS_PASSING,

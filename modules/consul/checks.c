@@ -38,7 +38,7 @@ static bool next_check(const struct hm_http_instance *service, uint32_t *at,
         }
     }
     if (is_first) { /* no explicit check: report the default check */
-        *tag = (struct hm_check_tag){.what = HM_CHECK_TCP};
+        *tag = (struct hm_check_tag){.kind = HM_CHECK_TCP};
         *at = UINT32_MAX;
         snprintf(id, HM_CONSUL_CHECK_ID_MAX + 1, HM_CONSUL_CHECK_PREFIX "%s", service->id);
     }
@@ -146,7 +146,7 @@ void hm_consul_add_checks(const struct hm_http_call *call, const struct hm_http_
             snprintf(tag.name, sizeof tag.name, "Service '%s' check",
                      service->instance->service.text);
         }
-        add_state(call, service, id, tag.name, types[tag.what], output_of(call, service, id), list);
+        add_state(call, service, id, tag.name, types[tag.kind], output_of(call, service, id), list);
     }
     if (is_drained(service)) {
         char drained[sizeof service->id + sizeof MAINTENANCE];
@@ -189,10 +189,10 @@ static void set_check(struct hm_http_call *call, const struct hm_message *reply,
     const char *subject = NULL;
     while (next_with_check(&walk, id, &service, &tag)) {
         const char *name = service.instance->service.text;
-        if (tag.what == HM_CHECK_REPORTED && hm_http_grant_covers(call->grant, name)) {
+        if (tag.kind == HM_CHECK_REPORTED && hm_http_grant_covers(call->grant, name)) {
             hm_consul_report_check(call, service.instance, &tag, passes, why);
             subject = name;
-        } else if (tag.what == HM_CHECK_REPORTED && !subject) {
+        } else if (tag.kind == HM_CHECK_REPORTED && !subject) {
             subject = name;
         }
     }
@@ -308,7 +308,7 @@ static void add_check(struct hm_http_call *call, const struct hm_http_instance *
         !change_checks(call, service, check.tag.id, hm_buf_text(&text))) {
         return;
     }
-    if (check.tag.what == HM_CHECK_REPORTED) {
+    if (check.tag.kind == HM_CHECK_REPORTED) {
         hm_consul_report_check(call, instance, &check.tag,
                                check.initial_status == HM_CONSUL_REPORTS_PASSING,
                                "no status reported yet");

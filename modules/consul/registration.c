@@ -133,8 +133,9 @@ static void read_tags(const json_t *body, struct hm_consul_registration *out,
     }
     /* The host refuses this, too, but only after the former service of the ID was withdrawn. */
     HM_LOCAL(hm_buf, list);
-    if (hm_tags_only(out->announce.tags, out->announce.tags_count, &list) == HM_FOR_LISTED &&
-        hm_networks_find(hm_buf_view(&list), NULL) != HM_LISTED_INVALID) {
+    if (hm_tags_site_access(out->announce.tags, out->announce.tags_count, &list) ==
+            HM_ACCESS_ALLOWLIST &&
+        hm_networks_find(hm_buf_view(&list), NULL) != HM_MATCH_INVALID_LIST) {
         refuse(refusal, 400,
                "the tag " HM_ALLOW_TAG " needs a virtual host, which the Consul API cannot set; "
                "register the service with `hivemind announce --internal`");
@@ -174,7 +175,7 @@ static bool set_server_name(struct hm_check_tag *tag, const char *text)
 {
     struct hm_bytes name = hm_bytes_of_text(text);
     struct hm_addr addr;
-    bool uses_tls = tag->what == HM_CHECK_HTTPS || tag->tls;
+    bool uses_tls = tag->kind == HM_CHECK_HTTPS || tag->tls;
     if (!uses_tls || name.size == 0 || hm_addr_parse(text, 0, &addr)) {
         return true;
     }
@@ -204,12 +205,13 @@ static void read_target(const char *text, struct hm_consul *consul, const struct
     tag->port = *port == ':' ? (uint32_t)strtoul(port + 1, NULL, 10)
                 : scheme     ? is_tls ? 443 : 80
                              : 0;
-    tag->here = is_loopback_name(host) || strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0;
+    tag->on_loopback =
+        is_loopback_name(host) || strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0;
     if (scheme) {
-        tag->what = is_tls ? HM_CHECK_HTTPS : HM_CHECK_HTTP;
+        tag->kind = is_tls ? HM_CHECK_HTTPS : HM_CHECK_HTTP;
         snprintf(tag->path, sizeof tag->path, "%s%s", *path == '/' ? "" : "/", path);
     }
-    if (!tag->here) {
+    if (!tag->on_loopback) {
         (void)set_server_name(tag, host);
     }
     if (strlen(path) > 150 || strpbrk(path, " \t\r\n") || !tag->port || tag->port > UINT16_MAX) {
@@ -217,7 +219,8 @@ static void read_target(const char *text, struct hm_consul *consul, const struct
                "invalid check address %.80s: use the form http://127.0.0.1:8080/health, with a "
                "path of at most 150 bytes, or 127.0.0.1:8080",
                text);
-    } else if (!tag->here && !(hm_addr_parse(host, 0, &to) && hm_addr_same_ip(&to, service)) &&
+    } else if (!tag->on_loopback &&
+               !(hm_addr_parse(host, 0, &to) && hm_addr_same_ip(&to, service)) &&
                !is_this_machine(consul, host) && !hm_machine_names_find_alias(host, &to)) {
         refuse(refusal, 400,
                "a check can connect only to this machine, and %.60s is not one of its addresses",
@@ -238,7 +241,7 @@ static void read_grpc_target(const json_t *body, const char *text, struct hm_con
                text);
     }
     read_target(text, consul, service, tag, refusal);
-    tag->what = HM_CHECK_GRPC;
+    tag->kind = HM_CHECK_GRPC;
     snprintf(tag->path, sizeof tag->path, "%s", text + strcspn(text, "/"));
 }
 
@@ -269,7 +272,7 @@ bool hm_consul_check_read(const json_t *body, struct hm_consul *consul,
     const char *tcp = hm_consul_text(body, "TCP", refusal);
     const char *grpc = hm_consul_text(body, "GRPC", refusal);
     const char *method = hm_consul_text(body, "Method", refusal);
-    *out = (struct hm_consul_check){.tag = {.what = HM_CHECK_TCP}};
+    *out = (struct hm_consul_check){.tag = {.kind = HM_CHECK_TCP}};
     struct hm_check_tag *tag = &out->tag;
     for (size_t i = 0; i < HM_COUNT(others); i++) {
         const json_t *field = hm_consul_field(body, others[i]);
@@ -291,7 +294,7 @@ bool hm_consul_check_read(const json_t *body, struct hm_consul *consul,
         }
         if (tag->port == service->port) { /* probe the address that clients use */
             tag->port = 0;
-            tag->here = 0;
+            tag->on_loopback = 0;
         }
         tag->every_ms = hm_consul_time(body, "Interval", refusal);
         tag->timeout_ms = hm_consul_time(body, "Timeout", refusal);
@@ -299,7 +302,7 @@ bool hm_consul_check_read(const json_t *body, struct hm_consul *consul,
         json_int_t fall = json_integer_value(hm_consul_field(body, "FailuresBeforeCritical"));
         tag->fall = fall > 1 ? (uint32_t)hm_min((uint64_t)fall, UINT32_MAX) : 1;
     } else {
-        tag->what = HM_CHECK_REPORTED;
+        tag->kind = HM_CHECK_REPORTED;
         tag->every_ms = hm_consul_time(body, "TTL", refusal);
     }
     if (!tag->every_ms) {

@@ -211,7 +211,7 @@ const struct hm_command hm_command_control_backup = {
         "backup includes everything that was committed before the command started. It is written "
         "to FILE.tmp (mode 0600), synced, and renamed to FILE. The backup does not contain the "
         "cluster key. To restore it, run `hivemind control restore`.",
-    .alone_with = KEY_CHECK,
+    .local_option = KEY_CHECK,
     .example = "/var/backups/hivemind/control.backup",
     .options = options,
     .run = run_backup,

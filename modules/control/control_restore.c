@@ -291,7 +291,7 @@ static enum hm_status hand_over(const char *directory, bool made, struct hm_buf 
 static enum hm_status write_ops(void *context, const struct hm_disk_op *ops, size_t count)
 {
     const struct restore *restore = context;
-    return hm_disk_do(restore->path, ops, count);
+    return hm_disk_run_ops(restore->path, ops, count);
 }
 
 /* Lists the services that the configuration declares. Only role host has this key. */
@@ -584,7 +584,7 @@ const struct hm_command hm_command_control_restore = {
            " next to FILE.\vEverything that was committed "
            "after the backup is lost. If a control node still "
            "has its data, start that node instead and use `hivemind control recover`.",
-    .alone = true,
+    .is_local = true,
     .example = "/var/backups/hivemind/control.backup",
     .options = options,
     .run = run_restore,

@@ -66,7 +66,7 @@ static void add_joined(struct hm_doctor *doctor, const char *line)
     }
     for (const struct addrinfo *at = found; at; at = at->ai_next) {
         addr = hm_socket_addr(at->ai_addr);
-        if (!hm_route_means_self(host, &addr)) {
+        if (!hm_route_is_own_hostname(host, &addr)) {
             add_address(doctor, &addr, line);
         }
     }

@@ -372,7 +372,7 @@ static enum hm_status handle_check_update(struct hm_host *host,
     snprintf(why, sizeof why, "%.*s", HM_TEXT(reported->why));
     struct hm_check *check = own->check;
     enum hm_health before = check ? hm_check_health(check) : HM_HEALTH_UNKNOWN;
-    bool passes = reported->what == HM_PASSES;
+    bool passes = reported->what == HM_REPORT_PASSING;
     if (!hm_check_report(check, id, passes ? HM_HEALTH_PASSING : HM_HEALTH_FAILING, why)) {
         return refuse(
             host, request, HM_NOT_FOUND,
@@ -420,10 +420,10 @@ static enum hm_status change_instance(struct hm_host *host, const struct hm_host
     if (requested->service.size ? !own : !is_all) {
         return refuse_unknown(host, request, requested);
     }
-    return requested->what >= HM_PASSES     ? handle_check_update(host, request, own, requested)
-           : requested->what == HM_SET_TAGS ? set_tags(host, request, own, requested)
-           : requested->what == HM_WITHDRAW ? handle_withdraw(host, request, requested)
-                                            : handle_drain(host, request, requested);
+    return requested->what >= HM_REPORT_PASSING ? handle_check_update(host, request, own, requested)
+           : requested->what == HM_SET_TAGS     ? set_tags(host, request, own, requested)
+           : requested->what == HM_WITHDRAW     ? handle_withdraw(host, request, requested)
+                                                : handle_drain(host, request, requested);
 }
 
 enum hm_status hm_host_do(struct hm_host *host, const struct hm_host_request *request)

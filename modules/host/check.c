@@ -111,19 +111,19 @@ static struct hm_check_plan default_plan(void)
 
 static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const char *host)
 {
-    bool reported = tag->what == HM_CHECK_REPORTED;
-    bool is_grpc = tag->what == HM_CHECK_GRPC;
+    bool reported = tag->kind == HM_CHECK_REPORTED;
+    bool is_grpc = tag->kind == HM_CHECK_GRPC;
     const char *grpc_service = tag->path + (*tag->path == '/');
     uint32_t every_ms = reported ? HM_CHECK_REPORTED_ONCE : 500;
     host = *tag->server_name ? tag->server_name : host;
     uint32_t fall = tag->fall ? tag->fall : 3;
     struct hm_check_plan plan = {
         .reported = reported,
-        .here = tag->here,
+        .here = tag->on_loopback,
         .port = (uint16_t)tag->port,
         .path = *tag->path && !is_grpc ? tag->path : NULL,
         .grpc_service = is_grpc ? grpc_service : NULL,
-        .tls = tag->what == HM_CHECK_HTTPS || tag->tls,
+        .tls = tag->kind == HM_CHECK_HTTPS || tag->tls,
         .host = *tag->path || is_grpc || tag->tls ? host : NULL,
         .id = *tag->id ? tag->id : NULL,
         .every_ms = tag->every_ms ? hm_max(tag->every_ms, 100) : every_ms,
@@ -145,7 +145,7 @@ struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, con
         if (!hm_check_tag_read(tag, &check)) {
             continue;
         }
-        if (check.what == HM_CHECK_NONE) {
+        if (check.kind == HM_CHECK_NONE) {
             plan.every_ms = last ? plan.every_ms : 0;
             continue;
         }

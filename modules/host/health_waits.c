@@ -174,7 +174,7 @@ void hm_host_tick_health_waits(struct hm_host *host)
 
 hm_ms hm_host_health_waits_deadline(const struct hm_host *host)
 {
-    return HM_LEAST(host->health_waits, host->health_wait_count, wait, wait->until);
+    return HM_MIN_OF(host->health_waits, host->health_wait_count, wait, wait->until);
 }
 
 void hm_host_free_health_waits(struct hm_host *host)

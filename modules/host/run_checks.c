@@ -164,7 +164,7 @@ static const struct hm_command run_checks_command = {
     .words = "-c FILE",
     .help = "run a node's health check commands (used by the unit hivemind-checks)",
     .hidden = true,
-    .alone = true,
+    .is_local = true,
     .options = options,
     .run = run_checks,
 };

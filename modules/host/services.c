@@ -189,9 +189,9 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
     }
     /* Without virtual hosts, an allow= tag that is not a network list is an ordinary tag. */
     HM_LOCAL(hm_buf, list);
-    if (hm_tags_only(service->tags, service->tags_count, &list) == HM_FOR_LISTED) {
+    if (hm_tags_site_access(service->tags, service->tags_count, &list) == HM_ACCESS_ALLOWLIST) {
         bool is_list =
-            hm_networks_find(hm_bytes_of_text(hm_buf_text(&list)), NULL) != HM_LISTED_INVALID;
+            hm_networks_find(hm_bytes_of_text(hm_buf_text(&list)), NULL) != HM_MATCH_INVALID_LIST;
         if (is_list != (service->vhosts_count > 0)) {
             hm_buf_printf(why, "the tag " HM_ALLOW_TAG "%.100s%s", hm_buf_text(&list),
                           is_list

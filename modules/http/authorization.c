@@ -186,7 +186,7 @@ static const char *find_foreign_tag(const struct hm_http_call *call,
             why = strncmp(tag + id, name, strlen(name)) == 0
                       ? NULL
                       : "the ID must begin with the service name";
-        } else if (hm_check_tag_read(tag, &check) && check.here) {
+        } else if (hm_check_tag_read(tag, &check) && check.on_loopback) {
             why = "the check must use the port of the service";
         } else if (hm_path_route_service(tag) &&
                    !hm_http_grant_covers(call->grant, hm_path_route_service(tag))) {
@@ -203,7 +203,7 @@ static bool has_container_check(const struct hm_announce *announce)
     char tag[HM_TAG_BYTES_MAX + 1];
     struct hm_check_tag check;
     for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag);) {
-        if (hm_check_tag_read(tag, &check) && check.what == HM_CHECK_REPORTED &&
+        if (hm_check_tag_read(tag, &check) && check.kind == HM_CHECK_REPORTED &&
             strncmp(check.id, HM_CHECK_CONTAINER, strlen(HM_CHECK_CONTAINER)) == 0) {
             return true;
         }

@@ -14,4 +14,4 @@ const struct hm_column hm_names_item_columns[] = {
 static const struct hm_rows names_items = {hm_names_item_columns, sizeof(struct hm_names_item),
                                            NULL};
 const struct hm_column hm_names_page_columns[] = {
-    {.key = HM_ITSELF, HM_LIST_AT(names_page, items, &names_items)}, {0}};
+    {.key = HM_BARE_VALUE, HM_LIST_AT(names_page, items, &names_items)}, {0}};

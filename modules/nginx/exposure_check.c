@@ -41,7 +41,7 @@ static bool describe_protection(const struct hm_instance_view *instance, const j
 {
     HM_LOCAL(hm_buf, networks);
     bool has_allowlist =
-        hm_tags_only(instance->tags, instance->tags_count, &networks) == HM_FOR_LISTED;
+        hm_tags_site_access(instance->tags, instance->tags_count, &networks) == HM_ACCESS_ALLOWLIST;
     HM_EACH(instance->vhosts, instance->vhosts_count, vhost) {
         if (has_allowlist || has_certificate(certificates, vhost->name)) {
             hm_buf_printf(out, "%s for %.*s", has_allowlist ? "the IP allowlist" : "HTTPS",

@@ -180,7 +180,7 @@ static bool is_setup_unfinished(const struct hm_doctor *doctor,
     bool is_registered = hm_text_read(HM_SETUP_NGINX_SERVICE, &services) &&
                          strstr(hm_buf_text(&services), HM_SITES_SERVICE);
     bool is_generated =
-        hm_made_file_check(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) == HM_MADE_STALE;
+        hm_generated_file_check(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) == HM_GENERATED_STALE;
     bool has_begun = strcmp(doctor->file, HM_SETUP_FILE) == 0 && (is_registered || is_generated);
     return has_begun && !doctor->nginx_fault && !nginx->is_member && !hm_control_find_nginx(NULL);
 }

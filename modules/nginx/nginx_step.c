@@ -419,7 +419,7 @@ static int verify_manual_start(const struct hm_setup_plan *plan, bool is_edited,
 static int activate_files(struct hm_setup_steps *steps, const struct generated_files *files)
 {
     const struct hm_setup_plan *plan = steps->plan;
-    bool is_edited = files->sites.was == HM_MADE_EDITED;
+    bool is_edited = files->sites.was == HM_GENERATED_EDITED;
     int code = plan->systemd ? leave_old_cluster(steps) : EXIT_OK;
     code = code == EXIT_OK ? hm_setup_give_nginx_key(plan) : code;
     if (code != EXIT_OK) {
@@ -460,7 +460,7 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
     }
     code = activate_files(steps, &files);
     /* The previous files of a stopped member may be obsolete, as during `join --move`. */
-    bool has_previous = was_running || files.node.was == HM_MADE_MISSING;
+    bool has_previous = was_running || files.node.was == HM_GENERATED_MISSING;
     if (code != EXIT_OK && has_changes(&files) && has_previous) {
         revert_files(&files);
         int master = hm_nginx_find_master(&plan->nginx);

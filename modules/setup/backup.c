@@ -25,6 +25,6 @@ const struct hm_command hm_command_backup = {
            "copied to that destination.\vThe backup does not contain the cluster key. To restore "
            "the backup, run `hivemind restore`. To save only the control plane to a file, run "
            "`hivemind control backup FILE`.",
-    .alone = true,
+    .is_local = true,
     .run = run_backup,
 };

@@ -165,7 +165,8 @@ void hm_setup_write_nginx_service(const struct hm_setup_plan *plan, struct hm_bu
                   "    port: %u\n",
                   plan->http_port);
     /* A manually edited file may lack the location that the check requests. */
-    if (hm_made_file_check(plan->nginx.files.sites, (struct hm_bytes){0}) != HM_MADE_EDITED ||
+    if (hm_generated_file_check(plan->nginx.files.sites, (struct hm_bytes){0}) !=
+            HM_GENERATED_EDITED ||
         (hm_text_read(plan->nginx.files.sites, &sites) &&
          strstr(hm_buf_text(&sites), HM_SETUP_NGINX_ALIVE))) {
         hm_buf_append_text(out, "    check: {http: " HM_SETUP_NGINX_ALIVE

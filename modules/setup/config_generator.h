@@ -3,7 +3,7 @@
 
 #include "modules/lib/provisioning/plan.h"
 
-/* Each function appends the content of a file, without the first line, which hm_made_file_seal
+/* Each function appends the content of a file, without the first line, which hm_generated_file_seal
  * writes. */
 void hm_setup_write_node(const struct hm_setup_plan *plan, struct hm_buf *out);
 void hm_setup_write_more_roles(const struct hm_setup_plan *plan, struct hm_buf *out);

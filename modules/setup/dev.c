@@ -337,7 +337,7 @@ const struct hm_command hm_command_dev = {
     .doc = "Run a temporary node with the common roles, on free loopback ports and with a new "
            "cluster key. The command prints example commands to try.\vThe node's files are in a "
            "temporary directory, which is removed when you press Ctrl-C or close the terminal.",
-    .alone = true,
+    .is_local = true,
     .options = options,
     .context_bytes = sizeof(struct dev),
     .check = check_dev,

@@ -46,7 +46,7 @@ struct peer {
 };
 
 struct enrollment {
-    const struct hm_enroll_build_request *request;
+    const struct hm_enroll_options *request;
     struct peer peers[PEERS_MAX];
     size_t count;
     uint8_t machine[HM_ENROLL_SECRET_BYTES]; /* secret of this machine */
@@ -57,7 +57,7 @@ struct enrollment {
 
 /* The key depends on the token and the name, so that node IDs do not reveal that two nodes run
  * on the same machine. */
-void hm_enroll_derive_key(const struct hm_enroll_build_request *request, uint8_t out[HM_KEY_BYTES])
+void hm_enroll_derive_key(const struct hm_enroll_options *request, uint8_t out[HM_KEY_BYTES])
 {
     struct hm_name name = hm_name_lower(&request->name);
     crypto_generichash_state state;
@@ -262,8 +262,8 @@ static enum hm_status handle_reply(struct enrollment *enrollment, struct peer *p
     peer->why = 0;
     if (hm_enroll_open(enrollment->request->token, peer->secret, peer->question,
                        (struct hm_bytes){frame, (size_t)size}, &key, &has_key, &bytes) == HM_OK &&
-        hm_message_decode_only(hm_signature_cut(hm_buf_view(&bytes)), HM_MSG_enroll_answer, &arena,
-                               &message) == HM_OK) {
+        hm_message_decode_only(hm_signature_strip(hm_buf_view(&bytes)), HM_MSG_enroll_answer,
+                               &arena, &message) == HM_OK) {
         const struct hm_enroll_answer *answer = &message.enroll_answer;
         hm_message_make_plain(&message, &arena);
         bool is_authentic = hm_enroll_is_authentic(&key, peer->question, hm_buf_view(&bytes));
@@ -403,7 +403,7 @@ static enum hm_status explain_error(struct enrollment *enrollment, struct hm_buf
 
 /* ---- the whole exchange ---- */
 
-enum hm_status hm_enroll(const struct hm_enroll_build_request *request, struct hm_enrolled *out,
+enum hm_status hm_enroll(const struct hm_enroll_options *request, struct hm_enrolled *out,
                          struct hm_buf *error)
 {
     struct enrollment enrollment = {.request = request};

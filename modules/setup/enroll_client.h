@@ -11,7 +11,7 @@
 #define HM_ENROLL_ZONE_BYTES   254 /* size with its final 0 */
 
 /* The request; borrowed for the call. */
-struct hm_enroll_build_request {
+struct hm_enroll_options {
     const struct hm_token *token;
     const struct hm_key
         *secret; /* random and readable only by root; identifies the machine in retries */
@@ -64,9 +64,9 @@ struct hm_enrolled {
  *   HM_IO            a system call failed
  *
  * Call hm_process_hide_memory first. */
-HM_MUST_USE enum hm_status hm_enroll(const struct hm_enroll_build_request *request,
+HM_MUST_USE enum hm_status hm_enroll(const struct hm_enroll_options *request,
                                      struct hm_enrolled *out, struct hm_buf *error);
 /* Derives the seed of the node key that the machine enrolls if `request->node_key` is NULL. */
-void hm_enroll_derive_key(const struct hm_enroll_build_request *request, uint8_t out[HM_KEY_BYTES]);
+void hm_enroll_derive_key(const struct hm_enroll_options *request, uint8_t out[HM_KEY_BYTES]);
 /* Wipes the whole struct, including the cluster key. */
 void hm_enrolled_wipe(struct hm_enrolled *enrolled);

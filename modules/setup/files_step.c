@@ -247,8 +247,8 @@ void hm_setup_withdraw_service(struct hm_setup_steps *steps)
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_setup_file, file);
     bool has_node = nginx->is_member || access(nginx->files.node, F_OK) == 0;
-    if (has_node ||
-        hm_made_file_check(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) != HM_MADE_STALE) {
+    if (has_node || hm_generated_file_check(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) !=
+                        HM_GENERATED_STALE) {
         return;
     }
     /* The file remains, so that the next run and `hivemind doctor` find the unfinished setup. */

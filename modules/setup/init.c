@@ -242,7 +242,7 @@ static void offer_token(const char *socket)
     const struct hm_message query = HM_MSG(tokens_query);
     struct hm_message reply;
     struct hm_client client;
-    struct hm_made_token made;
+    struct hm_created_token made;
     const struct hm_options to = {.socket = socket, .timeout_ms = ANSWER_MS};
     if (hm_client_open(&client, &to) != EXIT_OK) {
         return;
@@ -333,7 +333,7 @@ const struct hm_command hm_command_init = {
            "resolver to forward the zone to the node, and waits until all of them respond.\vThe "
            "command is idempotent: if it is interrupted, run it again. It never overwrites files "
            "that you have edited.",
-    .alone = true,
+    .is_local = true,
     .options = options,
     .context_bytes = sizeof(struct init),
     .option = parse_option,
@@ -352,7 +352,7 @@ const struct hm_command hm_command_restore = {
         "backup`. The command sets up this machine as `hivemind init` does, with the roles that "
         "the machine had when the backup was made.\vIf the command is interrupted, run it again "
         "to finish the restore.",
-    .alone = true,
+    .is_local = true,
     .example = "/var/backups/hivemind",
     .options = options + 1,
     .context_bytes = sizeof(struct init),

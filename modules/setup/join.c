@@ -350,7 +350,7 @@ static void select_token_roles(struct join *own)
 
 /* Queries the token's roles and selects them. The roles determine the name and the key that
  * enroll, and the cluster never changes the name of a key. */
-static enum hm_status adopt_token_roles(struct join *own, struct hm_enroll_build_request request)
+static enum hm_status adopt_token_roles(struct join *own, struct hm_enroll_options request)
 {
     struct hm_buf error = {0};
     request.reads_roles = true;
@@ -402,7 +402,7 @@ static uint32_t list_wanted_roles(const struct join *own, bool is_configured,
 }
 
 /* Like hm_enroll(), but waits while an earlier machine with this name is still a member. */
-static enum hm_status enroll_after_predecessor(const struct hm_enroll_build_request *request,
+static enum hm_status enroll_after_predecessor(const struct hm_enroll_options *request,
                                                struct hm_enrolled *out, struct hm_buf *error)
 {
     hm_ms until = hm_now_ms() + PREDECESSOR_MS;
@@ -435,7 +435,7 @@ static enum hm_status enroll_machine(struct hm_invocation *invocation, const str
     struct hm_buf error = {0};
     bool is_configured = !moves && access(HM_SETUP_FILE, F_OK) == 0;
     struct hm_label roles[HM_SETUP_ROLE_COUNT];
-    struct hm_enroll_build_request request = {
+    struct hm_enroll_options request = {
         .token = token,
         .roles = roles,
         .role_count = list_wanted_roles(own, is_configured, roles),
@@ -688,7 +688,7 @@ static void recommend_host_role(const char *socket)
     }
     bool is_server;
     size_t count = hm_token_count_dns_servers(&client, &is_server);
-    if (is_server && count > HM_DNS_SERVERS_ENOUGH) {
+    if (is_server && count > HM_DNS_SERVERS_TARGET) {
         printf("  more machines:   the cluster has %zu DNS servers, and each receives all changes. "
                "Give further\n"
                "                   machines only role host: `hivemind join --roles host TOKEN`\n",
@@ -788,7 +788,7 @@ const struct hm_command hm_command_join = {
            "revoked. Use --move --name NEW for a clone of a member, and --rename NEW to rename a "
            "member. In each case, nginx stops briefly.",
     .example = "hm1-...@10.0.0.1",
-    .alone = true,
+    .is_local = true,
     .options = options,
     .context_bytes = sizeof(struct join),
     .option = parse_option,

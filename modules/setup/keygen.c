@@ -62,7 +62,7 @@ static bool write_files(const char *directory, const struct secret_file *files, 
 static void format_token(const struct hm_root_key *root, const char *first, const char *second,
                          char line[HM_TOKEN_LINE_BYTES])
 {
-    struct hm_made_token made;
+    struct hm_created_token made;
     struct hm_token_spec spec = {.is_unlimited = true, .role_count = second ? 2 : 1};
     spec.roles[0].name = hm_name_of(first);
     spec.roles[1].name = hm_name_of(second ? second : "");
@@ -140,7 +140,7 @@ const struct hm_command hm_command_keygen = {
            "control nodes: anyone with both files controls the cluster. Each file must be readable "
            "only by the user that runs the node (chown hivemind FILE; mode 0600). Existing files "
            "are never overwritten.",
-    .alone = true,
+    .is_local = true,
     .options = options,
     .run = run_keygen,
 };

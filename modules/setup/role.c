@@ -38,7 +38,7 @@ static int run_role(struct hm_invocation *invocation)
 static const struct hm_command list = {
     .name = "list",
     .help = "list the roles and the nodes that have them",
-    .alone = true,
+    .is_local = true,
     .run = run_role,
 };
 static const struct hm_command add = {
@@ -51,7 +51,7 @@ static const struct hm_command add = {
            "role lacks required settings, the command fails and lists them. A "
            "control node authorizes its own new roles; on other nodes, the command prints the "
            "`hivemind allow` command to run.",
-    .alone = true,
+    .is_local = true,
     .example = "vip store",
     .run = run_role,
 };
@@ -61,7 +61,7 @@ static const struct hm_command remove_role = {
     .help = "remove roles from this machine's node",
     .doc = "Remove roles that were added with `hivemind role add` from this machine's node, and "
            "restart it. If a role is set in another file, the command prints the file and line.",
-    .alone = true,
+    .is_local = true,
     .example = "vip",
     .run = run_role,
 };
@@ -88,7 +88,7 @@ const struct hm_command hm_command_forget = {
         "`hivemind services`. Otherwise, they are reported for a day. NAME can also be a "
         "service that lost its last host. The command also ends the IP allowlists and routes that "
         "the cluster has retained for the machine, or for all failed instances of the service.",
-    .alone = true,
+    .is_local = true,
     .example = "srv-3",
     .run = run_role,
 };

@@ -481,7 +481,7 @@ const struct hm_command hm_command_rotate_keys = {
            "is 1 if the round is out of order, if it would cut this machine off from a running "
            "member, or if a node does not become healthy.",
     .example = "add /root/new-keys",
-    .alone = true,
+    .is_local = true,
     .options = options,
     .context_bytes = sizeof(struct round),
     .check = check_arguments,

@@ -170,7 +170,7 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
     for (size_t i = 0; i < plan->request->service_count; i++) {
         struct hm_addr addr = plan->own;
         addr.port = plan->request->services[i].port;
-        hm_warn_closed(&plan->request->services[i].name, &addr);
+        hm_warn_closed_port(&plan->request->services[i].name, &addr);
     }
     printf("%.*s", HM_TEXT(steps->advice));
     if (plan->roles & HM_SETUP_NGINX || plan->request->roles != 0) {

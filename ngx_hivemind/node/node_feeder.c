@@ -115,7 +115,7 @@ static void rescan_networks(struct hm_feeder *feeder, const struct hm_addr *own)
     builder->links = links->items;
     builder->link_count = links->count;
     uint64_t sum = HM_SUM(builder->links, builder->link_count, link,
-                          hm_hash_addr(&link->addr) + link->prefix_bits + link->inner);
+                          hm_hash_addr(&link->addr) + link->prefix_bits + link->is_virtual);
     if (sum != feeder->networks) {
         feeder->networks = sum;
         builder->all = true;

@@ -115,7 +115,7 @@ static void add_allowlists(struct hm_rules_draft *draft, struct hm_bytes rules)
     for (struct hm_bytes rule; hm_retained_next_rule(&rules, &rule);) {
         if (read_allowlist(rule, &networks)) {
             hm_rules_add_networks(&draft->text, networks);
-            draft->has_audience = true;
+            draft->has_access_tag = true;
         }
     }
 }

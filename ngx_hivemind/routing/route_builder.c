@@ -98,7 +98,7 @@ static bool is_inner(const struct hm_route_builder *builder,
         {.family = 6, .ip = {0xfd, 0x20, 0, 0xce, [14] = 2, 0x54}},             /* Google */
         {.family = 6, .ip = {0xfd, 0, 0, 0x42, [15] = 0x42}},                   /* Scaleway */
         {.family = 6, .ip = {0xfd, 0, 0xa9, 0xfe, 0xa9, 0xfe, [15] = 1}}};      /* Akamai */
-    struct hm_addr led_to = hm_addr_led_to(&instance->addr);
+    struct hm_addr led_to = hm_addr_embedded_ipv4(&instance->addr);
     const struct hm_addr *addr = &led_to, *host = &instance->host->addr;
     if (HM_FIND(clouds, HM_COUNT(clouds), cloud,
                 cloud->ip[0] == addr->ip[0] && hm_addr_same_ip(cloud, addr))) {
@@ -107,7 +107,8 @@ static bool is_inner(const struct hm_route_builder *builder,
     return !hm_addr_same_ip(&instance->addr, host) && !is_here(builder, host) &&
            (is_here(builder, addr) ||
             HM_FIND(builder->links, builder->link_count, link,
-                    link->inner && hm_addr_same_network(&link->addr, link->prefix_bits, addr) &&
+                    link->is_virtual &&
+                        hm_addr_same_network(&link->addr, link->prefix_bits, addr) &&
                         !hm_addr_same_network(&link->addr, link->prefix_bits, host)));
 }
 
@@ -382,7 +383,7 @@ static void make_site(const struct batch *batch, struct hm_rules_draft *draft,
         hm_retained_site_is_lost(&batch->view->records, site)) {
         keeps = false;
     }
-    if (closed && !draft->has_audience) {
+    if (closed && !draft->has_access_tag) {
         hm_rules_add_networks(&draft->text, closed->value);
         keeps = keeps && hm_bytes_has_prefix(had, hm_bytes_of_text(HM_RULE_ALLOWLIST));
     } else if (old.data && !closed && !draft->is_opened) {

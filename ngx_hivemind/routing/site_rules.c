@@ -31,7 +31,7 @@ void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list)
     HM_LOCAL(hm_buf, line);
     hm_buf_printf(&line, ONLY "%.*s", HM_TEXT(list));
     list = hm_bytes_of_text(hm_buf_text(&line) + strlen(ONLY));
-    bool is_valid = hm_networks_find(list, NULL) != HM_LISTED_INVALID;
+    bool is_valid = hm_networks_find(list, NULL) != HM_MATCH_INVALID_LIST;
     if (!is_valid || (!has_line(text, &line) && text->size + line.size > LISTS_BYTES_MAX)) {
         line.size = strlen(ONLY);
     }
@@ -59,8 +59,10 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     }
     draft->last = instance;
     HM_LOCAL(hm_buf, list);
-    enum hm_audience audience = hm_tags_only(instance->tags, instance->tags_count, &list);
-    if ((claim || (draft->site.size == 0 && instance->vhosts_count)) && audience == HM_FOR_LISTED) {
+    enum hm_site_access site_access =
+        hm_tags_site_access(instance->tags, instance->tags_count, &list);
+    if ((claim || (draft->site.size == 0 && instance->vhosts_count)) &&
+        site_access == HM_ACCESS_ALLOWLIST) {
         hm_rules_add_networks(&draft->text, hm_buf_view(&list));
     }
     if (draft->site.size == 0) {
@@ -74,8 +76,8 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     }
     hm_site_settings_merge_routes(&draft->settings, instance);
     draft->is_claimed = true;
-    draft->has_audience = draft->has_audience || audience != HM_FOR_UNSAID;
-    draft->is_opened = draft->is_opened || audience == HM_FOR_ANYBODY;
+    draft->has_access_tag = draft->has_access_tag || site_access != HM_ACCESS_UNSPECIFIED;
+    draft->is_opened = draft->is_opened || site_access == HM_ACCESS_PUBLIC;
     if (claim == first || !hm_tags_redirect(instance->tags, instance->tags_count, draft->site) ||
         !hm_name_is_domain(first->name)) {
         draft->is_served = true;
@@ -171,7 +173,7 @@ bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool
     for (const char *at = site->rules; allows && (at = strstr(at, ONLY));) {
         at += strlen(ONLY);
         struct hm_bytes list = {(const uint8_t *)at, strcspn(at, "\n")};
-        allows = hm_networks_find(list, addr) >= (by_itself ? HM_LISTED_ITSELF : HM_LISTED_WITHIN);
+        allows = hm_networks_find(list, addr) >= (by_itself ? HM_MATCH_ADDRESS : HM_MATCH_NETWORK);
     }
     return allows;
 }

@@ -33,7 +33,7 @@ struct hm_rules_draft {
     const struct hm_service *last; /* the last service added, to skip its other addresses */
     struct hm_bytes site;   /* the site that the rules are for; empty: all sites of the service */
     bool is_claimed;        /* an instance claims the site */
-    bool has_audience;      /* a claiming instance has an allow= tag */
+    bool has_access_tag;    /* a claiming instance has an allow= tag */
     bool is_opened;         /* one of the allow= tags is allow=any */
     bool is_served;         /* an instance serves the site directly, so it is not redirected */
     struct hm_bytes target; /* redirect target of the first redirecting instance; borrowed */

@@ -27,7 +27,7 @@ static void tick(struct lite_lease *lease, hm_ms now)
 {
     for (int sends = 0;; sends++) {
         struct hm_buf payload = {0};
-        enum lite_news news;
+        enum lite_lease_event news;
         bool sent = lite_lease_tick(lease, now, &payload, &news);
         HM_ASSERT(sends < SENDS_MAX);
         if (sent) {

@@ -23,7 +23,7 @@ static struct attacker attacker;
 
 bool attacker_owns(const struct attacker *own, const struct hm_id *id)
 {
-    return HM_FIND(own->keys, ATTACKER_KEY_COUNT, key, hm_id_fits(id, &key->id));
+    return HM_FIND(own->keys, ATTACKER_KEY_COUNT, key, hm_id_matches_key(id, &key->id));
 }
 
 struct cluster_node *attacker_find_leader(const struct attacker *own)

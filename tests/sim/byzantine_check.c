@@ -48,7 +48,7 @@ static bool has_role(const struct cluster_node *node, const char *role)
 static struct cluster_node *find_honest(const struct attacker *attacker, const struct hm_id *id)
 {
     return HM_FIND(attacker->cluster->nodes, attacker->machine->slot, node,
-                   hm_id_fits(id, &node->key));
+                   hm_id_matches_key(id, &node->key));
 }
 
 /* May the attacker have a node or a record with this name and these roles? */
@@ -95,7 +95,8 @@ static void check_members(struct attacker *attacker, struct cluster_node *node)
         }
     }
     HM_EACH(attacker->keys, ATTACKER_KEY_COUNT, key) {
-        if (HM_SUM(members->items, members->count, one, hm_id_fits(&(*one)->id, &key->id)) > 1) {
+        if (HM_SUM(members->items, members->count, one, hm_id_matches_key(&(*one)->id, &key->id)) >
+            1) {
             VIOLATION(node, "G4", "one key has several members");
         }
     }

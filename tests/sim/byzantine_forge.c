@@ -222,7 +222,7 @@ static void sign_struct(struct forgery *forgery, const struct hm_struct_fields *
                                     hm_event_sign(forgery->key, cluster, &plain, &bytes).body);
     } else if (fields == hm_message_fields(HM_MSG_push)->fields[0].items()) {
         struct hm_host_state *state = body;
-        state->config = hm_signature_cut(state->config);
+        state->config = hm_signature_strip(state->config);
         state->config = hm_arena_copy(
             &forgery->arena, hm_host_state_sign(forgery->key, cluster, state, &bytes).config);
     }

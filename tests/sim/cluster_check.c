@@ -108,7 +108,7 @@ static void check_slice(struct cluster_node *node, const struct hm_view *view)
     }
     for (uint32_t side = 0; side < 2 * slice->config.rings; side++) {
         struct hm_peer known[HM_RINGS_DEPTH];
-        size_t count = hm_partial_view_neighbors(slice, side / 2, side % 2 == 0, known);
+        size_t count = hm_partial_view_side_peers(slice, side / 2, side % 2 == 0, known);
         uint64_t limit = 0;
         for (size_t i = 0; i < count; i++) {
             const struct hm_id *expected =
@@ -140,7 +140,7 @@ static void check_held(struct cluster_node *node)
     }
     for (uint32_t ring = 0; ring < HM_NODE_HELD && ring < slice->config.rings; ring++) {
         struct hm_peer next[HM_RINGS_DEPTH];
-        if (hm_partial_view_neighbors(slice, ring, true, next) > 0) {
+        if (hm_partial_view_side_peers(slice, ring, true, next) > 0) {
             wanted[next[0].addr.ip[3] - 1] = true;
         }
     }

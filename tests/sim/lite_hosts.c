@@ -66,7 +66,7 @@ static void end(struct cluster_lite *lite, const char *how)
     changed(lite);
 }
 
-static void note_news(struct cluster_lite *lite, enum lite_news news)
+static void note_news(struct cluster_lite *lite, enum lite_lease_event news)
 {
     struct sim_world *world = &lite->cluster->world;
     switch (news) {
@@ -148,7 +148,7 @@ static void wake(void *context, uint64_t starts, struct hm_bytes bytes)
     lite->wake_at = HM_NEVER;
     if (lite->paused_until <= world->now) {
         struct hm_buf payload = {0};
-        enum lite_news news;
+        enum lite_lease_event news;
         bool sends = lite_lease_tick(&lite->lease, world->now, &payload, &news);
         note_news(lite, news);
         if (sends && lite->runs) {

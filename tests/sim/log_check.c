@@ -149,7 +149,7 @@ void check_note_promise(struct group_node *node)
     if (!raft_log_term(&raft->log, promise.index, &promise.index_term)) {
         promise.index_term = 0;
     }
-    if (raft_hard_is_durable(raft)) {
+    if (raft_hard_state_is_durable(raft)) {
         promise.term = raft->term;
         promise.vote = raft->vote;
     }

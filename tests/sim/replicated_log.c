@@ -592,7 +592,7 @@ static bool use_log(void *context, uint32_t log, struct hm_participant_config *o
     out->context = context;
     out->raft.unwritten_bytes_max = node->group->options.closes ? 0 : 1u << 20;
     out->raft.trailing_entries = node->group->options.trailing_entries;
-    out->keep = (struct hm_keep){node->group->options.keep_entries, HM_KEEP_BYTES_MAX};
+    out->keep = (struct hm_log_retention){node->group->options.keep_entries, HM_KEEP_BYTES_MAX};
     return log == 0;
 }
 
@@ -604,7 +604,7 @@ static void open_log(struct group_node *node)
                                              .seed = sim_between(world, 0, UINT32_MAX),
                                              .secret = sim_between(world, 0, UINT32_MAX),
                                              .durable = true,
-                                             .sides = !node->group->options.closes,
+                                             .has_side_output = !node->group->options.closes,
                                              .resumes = node->group->options.closes,
                                              .source = &node->disk.source,
                                              .segment_bytes = node->group->options.segment_bytes});

@@ -13,7 +13,7 @@
 
 #define COMMIT_MS 5u
 /* 28: the IP and UDP headers. */
-#define DATAGRAM_EXTRA  (28u + HM_SEAL_FULL_EXTRA + HM_SEAL_WHO_BYTES)
+#define DATAGRAM_EXTRA  (28u + HM_SEAL_FULL_EXTRA + HM_SEAL_IDENTITY_BYTES)
 #define BRIEF_EXTRA     (28u + HM_SEAL_BRIEF_BYTES + HM_SEAL_TAG_BYTES)
 #define FRESH_MS        500u
 #define BEGUN_MS        1200u /* this plus one probe interval must be below SCALE_MOMENTS */
@@ -253,7 +253,7 @@ static void repeat_reports(struct scale *scale, uint32_t number)
         return;
     }
     node->report_at = (uint32_t)scale->now + REPORT_AGAIN_MS;
-    if (hm_swim_is_cut_off(&node->swim)) {
+    if (hm_swim_is_partitioned(&node->swim)) {
         struct hm_peer control = peer_of((uint32_t)hm_random_below(&scale->random, SCALE_CONTROLS));
         hm_swim_inquire(&node->swim, scale->now,
                         &(struct hm_suspect){.target = control.id, .target_addr = control.addr});
@@ -287,8 +287,8 @@ static void notice(struct scale *scale, uint32_t number, const struct hm_effect 
         to_control(scale, number, &message);
         break;
     case HM_SWIM_GONE:
-    case HM_SWIM_BACK:
-    case HM_SWIM_WELL:
+    case HM_SWIM_RETURNED:
+    case HM_SWIM_PROBE_OK:
         report(scale, number, &effect->peer.id, effect->notice == HM_SWIM_GONE);
         scale->totals.healthy_reported += effect->notice == HM_SWIM_GONE &&
                                           is_healthy(&scale->nodes[number_of(&effect->peer.id)]);
@@ -592,7 +592,7 @@ static void answer_slice(struct scale *scale, uint32_t number, const struct hm_p
     if (node->slice.position < query->position || query->ring >= node->slice.config.rings) {
         return;
     }
-    size_t count = hm_partial_view_neighbors(&node->slice, query->ring, query->forward, peers);
+    size_t count = hm_partial_view_side_peers(&node->slice, query->ring, query->forward, peers);
     for (size_t i = 0; i < count; i++) {
         members[i].id = peers[i].id;
         members[i].addr = peers[i].addr;
@@ -860,7 +860,7 @@ void scale_init(struct scale *scale, uint64_t seed, uint32_t count, uint32_t in)
             &node->feed,
             &(struct hm_feed_config){.ring_events = i < SCALE_CONTROLS ? 4096 : LEAP_EVENTS,
                                      .source = i < SCALE_CONTROLS,
-                                     .leap = LEAP_EVENTS},
+                                     .lag_max = LEAP_EVENTS},
             node_seed);
         hm_partial_view_init(&node->slice, &(struct hm_partial_view_config){.self = id_of(i)},
                              node_seed);

@@ -29,7 +29,7 @@ int scale_check(const struct scale *scale, uint32_t node)
         struct hm_peer known[HM_RINGS_DEPTH];
         size_t all = hm_rings_neighbors(&members->rings, side / 2, &slice->config.self,
                                         side % 2 == 0, numbers, HM_RINGS_DEPTH);
-        size_t count = hm_partial_view_neighbors(slice, side / 2, side % 2 == 0, known);
+        size_t count = hm_partial_view_side_peers(slice, side / 2, side % 2 == 0, known);
         for (size_t i = 0; i < count; i++) {
             if (i >= all || !hm_id_equal(&hm_members_at(members, numbers[i])->id, &known[i].id)) {
                 return 0;

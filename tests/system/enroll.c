@@ -38,7 +38,7 @@ int main(int argc, char **argv)
     struct hm_enrolled enrolled;
     struct hm_buf error = {0};
     struct hm_key secret = {{1, argc > 2 && strcmp(argv[2], "--other") == 0}};
-    struct hm_enroll_build_request request = {
+    struct hm_enroll_options request = {
         .token = &token, .secret = &secret, .may_control = argc < 3};
     if (argc < 2 || !fgets(text, sizeof text, stdin)) {
         return 2;

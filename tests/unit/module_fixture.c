@@ -92,10 +92,10 @@ uint32_t hm_module_feature(const struct hm_module_ctx *ctx)
 bool hm_module_refuses_feature(const struct hm_module_ctx *ctx, uint32_t level, const char *what,
                                struct hm_buf *why)
 {
-    const struct hm_older_list older = {1, 1, {{hm_name_of("old")}}};
+    const struct hm_outdated_members older = {1, 1, {{hm_name_of("old")}}};
     bool refuses = ctx->feature != 0 && ctx->feature < level;
     if (refuses) {
-        hm_older_list_explain(&older, level, what, why);
+        hm_outdated_members_explain(&older, level, what, why);
     }
     return refuses;
 }

@@ -327,7 +327,7 @@ static void notify_systemd(const struct hm_buf *error)
     struct hm_bytes line = {0};
     (void)hm_text_line(&rest, &line);
     hm_buf_printf(&state, "STATUS=configuration unchanged: %.*s", HM_TEXT(line));
-    hm_notify(hm_buf_text(&state));
+    hm_systemd_notify(hm_buf_text(&state));
 }
 
 static int run_check_config(struct hm_invocation *invocation)
@@ -364,7 +364,7 @@ const struct hm_command hm_command_check_config = {
            "sockets and ports. If a running node uses FILE, also list the changes that require a "
            "restart.\vThe exit code is 0 if there are no errors. The files conf.d/*.yaml in the "
            "directory of FILE are part of the configuration.",
-    .alone = true,
+    .is_local = true,
     .options = options,
     .example = "/etc/hivemind/node.yaml",
     .context_bytes = sizeof(struct check_config),

@@ -123,7 +123,7 @@ static int run_withdraw(struct hm_invocation *invocation)
     HM_LOCAL(hm_change_effect, effect);
     hm_change_effect_begin(&effect, &invocation->client, &requested->service);
     if (requested->address.family ||
-        !hm_undeclare(invocation, &requested->service, requested->port, &code)) {
+        !hm_undeclare_service(invocation, &requested->service, requested->port, &code)) {
         return hm_change_request(invocation, request, &effect, requested->service.text,
                                  " withdrawn,");
     }

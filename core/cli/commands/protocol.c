@@ -17,6 +17,6 @@ const struct hm_command hm_command_protocol = {
     .help = "print the protocol reference",
     .doc = "Print the protocol reference in Markdown. It describes every message on the network, "
            "in the journal and on the control socket.",
-    .alone = true,
+    .is_local = true,
     .run = run_protocol,
 };

@@ -64,7 +64,7 @@ struct run {
     struct hm_token token; /* from `token_file` */
     struct hm_buf token_file;
     struct hm_root_key root_key; /* from `control.root_key` */
-    struct hm_address_monitor *roaming;
+    struct hm_address_monitor *address_monitor;
     enum hm_status end;
     struct hm_buf error; /* why the node could not start */
     /* The node's state for `systemctl status`: the condition that the node is waiting for. A
@@ -97,7 +97,7 @@ static void notify_state(struct run *run, const char *ready, const char *state, 
         snprintf(run->state, sizeof run->state, "%s", state);
     }
     snprintf(text, sizeof text, "%sSTATUS=%s", ready, reload ? reload : run->state);
-    hm_notify(text);
+    hm_systemd_notify(text);
 }
 
 static void on_ready(void *context)
@@ -232,7 +232,7 @@ static void list_keys(const struct hm_conf_diff *diff, bool taken, struct hm_buf
 static enum hm_status read_for_reload(struct run *run, const char *file, struct hm_settings *out,
                                       struct hm_buf *error)
 {
-    struct hm_node *node = hm_address_monitor_node(run->roaming);
+    struct hm_node *node = hm_address_monitor_node(run->address_monitor);
     enum hm_status status = hm_settings_read(file, &run->loader, out, error);
     if (status == HM_OK && node && hm_node_validate_reload(node, out->root, error) != HM_OK) {
         hm_settings_fini(out);
@@ -254,7 +254,7 @@ static enum hm_status list_restarts(void *context, struct hm_bytes file, struct 
     enum hm_status status = read_for_reload(run, own, &fresh, out);
     if (status == HM_OK) {
         hm_conf_diff(run->settings.root, fresh.root, &diff);
-        list_keys(&diff, hm_settings_keep(&fresh, &run->settings, &diff), out);
+        list_keys(&diff, hm_settings_revert_restart_keys(&fresh, &run->settings, &diff), out);
     }
     return status == HM_OK ? HM_OK : HM_BAD_CONFIG;
 }
@@ -287,7 +287,7 @@ static void reload_config(struct run *run)
     }
     hm_conf_diff(now->root, fresh.root, &diff);
     hm_conf_diff(first->root, fresh.root, &all);
-    bool taken = hm_settings_keep(&fresh, first, &all);
+    bool taken = hm_settings_revert_restart_keys(&fresh, first, &all);
     log_changes(run, &diff, taken);
     notify_restarts(run, &diff, taken);
     run->read_ms = read_ms;
@@ -304,8 +304,8 @@ static void reload_config(struct run *run)
     }
     run->log.level = level_of(now);
     set_node(&run->settings, &run->location, &run->node);
-    hm_address_monitor_set_log_level(run->roaming, run->log.level);
-    hm_address_monitor_reload(run->roaming, now->sections, now->root,
+    hm_address_monitor_set_log_level(run->address_monitor, run->log.level);
+    hm_address_monitor_reload(run->address_monitor, now->sections, now->root,
                               (const char *const *)now->join, now->join_count);
     if (differs && run->has_started) {
         HM_APPEND(run->old, run->old_count) = gone;
@@ -327,8 +327,8 @@ static void on_signal(uv_signal_t *handle, int number)
         uv_stop(run->loop); /* a second signal stops the node without waiting */
     } else {
         run->stopping = true;
-        hm_notify("STOPPING=1");
-        hm_address_monitor_stop(run->roaming);
+        hm_systemd_notify("STOPPING=1");
+        hm_address_monitor_stop(run->address_monitor);
     }
 }
 
@@ -495,11 +495,11 @@ static enum hm_status open_node(struct run *run)
         run->node.list_context = run;
         set_node(&run->settings, &run->location, &run->node);
         run->node.key_id = hm_key_id(&key);
-        status = hm_address_monitor_open(run->loop, &config, &run->roaming, &run->error);
+        status = hm_address_monitor_open(run->loop, &config, &run->address_monitor, &run->error);
     }
     if (status == HM_OK) {
-        hm_node_paths_keep_file(&run->location, run->options->file);
-        hm_address_monitor_set_log_level(run->roaming, run->log.level);
+        hm_node_paths_save_config_path(&run->location, run->options->file);
+        hm_address_monitor_set_log_level(run->address_monitor, run->log.level);
     }
     hm_key_wipe(&key);
     return status;
@@ -532,7 +532,7 @@ static int run_node(struct run *run)
     enum hm_status status = open_node(run);
     if (status == HM_OK) {
         uv_run(run->loop, UV_RUN_DEFAULT);
-        hm_address_monitor_close(run->roaming);
+        hm_address_monitor_close(run->address_monitor);
         status = run->error.size ? run->end : HM_OK;
     }
     if (status == HM_OK) {
@@ -569,9 +569,9 @@ static int run_once(const struct hm_run_options *options, struct hm_socket_hando
     struct run run = {.options = options, .handover = handover, .read_ms = hm_wall_ms()};
     HM_LOCAL(hm_buf, error);
     int code;
-    run.loader.starts = true;
+    run.loader.is_node_starting = true;
     enum hm_status status = hm_settings_read(options->file, &run.loader, &run.settings, &error);
-    run.loader.starts = false;
+    run.loader.is_node_starting = false;
     if (status == HM_OK) {
         hm_log_init(&run.log, level_of(&run.settings));
         code = run_node(&run);
@@ -604,7 +604,7 @@ int hm_run(const struct hm_run_options *options)
 {
     bool again;
     int code;
-    hm_process_leave_first();
+    hm_process_fork_if_init();
     (void)mallopt(M_MMAP_THRESHOLD, LARGE_BYTES);
     struct hm_socket_handover *handover = hm_socket_handover_open();
     do {
@@ -647,7 +647,7 @@ const struct hm_command hm_command_run = {
     .doc = "Run a node in the foreground.\vSIGTERM and SIGINT stop the node, which remains a "
            "cluster member; to remove it from the cluster, run `hivemind leave`. SIGHUP reloads "
            "the configuration.",
-    .alone = true,
+    .is_local = true,
     .options = options,
     .check = check_run,
     .run = run_command,

@@ -33,7 +33,7 @@ const struct hm_command hm_command_schema = {
     .help = "print the JSON Schema or the reference of the configuration",
     .doc =
         "Print the JSON Schema of the configuration, including the keys of all installed modules.",
-    .alone = true,
+    .is_local = true,
     .options = options,
     .run = run_schema,
 };

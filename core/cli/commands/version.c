@@ -14,6 +14,6 @@ const struct hm_command hm_command_version = {
     .help = "print the version of this program",
     .doc = "Print the version of this program. `hivemind status` shows the version of the running "
            "node.",
-    .alone = true,
+    .is_local = true,
     .run = run_version,
 };

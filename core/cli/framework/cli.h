@@ -82,7 +82,7 @@ int hm_print_no_response(enum hm_status status, uint32_t waited_ms);
 struct hm_invocation {
     const struct hm_command *command;
     char **call;               /* the NULL-terminated arguments, starting with the command's name */
-    struct hm_options options; /* unset when the command is `alone` */
+    struct hm_options options; /* unset when the command is `is_local` */
     const char *words[HM_COMMAND_ARGUMENTS_MAX]; /* positional arguments; NULL: not given */
     const char *texts[HM_COMMAND_OPTIONS_MAX]; /* values of the command's own options, in the order
                                                   of its table */
@@ -109,7 +109,7 @@ struct hm_command {
     const char *help; /* one line, for the list of commands */
     const char *doc;  /* text of --help; \v separates what follows the options. NULL: `help` */
     /* Makes this a group: its commands, NULL-terminated. Of the fields below a group uses only
-     * `hidden` and `others`. */
+     * `hidden` and `module_commands`. */
     const struct hm_command *const *verbs;
     /* Makes this an alias of another command of the same group, which parses the arguments and
      * runs. Only `name`, `words` and `help` of the alias are used. */
@@ -123,11 +123,11 @@ struct hm_command {
     const struct hm_cli_completion *completions; /* for a group; may be NULL */
     /* For a group: returns the NULL-terminated commands of modules, either all of them or only the
      * command called `name`. May be NULL. */
-    const struct hm_command *const *(*others)(const char *name);
-    bool alone;                      /* needs no node, and lacks the common options */
+    const struct hm_command *const *(*module_commands)(const char *name);
+    bool is_local;                   /* needs no node, and lacks the common options */
     bool is_local_without_arguments; /* needs no node when called without arguments */
     bool connects_late;              /* the command connects hm_invocation.client itself */
-    int alone_with;                  /* key of an option with which it needs no node; 0: none */
+    int local_option;                /* key of an option with which it needs no node; 0: none */
     const char *example;             /* example arguments for help and usage errors; may be NULL */
     const struct argp_option *options;    /* excluding the common options */
     const struct hm_operation *operation; /* NULL: the command is not in operations.def */

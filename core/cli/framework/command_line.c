@@ -30,7 +30,7 @@ static int print_use(char *out, size_t size, const struct hm_command *command)
 static const struct hm_command *const *others_of(const struct hm_command *group, const char *name)
 {
     static const struct hm_command *const none[] = {NULL};
-    return group->others ? group->others(name) : none;
+    return group->module_commands ? group->module_commands(name) : none;
 }
 
 /* Returns the index of the command called `name`, or `count` if there is none. */
@@ -48,7 +48,7 @@ const struct hm_command *const *hm_command_all(const struct hm_command *group)
     /* Static suffices: only the outermost group has commands of modules. */
     static const struct hm_command *all[COMMANDS_MAX + 1];
     size_t count = 0;
-    if (!group->others) {
+    if (!group->module_commands) {
         return group->verbs;
     }
     for (const struct hm_command *const *verb = group->verbs; *verb; verb++) {
@@ -236,7 +236,7 @@ static int run_group(const struct hm_command *group, int argc, char **argv)
         word = argv[1];
     }
     char pair[32]; /* a role may have a command of two words, "key add" */
-    if (!group->others && argc > 2 &&
+    if (!group->module_commands && argc > 2 &&
         (size_t)snprintf(pair, sizeof pair, "%s %s", word, argv[2]) < sizeof pair &&
         find_command(group, pair)) {
         word = pair;
@@ -371,7 +371,7 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
     switch (key) {
     case ARGP_KEY_INIT:
         state->err_stream = fopencookie(NULL, "w", (cookie_io_functions_t){.write = write_error});
-        if (!command->alone) {
+        if (!command->is_local) {
             state->child_inputs[0] = &invocation->options;
         }
         return 0;
@@ -425,7 +425,7 @@ static const char *find_dashed(const struct hm_command *command, int argc, char 
         int short_name = argv[i][0] == '-' ? argv[i][1] : 0;
         if (short_name && !strchr("-?V", short_name) && argv[i - 1][0] != '-' &&
             !has_short_name(command->options, short_name) &&
-            (command->alone || !has_short_name(hm_options_argp.options, short_name))) {
+            (command->is_local || !has_short_name(hm_options_argp.options, short_name))) {
             return argv[i];
         }
     }
@@ -474,15 +474,16 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
                               .parser = parse_option,
                               .args_doc = command->words,
                               .doc = hm_buf_text(&doc),
-                              .children = command->alone ? NULL : children};
+                              .children = command->is_local ? NULL : children};
     struct hm_invocation invocation = {.command = command, .call = argv};
     invocation.own = command->context_bytes ? hm_alloc(1, command->context_bytes) : NULL;
     /* Container labels are untrusted, so disable argp's built-in options, which include --HANG. */
     argp_parse(&argp, argc, argv, argc > 1 && strcmp(argv[1], "--label") == 0 ? ARGP_NO_HELP : 0,
                NULL, &invocation);
-    bool alone = command->alone || command->connects_late ||
-                 (command->is_local_without_arguments && !invocation.words[0]) ||
-                 (command->alone_with && hm_invocation_option(&invocation, command->alone_with));
+    bool alone =
+        command->is_local || command->connects_late ||
+        (command->is_local_without_arguments && !invocation.words[0]) ||
+        (command->local_option && hm_invocation_option(&invocation, command->local_option));
     int code = alone ? EXIT_OK : hm_client_open(&invocation.client, &invocation.options);
     if (code == EXIT_OK) {
         code = command->run(&invocation);

@@ -162,7 +162,7 @@ static void print_values(const struct line *line, const char *value, const char 
 static const struct argp_option *find_option(const struct hm_command *command, const char *word)
 {
     const struct argp_option *const tables[] = {command->options,
-                                                command->alone ? NULL : hm_options_argp.options};
+                                                command->is_local ? NULL : hm_options_argp.options};
     for (size_t i = 0; i < 2; i++) {
         for (const struct argp_option *one = tables[i]; one && one->name; one++) {
             size_t size = strlen(one->name);
@@ -179,7 +179,7 @@ static const struct argp_option *find_option(const struct hm_command *command, c
 static void print_options(const struct hm_command *command, const char *start)
 {
     const struct argp_option *const tables[] = {command->options,
-                                                command->alone ? NULL : hm_options_argp.options};
+                                                command->is_local ? NULL : hm_options_argp.options};
     for (size_t i = 0; i < 2; i++) {
         for (const struct argp_option *one = tables[i]; one && one->name; one++) {
             char name[64];
@@ -306,7 +306,7 @@ static void complete_line(const struct line *line)
     complete_name(group, NULL, last);
     bool topics = line->count == 3 && strcmp(line->words[1], "help") == 0;
     for (const struct hm_topic *topic = hm_topics(); topics && topic->name; topic++) {
-        print_candidate("", last, topic->name, strlen(topic->name), topic->about);
+        print_candidate("", last, topic->name, strlen(topic->name), topic->summary);
     }
 }
 
@@ -341,6 +341,6 @@ const struct hm_command hm_command_complete = {
     .words = "LINE",
     .help = "print shell completions for a command line",
     .hidden = true,
-    .alone = true,
+    .is_local = true,
     .run = run_complete,
 };

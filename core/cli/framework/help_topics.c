@@ -51,9 +51,9 @@ const struct hm_topic *hm_topics(void)
         char *line = strsep(&rest, "\n");
         struct hm_topic topic = {.name = strsep(&line, "\t")};
         topic.file = strsep(&line, "\t");
-        topic.about = strsep(&line, "\t");
+        topic.summary = strsep(&line, "\t");
         topic.heading = line;
-        if (topic.about) {
+        if (topic.summary) {
             topics[count++] = topic;
         }
     }

@@ -7,7 +7,7 @@ struct hm_topic {
     const char *name;
     const char *file;    /* the page, relative to docs/ */
     const char *heading; /* the heading of a section, or NULL for the whole page */
-    const char *about;
+    const char *summary;
 };
 
 /* Returns the topics of the installed manual (docs/topics.txt) as a static array, whose last row

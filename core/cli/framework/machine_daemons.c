@@ -18,7 +18,7 @@ static void fini_daemon(struct hm_machine_daemon *daemon)
 
 static void add_daemon(struct hm_machine_daemons *daemons, const char *file, bool is_main)
 {
-    struct hm_machine_daemon found = {.starts = is_main};
+    struct hm_machine_daemon found = {.is_in_use = is_main};
     if (is_main) {
         hm_buf_append_text(&found.unit, "hivemind");
     } else {
@@ -27,7 +27,7 @@ static void add_daemon(struct hm_machine_daemons *daemons, const char *file, boo
         hm_buf_printf(&found.unit, "hivemind@%.*s", (int)(strlen(name) - strlen(".yaml")), name);
         hm_buf_printf(&link, "/etc/systemd/system/multi-user.target.wants/%.*s.service",
                       HM_TEXT(found.unit));
-        found.starts = access(hm_buf_text(&link), F_OK) == 0;
+        found.is_in_use = access(hm_buf_text(&link), F_OK) == 0;
     }
     hm_put_u8(&found.unit, 0);
     hm_node_paths_find_control(file, &found.socket);

@@ -9,7 +9,7 @@
 struct hm_machine_daemon {
     struct hm_buf unit; /* "hivemind" or "hivemind@NAME"; `unit` and `socket` are NUL-terminated */
     struct hm_buf socket; /* path of the control socket */
-    bool starts; /* it uses hivemind.yaml or starts at boot; false: the file may be obsolete */
+    bool is_in_use; /* it uses hivemind.yaml or starts at boot; false: the file may be obsolete */
 };
 
 struct hm_machine_daemons {

@@ -33,7 +33,7 @@ struct hm_loader {
     size_t module_count;
     /* Set by the caller: load no code from paths in the configuration. */
     bool ignores_configured_paths;
-    bool starts; /* set by the caller: a node is about to start with the configuration */
+    bool is_node_starting; /* set by the caller: a node is about to start with the configuration */
 };
 
 /* Adds a directory to search, or a single module file. */

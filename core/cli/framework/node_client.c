@@ -49,7 +49,7 @@ static int open_named(struct hm_client *client, const char *path, const char *un
 
 /* Categories of local nodes, in order of preference. A daemon is preferred to the node in nginx,
  * whose health does not reflect the daemon's. */
-enum kind {
+enum node_kind {
     DAEMON,  /* responds, or is configured to start */
     CLOSED,  /* this user may not connect */
     GUESSED, /* has a file in /etc/hivemind, but does not respond */
@@ -78,7 +78,7 @@ static void classify_node(struct nodes *kinds, const char *socket,
 {
     struct hm_control_client client;
     HM_LOCAL(hm_buf, error);
-    enum kind kind = !daemon ? DEAD : daemon->starts ? DAEMON : GUESSED;
+    enum node_kind kind = !daemon ? DEAD : daemon->is_in_use ? DAEMON : GUESSED;
     enum hm_status status = hm_control_connect(socket, &client, &error);
     if (status == HM_OK) {
         kind = kind != DAEMON && hm_control_is_of_nginx(&client) ? NGINX : DAEMON;
@@ -100,7 +100,7 @@ static int connect_to_sole_node(struct hm_client *client)
     HM_AUTO(globfree) glob_t found = hm_control_list();
     HM_AUTO(hm_machine_daemons_fini) struct hm_machine_daemons own = hm_machine_daemons_find();
     struct nodes kinds[KINDS] = {{0}};
-    enum kind intended = DAEMON;
+    enum node_kind intended = DAEMON;
     int code;
     for (size_t i = 0; i < own.count; i++) {
         classify_node(kinds, (const char *)own.items[i].socket.data, &own.items[i]);

@@ -119,7 +119,7 @@ enum hm_status hm_node_paths_find(const struct hm_settings *settings, struct hm_
     return HM_OK;
 }
 
-void hm_node_paths_keep_file(const struct hm_node_location *location, const char *file)
+void hm_node_paths_save_config_path(const struct hm_node_location *location, const char *file)
 {
     char lock[PATH_MAX];
     char path[PATH_MAX] = "";

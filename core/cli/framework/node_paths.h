@@ -34,7 +34,7 @@ HM_MUST_USE enum hm_status hm_node_paths_check_name(const char *file,
                                                     struct hm_buf *error);
 /* Records in the locked data directory that the node runs with this file, for
  * hm_node_paths_check_name. */
-void hm_node_paths_keep_file(const struct hm_node_location *location, const char *file);
+void hm_node_paths_save_config_path(const struct hm_node_location *location, const char *file);
 /* Appends the NUL-terminated path of the control socket of the system node that uses this file.
  * The default is in /run/hivemind, regardless of the calling user. */
 void hm_node_paths_find_control(const char *file, struct hm_buf *out);

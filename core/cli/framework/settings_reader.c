@@ -405,7 +405,7 @@ enum hm_status hm_settings_read_with_errors(const char *file, struct hm_loader *
             adopt_tree(&settings, conf);
             check_advertise(settings.root, errors);
             check_socket(settings.root, errors);
-            errors->starting = loader->starts;
+            errors->starting = loader->is_node_starting;
             run_module_checks(&settings, errors);
         } else {
             hm_conf_free(conf);
@@ -554,8 +554,8 @@ static void undo_change(struct hm_arena *arena, const struct hm_conf_change *cha
     }
 }
 
-bool hm_settings_keep(struct hm_settings *fresh, const struct hm_settings *old,
-                      const struct hm_conf_diff *diff)
+bool hm_settings_revert_restart_keys(struct hm_settings *fresh, const struct hm_settings *old,
+                                     const struct hm_conf_diff *diff)
 {
     bool same = fresh->module_count == old->module_count;
     for (size_t i = 0; same && i < fresh->module_count; i++) {

@@ -52,8 +52,8 @@ void hm_settings_peek(const char *file, const struct hm_loader *loader, struct h
 /* For a reload: resets all values in `fresh` that need a restart to those of `old`. `diff` is the
  * difference of their roots. `old` must live as long as `fresh`. False, with nothing changed: the
  * modules differ. */
-bool hm_settings_keep(struct hm_settings *fresh, const struct hm_settings *old,
-                      const struct hm_conf_diff *diff);
+bool hm_settings_revert_restart_keys(struct hm_settings *fresh, const struct hm_settings *old,
+                                     const struct hm_conf_diff *diff);
 /* Returns the section of a role or middleware, with defaults filled in, or NULL if the
  * configuration does not enable the module. In that case hm_conf_get(root, NAME) would assert. */
 const struct hm_conf_node *hm_settings_section(const struct hm_settings *settings,

@@ -27,10 +27,10 @@ struct connection {
     struct hm_watch *watch;
     struct hm_buf in;
     struct hm_buf out;
-    size_t out_at;     /* offset of the first output byte not yet written */
-    bool dirty;        /* has output for the next flush */
-    bool waits;        /* the socket's buffer is full */
-    bool is_shut_down; /* the socket is shut down; the loop closes it on end of file */
+    size_t out_at;         /* offset of the first output byte not yet written */
+    bool dirty;            /* has output for the next flush */
+    bool is_write_blocked; /* the socket's buffer is full */
+    bool is_shut_down;     /* the socket is shut down; the loop closes it on end of file */
 };
 
 struct hm_control_server {
@@ -38,7 +38,7 @@ struct hm_control_server {
     struct hm_control_events events;
     int fd;
     struct hm_watch *watch;
-    struct hm_timer *again; /* ends a pause after the process ran out of descriptors */
+    struct hm_timer *accept_timer; /* ends a pause after the process ran out of descriptors */
     struct connection *connections[CONTROL_CONNECTIONS_MAX];
     size_t count;
     size_t dirty; /* number of dirty connections */
@@ -94,8 +94,8 @@ static bool is_too_much(const struct hm_control_server *control, size_t own)
 
 static void set_waits(struct connection *connection, bool waits)
 {
-    if (connection->waits != waits) {
-        connection->waits = waits;
+    if (connection->is_write_blocked != waits) {
+        connection->is_write_blocked = waits;
         hm_watch_set(connection->watch, HM_WATCH_READ | (waits ? HM_WATCH_WRITE : 0));
     }
 }
@@ -131,7 +131,7 @@ void hm_control_flush(struct hm_control_server *control)
         if (connection->dirty) {
             connection->dirty = false;
             control->dirty--;
-            if (!connection->waits && !connection->is_shut_down) {
+            if (!connection->is_write_blocked && !connection->is_shut_down) {
                 write_out(connection);
             }
         }
@@ -202,7 +202,7 @@ static void on_accept(void *user, int)
     if (fd < 0) {
         if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {
             hm_watch_set(control->watch, 0);
-            hm_timer_set(control->again, ACCEPT_PAUSE_MS);
+            hm_timer_set(control->accept_timer, ACCEPT_PAUSE_MS);
         }
         return;
     }
@@ -261,7 +261,7 @@ struct hm_control_server *hm_control_adopt(uv_loop_t *loop, int fd,
     control->events = *events;
     control->fd = fd;
     control->watch = hm_watch_open(loop, fd, HM_WATCH_READ, on_accept, control);
-    control->again = hm_timer_open(loop, on_again, control);
+    control->accept_timer = hm_timer_open(loop, on_again, control);
     return control;
 }
 
@@ -271,7 +271,7 @@ void hm_control_free(struct hm_control_server *control)
         return;
     }
     hm_control_flush(control);
-    hm_timer_close(control->again);
+    hm_timer_close(control->accept_timer);
     hm_watch_close(control->watch);
     control->watch = NULL;
     while (control->count > 0) {

@@ -25,9 +25,9 @@
 /* Polling interval without an address; route changes are not reported. */
 #define POLL_INTERVAL_MS 1000u
 
-#define JOINING_MS 2000u
-#define SELDOM_MS  5000u
-#define WHY_BYTES  256
+#define JOINING_MS   2000u
+#define SLOW_POLL_MS 5000u
+#define WHY_BYTES    256
 
 struct hm_address_monitor {
     uv_loop_t *loop;
@@ -82,14 +82,14 @@ static bool is_abandoned_address_back(const struct hm_address_monitor *monitor)
     return !hm_addr_is_none(&monitor->abandoned) && hm_route_is_own(&monitor->abandoned);
 }
 
-struct knowledge {
+struct network_snapshot {
     struct hm_address_inputs details;
     struct hm_join_route peers[HM_RESOLVER_ADDRS_MAX];
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
 };
 
 static void gather_interfaces(const struct hm_address_monitor *monitor, bool is_assigned,
-                              struct knowledge *out)
+                              struct network_snapshot *out)
 {
     const struct hm_address_monitor_config *config = &monitor->config;
     bool adopts = monitor->adopted.udp > 0;
@@ -103,7 +103,7 @@ static void gather_interfaces(const struct hm_address_monitor *monitor, bool is_
         .last = !monitor->daemon                               ? monitor->last
                 : monitor->own.kind <= HM_ADDRESS_SOURCE_SPARE ? (struct hm_addr){0}
                                                                : monitor->own.addr,
-        .free = monitor->daemon && is_assigned && !has_other_members(monitor),
+        .may_change_family = monitor->daemon && is_assigned && !has_other_members(monitor),
         .links = out->links,
     };
     if (!hm_addr_is_none(&details->advertise)) {
@@ -286,14 +286,14 @@ static void schedule_check(struct hm_address_monitor *monitor)
     bool uses_long_interval = !monitor->watch || (found && awaits_route);
     hm_timer_set(monitor->check_timer, *monitor->why              ? POLL_INTERVAL_MS
                                        : found && !monitor->ready ? JOINING_MS
-                                       : uses_long_interval       ? SELDOM_MS
+                                       : uses_long_interval       ? SLOW_POLL_MS
                                                                   : HM_NEVER);
 }
 
 /* Chooses the first address, and starts a daemon there. */
 static enum hm_status choose_first_address(struct hm_address_monitor *monitor, struct hm_buf *error)
 {
-    struct knowledge known;
+    struct network_snapshot known;
     enum hm_status status = HM_OK;
     gather_interfaces(monitor, false, &known);
     struct hm_selected_address best = hm_address_selection_choose(&known.details);
@@ -328,7 +328,7 @@ static void report_lost(struct hm_address_monitor *monitor, bool is_assigned)
 
 static void check_for_better_address(struct hm_address_monitor *monitor)
 {
-    struct knowledge known;
+    struct network_snapshot known;
     bool is_assigned =
         (monitor->adopted.udp > 0 && monitor->own.kind == HM_ADDRESS_SOURCE_CONFIGURED) ||
         hm_route_is_own(&monitor->own.addr);
@@ -350,7 +350,7 @@ static void check_for_better_address(struct hm_address_monitor *monitor)
         best.kind >= HM_ADDRESS_SOURCE_PEERS && hm_addr_same_ip(&best.addr, &monitor->abandoned);
     bool is_settled = has_other_members(monitor) && !is_return;
     if (!is_recently_lost &&
-        hm_address_selection_moves(&monitor->own, is_assigned, is_settled, &best)) {
+        hm_address_selection_must_move(&monitor->own, is_assigned, is_settled, &best)) {
         log_line(monitor, HM_LOG_WARN,
                  "msg=\"address changed\" before=%s now=%s next=\"restarting\"",
                  HM_IP_TEXT(&monitor->own.addr), HM_IP_TEXT(&best.addr));

@@ -65,7 +65,7 @@ static void offer_routes(const struct hm_address_inputs *details, struct hm_sele
     const struct hm_addr *const routes[] = {&details->route4, &details->route6};
     for (size_t i = 0; i < 2; i++) {
         bool known = !was_somewhere(details) || routes[i]->family == details->last.family ||
-                     (details->free && routes[i]->family == 4);
+                     (details->may_change_family && routes[i]->family == 4);
         if (known && !hm_addr_is_loopback(routes[i]) && !hm_route_is_link_local(routes[i])) {
             consider_address(details, best,
                              routes[i]->family == 4 ? HM_ADDRESS_SOURCE_ROUTE4
@@ -133,8 +133,8 @@ struct hm_selected_address hm_address_selection_choose(const struct hm_address_i
     return best;
 }
 
-bool hm_address_selection_moves(const struct hm_selected_address *now, bool is_assigned,
-                                bool has_peers, const struct hm_selected_address *best)
+bool hm_address_selection_must_move(const struct hm_selected_address *now, bool is_assigned,
+                                    bool has_peers, const struct hm_selected_address *best)
 {
     if (best->kind == HM_ADDRESS_SOURCE_NONE || hm_addr_same_ip(&now->addr, &best->addr)) {
         return false;

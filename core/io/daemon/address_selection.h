@@ -42,7 +42,7 @@ struct hm_address_inputs {
     struct hm_addr route6;
     struct hm_addr last; /* address of the last run; none or loopback: there was none */
     bool is_last_assigned;
-    bool free; /* there is no other member, so the node may switch from IPv6 to IPv4 */
+    bool may_change_family; /* there is no other member, so the node may switch from IPv6 to IPv4 */
     const struct hm_link_addr *links;
     size_t link_count;
 };
@@ -59,8 +59,8 @@ struct hm_selected_address hm_address_selection_choose(const struct hm_address_i
  * current address (`is_assigned` is false), `best` has a better kind, or the route to the nodes in
  * `join` has moved to `best`. If the cluster has other members (`has_peers`), the node keeps a
  * working address unless its kind is HM_ADDRESS_SOURCE_SPARE or lower. */
-bool hm_address_selection_moves(const struct hm_selected_address *now, bool is_assigned,
-                                bool has_peers, const struct hm_selected_address *best);
+bool hm_address_selection_must_move(const struct hm_selected_address *now, bool is_assigned,
+                                    bool has_peers, const struct hm_selected_address *best);
 
 /* Appends a message that explains what a node without an address is waiting for, and what to do. */
 void hm_address_selection_explain(const struct hm_address_inputs *details, struct hm_buf *out);

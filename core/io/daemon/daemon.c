@@ -54,7 +54,7 @@ struct hm_daemon {
     uv_check_t *check; /* runs after each poll of the loop */
     /* Active if the timer has fired; the node's tick then runs after the next poll. */
     uv_idle_t *due;
-    bool fed; /* the node received input in this loop iteration; its actions are pending */
+    bool has_input; /* the node received input in this loop iteration; its actions are pending */
     uv_prepare_t *prepare;    /* runs before each poll */
     uint64_t computed_us;     /* this thread's CPU time at the last poll */
     uint64_t longest_busy_us; /* maximum CPU time between two polls */
@@ -69,7 +69,7 @@ struct hm_daemon {
     size_t counter_count;
     /* Rate limit for logging unreachable peers: each address is logged once per UNANSWERED_MS,
      * and no further address while the table is full. */
-    struct unanswered {
+    struct unreachable_peer {
         struct hm_addr addr;
         enum hm_status why;
         hm_ms until;
@@ -140,8 +140,8 @@ static void perform_action(struct hm_daemon *daemon, const struct hm_io_action *
         }
         break;
     case HM_IO_ACTION_ENROLLED:
-        hm_transport_enrolled(daemon->transport, action->number, action->status == HM_OK,
-                              action->bytes);
+        hm_transport_answer_enrollment(daemon->transport, action->number, action->status == HM_OK,
+                                       action->bytes);
         break;
     case HM_IO_ACTION_RESOLVE:
         hm_resolver_start(daemon->resolver);
@@ -159,7 +159,7 @@ static void perform_action(struct hm_daemon *daemon, const struct hm_io_action *
 static void drain_actions(struct hm_daemon *daemon)
 {
     struct hm_io_action action;
-    daemon->fed = false;
+    daemon->has_input = false;
     while (hm_node_output(daemon->node, &action)) {
         perform_action(daemon, &action);
     }
@@ -234,7 +234,7 @@ static void on_turn(uv_check_t *check)
     if (due) {
         uv_idle_stop(daemon->due);
         run_timers(daemon);
-    } else if (daemon->fed) {
+    } else if (daemon->has_input) {
         drain_actions(daemon);
     } else {
         return;
@@ -274,7 +274,7 @@ static void on_received(void *context, const struct hm_addr *from, bool stream, 
         hm_node_receive_unbound(daemon->node, now_of(daemon), from, cluster, payload);
     }
     hm_node_charge_time(daemon->node, from, (uv_hrtime() - began_ns) / 1000);
-    daemon->fed = true;
+    daemon->has_input = true;
 }
 
 static enum hm_status authorize_receiver(void *context, const struct hm_id *id,
@@ -324,12 +324,12 @@ static void report_unanswered(struct hm_daemon *daemon, const struct hm_addr *ad
 {
     hm_ms now = now_of(daemon);
     size_t count = HM_COUNT(daemon->unanswered);
-    struct unanswered *room = HM_FIND(daemon->unanswered, count, one, one->until <= now);
+    struct unreachable_peer *room = HM_FIND(daemon->unanswered, count, one, one->until <= now);
     if (!room || HM_FIND(daemon->unanswered, count, one,
                          one->until > now && one->why == why && hm_addr_equal(&one->addr, addr))) {
         return;
     }
-    *room = (struct unanswered){*addr, why, now + UNANSWERED_MS};
+    *room = (struct unreachable_peer){*addr, why, now + UNANSWERED_MS};
     const char *text = HM_ADDR_TEXT(addr);
     if (why == HM_BUSY) {
         log_line(daemon, HM_LOG_WARN,
@@ -374,14 +374,14 @@ static void on_disk_done(void *context, uint64_t number, enum hm_status status)
 {
     struct hm_daemon *daemon = context;
     hm_node_disk_done(daemon->node, now_of(daemon), number, status);
-    daemon->fed = true;
+    daemon->has_input = true;
 }
 
 static void on_enroll(void *context, uint64_t number, const struct hm_message *request)
 {
     struct hm_daemon *daemon = context;
     hm_node_enroll(daemon->node, now_of(daemon), number, request);
-    daemon->fed = true;
+    daemon->has_input = true;
 }
 
 static bool expects_enrollment(void *context, const struct hm_message *request)
@@ -394,7 +394,7 @@ static void on_cluster_request(void *context, uint64_t number, struct hm_bytes q
 {
     struct hm_daemon *daemon = context;
     hm_node_cluster_request(daemon->node, now_of(daemon), number, question);
-    daemon->fed = true;
+    daemon->has_input = true;
 }
 
 static void on_cluster_answered(void *context, uint64_t call, enum hm_status status,
@@ -421,7 +421,7 @@ static void on_control(void *context, uint64_t connection, const struct hm_contr
     } else {
         hm_node_control(daemon->node, now_of(daemon), connection, message);
     }
-    daemon->fed = true;
+    daemon->has_input = true;
 }
 
 static void on_control_closed(void *context, uint64_t connection)

@@ -13,7 +13,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define LATEST           256u /* number of recent sync durations for the percentiles */
+#define RECENT_SYNCS     256u /* number of recent sync durations for the percentiles */
 #define MEDIAN_SYNCS     15u  /* number of those durations that the median uses */
 #define ZERO_BYTES       (256u << 10)
 #define RESERVE_EVERY_NS (60 * UINT64_C(1000000000))
@@ -49,9 +49,10 @@ struct hm_disk {
     bool memory;
     uint64_t failures_logged;
     struct hm_disk_times *times;
-    uint64_t latest[LATEST]; /* durations of the latest syncs in microseconds; 0: unused slot */
-    uint64_t sorted[LATEST]; /* the same durations, sorted */
-    uint64_t timed;          /* total number of syncs measured */
+    /* Durations of the latest syncs in microseconds; 0: unused slot. */
+    uint64_t recent_syncs_us[RECENT_SYNCS];
+    uint64_t sorted[RECENT_SYNCS]; /* the same durations, sorted */
+    uint64_t timed;                /* total number of syncs measured */
 
     uv_thread_t thread;
     uv_mutex_t mutex; /* protects the fields up to the next comment */
@@ -364,7 +365,7 @@ static void do_batch(struct hm_disk *disk, struct batch *batch)
     }
 }
 
-enum hm_status hm_disk_do(const char *directory, const struct hm_disk_op *ops, size_t count)
+enum hm_status hm_disk_run_ops(const char *directory, const struct hm_disk_op *ops, size_t count)
 {
     struct hm_disk disk = {.directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     struct batch batch = {.count = count, .ops = ops};
@@ -445,7 +446,7 @@ static uint64_t compute_recent_median(const struct hm_disk *disk)
     uint64_t durations_us[MEDIAN_SYNCS];
     size_t count = hm_min(disk->timed, MEDIAN_SYNCS);
     for (size_t i = 0; i < count; i++) {
-        durations_us[i] = disk->latest[(disk->timed - 1 - i) % LATEST];
+        durations_us[i] = disk->recent_syncs_us[(disk->timed - 1 - i) % RECENT_SYNCS];
     }
     HM_SORT(durations_us, count, compare_durations);
     return durations_us[(count - 1) / 2];
@@ -457,8 +458,8 @@ static void note_time(struct hm_disk *disk, uint64_t ns)
         return;
     }
     uint64_t us = hm_max(ns / 1000, 1);
-    uint64_t *oldest = &disk->latest[disk->timed++ % LATEST];
-    size_t count = hm_min(disk->timed, LATEST);
+    uint64_t *oldest = &disk->recent_syncs_us[disk->timed++ % RECENT_SYNCS];
+    size_t count = hm_min(disk->timed, RECENT_SYNCS);
     size_t at = 0;
     if (*oldest) {
         while (disk->sorted[at] != *oldest) {

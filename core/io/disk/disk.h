@@ -22,7 +22,7 @@
 
 /* Creates the directory (mode 0700, parents 0755) unless it exists. Returns HM_DENIED or HM_IO,
  * with a message in `error`, if it cannot be created or the path is not a directory. */
-HM_MUST_USE enum hm_status hm_disk_make(const char *directory, struct hm_buf *error);
+HM_MUST_USE enum hm_status hm_disk_make_directory(const char *directory, struct hm_buf *error);
 
 /* Safely opens a directory (O_PATH) as root, although another user may own a path component and
  * replace its entries at any time. Each component is opened with O_NOFOLLOW and then checked.
@@ -39,8 +39,8 @@ int hm_disk_open_in(int directory, const char *name, int flags);
  * change. */
 HM_MUST_USE enum hm_status hm_disk_check_format(const char *directory, struct hm_buf *error);
 
-/* Creates the directory as hm_disk_make does, and changes the owner of the directory and its
- * files. Requires root. Only files that belong to the directory's owner are changed, because
+/* Creates the directory as hm_disk_make_directory does, and changes the owner of the directory and
+ * its files. Requires root. Only files that belong to the directory's owner are changed, because
  * that user may have moved other users' files there. After an error, some owners may have
  * changed. */
 HM_MUST_USE enum hm_status hm_disk_change_owner(const char *directory, uid_t uid, gid_t gid,
@@ -50,7 +50,7 @@ HM_MUST_USE enum hm_status hm_disk_change_owner(const char *directory, uid_t uid
  * may run next. Skips a file with several hard links, which may be someone else's file. */
 void hm_disk_inherit_owner(int directory, int file);
 
-/* Creates the directory as hm_disk_make does, and locks it. The lock is held until the
+/* Creates the directory as hm_disk_make_directory does, and locks it. The lock is held until the
  * descriptor `*lock` is closed. Returns HM_BUSY if another process holds the lock, and HM_DENIED
  * or HM_IO if the directory cannot be created or written, with a message in `error`. */
 HM_MUST_USE enum hm_status hm_disk_lock(const char *directory, int *lock, struct hm_buf *error);
@@ -77,8 +77,8 @@ HM_MUST_USE enum hm_status hm_disk_quarantine(const char *directory, struct hm_b
 
 /* Performs disk operations synchronously and in order, for a command. The errors are the same as
  * for hm_disk_submit. */
-HM_MUST_USE enum hm_status hm_disk_do(const char *directory, const struct hm_disk_op *ops,
-                                      size_t count);
+HM_MUST_USE enum hm_status hm_disk_run_ops(const char *directory, const struct hm_disk_op *ops,
+                                           size_t count);
 
 /* ---- while running ---- */
 

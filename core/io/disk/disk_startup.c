@@ -19,9 +19,9 @@
 #include <unistd.h>
 
 /* Maximum depth of nested symlinks in the path of a directory. */
-#define LINKS_MAX     8
-#define OWN_BYTES_MAX (64 << 20)
-#define ANOTHER       "use a different data directory (`data_dir`, or `state` in nginx)"
+#define LINKS_MAX        8
+#define OWN_BYTES_MAX    (64 << 20)
+#define DIRECTORY_ADVICE "use a different data directory (`data_dir`, or `state` in nginx)"
 
 static enum hm_status explain_error(struct hm_buf *error, const char *what, const char *path,
                                     int why)
@@ -38,11 +38,11 @@ static enum hm_status explain_error(struct hm_buf *error, const char *what, cons
                       "edit hivemind` and add [Service] ReadWritePaths=%.*s, or ",
                       (int)(missing ? (size_t)(missing - path) : strlen(path)), path);
     }
-    hm_buf_append_text(error, ANOTHER);
+    hm_buf_append_text(error, DIRECTORY_ADVICE);
     return why == EACCES || why == EPERM ? HM_DENIED : HM_IO;
 }
 
-enum hm_status hm_disk_make(const char *directory, struct hm_buf *error)
+enum hm_status hm_disk_make_directory(const char *directory, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, path);
     enum hm_status status = HM_OK;
@@ -155,7 +155,7 @@ enum hm_status hm_disk_check_format(const char *directory, struct hm_buf *error)
 /* Creates the directory, or checks that this release may modify the existing directory. */
 static enum hm_status prepare_directory(const char *directory, struct hm_buf *error)
 {
-    enum hm_status status = hm_disk_make(directory, error);
+    enum hm_status status = hm_disk_make_directory(directory, error);
     return status == HM_OK ? hm_disk_check_format(directory, error) : status;
 }
 
@@ -242,9 +242,10 @@ enum hm_status hm_disk_lock(const char *directory, int *lock, struct hm_buf *err
         }
         ssize_t size = pread(fd, text, sizeof text - 1, 0);
         text[size > 0 ? strspn(text, "0123456789") : 0] = 0;
-        hm_buf_printf(
-            error, "another hivemind process (pid %s) is using %s; stop that process, or " ANOTHER,
-            text[0] ? text : "unknown", directory);
+        hm_buf_printf(error,
+                      "another hivemind process (pid %s) is using %s; stop that process, "
+                      "or " DIRECTORY_ADVICE,
+                      text[0] ? text : "unknown", directory);
         close(fd);
         return HM_BUSY;
     }

@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define HANGS_MS 3600000u
+#define HANG_TIMEOUT_MS 3600000u
 
 /* A command to run. `texts` holds the path, then the variables "NAME=VALUE", each with its 0
  * byte. */
@@ -36,7 +36,7 @@ struct slot {
 struct hm_module_runner {
     struct hm_module_ctx *ctx;
     struct slot *slots;
-    size_t at_once;
+    size_t running_max;
     size_t running;
     struct job *jobs; /* ring buffer of `waiting` queued jobs, starting at `first` */
     size_t waiting_max;
@@ -165,7 +165,7 @@ static int begin_job(struct hm_module_runner *runner, struct job *job)
 {
     const struct hm_module_io *io = hm_module_io(runner->ctx);
     struct slot *slot = runner->slots;
-    HM_ASSERT(runner->running < runner->at_once);
+    HM_ASSERT(runner->running < runner->running_max);
     while (slot->pid != 0) {
         slot++;
     }
@@ -191,7 +191,7 @@ static int begin_job(struct hm_module_runner *runner, struct job *job)
 
 static void begin_waiting(struct hm_module_runner *runner)
 {
-    while (runner->waiting > 0 && runner->running < runner->at_once) {
+    while (runner->waiting > 0 && runner->running < runner->running_max) {
         struct job *job = &runner->jobs[runner->first];
         int why = begin_job(runner, job);
         if (why == 0) {
@@ -215,7 +215,7 @@ struct hm_module_runner *hm_module_runner_new(struct hm_module_ctx *ctx, size_t 
     *runner = (struct hm_module_runner){
         .ctx = ctx,
         .slots = hm_alloc(at_once, sizeof *runner->slots),
-        .at_once = at_once,
+        .running_max = at_once,
         .jobs = hm_alloc(waiting_max, sizeof *runner->jobs),
         .waiting_max = waiting_max,
     };
@@ -231,8 +231,8 @@ enum hm_status hm_module_runner_run(struct hm_module_runner *runner,
     enum hm_status status = command->input.size > HM_MODULE_INPUT_BYTES_MAX ? HM_TOO_LARGE
                             : runner->waiting == runner->waiting_max        ? HM_FULL
                                                                             : HM_OK;
-    for (size_t i = 0; i < runner->at_once && runner->running == runner->at_once; i++) {
-        if (hm_module_now(runner->ctx) >= runner->slots[i].since + HANGS_MS) {
+    for (size_t i = 0; i < runner->running_max && runner->running == runner->running_max; i++) {
+        if (hm_module_now(runner->ctx) >= runner->slots[i].since + HANG_TIMEOUT_MS) {
             kill_command(&runner->slots[i]);
         }
     }
@@ -270,7 +270,7 @@ void hm_module_runner_free(struct hm_module_runner *runner)
     if (!runner) {
         return;
     }
-    HM_EACH(runner->slots, runner->at_once, slot) {
+    HM_EACH(runner->slots, runner->running_max, slot) {
         if (slot->pid != 0) {
             hm_module_io(runner->ctx)->unwatch(slot->watch);
             close(slot->fd);

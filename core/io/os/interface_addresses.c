@@ -31,7 +31,7 @@ bool hm_route_source(const struct hm_addr *to, struct hm_addr *out)
     if (fd < 0) {
         return false;
     }
-    hm_socket_prefer_lasting(fd);
+    hm_socket_prefer_stable_source(fd);
     bool routed = connect(fd, (struct sockaddr *)&name, size) == 0;
     struct hm_addr source = routed ? hm_socket_name(fd) : (struct hm_addr){0};
     close(fd);
@@ -57,7 +57,7 @@ bool hm_route_is_link_local(const struct hm_addr *addr)
                              : addr->ip[0] == 169 && addr->ip[1] == 254;
 }
 
-bool hm_route_means_self(const char *host, const struct hm_addr *found)
+bool hm_route_is_own_hostname(const char *host, const struct hm_addr *found)
 {
     return hm_addr_is_loopback(found) && strcasecmp(host, "localhost") != 0;
 }
@@ -148,7 +148,7 @@ static bool read_interface(int fd, unsigned index, struct hm_link_addr *out)
     *out = (struct hm_link_addr){
         .tunnel = request.ifr_flags & IFF_POINTOPOINT,
         .spare = !(request.ifr_flags & IFF_RUNNING) || is_virtual(fd, request.ifr_name),
-        .inner = !has_physical_device(request.ifr_name),
+        .is_virtual = !has_physical_device(request.ifr_name),
         .is_bridge = is_bridge(request.ifr_name),
     };
     memcpy(out->interface, request.ifr_name, sizeof out->interface);
@@ -193,7 +193,7 @@ static bool append_link(void *context, const struct nlmsghdr *message)
     link->prefix_bits = body->ifa_prefixlen;
     link->tunnel |= addr->family == 4 && link->prefix_bits == 32;
     link->spare |= hm_route_is_link_local(addr);
-    link->passing =
+    link->is_transient =
         flags & (IFA_F_TEMPORARY | IFA_F_DADFAILED | IFA_F_DEPRECATED | IFA_F_TENTATIVE);
     link->is_floating = is_floating(assigned.label, link, flags);
     return listing->count < HM_ROUTE_LINK_ADDRS_MAX;

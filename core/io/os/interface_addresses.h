@@ -12,10 +12,10 @@ struct hm_link_addr {
     uint8_t prefix_bits; /* prefix length of its network */
     bool spare;       /* probably unreachable from other machines: link-local IPv4, no carrier, or a
                         bridge such as docker0 */
-    bool inner;       /* no physical device: a network of containers, virtual machines or a VPN */
+    bool is_virtual;  /* no physical device: a network of containers, virtual machines or a VPN */
     bool tunnel;      /* a point-to-point link, such as a VPN */
     bool is_floating; /* a virtual IP address: another machine may have it soon */
-    bool passing;     /* IPv6 only: temporary (RFC 8981), deprecated, or not usable yet */
+    bool is_transient; /* IPv6 only: temporary (RFC 8981), deprecated, or not usable yet */
     bool is_bridge;
     char interface[16];
 };
@@ -35,7 +35,7 @@ bool hm_route_is_link_local(const struct hm_addr *addr);
 
 /* True if a host name means this machine, because it resolved to loopback, as with Debian's line
  * `127.0.1.1 HOSTNAME` in /etc/hosts. `localhost` means loopback itself. */
-bool hm_route_means_self(const char *host, const struct hm_addr *found);
+bool hm_route_is_own_hostname(const char *host, const struct hm_addr *found);
 
 /* Opens a descriptor (rtnetlink(7)) that becomes readable when an address is added or removed. -1:
  * not available, so the caller must poll. */

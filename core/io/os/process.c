@@ -21,7 +21,7 @@ void hm_process_hide_memory(void)
     (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
 }
 
-void hm_process_leave_first(void)
+void hm_process_fork_if_init(void)
 {
     sigset_t all;
     sigset_t before;

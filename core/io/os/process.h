@@ -11,7 +11,7 @@
 void hm_process_hide_memory(void);
 /* If this is process 1, as in a container, forks and returns in the child. Process 1 then acts
  * as init: it reaps orphans, forwards signals, and exits with the child's status. */
-void hm_process_leave_first(void);
+void hm_process_fork_if_init(void);
 /* Looks up a user. Returns HM_NOT_FOUND, with a message in `error`, if the user does not exist. */
 HM_MUST_USE enum hm_status hm_process_find_user(const char *name, uid_t *uid, gid_t *gid,
                                                 struct hm_buf *error);

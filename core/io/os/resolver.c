@@ -72,7 +72,7 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
     for (struct addrinfo *at = found; status == 0 && at != NULL; at = at->ai_next) {
         struct hm_addr source;
         struct hm_addr addr = hm_socket_addr(at->ai_addr);
-        if (hm_route_means_self(lookup->host, &addr)) {
+        if (hm_route_is_own_hostname(lookup->host, &addr)) {
             addr = hm_addr_is_loopback(&resolver->self) ? addr : resolver->self;
         } else if (!hm_route_source(&addr, &source)) {
             continue; /* no route, for example in an unconfigured address family */

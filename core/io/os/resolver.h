@@ -16,8 +16,8 @@ struct hm_resolver_events {
 };
 
 /* Creates a resolver for a copy of `names` ("HOST", "HOST:PORT", "IP" or "[IP6]:PORT"). A name
- * that denotes this machine (hm_route_means_self) resolves to `self` instead of loopback, or to
- * nothing if `self` is zero. If `self` is a loopback address, no substitution is made. */
+ * that denotes this machine (hm_route_is_own_hostname) resolves to `self` instead of loopback, or
+ * to nothing if `self` is zero. If `self` is a loopback address, no substitution is made. */
 struct hm_resolver *hm_resolver_new(uv_loop_t *loop, const char *const *names, size_t count,
                                     uint16_t port_default, const struct hm_addr *self,
                                     const struct hm_resolver_events *events);

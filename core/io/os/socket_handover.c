@@ -94,7 +94,7 @@ void hm_socket_handover_add(struct hm_socket_handover *handover, const char *nam
     }
     /* FDPOLL=0: otherwise systemd would drop a socket with a pending error. */
     snprintf(state, sizeof state, "FDSTORE=1\nFDPOLL=0\nFDNAME=%s", name);
-    (void)hm_notify_with(state, fds, count);
+    (void)hm_systemd_notify_with_fds(state, fds, count);
 }
 
 int hm_socket_handover_take(struct hm_socket_handover *handover, const char *name, size_t i)
@@ -122,7 +122,7 @@ static void wait_for_manager(void)
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return;
     }
-    bool sent = hm_notify_with("BARRIER=1", &ends[1], 1);
+    bool sent = hm_systemd_notify_with_fds("BARRIER=1", &ends[1], 1);
     close(ends[1]);
     struct pollfd closed = {.fd = ends[0]};
     while (sent && poll(&closed, 1, BARRIER_MS) < 0 && errno == EINTR) {
@@ -178,7 +178,7 @@ void hm_socket_handover_drop(struct hm_socket_handover *handover, const char *na
     }
     if (handover && left < handover->count) {
         handover->count = left;
-        (void)hm_notify(state);
+        (void)hm_systemd_notify(state);
         wait_for_manager();
         wait_until_free(&addr);
     }

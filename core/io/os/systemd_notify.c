@@ -10,12 +10,12 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-bool hm_notify(const char *state)
+bool hm_systemd_notify(const char *state)
 {
-    return hm_notify_with(state, NULL, 0);
+    return hm_systemd_notify_with_fds(state, NULL, 0);
 }
 
-bool hm_notify_with(const char *state, const int *fds, size_t count)
+bool hm_systemd_notify_with_fds(const char *state, const int *fds, size_t count)
 {
     const char *path = getenv("NOTIFY_SOCKET");
     struct sockaddr_un name = {.sun_family = AF_UNIX};

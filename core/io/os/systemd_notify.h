@@ -6,8 +6,8 @@
 
 /* Sends a state such as "READY=1" or "STATUS=text" to $NOTIFY_SOCKET. Returns false if the
  * variable is unset or sending fails, which callers may ignore. */
-bool hm_notify(const char *state);
-/* hm_notify_with also passes up to HM_NOTIFY_FDS_MAX descriptors, for "FDSTORE=1" and
+bool hm_systemd_notify(const char *state);
+/* hm_systemd_notify_with_fds also passes up to HM_NOTIFY_FDS_MAX descriptors, for "FDSTORE=1" and
  * "BARRIER=1". */
 #define HM_NOTIFY_FDS_MAX 128
-bool hm_notify_with(const char *state, const int *fds, size_t count);
+bool hm_systemd_notify_with_fds(const char *state, const int *fds, size_t count);

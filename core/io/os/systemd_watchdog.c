@@ -18,7 +18,7 @@ struct hm_watchdog {
 static void send_keep_alive(void *user)
 {
     struct hm_watchdog *watchdog = user;
-    hm_notify("WATCHDOG=1");
+    hm_systemd_notify("WATCHDOG=1");
     hm_timer_set(watchdog->timer, watchdog->interval_ms);
 }
 
@@ -46,7 +46,7 @@ struct hm_watchdog *hm_watchdog_open(uv_loop_t *loop)
 void hm_watchdog_extend(struct hm_watchdog *watchdog)
 {
     if (watchdog) {
-        hm_notify("EXTEND_TIMEOUT_USEC=3600000000");
+        hm_systemd_notify("EXTEND_TIMEOUT_USEC=3600000000");
         hm_timer_set(watchdog->timer, 0); /* the next keep-alive restores the normal timeout */
     }
 }

@@ -7,8 +7,8 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#define BATCHES_A_TURN 8
-#define TRIES          4 /* attempts to send one datagram */
+#define BATCHES_PER_TURN 8
+#define TRIES            4 /* attempts to send one datagram */
 
 /* Increments the counter for the result of opening a frame. */
 static void count_frame(struct hm_transport_counters *counters, enum hm_status status)
@@ -180,7 +180,7 @@ static void on_udp(void *user, int)
 {
     struct hm_transport *transport = user;
     drain_errors(transport);
-    for (int i = 0; i < BATCHES_A_TURN && has_budget_for_batch(transport); i++) {
+    for (int i = 0; i < BATCHES_PER_TURN && has_budget_for_batch(transport); i++) {
         int count = receive_batch(transport);
         if (count < HM_DATAGRAM_BATCH && (count >= 0 || errno != ECONNREFUSED)) {
             return;

@@ -11,14 +11,14 @@
 #include <sodium.h>
 #include <string.h>
 
-#define SEATS_MAX    64
+#define SLOTS_MAX    64
 #define RETENTION_MS 30000u
 /* Rate and burst of signature checks: for acceptable requests, and per source for all others. */
-#define CHECKS_A_SECOND 50u
-#define CHECKS_AT_ONCE  100u
-#define OTHERS_A_SECOND 10u
-#define OTHERS_AT_ONCE  20u
-#define TRIES           4
+#define CHECK_RATE   50u
+#define CHECK_BURST  100u
+#define SOURCE_RATE  10u
+#define SOURCE_BURST 20u
+#define TRIES        4
 
 static struct hm_enroll_slot *find_enroll_slot(struct hm_enrollment *enrollment,
                                                const struct hm_enroll_request *request)
@@ -33,9 +33,9 @@ static struct hm_enroll_slot *allocate_entry(struct hm_enrollment *enrollment, h
 {
     struct hm_enroll_slot *oldest = NULL;
     if (enrollment->enroll_slots == NULL) {
-        enrollment->enroll_slots = hm_alloc(SEATS_MAX, sizeof *enrollment->enroll_slots);
+        enrollment->enroll_slots = hm_alloc(SLOTS_MAX, sizeof *enrollment->enroll_slots);
     }
-    if (enrollment->count < SEATS_MAX) {
+    if (enrollment->count < SLOTS_MAX) {
         return &enrollment->enroll_slots[enrollment->count++];
     }
     HM_EACH(enrollment->enroll_slots, enrollment->count, slot) {
@@ -74,13 +74,13 @@ static bool may_check(struct hm_transport *transport, const struct hm_message *r
     struct hm_enrollment *enrollment = &transport->enrollment;
     const struct hm_transport_events *events = &transport->events;
     const struct hm_addr *from = &request->request_enroll.addr;
-    if (events->expects && events->expects(events->context, request)) {
-        return consume_credit(&enrollment->expected, now, CHECKS_A_SECOND, CHECKS_AT_ONCE);
+    if (events->expects_enrollment && events->expects_enrollment(events->context, request)) {
+        return consume_credit(&enrollment->expected, now, CHECK_RATE, CHECK_BURST);
     }
     /* An IPv6 sender typically controls a whole /64. */
     struct hm_bytes network = {from->ip, from->family == 6 ? 8 : 4};
     size_t source = hm_hash(enrollment->seed, network) % HM_ENROLL_SOURCES;
-    return consume_credit(&enrollment->others[source], now, OTHERS_A_SECOND, OTHERS_AT_ONCE);
+    return consume_credit(&enrollment->source_credits[source], now, SOURCE_RATE, SOURCE_BURST);
 }
 
 static void send_answer(struct hm_transport *transport, const struct hm_enroll_slot *slot)
@@ -105,7 +105,7 @@ static void send_answer(struct hm_transport *transport, const struct hm_enroll_s
 static bool is_signed(struct hm_bytes frame, const struct hm_message *request)
 {
     return hm_enroll_is_signed(frame, request->request_enroll.public_key) &&
-           hm_enroll_is_of(frame, request->request_enroll.key);
+           hm_enroll_is_from_key(frame, request->request_enroll.key);
 }
 
 static void handle_request(struct hm_transport *transport, const struct hm_addr *from,
@@ -161,8 +161,8 @@ void hm_enrollment_handle_frame(struct hm_transport *transport, const struct hm_
     handle_request(transport, from, (struct hm_bytes){frame, sizeof frame});
 }
 
-void hm_transport_enrolled(struct hm_transport *transport, uint64_t number, bool with_key,
-                           struct hm_bytes message)
+void hm_transport_answer_enrollment(struct hm_transport *transport, uint64_t number, bool with_key,
+                                    struct hm_bytes message)
 {
     struct hm_enrollment *enrollment = &transport->enrollment;
     uint8_t secret[HM_ENROLL_SECRET_BYTES];

@@ -20,10 +20,10 @@ struct hm_cluster_request {
     struct hm_timer *timer;
     enum hm_status status; /* reported when the timer fires */
     bool greeted;
-    uint8_t ours[HM_PREAMBLE_BYTES];
+    uint8_t own_preamble[HM_PREAMBLE_BYTES];
     struct hm_stream_seal seal; /* decrypts the response */
     struct hm_buf question;
-    struct hm_buf got;
+    struct hm_buf input;
 };
 
 static void free_request(struct hm_cluster_request *request)
@@ -38,7 +38,7 @@ static void free_request(struct hm_cluster_request *request)
     hm_close(request->fd);
     hm_stream_seal_fini(&request->seal);
     hm_buf_fini(&request->question);
-    hm_buf_fini(&request->got);
+    hm_buf_fini(&request->input);
     hm_free(request);
 }
 
@@ -56,7 +56,7 @@ static void on_due(void *user)
     end_request(request, request->status, (struct hm_bytes){0});
 }
 
-void hm_cluster_room(int fd)
+void hm_cluster_grow_send_buffer(int fd)
 {
     const int bytes = 256 << 10;
     setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
@@ -77,17 +77,18 @@ static bool send_request(struct hm_cluster_request *request)
     struct hm_stream_seal seal;
     HM_LOCAL(hm_buf, frames);
     uint64_t cluster;
-    if (hm_preamble_read(key, request->got.data, &cluster) != HM_OK) {
+    if (hm_preamble_read(key, request->input.data, &cluster) != HM_OK) {
         return false;
     }
-    hm_stream_seal_init(&seal, key, request->ours, request->got.data, HM_STREAM_FROM_CONNECTOR);
-    hm_stream_seal_init(&request->seal, key, request->ours, request->got.data,
+    hm_stream_seal_init(&seal, key, request->own_preamble, request->input.data,
+                        HM_STREAM_FROM_CONNECTOR);
+    hm_stream_seal_init(&request->seal, key, request->own_preamble, request->input.data,
                         HM_STREAM_FROM_ACCEPTOR);
     hm_cluster_seal(&seal, (struct hm_bytes){0}, &frames);
     hm_cluster_seal(&seal, hm_buf_view(&request->question), &frames);
     bool ok = send(request->fd, frames.data, frames.size, MSG_NOSIGNAL) == (ssize_t)frames.size;
     hm_stream_seal_fini(&seal);
-    hm_buf_clear(&request->got);
+    hm_buf_clear(&request->input);
     request->greeted = true;
     return ok;
 }
@@ -104,31 +105,31 @@ static void handle_reply(struct hm_cluster_request *request, struct hm_bytes fra
 static void on_ready(void *user, int events)
 {
     struct hm_cluster_request *request = user;
-    size_t before = request->got.size;
+    size_t before = request->input.size;
     size_t wanted = HM_PREAMBLE_BYTES;
     if (events & HM_WATCH_WRITE) { /* the connection attempt has completed */
         hm_watch_set(request->watch, HM_WATCH_READ);
-        if (send(request->fd, request->ours, sizeof request->ours, MSG_NOSIGNAL) !=
-            (ssize_t)sizeof request->ours) {
+        if (send(request->fd, request->own_preamble, sizeof request->own_preamble, MSG_NOSIGNAL) !=
+            (ssize_t)sizeof request->own_preamble) {
             end_request(request, HM_UNREACHABLE, (struct hm_bytes){0});
         }
         return;
     }
-    uint8_t *into = hm_buf_extend(&request->got, READ_BYTES);
+    uint8_t *into = hm_buf_extend(&request->input, READ_BYTES);
     ssize_t got = recv(request->fd, into, READ_BYTES, 0);
-    request->got.size = before + (got > 0 ? (size_t)got : 0);
+    request->input.size = before + (got > 0 ? (size_t)got : 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
         return;
     }
-    if (got <= 0 ||
-        (request->greeted && (hm_stream_frame_bytes(hm_buf_view(&request->got), &wanted) != HM_OK ||
-                              wanted > HM_CLUSTER_FRAME_BYTES_MAX))) {
+    if (got <= 0 || (request->greeted &&
+                     (hm_stream_frame_bytes(hm_buf_view(&request->input), &wanted) != HM_OK ||
+                      wanted > HM_CLUSTER_FRAME_BYTES_MAX))) {
         /* A peer with a different key closes the connection without sending a preamble. */
         end_request(request, request->greeted ? HM_IO : HM_UNSEALED, (struct hm_bytes){0});
-    } else if (wanted == 0 || request->got.size < wanted) {
+    } else if (wanted == 0 || request->input.size < wanted) {
         return;
     } else if (request->greeted) {
-        handle_reply(request, (struct hm_bytes){request->got.data, wanted});
+        handle_reply(request, (struct hm_bytes){request->input.data, wanted});
     } else if (!send_request(request)) {
         end_request(request, HM_UNSEALED, (struct hm_bytes){0});
     }
@@ -146,7 +147,7 @@ void hm_transport_request(struct hm_transport *transport, const struct hm_addr *
     transport->cluster_requests = request;
     hm_buf_append(&request->question, question.data, question.size);
     randombytes_buf(random, sizeof random);
-    hm_preamble_make(&transport->federation, 0, random, request->ours);
+    hm_preamble_make(&transport->federation, 0, random, request->own_preamble);
     request->timer = hm_timer_open(transport->loop, on_due, request);
     int error = hm_out_connect(transport, to, &request->fd);
     if (error && error != EINPROGRESS) {
@@ -155,7 +156,7 @@ void hm_transport_request(struct hm_transport *transport, const struct hm_addr *
         hm_timer_set(request->timer, 1);
         return;
     }
-    hm_cluster_room(request->fd);
+    hm_cluster_grow_send_buffer(request->fd);
     hm_timer_set(request->timer, REQUEST_MS);
     request->watch = hm_watch_open(transport->loop, request->fd, HM_WATCH_WRITE, on_ready, request);
 }

@@ -11,11 +11,11 @@
 
 #include <errno.h>
 
-#define LATELY_MS  10000u
-#define TRIES      3u
-#define TRY_GAP_MS 40u   /* slightly more than the interval at which SWIM repeats refused pings */
-#define ANSWER_MS  1000u /* timeout of a TCP attempt */
-#define CHECKS_MAX 256u
+#define RECENT_SEND_MS 10000u
+#define TRIES          3u
+#define TRY_GAP_MS     40u /* slightly more than the interval at which SWIM repeats refused pings */
+#define ANSWER_MS      1000u /* timeout of a TCP attempt */
+#define CHECKS_MAX     256u
 
 /* An address with a verified ICMP error, and the TCP attempts to it. */
 struct hm_refusal_check {
@@ -47,8 +47,9 @@ static bool was_sent_recently(const struct hm_transport *transport, const struct
 {
     uint64_t print = print_of(to, quoted);
     hm_ms now = hm_transport_now(transport);
-    return quoted.size > 0 && HM_FIND(transport->sent, HM_REFUSAL_FRAMES, frame,
-                                      frame->print == print && now <= frame->at + LATELY_MS);
+    return quoted.size > 0 &&
+           HM_FIND(transport->sent, HM_REFUSAL_FRAMES, frame,
+                   frame->fingerprint == print && now <= frame->at + RECENT_SEND_MS);
 }
 
 /* ---- TCP attempts ---- */
@@ -144,7 +145,7 @@ void hm_port_unreachable_handle_icmp(struct hm_transport *transport, const struc
 
 hm_ms hm_port_unreachable_deadline(const struct hm_transport *transport)
 {
-    return HM_LEAST(transport->checks, transport->check_count, one, (*one)->due);
+    return HM_MIN_OF(transport->checks, transport->check_count, one, (*one)->due);
 }
 
 void hm_port_unreachable_tick(struct hm_transport *transport)

@@ -18,16 +18,16 @@
 /* Size of the first read in a loop iteration; each further read doubles it. */
 #define FIRST_BYTES (8u << 10)
 #define TURN_US     5000u /* time budget per sender and loop iteration */
-/* When the known nodes other than control nodes have used CROWD_US together, their budgets shrink.
- * Thousands of hosts would otherwise prolong an iteration until an election begins. */
-#define CROWD_US        10000u
-#define CROWDED_TURN_US 250u
+/* When the known nodes other than control nodes have used SHARED_BUDGET_US together, their budgets
+ * shrink. Thousands of hosts would otherwise prolong an iteration until an election begins. */
+#define SHARED_BUDGET_US 10000u
+#define REDUCED_TURN_US  250u
 /* A follower forwards the requests of a third of the hosts, on the stream that carries Raft. */
-#define CONTROL_TURN_US 25000u
-#define ACCEPTS_A_TURN  64u
-#define KEEP_BYTES      (256u << 10)
-#define ACCEPT_PAUSE_MS 100
-#define UNPROVED_BYTES  PROOF_BYTES
+#define CONTROL_TURN_US  25000u
+#define ACCEPTS_PER_TURN 64u
+#define KEEP_BYTES       (256u << 10)
+#define ACCEPT_PAUSE_MS  100
+#define UNPROVED_BYTES   PROOF_BYTES
 /* TCP keepalive idle time. Longer than at the sending end, which has more to lose. */
 #define IDLE_S 120
 
@@ -45,8 +45,8 @@ struct hm_in_link {
     bool has_control_address;
     enum in_stage stage;
     uint64_t number;
-    bool federated;             /* the peer is in another cluster */
-    struct hm_stream_seal back; /* seals responses to another cluster */
+    bool federated;                   /* the peer is in another cluster */
+    struct hm_stream_seal reply_seal; /* seals responses to another cluster */
     int fd;
     struct hm_watch *watch;
     struct hm_stream_seal seal;
@@ -55,12 +55,12 @@ struct hm_in_link {
     struct hm_id peer;     /* the node that signed the first frame */
     struct hm_id peer_key; /* the ID of that node's key; zero: unsigned */
     /* Received bytes not yet processed; at most UNPROVED_BYTES before the proof frame. */
-    struct hm_buf got;
-    size_t counted; /* this link's share of hm_transport.in_bytes */
+    struct hm_buf input;
+    size_t counted_bytes; /* this link's share of hm_transport.in_bytes */
     hm_ms began;
-    hm_ms used;          /* when bytes last arrived */
-    hm_ms frame_began;   /* when the unfinished frame began; 0: there is none */
-    uint64_t put_off_in; /* the last loop iteration in which its time budget ran out */
+    hm_ms used;             /* when bytes last arrived */
+    hm_ms frame_began;      /* when the unfinished frame began; 0: there is none */
+    uint64_t deferred_turn; /* the last loop iteration in which its time budget ran out */
 };
 
 static void end_handshake(struct hm_in_link *link)
@@ -107,13 +107,13 @@ static void move_to_group(struct hm_in_link *link, enum hm_in_group group)
 static void close_link(struct hm_in_link *link)
 {
     leave_group(link);
-    link->transport->in_bytes -= link->counted;
+    link->transport->in_bytes -= link->counted_bytes;
     hm_watch_close(link->watch);
     close(link->fd);
-    hm_buf_fini(&link->got);
+    hm_buf_fini(&link->input);
     end_handshake(link);
     hm_stream_seal_fini(&link->seal);
-    hm_stream_seal_fini(&link->back);
+    hm_stream_seal_fini(&link->reply_seal);
     hm_free(link);
 }
 
@@ -126,7 +126,7 @@ static bool answer_preamble(struct hm_in_link *link, const struct hm_key *key)
     uint8_t ours[HM_SIGNED_GREETING_BYTES];
     size_t size = HM_PREAMBLE_BYTES;
     uint64_t cluster;
-    enum hm_status status = hm_preamble_read(key, link->got.data, &cluster);
+    enum hm_status status = hm_preamble_read(key, link->input.data, &cluster);
     if (status != HM_OK) {
         transport->counters.unsealed += status == HM_UNSEALED;
         transport->counters.malformed += status == HM_BAD_BYTES;
@@ -135,21 +135,22 @@ static bool answer_preamble(struct hm_in_link *link, const struct hm_key *key)
     randombytes_buf(random, sizeof random);
     if (!link->federated) {
         size = HM_GREETING_BYTES;
-        hm_greeting_make(key, transport->cluster, random, &transport->self, link->got.data, ours,
+        hm_greeting_make(key, transport->cluster, random, &transport->self, link->input.data, ours,
                          &link->seal);
-        if (transport->own && hm_preamble_is_marked(key, link->got.data)) {
+        if (transport->own && hm_preamble_is_marked(key, link->input.data)) {
             size = HM_SIGNED_GREETING_BYTES;
             link->handshake = hm_alloc(1, sizeof *link->handshake);
             randombytes_buf(link->handshake->secret, sizeof link->handshake->secret);
-            hm_greeting_sign(link->handshake, transport->own, link->got.data, ours);
+            hm_greeting_sign(link->handshake, transport->own, link->input.data, ours);
             transport->signatures++;
         }
     } else {
         hm_preamble_make(key, transport->cluster, random, ours);
-        hm_stream_seal_init(&link->seal, key, link->got.data, ours, HM_STREAM_FROM_CONNECTOR);
-        hm_stream_seal_init(&link->back, key, link->got.data, ours, HM_STREAM_FROM_ACCEPTOR);
+        hm_stream_seal_init(&link->seal, key, link->input.data, ours, HM_STREAM_FROM_CONNECTOR);
+        hm_stream_seal_init(&link->reply_seal, key, link->input.data, ours,
+                            HM_STREAM_FROM_ACCEPTOR);
     }
-    HM_REMOVE(link->got.data, link->got.size, 0, HM_PREAMBLE_BYTES);
+    HM_REMOVE(link->input.data, link->input.size, 0, HM_PREAMBLE_BYTES);
     link->stage = IN_PROOF;
     return send(link->fd, ours, size, MSG_NOSIGNAL) == (ssize_t)size;
 }
@@ -165,13 +166,13 @@ static bool handle_preamble(struct hm_in_link *link)
     (void)hm_key_second(&keys[0], &keys[1]);
     (void)hm_key_second(&keys[2], &keys[3]);
     while (--i > 0 && (sodium_is_zero(keys[i].bytes, HM_KEY_BYTES) ||
-                       hm_preamble_read(&keys[i], link->got.data, &cluster) != HM_OK)) {
+                       hm_preamble_read(&keys[i], link->input.data, &cluster) != HM_OK)) {
     }
     link->federated = i >= 2;
     bool ok = answer_preamble(link, &keys[i]);
     hm_wipe(keys, sizeof keys);
     if (link->federated) {
-        hm_cluster_room(link->fd);
+        hm_cluster_grow_send_buffer(link->fd);
     }
     return ok;
 }
@@ -219,14 +220,14 @@ static bool is_slower(const struct hm_in_link *link, const struct hm_in_link *ot
 static bool make_room_for_frame(struct hm_in_link *link)
 {
     struct hm_transport *transport = link->transport;
-    transport->in_bytes += link->got.size - link->counted;
-    link->counted = link->got.size;
+    transport->in_bytes += link->input.size - link->counted_bytes;
+    link->counted_bytes = link->input.size;
     while (transport->in_bytes > transport->limits.in_bytes_max) {
         struct hm_in_link *slowest = link;
         HM_EACH(transport->in, HM_IN_GROUPS, links) {
             for (struct hm_in_link *other = TAILQ_FIRST(&links->queue); other;
                  other = TAILQ_NEXT(other, in_group)) {
-                slowest = other->counted && is_slower(other, slowest) ? other : slowest;
+                slowest = other->counted_bytes && is_slower(other, slowest) ? other : slowest;
             }
         }
         transport->counters.turned_away++;
@@ -250,7 +251,7 @@ static bool is_from_signer(struct hm_in_link *link, struct hm_bytes payload)
                     !hm_transport_is_impostor(link->transport, link->handshake);
     if (is_valid) {
         memcpy(link->peer.bytes, payload.data, sizeof link->peer);
-        is_valid = hm_id_fits(&link->peer, &link->peer_key);
+        is_valid = hm_id_matches_key(&link->peer, &link->peer_key);
     }
     link->transport->signatures++;
     end_handshake(link);
@@ -308,7 +309,7 @@ static bool handle_frames(struct hm_in_link *link)
 {
     size_t done = 0;
     for (;;) {
-        struct hm_bytes rest = {link->got.data + done, link->got.size - done};
+        struct hm_bytes rest = {link->input.data + done, link->input.size - done};
         size_t size = 0;
         if (hm_stream_frame_bytes(rest, &size) != HM_OK ||
             (link->stage == IN_PROOF && size > PROOF_BYTES) ||
@@ -326,11 +327,11 @@ static bool handle_frames(struct hm_in_link *link)
     }
     if (done) { /* reallocate, so that a small remainder does not pin a large buffer */
         struct hm_buf rest = {0};
-        hm_buf_append(&rest, link->got.data + done, link->got.size - done);
-        hm_buf_fini(&link->got);
-        link->got = rest;
+        hm_buf_append(&rest, link->input.data + done, link->input.size - done);
+        hm_buf_fini(&link->input);
+        link->input = rest;
     }
-    if (link->got.size == 0) {
+    if (link->input.size == 0) {
         link->frame_began = 0;
     } else if (done || !link->frame_began) {
         link->frame_began = link->used;
@@ -342,11 +343,11 @@ static bool handle_frames(struct hm_in_link *link)
  * because the buffer was not filled. Sets `*gone` when the link is to be closed. */
 static bool read_once(struct hm_in_link *link, size_t max_bytes, bool *gone)
 {
-    size_t before = link->got.size;
+    size_t before = link->input.size;
     size_t room = link->stage == IN_PROVED ? max_bytes : UNPROVED_BYTES - before;
-    uint8_t *into = hm_buf_extend(&link->got, room);
+    uint8_t *into = hm_buf_extend(&link->input, room);
     ssize_t got = recv(link->fd, into, room, 0);
-    link->got.size = before + (got > 0 ? (size_t)got : 0);
+    link->input.size = before + (got > 0 ? (size_t)got : 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
         return false;
     }
@@ -359,7 +360,7 @@ static bool read_once(struct hm_in_link *link, size_t max_bytes, bool *gone)
     if (link->stage == IN_PROVED) {
         move_to_group(link, link->group);
     }
-    if (link->stage == IN_PREAMBLE && link->got.size >= HM_PREAMBLE_BYTES) {
+    if (link->stage == IN_PREAMBLE && link->input.size >= HM_PREAMBLE_BYTES) {
         *gone = !handle_preamble(link);
     }
     if (!*gone && link->stage != IN_PREAMBLE) {
@@ -372,7 +373,7 @@ static bool read_once(struct hm_in_link *link, size_t max_bytes, bool *gone)
 struct budget {
     uint16_t *took_us;
     uint16_t limit_us;
-    bool is_in_crowd; /* the sender is a known node other than a control node */
+    bool is_shared; /* the sender is a known node other than a control node */
 };
 
 /* Returns the budget of the link's sender, and updates the link's group. Streams and keys are free
@@ -384,7 +385,8 @@ static struct budget budget_of_sender(struct hm_in_link *link)
     struct hm_in_turn *turn = &link->transport->turn;
     struct hm_id sender = link->peer_key;
     if (!link->federated) {
-        bool is_known = !events->knows || events->knows(events->context, &link->peer, &sender);
+        bool is_known =
+            !events->knows_peer || events->knows_peer(events->context, &link->peer, &sender);
         move_to_group(link, is_known ? HM_IN_KNOWN : HM_IN_UNKNOWN);
     }
     bool is_control = link->group == HM_IN_KNOWN && events->is_control &&
@@ -402,8 +404,8 @@ static struct budget budget_of_sender(struct hm_in_link *link)
 
 static bool has_time(const struct hm_in_turn *turn, struct budget budget)
 {
-    bool is_crowded = budget.is_in_crowd && turn->crowd_us >= CROWD_US;
-    return *budget.took_us < (is_crowded ? CROWDED_TURN_US : budget.limit_us);
+    bool is_crowded = budget.is_shared && turn->shared_us >= SHARED_BUDGET_US;
+    return *budget.took_us < (is_crowded ? REDUCED_TURN_US : budget.limit_us);
 }
 
 /* Reads from the link within its sender's time budget. Small requests can be expensive, so a
@@ -422,10 +424,10 @@ static void read_in_turn(struct hm_in_link *link, bool *gone)
         bool has_more = read_once(link, max_bytes, gone);
         uint64_t took_us = (uv_hrtime() - began_ns) / 1000;
         *budget.took_us = (uint16_t)hm_min(*budget.took_us + took_us, UINT16_MAX);
-        turn->crowd_us += budget.is_in_crowd ? took_us : 0;
+        turn->shared_us += budget.is_shared ? took_us : 0;
         may_read = has_more && has_time(turn, budget);
     }
-    link->put_off_in = has_time(turn, budget) ? 0 : turn->number;
+    link->deferred_turn = has_time(turn, budget) ? 0 : turn->number;
 }
 
 static void on_readable(void *user, int)
@@ -433,7 +435,7 @@ static void on_readable(void *user, int)
     struct hm_in_link *link = user;
     bool gone = false;
     if (link->stage == IN_PROVED
-            ? link->put_off_in == link->transport->turn.number
+            ? link->deferred_turn == link->transport->turn.number
             : !hm_transport_may_sign(link->transport, link->has_control_address)) {
         return;
     }
@@ -443,10 +445,10 @@ static void on_readable(void *user, int)
     }
     if (gone) {
         close_link(link);
-    } else if (link->got.size == 0) {
-        hm_buf_fini(&link->got);
+    } else if (link->input.size == 0) {
+        hm_buf_fini(&link->input);
     } else if (link->stage == IN_PROVED && !link->federated) {
-        hm_transport_moves(link->transport, &link->from);
+        hm_transport_report_progress(link->transport, &link->from);
     }
 }
 
@@ -509,7 +511,7 @@ static void add_link(struct hm_transport *transport, int fd, const struct hm_add
 static void on_accept(void *user, int)
 {
     struct hm_transport *transport = user;
-    size_t budget = hm_max(transport->in[HM_IN_UNPROVED].count / 2, ACCEPTS_A_TURN);
+    size_t budget = hm_max(transport->in[HM_IN_UNPROVED].count / 2, ACCEPTS_PER_TURN);
     for (size_t i = 0; i < budget; i++) {
         struct sockaddr_storage name;
         socklen_t size = sizeof name;
@@ -546,7 +548,7 @@ void hm_transport_answer(struct hm_transport *transport, uint64_t number, struct
     for (struct hm_in_link *link = first_of_group(transport, HM_IN_FEDERATED); link;
          link = TAILQ_NEXT(link, in_group)) {
         if (link->number == number) {
-            hm_cluster_seal(&link->back, answer, &frame);
+            hm_cluster_seal(&link->reply_seal, answer, &frame);
             if (send(link->fd, frame.data, frame.size, MSG_NOSIGNAL) != (ssize_t)frame.size) {
                 close_link(link);
             }

@@ -20,9 +20,10 @@
 #define RESTART_TRIES    20u          /* attempts before the backoff doubles */
 #define KEEP_BYTES       (256u << 10) /* buffers larger than this are freed when empty */
 #define FORGET_MS        10000        /* how long the backoff of an unused link is remembered */
-#define BRIEF_MS         1000         /* a stream that lasted less than this counts as a failure */
-#define CONNECT_MS       200          /* a connection attempt that takes longer counts as stalled */
-#define RENEW_MS         10000        /* minimum interval between forced reconnections */
+/* A stream that lasted less than this counts as a failure. */
+#define STREAM_LIFETIME_MIN_MS 1000
+#define CONNECT_MS             200   /* a connection attempt that takes longer counts as stalled */
+#define RENEW_MS               10000 /* minimum interval between forced reconnections */
 /* Limit for a stream's unsent bytes in the kernel (TCP_NOTSENT_LOWAT), so that completed writes
  * reflect the actual progress on a slow link. */
 #define UNSENT_BYTES (128 << 10)
@@ -51,9 +52,9 @@ struct hm_out_link {
     int fd;
     struct hm_watch *watch;
     struct hm_stream_seal seal;
-    uint8_t ours[HM_PREAMBLE_BYTES];
-    uint8_t theirs[HM_SIGNED_GREETING_BYTES];
-    size_t theirs_size;
+    uint8_t own_preamble[HM_PREAMBLE_BYTES];
+    uint8_t peer_greeting[HM_SIGNED_GREETING_BYTES];
+    size_t peer_greeting_size;
     struct hm_id peer;   /* the node at the other end, which has proved its identity */
     struct hm_id key;    /* the ID of the peer's signing key; zero: unsigned */
     struct hm_buf queue; /* not yet sealed: size u32, receiver's id, cluster u64, payload */
@@ -65,7 +66,7 @@ struct hm_out_link {
     hm_ms renewed_at;    /* time of the last forced reconnection; 0: never */
     hm_ms retry_at;      /* no attempt before this time */
     hm_ms backoff;       /* current retry delay; 0: the last attempt succeeded */
-    hm_ms away_since;    /* time of the first failure since the last success */
+    hm_ms failing_since; /* time of the first failure since the last success */
 };
 
 static void mark_dirty(struct hm_out_link *link)
@@ -145,7 +146,7 @@ static void close_stream(struct hm_out_link *link, enum hm_status why)
     struct hm_transport *transport = link->transport;
     const struct hm_transport_limits *limits = &transport->limits;
     hm_ms now = hm_transport_now(transport);
-    bool lasted = link->stage == OUT_UP && now - link->began >= BRIEF_MS;
+    bool lasted = link->stage == OUT_UP && now - link->began >= STREAM_LIFETIME_MIN_MS;
     bool silent = !has_queued(link);
     hm_watch_close(link->watch);
     link->watch = NULL;
@@ -158,8 +159,8 @@ static void close_stream(struct hm_out_link *link, enum hm_status why)
         link->backoff = 0;
     } else if (!link->backoff) {
         link->backoff = limits->backoff_min_ms;
-        link->away_since = now;
-    } else if (now >= link->away_since + (hm_ms)RESTART_TRIES * limits->backoff_min_ms) {
+        link->failing_since = now;
+    } else if (now >= link->failing_since + (hm_ms)RESTART_TRIES * limits->backoff_min_ms) {
         link->backoff *= 2;
         link->backoff =
             link->backoff < limits->backoff_max_ms ? link->backoff : limits->backoff_max_ms;
@@ -188,7 +189,7 @@ static bool is_for_peer(const struct hm_out_link *link, const uint8_t *receiver)
 static bool may_renew(const struct hm_out_link *link)
 {
     hm_ms now = hm_transport_now(link->transport);
-    return now - link->began >= BRIEF_MS &&
+    return now - link->began >= STREAM_LIFETIME_MIN_MS &&
            (!link->renewed_at || now - link->renewed_at >= RENEW_MS);
 }
 
@@ -300,7 +301,7 @@ static void write_out(struct hm_out_link *link)
         reset_if_done(&link->wire, &link->wire_at);
         reset_if_done(&link->queue, &link->queue_at);
         if (done > 0 && has_unwritten(link)) {
-            hm_transport_moves(link->transport, &link->addr);
+            hm_transport_report_progress(link->transport, &link->addr);
         }
         if (done < 0 || !has_unwritten(link)) {
             hm_watch_set(link->watch, HM_WATCH_READ | (done < 0 ? HM_WATCH_WRITE : 0));
@@ -321,15 +322,16 @@ static void on_connected(struct hm_out_link *link)
         return;
     }
     randombytes_buf(random, sizeof random);
-    hm_preamble_make(&link->transport->key, link->transport->cluster, random, link->ours);
+    hm_preamble_make(&link->transport->key, link->transport->cluster, random, link->own_preamble);
     if (link->transport->own) {
-        hm_preamble_mark(&link->transport->key, link->ours);
+        hm_preamble_mark(&link->transport->key, link->own_preamble);
     }
-    if (send(link->fd, link->ours, sizeof link->ours, MSG_NOSIGNAL) != (ssize_t)sizeof link->ours) {
+    if (send(link->fd, link->own_preamble, sizeof link->own_preamble, MSG_NOSIGNAL) !=
+        (ssize_t)sizeof link->own_preamble) {
         close_stream(link, HM_IO);
         return;
     }
-    link->theirs_size = 0;
+    link->peer_greeting_size = 0;
     set_stage(link, OUT_GREETING);
     hm_watch_set(link->watch, HM_WATCH_READ);
 }
@@ -349,10 +351,11 @@ static bool seal_proof(struct hm_out_link *link)
     hm_put_u64(&proof, transport->cluster);
     if (is_signed) {
         randombytes_buf(handshake.secret, sizeof handshake.secret);
-        ok = link->theirs[0] == HM_SEAL_VERSION_SIGNED &&
-             hm_hello_make(&handshake, transport->own, &transport->self, link->ours, link->theirs,
-                           hm_buf_extend(&proof, HM_HELLO_BYTES), &link->seal, &link->key) &&
-             hm_id_fits(&link->peer, &link->key) &&
+        ok = link->peer_greeting[0] == HM_SEAL_VERSION_SIGNED &&
+             hm_hello_make(&handshake, transport->own, &transport->self, link->own_preamble,
+                           link->peer_greeting, hm_buf_extend(&proof, HM_HELLO_BYTES), &link->seal,
+                           &link->key) &&
+             hm_id_matches_key(&link->peer, &link->key) &&
              !hm_transport_is_impostor(transport, &handshake);
         hm_wipe(&handshake, sizeof handshake);
         transport->signatures += 2;
@@ -373,8 +376,8 @@ static void on_greeting(struct hm_out_link *link)
     if (!hm_transport_may_sign(transport, link->has_control_address)) {
         return;
     }
-    ssize_t got = recv(link->fd, link->theirs + link->theirs_size,
-                       sizeof link->theirs - link->theirs_size, 0);
+    ssize_t got = recv(link->fd, link->peer_greeting + link->peer_greeting_size,
+                       sizeof link->peer_greeting - link->peer_greeting_size, 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
         return;
     }
@@ -383,13 +386,13 @@ static void on_greeting(struct hm_out_link *link)
         close_stream(link, got == 0 ? HM_UNSEALED : status_of_error(errno));
         return;
     }
-    link->theirs_size += (size_t)got;
-    bool is_signed = transport->own && link->theirs[0] == HM_SEAL_VERSION_SIGNED;
-    if (link->theirs_size < (is_signed ? HM_SIGNED_GREETING_BYTES : HM_GREETING_BYTES)) {
+    link->peer_greeting_size += (size_t)got;
+    bool is_signed = transport->own && link->peer_greeting[0] == HM_SEAL_VERSION_SIGNED;
+    if (link->peer_greeting_size < (is_signed ? HM_SIGNED_GREETING_BYTES : HM_GREETING_BYTES)) {
         return;
     }
-    if (hm_greeting_read(&transport->key, link->ours, link->theirs, &link->peer, &link->seal) !=
-        HM_OK) {
+    if (hm_greeting_read(&transport->key, link->own_preamble, link->peer_greeting, &link->peer,
+                         &link->seal) != HM_OK) {
         transport->counters.unsealed++;
         close_stream(link, HM_UNSEALED);
         return;
@@ -644,7 +647,7 @@ static bool is_stalled(const struct hm_out_link *link)
         return now >= link->began + CONNECT_MS &&
                (!link->renewed_at || now >= link->renewed_at + RENEW_MS);
     }
-    return now >= link->began + BRIEF_MS && now < link->used + RENEW_MS &&
+    return now >= link->began + STREAM_LIFETIME_MIN_MS && now < link->used + RENEW_MS &&
            getsockopt(link->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_backoff > 0;
 }
 

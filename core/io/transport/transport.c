@@ -42,10 +42,10 @@ bool hm_transport_is_control_address(const struct hm_transport *transport,
     return events->is_control_address && events->is_control_address(events->context, addr);
 }
 
-void hm_transport_moves(const struct hm_transport *transport, const struct hm_addr *addr)
+void hm_transport_report_progress(const struct hm_transport *transport, const struct hm_addr *addr)
 {
-    if (transport->events.stream_moves) {
-        transport->events.stream_moves(transport->events.context, addr);
+    if (transport->events.stream_progress) {
+        transport->events.stream_progress(transport->events.context, addr);
     }
 }
 
@@ -133,19 +133,19 @@ static size_t cap_limit(size_t value, size_t max_value)
 
 static void set_limits(struct hm_transport_limits *limits)
 {
-#define OR_USUAL(field, usual) limits->field = limits->field ? limits->field : (usual)
-    OR_USUAL(queue_bytes_max, 32u << 20);
-    OR_USUAL(accepted_max, HM_TRANSPORT_STREAMS_MAX);
-    OR_USUAL(in_bytes_max, 256u << 20);
-    OR_USUAL(unproved_max, 1024);
-    OR_USUAL(unproved_per_host_max, 64);
-    OR_USUAL(senders_max, 16384);
-    OR_USUAL(handshake_ms, 5000);
-    OR_USUAL(idle_ms, 60000);
-    OR_USUAL(hold_after_ms, 1000);
-    OR_USUAL(backoff_min_ms, 50);
-    OR_USUAL(backoff_max_ms, 1000);
-#undef OR_USUAL
+#define SET_DEFAULT(field, usual) limits->field = limits->field ? limits->field : (usual)
+    SET_DEFAULT(queue_bytes_max, 32u << 20);
+    SET_DEFAULT(accepted_max, HM_TRANSPORT_STREAMS_MAX);
+    SET_DEFAULT(in_bytes_max, 256u << 20);
+    SET_DEFAULT(unproved_max, 1024);
+    SET_DEFAULT(unproved_per_host_max, 64);
+    SET_DEFAULT(senders_max, 16384);
+    SET_DEFAULT(handshake_ms, 5000);
+    SET_DEFAULT(idle_ms, 60000);
+    SET_DEFAULT(hold_after_ms, 1000);
+    SET_DEFAULT(backoff_min_ms, 50);
+    SET_DEFAULT(backoff_max_ms, 1000);
+#undef SET_DEFAULT
     /* With a low descriptor limit, as in nginx, leave descriptors for other uses. */
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur != RLIM_INFINITY) {
@@ -164,7 +164,7 @@ static void init_peers(struct hm_transport *transport)
                                              .self = &transport->self,
                                              .is_impostor = transport->events.is_impostor};
     hm_peer_sessions_init(&transport->peers.sessions, transport->limits.senders_max, seed,
-                          transport->events.knows, transport->events.context);
+                          transport->events.knows_peer, transport->events.context);
 }
 
 struct hm_transport *hm_transport_new(uv_loop_t *loop, const struct hm_sockets *sockets,

@@ -37,11 +37,11 @@ struct hm_transport_events {
     void (*refused)(void *context, const struct hm_addr *addr);
     /* A machine requests the cluster key with a join token, whose signature was verified.
      * `request` is a message request_shown_token, valid during the call. Respond with
-     * hm_transport_enrolled within a few seconds. If NULL, such requests are ignored. */
+     * hm_transport_answer_enrollment within a few seconds. If NULL, such requests are ignored. */
     void (*enroll)(void *context, uint64_t number, const struct hm_message *request);
     /* Returns true if the cluster would accept this request_enroll, whose signature is not
      * verified yet. Returns false if this node cannot determine that. May be NULL. */
-    bool (*expects)(void *context, const struct hm_message *request);
+    bool (*expects_enrollment)(void *context, const struct hm_message *request);
     /* A request from another cluster arrived on a stream sealed with the federation key. Respond
      * with hm_transport_answer. This and the next callback may be NULL without a federation key. */
     void (*cluster_request)(void *context, uint64_t number, struct hm_bytes question);
@@ -50,7 +50,7 @@ struct hm_transport_events {
                              struct hm_bytes answer);
     /* Part of a large frame was received from or sent to this host, so the host is slow but
      * responsive. May be NULL. */
-    void (*stream_moves)(void *context, const struct hm_addr *addr);
+    void (*stream_progress)(void *context, const struct hm_addr *addr);
     /* Decides whether a payload may be sent to the node that accepted the stream under this ID.
      * `key_id` identifies the key that the node proved, or is zero for an unsigned stream.
      * Called when the payload is sealed. A rejected payload is dropped: HM_DENIED counts it as
@@ -61,7 +61,7 @@ struct hm_transport_events {
     /* Returns true if the node with this ID and key is known. All streams of unknown nodes share
      * the time budget of one key, and their datagram sessions have a separate table. If NULL,
      * all nodes are known. */
-    bool (*knows)(void *context, const struct hm_id *id, const struct hm_id *key_id);
+    bool (*knows_peer)(void *context, const struct hm_id *id, const struct hm_id *key_id);
     /* Returns true if the key is that of a control node. The streams of other known nodes cannot
      * use up its time budget. May be NULL. */
     bool (*is_control)(void *context, const struct hm_id *key_id);
@@ -157,13 +157,13 @@ struct hm_id hm_transport_signer(const struct hm_transport *transport);
  * A peer can open a `brief` datagram (peer_seal.h) only if it has received a full datagram from
  * this process since the peer started and since our cluster ID last changed. Otherwise the peer
  * drops it silently, so retry in full after a timeout. The payload of a datagram to a node ID
- * begins with the sender (HM_SEAL_WHO_BYTES). */
+ * begins with the sender (HM_SEAL_IDENTITY_BYTES). */
 void hm_transport_send_to(struct hm_transport *transport, const struct hm_receiver *to, bool stream,
                           bool brief, struct hm_bytes payload);
 /* Responds to the `enroll` request `number` with a message enroll_answer, and includes the
  * cluster key if `with_key` is true. */
-void hm_transport_enrolled(struct hm_transport *transport, uint64_t number, bool with_key,
-                           struct hm_bytes message);
+void hm_transport_answer_enrollment(struct hm_transport *transport, uint64_t number, bool with_key,
+                                    struct hm_bytes message);
 /* Starts accepting streams from other clusters that are sealed with this key. They carry only
  * requests and responses of at most HM_CLUSTER_BYTES_MAX. An attacker who compromises another
  * cluster has this key, so a frame above HM_CLUSTER_FRAME_BYTES_MAX closes its stream, and the

@@ -38,7 +38,7 @@ struct hm_peer_routes {
 
 /* A datagram that was sent, to verify that an ICMP refusal quotes it. */
 struct hm_sent_frame {
-    uint64_t print; /* hash of the receiver's address and the frame's first bytes */
+    uint64_t fingerprint; /* hash of the receiver's address and the frame's first bytes */
     hm_ms at;
 };
 
@@ -66,8 +66,8 @@ struct hm_enrollment {
     uint64_t last_number;
     struct hm_enroll_credits expected;
     /* Rate limits, indexed by a hash of the source network. */
-    struct hm_enroll_credits others[HM_ENROLL_SOURCES];
-    uint64_t seed; /* random seed of the hash for `others` */
+    struct hm_enroll_credits source_credits[HM_ENROLL_SOURCES];
+    uint64_t seed; /* random seed of the hash for `source_credits` */
 };
 
 /* The time that incoming streams have taken in one turn of the loop (stream_in.c). */
@@ -77,7 +77,7 @@ struct hm_in_turn {
     /* Time used by each sender, indexed by the sender's hash; a collision lasts for one
      * iteration only. The second row is for the known nodes other than control nodes. */
     uint16_t took_us[2][64];
-    uint64_t crowd_us; /* time used by all senders of the second row */
+    uint64_t shared_us; /* time used by all senders of the second row */
     uint64_t
         priority_link; /* number of the link that is read regardless of its time budget; 0: none */
     uint64_t waiting;  /* the deferred link that has waited longest; it is favoured next */
@@ -165,12 +165,12 @@ hm_ms hm_transport_now(const struct hm_transport *transport);
 bool hm_transport_may_sign(struct hm_transport *transport, bool has_control_address);
 bool hm_transport_is_control_address(const struct hm_transport *transport,
                                      const struct hm_addr *addr);
-/* Reports stream_moves. */
-void hm_transport_moves(const struct hm_transport *transport, const struct hm_addr *addr);
+/* Reports stream_progress. */
+void hm_transport_report_progress(const struct hm_transport *transport, const struct hm_addr *addr);
 
 /* federation_client.c */
 /* Enlarges the send buffer, so that a whole message to another cluster fits into one send(). */
-void hm_cluster_room(int fd);
+void hm_cluster_grow_send_buffer(int fd);
 void hm_cluster_seal(struct hm_stream_seal *seal, struct hm_bytes payload, struct hm_buf *out);
 void hm_cluster_requests_fini(struct hm_transport *transport);
 

@@ -235,8 +235,8 @@ static void add_side(struct hm_journal *journal, const struct hm_message *persis
 {
     const struct hm_log_snapshot *snapshot = &persist->log_snapshot;
     drop_background_snapshots(journal, snapshot->log);
-    struct journal_side *side = &HM_APPEND(journal->sides, journal->side_count);
-    *side = (struct journal_side){
+    struct journal_side_snapshot *side = &HM_APPEND(journal->sides, journal->side_count);
+    *side = (struct journal_side_snapshot){
         .log = snapshot->log, .last_index = snapshot->last_index, .last_term = snapshot->last_term};
     encode_snapshot_file(journal, encoded, &side->content);
 }
@@ -310,7 +310,7 @@ static void write_message(struct hm_journal *journal, const struct hm_message *p
                                            snapshot->last_index, snapshot->last_term);
     HM_ASSERT(number >= journal->number);
     journal->number = number;
-    if (keeps && journal->config.sides) {
+    if (keeps && journal->config.has_side_output) {
         add_side(journal, persist, encoded);
         return;
     }
@@ -572,7 +572,7 @@ static bool wants_spare(struct hm_journal *journal)
     }
     /* Preallocate when the segment is half full, or three quarters full if it would delay a
      * record. */
-    uint64_t quarters = journal->pending_count && !journal->config.sides ? 3 : 2;
+    uint64_t quarters = journal->pending_count && !journal->config.has_side_output ? 3 : 2;
     return journal->offset > segment->bytes / 4 * quarters;
 }
 
@@ -612,7 +612,7 @@ static void prepare_segment_reuse(struct hm_journal *journal)
 
 static void prepare_snapshot_write(struct hm_journal *journal)
 {
-    const struct journal_side *side = &journal->sides[0];
+    const struct journal_side_snapshot *side = &journal->sides[0];
     struct hm_disk_op *op = room_for_maintenance(journal, 1);
     *op = (struct hm_disk_op){.kind = HM_DISK_REPLACE, .bytes = hm_buf_view(&side->content)};
     journal_snapshot_name(op->file, side->log);
@@ -660,7 +660,7 @@ static bool is_snapshot_obsolete(const struct hm_journal *journal, uint32_t log)
 
 static void snapshot_done(struct hm_journal *journal, enum hm_status status)
 {
-    struct journal_side side = journal->sides[0];
+    struct journal_side_snapshot side = journal->sides[0];
     bool is_useless = is_snapshot_obsolete(journal, side.log);
     if (status != HM_OK && !is_useless && !is_snapshot_superseded(journal)) {
         return;
@@ -703,7 +703,7 @@ static bool maintenance_done(struct hm_journal *journal, enum hm_status status)
         return status != HM_OK;
     case JOURNAL_SNAPSHOT:
         snapshot_done(journal, status);
-        journal_give_reserve(journal, status);
+        journal_release_reserve(journal, status);
         return status != HM_OK;
     case JOURNAL_NOTHING:
         break;
@@ -714,7 +714,7 @@ static bool maintenance_done(struct hm_journal *journal, enum hm_status status)
 
 bool hm_journal_side_output(struct hm_journal *journal, struct hm_journal_batch *out)
 {
-    if (!journal->config.sides || journal->maintenance != JOURNAL_NOTHING ||
+    if (!journal->config.has_side_output || journal->maintenance != JOURNAL_NOTHING ||
         !plan_maintenance(journal)) {
         return false;
     }
@@ -724,7 +724,7 @@ bool hm_journal_side_output(struct hm_journal *journal, struct hm_journal_batch 
 
 bool hm_journal_side_done(struct hm_journal *journal, enum hm_status status)
 {
-    HM_ASSERT(journal->config.sides && journal->maintenance != JOURNAL_NOTHING);
+    HM_ASSERT(journal->config.has_side_output && journal->maintenance != JOURNAL_NOTHING);
     bool failed = maintenance_done(journal, status);
     journal_check(journal);
     return failed;
@@ -735,12 +735,12 @@ bool hm_journal_side_done(struct hm_journal *journal, enum hm_status status)
 /* Without config.sides, maintenance batches alternate with record batches. */
 static bool is_maintenance_in_flight(const struct hm_journal *journal)
 {
-    return !journal->config.sides && journal->maintenance != JOURNAL_NOTHING;
+    return !journal->config.has_side_output && journal->maintenance != JOURNAL_NOTHING;
 }
 
 static bool prepare_batch(struct hm_journal *journal)
 {
-    if (!journal->config.sides && plan_maintenance(journal)) {
+    if (!journal->config.has_side_output && plan_maintenance(journal)) {
         return true;
     }
     if (journal->flight == JOURNAL_IDLE && journal->pending_count &&
@@ -791,7 +791,7 @@ uint64_t hm_journal_done(struct hm_journal *journal, enum hm_status status)
         /* If a record failed before, hm_journal_retry has to write it. */
         journal->failed = failed || journal->flight == JOURNAL_RECORDS;
     } else if (status != HM_OK) {
-        journal_give_reserve(journal, status);
+        journal_release_reserve(journal, status);
         journal->failed = true;
     } else {
         records_done(journal);

@@ -38,7 +38,8 @@ struct hm_journal_config {
     uint64_t segment_bytes; /* 0: HM_JOURNAL_SEGMENT_BYTES; one message may make a segment larger */
     struct hm_id owner;     /* this node; files of other nodes are rejected */
     uint64_t seed;          /* seeds the salt; must be secret from clients */
-    bool sides; /* the caller calls hm_journal_side_output before each hm_journal_output */
+    /* The caller calls hm_journal_side_output before each hm_journal_output. */
+    bool has_side_output;
 };
 
 /* Operations to execute in order. Valid until hm_journal_done. */

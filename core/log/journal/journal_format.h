@@ -75,14 +75,14 @@ struct journal_pending {
 
 /* A snapshot that leaves the log's entries intact. The file is written in the background, and a
  * record references it afterwards. */
-struct journal_side {
+struct journal_side_snapshot {
     uint32_t log;
     uint64_t last_index;
     uint64_t last_term;
     struct hm_buf content; /* file content */
 };
 
-enum journal_flight {
+enum journal_write_state {
     JOURNAL_IDLE,
     JOURNAL_RECORDS, /* a record is being written, or writing it has failed */
 };
@@ -120,15 +120,16 @@ struct hm_journal {
     bool spare_refused; /* preallocation failed; retried only when needed */
     uint64_t durable;   /* highest write number that is durable */
 
-    enum journal_flight flight;
+    enum journal_write_state flight;
     bool out; /* a batch is in flight */
     bool failed;
     uint64_t flight_number;
     struct hm_buf record; /* header of a new segment, if any, and the record */
     struct hm_buf snapshot;
 
-    uint64_t number;            /* highest write number that was written or queued */
-    struct journal_side *sides; /* at most one per log, plus sides[0] while it is being written */
+    uint64_t number; /* highest write number that was written or queued */
+    /* At most one per log, plus sides[0] while it is being written. */
+    struct journal_side_snapshot *sides;
     size_t side_count;
 
     enum journal_maintenance maintenance; /* purpose of the background batch */
@@ -173,6 +174,6 @@ bool journal_can_reuse(const struct hm_journal *journal);
  * is unsuitable. */
 size_t journal_count_surplus(const struct hm_journal *journal);
 /* Schedules the reserve for removal if `status` indicates a full disk. */
-void journal_give_reserve(struct hm_journal *journal, enum hm_status status);
+void journal_release_reserve(struct hm_journal *journal, enum hm_status status);
 /* Records that the `count` oldest segments were removed. */
 void journal_drop_segments(struct hm_journal *journal, size_t count);

@@ -33,7 +33,7 @@ static void check_maintenance(const struct hm_journal *journal)
     bool makes = journal->maintenance == JOURNAL_ALLOCATE || journal->maintenance == JOURNAL_REUSE;
     HM_ASSERT(!makes || !journal->spare); /* one spare segment at a time */
     HM_ASSERT(journal->maintenance != JOURNAL_SNAPSHOT || journal->side_count > 0);
-    HM_ASSERT(journal->config.sides || journal->side_count == 0);
+    HM_ASSERT(journal->config.has_side_output || journal->side_count == 0);
     HM_ASSERT(journal->reserve <= HM_JOURNAL_RESERVE_MAX);
 }
 

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct found {
+struct found_segment {
     uint64_t number;
     const struct hm_disk_file *file;
     struct hm_bytes content; /* while the segment is read; owned if the file has a source */
@@ -21,9 +21,9 @@ struct found {
 
 struct recovery {
     struct hm_journal *journal;
-    struct hm_arena arena;  /* for decoded snapshots */
-    struct hm_arena record; /* for the record being replayed */
-    struct found *segments; /* sorted by segment number */
+    struct hm_arena arena;          /* for decoded snapshots */
+    struct hm_arena record;         /* for the record being replayed */
+    struct found_segment *segments; /* sorted by segment number */
     size_t segment_count;
     size_t first; /* the oldest segment that is read; those before it are in reserve */
     struct journal_replay *replays;
@@ -80,8 +80,8 @@ static bool is_blank(struct hm_bytes bytes)
 
 static int by_number(const void *a, const void *b)
 {
-    uint64_t left = ((const struct found *)a)->number;
-    uint64_t right = ((const struct found *)b)->number;
+    uint64_t left = ((const struct found_segment *)a)->number;
+    uint64_t right = ((const struct found_segment *)b)->number;
     return left < right ? -1 : left > right;
 }
 
@@ -111,7 +111,7 @@ static void free_content(const struct hm_disk_file *file, struct hm_bytes conten
     }
 }
 
-static enum hm_status open_segment(struct recovery *recovery, struct found *segment)
+static enum hm_status open_segment(struct recovery *recovery, struct found_segment *segment)
 {
     if (segment->content.data) {
         return HM_OK;
@@ -122,7 +122,7 @@ static enum hm_status open_segment(struct recovery *recovery, struct found *segm
     return status;
 }
 
-static void close_segment(struct found *segment)
+static void close_segment(struct found_segment *segment)
 {
     free_content(segment->file, segment->content);
     segment->content = (struct hm_bytes){0};
@@ -134,8 +134,8 @@ struct header {
     struct hm_id owner;
     uint64_t number;
     uint64_t first_sequence;
-    uint64_t bytes;    /* file size at allocation */
-    uint32_t counting; /* number of earlier segments still needed; 0 if unknown */
+    uint64_t bytes;           /* file size at allocation */
+    uint32_t needed_segments; /* number of earlier segments still needed; 0 if unknown */
 };
 
 /* Returns false if there is no valid header. */
@@ -149,7 +149,7 @@ static bool get_header(struct hm_bytes all, struct header *out)
     out->number = hm_get_u64(&in);
     out->first_sequence = hm_get_u64(&in);
     out->bytes = hm_get_u64(&in);
-    out->counting = hm_get_u32(&in);
+    out->needed_segments = hm_get_u32(&in);
     uint32_t crc = hm_get_u32(&in);
     if (in.bad || magic != JOURNAL_SEGMENT_MAGIC ||
         crc != hm_crc32c(0, (struct hm_bytes){all.data, JOURNAL_HEADER_BYTES - 4})) {
@@ -159,7 +159,7 @@ static bool get_header(struct hm_bytes all, struct header *out)
     return true;
 }
 
-static bool is_renamed(const struct recovery *recovery, const struct found *segment)
+static bool is_renamed(const struct recovery *recovery, const struct found_segment *segment)
 {
     struct header header;
     return get_header(segment->content, &header) && header.format == JOURNAL_FORMAT &&
@@ -257,10 +257,10 @@ enum hm_status hm_journal_read_snapshot(const struct hm_disk_source *source, uin
  * so the count is correct even if no record follows the header. */
 static enum hm_status find_first(struct recovery *recovery)
 {
-    const struct found *last = &recovery->segments[recovery->segment_count - 1];
+    const struct found_segment *last = &recovery->segments[recovery->segment_count - 1];
     struct header header;
     for (size_t i = 0; i < 2 && i < recovery->segment_count; i++) {
-        const struct found *segment = last - i;
+        const struct found_segment *segment = last - i;
         struct hm_bytes content;
         size_t size = segment->file->content.size;
         enum hm_status status =
@@ -270,11 +270,12 @@ static enum hm_status find_first(struct recovery *recovery)
             return status;
         }
         bool is_valid = get_header(content, &header) && header.format == JOURNAL_FORMAT &&
-                        header.number == segment->number && header.counting &&
+                        header.number == segment->number && header.needed_segments &&
                         hm_id_equal(&header.owner, &recovery->journal->config.owner);
         free_content(segment->file, content);
         if (is_valid) {
-            while (header.number - recovery->segments[recovery->first].number > header.counting) {
+            while (header.number - recovery->segments[recovery->first].number >
+                   header.needed_segments) {
                 recovery->first++;
             }
             return HM_OK;
@@ -292,7 +293,7 @@ static enum hm_status find_files(struct recovery *recovery, const struct hm_disk
         uint64_t number;
         if (parse_name(files[i].name, "journal-", 16, &number)) {
             HM_APPEND(recovery->segments, recovery->segment_count) =
-                (struct found){.number = number, .file = &files[i]};
+                (struct found_segment){.number = number, .file = &files[i]};
         } else if (parse_name(files[i].name, "snapshot-", 8, &number)) {
             enum hm_status status = read_snapshot(recovery, &files[i], (uint32_t)number);
             if (status != HM_OK) {
@@ -309,7 +310,7 @@ static enum hm_status find_files(struct recovery *recovery, const struct hm_disk
     HM_SORT(recovery->segments, recovery->segment_count, by_number);
     enum hm_status status = find_first(recovery);
     for (size_t i = 1; i < recovery->segment_count && status == HM_OK; i++) {
-        const struct found *segment = &recovery->segments[i];
+        const struct found_segment *segment = &recovery->segments[i];
         if (segment->number != segment[-1].number + 1) {
             char missing[HM_DISK_FILE_BYTES_MAX];
             journal_segment_name(missing, segment[-1].number + 1);
@@ -317,7 +318,7 @@ static enum hm_status find_files(struct recovery *recovery, const struct hm_disk
                              segment[-1].file->name, segment->file->name);
         }
     }
-    struct found *last = &recovery->segments[recovery->segment_count - 1];
+    struct found_segment *last = &recovery->segments[recovery->segment_count - 1];
     status = status == HM_OK ? open_segment(recovery, last) : status;
     last->renamed = status == HM_OK && recovery->segment_count > 1 && is_renamed(recovery, last);
     return status;
@@ -331,7 +332,7 @@ struct record {
     uint64_t end;
 };
 
-static bool read_record(const struct found *segment, uint64_t offset, struct record *out)
+static bool read_record(const struct found_segment *segment, uint64_t offset, struct record *out)
 {
     struct hm_bytes all = segment->content;
     if (offset > all.size || all.size - offset < JOURNAL_RECORD_BYTES) {
@@ -356,7 +357,7 @@ static bool read_record(const struct found *segment, uint64_t offset, struct rec
 
 /* Limit on the bytes checksummed in the search for a later record, as a multiple of the segment
  * size. */
-#define SEARCH_TIMES 8u
+#define SEARCH_FACTOR 8u
 
 /* Like hm_get_u64, but compiles to a single load. Recovery calls it at every offset of a
  * segment. */
@@ -369,13 +370,13 @@ static uint64_t number_at(const uint8_t *at)
 
 /* Returns true if a valid record with a sequence number above `sequence` exists after `offset`.
  * The search is bounded, because a client may have written log data that resembles records. */
-static bool has_later_record(const struct found *segment, uint64_t offset, uint64_t sequence,
-                             uint64_t *where)
+static bool has_later_record(const struct found_segment *segment, uint64_t offset,
+                             uint64_t sequence, uint64_t *where)
 {
     struct record record;
     struct hm_bytes all = segment->content;
     uint64_t max_records = all.size / JOURNAL_RECORD_BYTES; /* records that fit in the segment */
-    uint64_t budget = SEARCH_TIMES * all.size;
+    uint64_t budget = SEARCH_FACTOR * all.size;
     for (uint64_t at = offset; at + JOURNAL_RECORD_BYTES < all.size; at += 8) {
         uint64_t length = number_at(all.data + at) >> 32;
         uint64_t found = number_at(all.data + at + 8);
@@ -395,15 +396,16 @@ static bool has_later_record(const struct found *segment, uint64_t offset, uint6
 }
 
 /* Like has_later_record, for a segment with an invalid header and therefore a guessed salt. */
-static bool has_record(const struct recovery *recovery, const struct found *segment, uint32_t salt)
+static bool has_record(const struct recovery *recovery, const struct found_segment *segment,
+                       uint32_t salt)
 {
     uint64_t where;
-    struct found salted = *segment;
+    struct found_segment salted = *segment;
     salted.salt = salt;
     return has_later_record(&salted, JOURNAL_HEADER_BYTES, recovery->journal->sequence, &where);
 }
 
-static enum hm_status replay_record(struct recovery *recovery, const struct found *segment,
+static enum hm_status replay_record(struct recovery *recovery, const struct found_segment *segment,
                                     uint64_t offset, struct hm_bytes body)
 {
     struct hm_reader in = hm_reader_of(body);
@@ -451,7 +453,7 @@ static enum hm_status replay_record(struct recovery *recovery, const struct foun
 /* ---- segments ---- */
 
 /* Returns HM_NOT_FOUND if there is no valid header. */
-static enum hm_status read_header(struct recovery *recovery, struct found *segment,
+static enum hm_status read_header(struct recovery *recovery, struct found_segment *segment,
                                   struct header *header)
 {
     if (!get_header(segment->content, header)) {
@@ -472,7 +474,7 @@ static enum hm_status read_header(struct recovery *recovery, struct found *segme
     return check_owner(recovery, segment->file->name, &header->owner);
 }
 
-static bool is_spare(const struct found *segment)
+static bool is_spare(const struct found_segment *segment)
 {
     return segment->blank || segment->renamed;
 }
@@ -486,7 +488,7 @@ static bool is_last(const struct recovery *recovery, size_t at)
 
 /* Returns true if the tail is the remainder of a torn record. In a recycled segment, only the
  * end marker after the last record is expected to be zero. */
-static bool is_torn(const struct found *segment, struct hm_bytes tail)
+static bool is_torn(const struct found_segment *segment, struct hm_bytes tail)
 {
     if (segment->salt & JOURNAL_REUSED) {
         tail.size = tail.size < JOURNAL_RECORD_BYTES ? 0 : JOURNAL_RECORD_BYTES;
@@ -494,7 +496,7 @@ static bool is_torn(const struct found *segment, struct hm_bytes tail)
     return !is_blank(tail);
 }
 
-static enum hm_status cut_tail(struct recovery *recovery, const struct found *segment,
+static enum hm_status cut_tail(struct recovery *recovery, const struct found_segment *segment,
                                uint64_t offset, uint64_t sequence)
 {
     struct hm_bytes all = segment->content;
@@ -516,7 +518,7 @@ static enum hm_status cut_tail(struct recovery *recovery, const struct found *se
 static enum hm_status read_records(struct recovery *recovery, size_t at)
 {
     struct hm_journal *journal = recovery->journal;
-    const struct found *segment = &recovery->segments[at];
+    const struct found_segment *segment = &recovery->segments[at];
     uint64_t offset = JOURNAL_HEADER_BYTES;
     struct record record;
     while (read_record(segment, offset, &record) && record.sequence == journal->sequence) {
@@ -534,7 +536,7 @@ static enum hm_status read_records(struct recovery *recovery, size_t at)
 /* Handles a segment without a valid header: either its first batch was torn, or it is corrupt. */
 static enum hm_status handle_missing_header(struct recovery *recovery, size_t at)
 {
-    const struct found *segment = &recovery->segments[at];
+    const struct found_segment *segment = &recovery->segments[at];
     bool may_be_torn = is_last(recovery, at) && (at > 0 || segment->number == 1);
     if (!may_be_torn || has_record(recovery, segment, 0) ||
         has_record(recovery, segment, recovery->journal->salt | JOURNAL_REUSED)) {
@@ -548,7 +550,8 @@ static enum hm_status handle_missing_header(struct recovery *recovery, size_t at
 
 /* Checks a segment that was renamed for recycling. Its header and first record may be torn, but
  * no later record may exist. An apparent record without the salt is stale client data. */
-static enum hm_status check_renamed_segment(struct recovery *recovery, const struct found *segment)
+static enum hm_status check_renamed_segment(struct recovery *recovery,
+                                            const struct found_segment *segment)
 {
     if (has_record(recovery, segment, recovery->journal->salt | JOURNAL_REUSED)) {
         return DAMAGED(recovery, "%s is corrupt at byte 0: the header is older than the records",
@@ -562,7 +565,7 @@ static enum hm_status check_renamed_segment(struct recovery *recovery, const str
 static enum hm_status forget_segment(struct recovery *recovery, size_t at, uint64_t offset)
 {
     struct hm_journal *journal = recovery->journal;
-    const struct found *segment = &recovery->segments[at];
+    const struct found_segment *segment = &recovery->segments[at];
     if (at == 0 && segment->number != 1) {
         return DAMAGED(recovery, "%s is corrupt at byte %u: the first record is invalid",
                        segment->file->name, JOURNAL_HEADER_BYTES);
@@ -575,7 +578,7 @@ static enum hm_status forget_segment(struct recovery *recovery, size_t at, uint6
 static enum hm_status read_segment(struct recovery *recovery, size_t at)
 {
     struct hm_journal *journal = recovery->journal;
-    struct found *segment = &recovery->segments[at];
+    struct found_segment *segment = &recovery->segments[at];
     uint64_t size = segment->content.size;
     struct header header;
     if (segment->blank && at + 1 < recovery->segment_count) {
@@ -678,7 +681,7 @@ static void adopt_recovered_state(struct recovery *recovery)
         journal->segment_count ? journal->segments[journal->segment_count - 1].number : 0;
     /* The next segment exists, torn or blank. It is allocated again unless it is large enough. */
     if (journal->segment_count < recovery->segment_count) {
-        const struct found *next = &recovery->segments[journal->segment_count];
+        const struct found_segment *next = &recovery->segments[journal->segment_count];
         journal->spare = is_spare(next);
         journal->spare_reused = next->renamed;
         journal->spare_bytes = next->file->content.size;

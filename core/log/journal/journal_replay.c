@@ -9,7 +9,7 @@
 #define EMITTED_ENTRIES_MAX 1024u /* maximum number of entries in one log_append */
 
 /* Notes that entries are missing; only the first gap is described. */
-#define LACKS(replay, ...) \
+#define NOTE_GAP(replay, ...) \
     ((replay)->damage.size ? (void)0 : hm_buf_printf(&(replay)->damage, __VA_ARGS__))
 
 static bool holds_entry(const struct journal_replay *replay, uint64_t index, uint64_t term)
@@ -58,10 +58,10 @@ enum hm_status journal_replay_append(struct journal_replay *replay,
     }
     /* Entries may be missing if they were in a removed segment and the snapshot covers them. */
     if (append->first_index > next && append->first_index > covered + 1) {
-        LACKS(replay,
-              "%s at byte %" PRIu64 ": the preceding entries %" PRIu64 " to %" PRIu64
-              " of log %" PRIu32 " are missing",
-              position->file, position->offset, next, append->first_index - 1, append->log);
+        NOTE_GAP(replay,
+                 "%s at byte %" PRIu64 ": the preceding entries %" PRIu64 " to %" PRIu64
+                 " of log %" PRIu32 " are missing",
+                 position->file, position->offset, next, append->first_index - 1, append->log);
         return HM_OK;
     }
     if (append->first_index > next || append->first_index <= replay->base) {
@@ -92,10 +92,10 @@ enum hm_status journal_replay_moved(struct journal_replay *replay,
     if (moved->first_index <= covered + 1) {
         hm_buf_clear(&replay->damage);
     } else if (moved->first_index > replay->base + replay->count + 1) {
-        LACKS(replay,
-              "%s at byte %" PRIu64 ": moved entries of log %" PRIu32 " before %" PRIu64
-              " are missing",
-              position->file, position->offset, moved->log, moved->first_index);
+        NOTE_GAP(replay,
+                 "%s at byte %" PRIu64 ": moved entries of log %" PRIu32 " before %" PRIu64
+                 " are missing",
+                 position->file, position->offset, moved->log, moved->first_index);
         return HM_OK;
     }
     if (moved->first_index > replay->base + replay->count + 1) {
@@ -122,10 +122,11 @@ void journal_replay_mark(struct journal_replay *replay, const struct journal_pos
     if (!replay->has_snapshot || replay->snapshot.last_index < mark->last_index) {
         char name[HM_DISK_FILE_BYTES_MAX];
         journal_snapshot_name(name, mark->log);
-        LACKS(replay,
-              "%s at byte %" PRIu64 " refers to a snapshot at log index %" PRIu64 ", but %s is %s",
-              position->file, position->offset, mark->last_index, name,
-              replay->has_snapshot ? "older" : "missing");
+        NOTE_GAP(replay,
+                 "%s at byte %" PRIu64 " refers to a snapshot at log index %" PRIu64
+                 ", but %s is %s",
+                 position->file, position->offset, mark->last_index, name,
+                 replay->has_snapshot ? "older" : "missing");
         return;
     }
     replay->mark = mark->last_index;

@@ -59,7 +59,7 @@ size_t journal_count_surplus(const struct hm_journal *journal)
     return count;
 }
 
-void journal_give_reserve(struct hm_journal *journal, enum hm_status status)
+void journal_release_reserve(struct hm_journal *journal, enum hm_status status)
 {
     journal->no_reserve |= status == HM_NO_SPACE && journal->covered > 0;
 }

@@ -59,7 +59,7 @@ static void bootstrap_log(struct hm_raft *raft, const struct hm_voter *voters, u
     hm_message_encode(&body, &message);
     raft->term = 1;
     raft->hard_dirty = true;
-    raft_save_hard(raft);
+    raft_save_hard_state(raft);
     raft_append(raft, HM_RAFT_VOTERS, hm_buf_view(&body));
     raft_voters_reload(raft);
     raft_restart_timer(raft);
@@ -124,10 +124,10 @@ void raft_voters_applied(struct hm_raft *raft, uint64_t index)
         raft->campaigns = false;
         raft->election_at = HM_NEVER;
     }
-    if (is_in || !raft->was_in) {
+    if (is_in || !raft->was_member) {
         return;
     }
-    raft->was_in = false;
+    raft->was_member = false;
     if (raft->role == HM_RAFT_LEADER) {
         raft_replicate(raft);
         raft_hand_over(raft, raft_peer_best(raft));
@@ -274,10 +274,10 @@ enum hm_status hm_raft_recover(struct hm_raft *raft, hm_ms now, uint64_t generat
     hm_message_encode(&voters, &HM_MSG(log_voters, .voters = &self, .voters_count = 1));
     raft_step_down(raft, raft->term + 1);
     raft->generation = generation;
-    raft->forgot = false; /* this node's log is now authoritative */
+    raft->has_lost_state = false; /* this node's log is now authoritative */
     raft->vote = self.id;
     raft->hard_dirty = true;
-    raft_save_hard(raft);
+    raft_save_hard_state(raft);
     raft_append(raft, HM_RAFT_VOTERS, hm_buf_view(&voters));
     if (body.size) {
         raft_append(raft, HM_RAFT_REQUEST, body);
@@ -362,7 +362,7 @@ enum hm_status hm_raft_input(struct hm_raft *raft, hm_ms now, const struct hm_pe
     }
     enum hm_status status =
         is_of_generation(raft, from, message) ? dispatch_message(raft, from, message) : HM_OK;
-    raft_save_hard(raft);
+    raft_save_hard_state(raft);
     raft_check(raft);
     return status;
 }
@@ -403,7 +403,7 @@ void hm_raft_tick(struct hm_raft *raft, hm_ms now)
     } else if (raft->now >= raft->election_at) {
         raft_election_due(raft);
     }
-    raft_save_hard(raft);
+    raft_save_hard_state(raft);
     raft_check(raft);
 }
 

@@ -223,9 +223,9 @@ HM_MUST_USE enum hm_status hm_raft_compact(struct hm_raft *raft, struct hm_buf *
  * Such entries are applied and durable, are not among the trailing entries, and are not needed
  * by a responsive follower. If nothing can be evicted, returns the index before the oldest entry
  * in memory. */
-uint64_t hm_raft_unneeded(const struct hm_raft *raft, uint64_t index);
-/* Evicts entries from memory up to an index returned by hm_raft_unneeded. The entries stay on
- * disk until a snapshot covers them. A follower that needs them receives a snapshot. */
+uint64_t hm_raft_evictable_index(const struct hm_raft *raft, uint64_t index);
+/* Evicts entries from memory up to an index returned by hm_raft_evictable_index. The entries stay
+ * on disk until a snapshot covers them. A follower that needs them receives a snapshot. */
 void hm_raft_forget(struct hm_raft *raft, uint64_t index);
 
 /* Returns the status that hm_raft_compact would return for a snapshot at this index. */
@@ -252,7 +252,7 @@ uint64_t hm_raft_term(const struct hm_raft *raft);
 uint64_t hm_raft_commit(const struct hm_raft *raft);
 /* Persists the commit index if it has advanced, so that after a restart the node can apply
  * entries without waiting for a leader. Not required for safety. */
-void hm_raft_keep_commit(struct hm_raft *raft);
+void hm_raft_persist_commit(struct hm_raft *raft);
 uint64_t hm_raft_last_index(const struct hm_raft *raft);
 uint64_t hm_raft_snapshot_index(const struct hm_raft *raft);
 /* Returns true if `learner` is responsive and at most one batch behind. Leader only. */

@@ -94,16 +94,17 @@ struct hm_raft {
     hm_ms leader_contact_at;
     hm_ms election_at;       /* when to start an election; HM_NEVER: no election may start */
     hm_ms timeout_extension; /* election timeout extension after late heartbeats */
-    hm_ms patient_until;
+    hm_ms extension_until;
     bool failed;            /* a write to the disk failed */
     size_t unwritten_bytes; /* size of the entries accepted since the failure */
 
-    bool current;     /* see hm_raft_is_current */
-    bool forgot;      /* this node has lost votes or acknowledged entries; see hm_raft_abstains */
+    bool current; /* see hm_raft_is_current */
+    /* This node has lost votes or acknowledged entries; see hm_raft_abstains. */
+    bool has_lost_state;
     bool all_present; /* see hm_raft_note_all_present */
     /* Until this time, an election may wait for the pre-votes of all voters; see
      * awaits_prevotes. */
-    hm_ms wants_all_until;
+    hm_ms prevote_wait_until;
     hm_ms votes_at; /* after a restart, no votes are granted before this time */
 
     struct raft_log log;
@@ -136,7 +137,7 @@ struct hm_raft {
     uint32_t voters_count;
     /* Index of the configuration's entry; 0: it is from the snapshot, or absent. */
     uint64_t voters_index;
-    bool was_in; /* this node has been in a configuration */
+    bool was_member; /* this node has been in a configuration */
     /* This node may campaign: it is a voter, or its removal may not be committed yet. */
     bool campaigns;
     /* Index of the committed entry that removed this node, until HM_RAFT_REMOVED is notified; 0:
@@ -200,7 +201,7 @@ uint64_t raft_log_term_at(const struct raft_log *log, uint64_t index);
 const struct hm_entry *raft_log_at(const struct raft_log *log, uint64_t index);
 void raft_log_append(struct raft_log *log, const struct hm_entry *entry);
 /* Drops the entry `from` and all later ones. */
-void raft_log_cut(struct raft_log *log, uint64_t from);
+void raft_log_truncate(struct raft_log *log, uint64_t from);
 /* Drops all entries up to `index` and makes (index, term) the new base. `index` may be past the
  * end. */
 void raft_log_drop(struct raft_log *log, uint64_t index, uint64_t term);
@@ -236,16 +237,16 @@ void raft_voters_at(struct hm_raft *raft, uint64_t index, struct hm_voter *out, 
                     uint64_t *entry_index);
 
 /* ---- persist ---- */
-bool raft_hard_is_durable(const struct hm_raft *raft);
+bool raft_hard_state_is_durable(const struct hm_raft *raft);
 /* Persists (term, vote) if they changed. */
-void raft_save_hard(struct hm_raft *raft);
+void raft_save_hard_state(struct hm_raft *raft);
 /* Persists the commit index. Only HM_RAFT_REMOVED waits for that write. */
 void raft_save_commit(struct hm_raft *raft);
 /* Persists the unsaved entries, unless an append is being written. Entries that arrive during a
  * write form the next batch. */
 void raft_save_log(struct hm_raft *raft);
 void raft_save_snapshot(struct hm_raft *raft);
-void raft_cut(struct hm_raft *raft, uint64_t from);
+void raft_truncate(struct hm_raft *raft, uint64_t from);
 uint64_t raft_append(struct hm_raft *raft, uint8_t kind, struct hm_bytes body);
 
 /* ---- apply ---- */

@@ -50,7 +50,7 @@ static void release_entries(struct raft_log *log, size_t first, size_t end)
     }
 }
 
-void raft_log_cut(struct raft_log *log, uint64_t from)
+void raft_log_truncate(struct raft_log *log, uint64_t from)
 {
     HM_ASSERT(from > log->base_index);
     if (from <= raft_log_last(log)) {

@@ -23,7 +23,7 @@ static void persist_message(struct hm_raft *raft, const struct hm_message *messa
     added->number = raft->number;
 }
 
-bool raft_hard_is_durable(const struct hm_raft *raft)
+bool raft_hard_state_is_durable(const struct hm_raft *raft)
 {
     return !raft->hard_dirty && raft->hard_number <= raft->durable_number && !raft->failed;
 }
@@ -38,7 +38,7 @@ void raft_save_commit(struct hm_raft *raft)
     raft->commit_number = raft->number;
 }
 
-void hm_raft_keep_commit(struct hm_raft *raft)
+void hm_raft_persist_commit(struct hm_raft *raft)
 {
     if (!raft->failed && raft->commit_saved < raft->commit &&
         raft->commit_saved < raft->durable_index) {
@@ -46,7 +46,7 @@ void hm_raft_keep_commit(struct hm_raft *raft)
     }
 }
 
-void raft_save_hard(struct hm_raft *raft)
+void raft_save_hard_state(struct hm_raft *raft)
 {
     if (!raft->hard_dirty || raft->failed) {
         return;
@@ -99,14 +99,14 @@ void raft_save_snapshot(struct hm_raft *raft)
     raft->snapshot_number = raft->number;
 }
 
-void raft_cut(struct hm_raft *raft, uint64_t from)
+void raft_truncate(struct hm_raft *raft, uint64_t from)
 {
     for (uint64_t i = from; i <= raft_log_last(&raft->log); i++) {
         if (raft_log_at(&raft->log, i)->kind == HM_RAFT_REQUEST) {
             hm_outbox_notify(&raft->outbox, HM_RAFT_DROPPED, NULL, i);
         }
     }
-    raft_log_cut(&raft->log, from);
+    raft_log_truncate(&raft->log, from);
     HM_EACH(raft->writes, raft->writes_count, write) {
         write->last_index = write->last_index < from ? write->last_index : from - 1;
     }
@@ -148,7 +148,7 @@ void hm_raft_durable(struct hm_raft *raft, hm_ms now, uint64_t number)
     raft_campaign_durable(raft);
     raft_answer_durable(raft);
     raft_count_commit(raft);
-    raft_save_hard(raft);
+    raft_save_hard_state(raft);
     raft_notify_removed(raft);
     raft_check(raft);
 }
@@ -180,7 +180,7 @@ void hm_raft_persist_recovered(struct hm_raft *raft, hm_ms now)
     raft->unwritten_bytes = 0;
     raft->writes_count = 0; /* the writes that became durable were removed before */
     raft->hard_dirty = true;
-    raft_save_hard(raft);
+    raft_save_hard_state(raft);
     if (raft->snapshot && raft->snapshot_number > raft->durable_number) {
         raft_save_snapshot(raft);
     }
@@ -198,7 +198,7 @@ static enum hm_status restore_append(struct hm_raft *raft, const struct hm_log_a
         return HM_DAMAGED;
     }
     if (first > raft->log.base_index) {
-        raft_log_cut(&raft->log, first);
+        raft_log_truncate(&raft->log, first);
     }
     for (uint32_t i = 0; i < append->entries_count; i++) {
         const struct hm_entry *entry = &append->entries[i];

@@ -11,21 +11,21 @@
 
 /* Tracks what one call of raft_replicate has sent. All its messages belong to one round, so
  * followers at the same index, which is the normal case, share one encoded append. */
-struct sent {
+struct send_state {
     bool has_round;
     bool has_append; /* the last thing sent was an append of `count` entries after `prev` */
     uint64_t prev;
     uint32_t count;
 };
 
-static void record_round(struct hm_raft *raft, struct sent *sent)
+static void record_round(struct hm_raft *raft, struct send_state *sent)
 {
     raft->round += !sent->has_round;
     sent->has_round = true;
 }
 
 static void send_append(struct hm_raft *raft, struct raft_peer *peer, uint64_t prev, uint32_t count,
-                        struct sent *sent)
+                        struct send_state *sent)
 {
     peer->commit_sent = raft->commit < prev + count ? raft->commit : prev + count;
     peer->heartbeat_due = false;
@@ -53,7 +53,8 @@ static void send_append(struct hm_raft *raft, struct raft_peer *peer, uint64_t p
 }
 
 /* Sends a heartbeat with prev_index 0, which matches every log. */
-static void send_bare_heartbeat(struct hm_raft *raft, struct raft_peer *peer, struct sent *sent)
+static void send_bare_heartbeat(struct hm_raft *raft, struct raft_peer *peer,
+                                struct send_state *sent)
 {
     record_round(raft, sent);
     struct hm_message message =
@@ -74,7 +75,7 @@ hm_ms raft_peer_commit_due(const struct hm_raft *raft, const struct raft_peer *p
                : HM_NEVER;
 }
 
-static void replicate_to(struct hm_raft *raft, struct raft_peer *peer, struct sent *sent)
+static void replicate_to(struct hm_raft *raft, struct raft_peer *peer, struct send_state *sent)
 {
     uint64_t last = raft_log_last(&raft->log);
     if (peer->next <= raft->log.base_index && peer->state != RAFT_SNAPSHOT) {
@@ -117,7 +118,7 @@ void raft_replicate(struct hm_raft *raft)
     if (raft->role != HM_RAFT_LEADER) {
         return;
     }
-    struct sent sent = {0};
+    struct send_state sent = {0};
     for (size_t i = 0; i < raft->peers_count; i++) {
         replicate_to(raft, &raft->peers[i], &sent);
     }
@@ -220,7 +221,7 @@ static void send_committed(struct hm_raft *raft, const struct raft_peer *peer, u
             (uint32_t)hm_min(raft->commit - index, raft->config.batch_entries_max);
         uint32_t count =
             raft_log_batch(&raft->log, index + 1, max_entries, raft->config.batch_bytes_max);
-        send_append(raft, &copy, index, count, &(struct sent){.has_round = true});
+        send_append(raft, &copy, index, count, &(struct send_state){.has_round = true});
     }
 }
 
@@ -284,7 +285,7 @@ static void send_answer(struct hm_raft *raft)
 
 void raft_answer(struct hm_raft *raft)
 {
-    if (raft_hard_is_durable(raft)) {
+    if (raft_hard_state_is_durable(raft)) {
         send_answer(raft);
     } else {
         raft->answer_due = true;
@@ -294,7 +295,7 @@ void raft_answer(struct hm_raft *raft)
 void raft_answer_durable(struct hm_raft *raft)
 {
     if (raft->role != HM_RAFT_FOLLOWER || hm_id_is_none(&raft->leader.id) ||
-        !raft_hard_is_durable(raft)) {
+        !raft_hard_state_is_durable(raft)) {
         return;
     }
     uint64_t match = hm_min(raft->ack_match, raft->durable_index);
@@ -386,7 +387,7 @@ static enum hm_status append_entries(struct hm_raft *raft, const struct hm_appen
                 continue;
             }
             HM_ASSERT(index > raft->commit);
-            raft_cut(raft, index);
+            raft_truncate(raft, index);
         }
         if (index != raft_log_last(&raft->log) + 1 ||
             entry->term < raft_log_term_at(&raft->log, index - 1)) {
@@ -432,7 +433,7 @@ enum hm_status raft_on_append(struct hm_raft *raft, const struct hm_peer *from,
     if (raft->refuse) {
         raft->refused_index = append->prev_index;
         raft->refused_term = append->prev_term;
-        raft_save_hard(raft);
+        raft_save_hard_state(raft);
         raft_answer(raft);
         return HM_OK;
     }
@@ -447,7 +448,7 @@ enum hm_status raft_on_append(struct hm_raft *raft, const struct hm_peer *from,
         raft_commit_to(raft, commit);
     }
     raft_note_commit(raft, append->commit);
-    raft_save_hard(raft);
+    raft_save_hard_state(raft);
     if (append->entries_count == 0 || raft->durable_index >= verified) {
         raft_answer(raft);
     }

@@ -41,7 +41,7 @@ void raft_check_refusal(struct hm_raft *raft, struct raft_peer *peer,
 
 void hm_raft_note_rollback(struct hm_raft *raft)
 {
-    raft->forgot = true;
+    raft->has_lost_state = true;
     raft->current = false;
     raft->votes_at = raft->now + VOTE_ELECTIONS * raft->config.election_ms;
 }
@@ -62,7 +62,7 @@ enum hm_status raft_on_forgotten(struct hm_raft *raft, const struct hm_peer *fro
 void raft_restored(struct hm_raft *raft)
 {
     raft->current = false;
-    raft->wants_all_until = raft->now + DEFER_ELECTIONS * raft->config.election_ms;
+    raft->prevote_wait_until = raft->now + DEFER_ELECTIONS * raft->config.election_ms;
     /* Withhold votes for one election timeout, within which a live leader sends a heartbeat. */
     raft->votes_at = hm_raft_is_sole_voter(raft) ? 0 : raft->now + raft->config.election_ms;
 }
@@ -99,7 +99,7 @@ void hm_raft_note_all_present(struct hm_raft *raft, bool present)
 
 bool hm_raft_abstains(const struct hm_raft *raft)
 {
-    return raft->forgot && (!raft->current || raft->now < raft->votes_at);
+    return raft->has_lost_state && (!raft->current || raft->now < raft->votes_at);
 }
 
 bool hm_raft_is_current(const struct hm_raft *raft)

@@ -139,7 +139,7 @@ static uint64_t min_match_index(const struct hm_raft *raft)
     return least;
 }
 
-uint64_t hm_raft_unneeded(const struct hm_raft *raft, uint64_t index)
+uint64_t hm_raft_evictable_index(const struct hm_raft *raft, uint64_t index)
 {
     if (raft->failed || raft->installing) {
         return raft->log.base_index;
@@ -196,7 +196,7 @@ static void compact_with(struct hm_raft *raft, struct raft_snapshot *snapshot)
     raft->snapshot = snapshot;
     raft_save_snapshot(raft);
     raft->wanted_entries = raft->wanted_bytes = 0;
-    drop_up_to(raft, hm_raft_unneeded(raft, snapshot->last_index));
+    drop_up_to(raft, hm_raft_evictable_index(raft, snapshot->last_index));
 }
 
 /* Decodes a snapshot of hm_raft_end_snapshot. Its bytes still belong to the buffer. */
@@ -354,7 +354,7 @@ enum hm_status raft_on_snapshot_reply(struct hm_raft *raft, const struct hm_peer
 
 static void reply_to_chunk(struct hm_raft *raft, uint64_t index, uint64_t offset)
 {
-    if (!raft_hard_is_durable(raft) || hm_id_is_none(&raft->leader.id)) {
+    if (!raft_hard_state_is_durable(raft) || hm_id_is_none(&raft->leader.id)) {
         return; /* the leader will send the chunk again */
     }
     struct hm_message message =
@@ -376,7 +376,7 @@ static bool is_valid_chunk(const struct hm_snapshot_chunk *chunk)
 
 static enum hm_status install_snapshot(struct hm_raft *raft)
 {
-    HM_LOCAL(hm_arena, arena); /* raft_cut uses the engine's arena */
+    HM_LOCAL(hm_arena, arena); /* raft_truncate uses the engine's arena */
     struct hm_message message;
     enum hm_status status =
         hm_message_decode_only(hm_buf_view(&raft->incoming), HM_MSG_log_snapshot, &arena, &message);
@@ -390,7 +390,7 @@ static enum hm_status install_snapshot(struct hm_raft *raft)
     }
     struct raft_snapshot *made = raft_snapshot_make(snapshot);
     if (raft_log_last(&raft->log) > raft->commit) {
-        raft_cut(raft, raft->commit + 1);
+        raft_truncate(raft, raft->commit + 1);
     }
     raft_log_begin(raft, snapshot);
     hm_buf_fini(&raft->incoming);
@@ -400,7 +400,7 @@ static enum hm_status install_snapshot(struct hm_raft *raft)
     raft->commit = made->last_index;
     raft->unsaved = made->last_index + 1;
     raft->ack_match = hm_max(made->last_index, raft->ack_match);
-    raft_save_hard(raft);
+    raft_save_hard_state(raft);
     raft_save_snapshot(raft);
     raft_voters_reload(raft);
     return HM_OK;
@@ -450,7 +450,7 @@ enum hm_status raft_on_snapshot_chunk(struct hm_raft *raft, const struct hm_peer
         return HM_BAD_BYTES;
     }
     raft_follow(raft, chunk->term, from);
-    raft_save_hard(raft);
+    raft_save_hard_state(raft);
     raft->ack_round = hm_max(chunk->round, raft->ack_round);
     uint64_t term;
     if (chunk->last_index > raft->commit && raft_log_term(&raft->log, chunk->last_index, &term) &&

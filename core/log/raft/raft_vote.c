@@ -25,16 +25,16 @@ void raft_note_gap(struct hm_raft *raft, hm_ms after)
     hm_ms max_extension_ms = EXTENSION_ELECTIONS_MAX * raft->config.election_ms;
     hm_ms more = after > 3 * raft->config.heartbeat_ms ? 2 * after : 0;
     more = hm_min(more, max_extension_ms);
-    if (more && (more >= raft->timeout_extension || raft->now >= raft->patient_until)) {
+    if (more && (more >= raft->timeout_extension || raft->now >= raft->extension_until)) {
         raft->timeout_extension = more;
-        raft->patient_until = raft->now + EXTRA_WAIT_MS;
+        raft->extension_until = raft->now + EXTRA_WAIT_MS;
     }
 }
 
 hm_ms raft_silence_ms(const struct hm_raft *raft)
 {
     return raft->config.election_ms +
-           (raft->now < raft->patient_until ? raft->timeout_extension : 0);
+           (raft->now < raft->extension_until ? raft->timeout_extension : 0);
 }
 
 static bool may_lead_at_once(const struct hm_raft *raft)
@@ -184,7 +184,7 @@ static void become_leader(struct hm_raft *raft)
 static bool awaits_prevotes(const struct hm_raft *raft)
 {
     return raft->config.tolerates_disk_rollback && !raft->current &&
-           raft->now < raft->wants_all_until &&
+           raft->now < raft->prevote_wait_until &&
            HM_FIND(raft->voters, raft->voters_count, voter,
                    voter->voting && !(raft->granted[1] >> (voter - raft->voters) & 1));
 }
@@ -244,7 +244,7 @@ void raft_campaign(struct hm_raft *raft, bool prevote)
     raft->requested = false;
     raft->granted[0] = 0;
     raft->hard_dirty = true;
-    raft_save_hard(raft);
+    raft_save_hard_state(raft);
     raft->election_at = raft->now + raft->config.heartbeat_ms;
     raft->campaigned_at = raft->now;
     notify_role(raft);
@@ -255,7 +255,7 @@ void raft_campaign(struct hm_raft *raft, bool prevote)
  * campaign twice in one term. */
 void raft_campaign_durable(struct hm_raft *raft)
 {
-    if (raft->role == HM_RAFT_CANDIDATE && !raft->requested && (raft_hard_is_durable(raft))) {
+    if (raft->role == HM_RAFT_CANDIDATE && !raft->requested && (raft_hard_state_is_durable(raft))) {
         raft->requested = true;
         raft_restart_timer(raft);
         request_votes(raft, false);
@@ -269,7 +269,7 @@ void raft_campaign_durable(struct hm_raft *raft)
  * in case its disk hangs. */
 void raft_election_due(struct hm_raft *raft)
 {
-    if (raft_hard_is_durable(raft) || may_lead_at_once(raft)) {
+    if (raft_hard_state_is_durable(raft) || may_lead_at_once(raft)) {
         raft->by_transfer = false;
         raft_campaign(raft, true);
         return;
@@ -323,7 +323,7 @@ static bool is_up_to_date(const struct hm_raft *raft, const struct hm_vote_reque
 
 void raft_vote_durable(struct hm_raft *raft)
 {
-    if (raft->vote_due && raft_hard_is_durable(raft)) {
+    if (raft->vote_due && raft_hard_state_is_durable(raft)) {
         raft->vote_due = false;
         raft_restart_timer(raft);
         answer_candidate(raft, &raft->vote_to, raft->term, false, true);
@@ -344,7 +344,7 @@ static void decide_vote(struct hm_raft *raft, const struct hm_peer *from,
         raft->vote = from->id;
         raft->hard_dirty = true;
     }
-    raft_save_hard(raft);
+    raft_save_hard_state(raft);
     raft->vote_due = true;
     raft->vote_to = *from;
     raft_vote_durable(raft);
@@ -371,7 +371,7 @@ enum hm_status raft_on_vote_request(struct hm_raft *raft, const struct hm_peer *
     }
     if (request->prevote) {
         bool granted = request->term > raft->term && is_up_to_date(raft, request) &&
-                       raft_hard_is_durable(raft);
+                       raft_hard_state_is_durable(raft);
         if (granted) {
             raft_restart_timer(raft);
         }

@@ -164,7 +164,7 @@ static bool may_campaign(struct hm_raft *raft)
     uint64_t index;
     raft_voters_at(raft, raft->voters_index - 1, before, &count, &index);
     uint32_t at = raft_voters_find(before, count, &raft->config.self.id);
-    raft->was_in = raft->was_in || at < count;
+    raft->was_member = raft->was_member || at < count;
     return at < count && before[at].voting;
 }
 
@@ -173,7 +173,7 @@ void raft_voters_reload(struct hm_raft *raft)
     raft_voters_at(raft, raft_log_last(&raft->log), raft->voters, &raft->voters_count,
                    &raft->voters_index);
     uint32_t at = raft_voters_find(raft->voters, raft->voters_count, &raft->config.self.id);
-    raft->was_in = raft->was_in || at < raft->voters_count;
+    raft->was_member = raft->was_member || at < raft->voters_count;
     raft->campaigns = may_campaign(raft);
     if (raft->role == HM_RAFT_LEADER) {
         raft_peers_sync(raft);

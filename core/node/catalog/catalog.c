@@ -367,7 +367,7 @@ enum hm_status hm_catalog_push(struct hm_catalog *catalog, const struct hm_host_
     if (catalog->held_bytes - entry->held.bytes > PUSHES_BYTES_MAX) {
         return HM_FULL;
     }
-    struct hm_host_state bare = {state->host, state->version, hm_signature_cut(state->config)};
+    struct hm_host_state bare = {state->host, state->version, hm_signature_strip(state->config)};
     if (!hm_id_is_none(&entry->host.lease_holder) && !hm_host_config_fits_lite(bare.config)) {
         return HM_BAD_BYTES;
     }

@@ -14,7 +14,7 @@ void hm_pushed_services_on_message(struct hm_node *node, const struct hm_sender 
                                    const struct hm_message *message)
 {
     if (hm_policy_of(message->kind)->quotas & HM_QUOTA_REPLIES &&
-        hm_outbox_is_crowded(&node->reconcile.outbox)) {
+        hm_outbox_is_congested(&node->reconcile.outbox)) {
         node->dropped++; /* the next round compares again */
         return;
     }
@@ -51,7 +51,7 @@ static enum hm_status check_signature(const struct hm_node *node, const struct h
     HM_LOCAL(hm_arena, arena);
     struct hm_authorization authorization;
     struct hm_id signer = hm_signature_signer(state->config);
-    if (state->version.boot < member->boot || !hm_id_fits(&state->host, &signer)) {
+    if (state->version.boot < member->boot || !hm_id_matches_key(&state->host, &signer)) {
         return HM_DENIED;
     }
     if (!hm_authorization_of_key(node->view, &signer, &arena, &authorization)) {
@@ -75,7 +75,7 @@ static enum hm_status handle_push(void *context, const struct hm_host_state *pus
     if (member) {
         status = check_signature(node, member, &state);
     } else {
-        state.config = hm_signature_cut(state.config);
+        state.config = hm_signature_strip(state.config);
     }
     if (!member && !hm_version_can_rise(&state.version, node->now + node->wall_offset)) {
         status = HM_DENIED;

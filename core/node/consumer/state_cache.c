@@ -152,7 +152,7 @@ void hm_state_cache_note_event(struct hm_node *node, const struct hm_event *even
 
 void hm_state_cache_write(struct hm_node *node)
 {
-    if (is_current(node) && (has_changed(node) || !hm_swim_is_cut_off(&node->swim))) {
+    if (is_current(node) && (has_changed(node) || !hm_swim_is_partitioned(&node->swim))) {
         write_copy(node);
     }
 }
@@ -177,7 +177,7 @@ static void tick_copy(struct hm_node *node)
     }
     if (may_write_events(node)) {
         write_events(node);
-    } else if (has_changed(node) || !hm_swim_is_cut_off(&node->swim)) {
+    } else if (has_changed(node) || !hm_swim_is_partitioned(&node->swim)) {
         write_copy(node);
     } else { /* this node may be isolated, so its state may be outdated */
         cache->renew_at = node->now + WAIT_LEAST_MS;

@@ -43,7 +43,7 @@ enum hm_status hm_event_log_open(struct hm_node *node, const struct hm_disk_file
                                                          .seed = hm_random_u64(&node->random),
                                                          .secret = node->config.secret,
                                                          .durable = node->config.durable,
-                                                         .sides = true});
+                                                         .has_side_output = true});
     hm_logs_set_wall(control->logs, node->now, node->now + node->wall_offset);
     enum hm_status status = hm_logs_recover(control->logs, node->now, files, count,
                                             hm_named_logs_use, node, error, &report);

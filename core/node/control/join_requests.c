@@ -370,7 +370,7 @@ static void defer_join(struct hm_node *node, const struct hm_sender *sender,
 {
     struct hm_join_requests *joins = node->join_requests;
     struct hm_waiting_join *waiting =
-        HM_FIND(joins->items, joins->count, one, hm_id_fits(&one->peer.id, &sender->key));
+        HM_FIND(joins->items, joins->count, one, hm_id_matches_key(&one->peer.id, &sender->key));
     if (waiting && !hm_id_equal(&waiting->peer.id, &join->member.id)) {
         return; /* only one join may wait per key; the join with the other id is retried */
     }

@@ -40,7 +40,7 @@ static enum hm_status propose_admission(struct hm_node *node, const struct hm_se
     const struct hm_endorsement *endorsement = sender->endorsement;
     struct hm_outcome refusal = {.status = HM_OK};
     if (!endorsement || !hm_id_equal(&endorsement->key, &sender->key) ||
-        !hm_id_fits(&joiner->id, &endorsement->key)) {
+        !hm_id_matches_key(&joiner->id, &endorsement->key)) {
         return HM_REMOVED;
     }
     if (!hm_endorsement_is_authentic(endorsement, &node->config.roots)) {

@@ -181,7 +181,7 @@ static bool refuses_unsigned_use(struct hm_message *request, struct hm_arena *ar
         struct hm_bytes question = request->request_shown_token.question;
         refuses = !hm_enroll_unwrap(request, arena) ||
                   !hm_enroll_is_signed(question, request->request_enroll.public_key) ||
-                  !hm_enroll_is_of(question, request->request_enroll.key);
+                  !hm_enroll_is_from_key(question, request->request_enroll.key);
     }
     if (refuses) {
         out->status = HM_DENIED;
@@ -304,7 +304,7 @@ static bool has_too_many_pending(const struct hm_node *node, const struct hm_id 
     struct hm_id key = hm_key_id_in(requester);
     return count >= PENDING_OF_KEY_MAX && !hm_peers_is_control(node, requester) &&
            (count >= PENDING_OF_ALL_MAX ||
-            HM_SUM(proposals->pending, count, one, hm_id_fits(&one->session, &key)) >=
+            HM_SUM(proposals->pending, count, one, hm_id_matches_key(&one->session, &key)) >=
                 PENDING_OF_KEY_MAX);
 }
 

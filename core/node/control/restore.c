@@ -293,9 +293,9 @@ struct hm_node_announcements hm_restore_list_services(const struct hm_restore_co
     struct hm_node_announcements list = {0};
     bool needs_announcements =
         !config->has_announcements && hm_member_has_role(&config->self, HM_ROLE_HOST);
-    bool has_host_state =
-        needs_announcements && ((was && hm_view_host(view, &was->id, arena, &state)) ||
-                                hm_state_past_host(known, &config->self.name, arena, &state));
+    bool has_host_state = needs_announcements &&
+                          ((was && hm_view_host(view, &was->id, arena, &state)) ||
+                           hm_state_failed_host_config(known, &config->self.name, arena, &state));
     if (!has_host_state ||
         hm_message_decode_only(state.config, HM_MSG_host_config, arena, &served) != HM_OK) {
         return list;

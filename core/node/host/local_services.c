@@ -325,7 +325,7 @@ void hm_local_services_on_pull(struct hm_node *node, const struct hm_sender *sen
                                const struct hm_message *message)
 {
     if (hm_id_equal(&message->config_pull.host, &node->id) &&
-        !hm_outbox_is_crowded(&node->pusher.outbox)) {
+        !hm_outbox_is_congested(&node->pusher.outbox)) {
         hm_push_pulled(&node->pusher, node->now, &sender->peer, message->config_pull.version);
     }
 }

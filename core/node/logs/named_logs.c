@@ -25,7 +25,7 @@ struct hm_named_logs {
 };
 
 /* The retention limits until the log's record is known. */
-static const struct hm_keep keep_all = {HM_KEEP_ENTRIES_MAX, HM_KEEP_BYTES_MAX};
+static const struct hm_log_retention keep_all = {HM_KEEP_ENTRIES_MAX, HM_KEEP_BYTES_MAX};
 
 struct hm_named_log *hm_named_logs_at(const struct hm_node *node, uint32_t id)
 {
@@ -108,7 +108,7 @@ bool hm_named_logs_use(void *context, uint32_t log, struct hm_participant_config
     const struct hm_module_ctx *ctx = module_of(node, log);
     out->raft.log = log;
     out->raft.tolerates_disk_rollback = true;
-    out->keep = (struct hm_keep){0};
+    out->keep = (struct hm_log_retention){0};
     if (log == 0) {
         out->raft.unwritten_bytes_max = UNWRITTEN_BYTES_MAX;
         out->raft.unapplied_entries_max = UNAPPLIED_ENTRIES_MAX;
@@ -252,7 +252,7 @@ static void follow_record(struct hm_node *node, const struct hm_listed_log *log)
         named->maintenance.excluded[named->maintenance.excluded_count++] = record->excluded[i].id;
     }
     hm_participant_keep(named->participant,
-                        (struct hm_keep){record->keep_entries, record->keep_bytes});
+                        (struct hm_log_retention){record->keep_entries, record->keep_bytes});
     if (fresh) {
         hm_io_queue_log(node, HM_LOG_INFO, "log opened", "log=%s id=%u", named->name.text,
                         named->id);
@@ -364,9 +364,9 @@ static hm_ms named_deadline(const struct hm_node *node)
 
 void hm_named_logs_keep_commits(struct hm_node *node)
 {
-    hm_raft_keep_commit(node->control.raft);
+    hm_raft_persist_commit(node->control.raft);
     HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
-        hm_raft_keep_commit((*named)->maintenance.raft);
+        hm_raft_persist_commit((*named)->maintenance.raft);
     }
 }
 

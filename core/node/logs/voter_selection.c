@@ -122,7 +122,7 @@ static bool add_newcomer(struct hm_node *node, const struct hm_maintenance *main
         const struct hm_voter *voter = hm_raft_voter(maintenance->raft, &member->id);
         if (is_unwanted(node, maintenance, &member->id) ||
             (voter ? hm_addr_equal(&voter->addr, &member->addr)
-                   : member->feeds & HM_MEMBER_GIVES_UP)) {
+                   : member->feeds & HM_MEMBER_LEAVES_CONTROL)) {
             continue;
         }
         struct hm_peer peer = {member->id, member->addr};

@@ -49,10 +49,10 @@ static void tick_level(struct hm_node *node)
 
 /* Returns the older members that a control node has reported, or else those in this node's view. A
  * control node of release 1.0 reports none, but is itself in every view. */
-static struct hm_older_list list_older_members(const struct hm_node *node, uint32_t level)
+static struct hm_outdated_members list_older_members(const struct hm_node *node, uint32_t level)
 {
     bool has_report = !node->control.state && node->older.names_count > 0;
-    return has_report ? node->older : hm_older_list_find(&node->view->members, level);
+    return has_report ? node->older : hm_outdated_members_find(&node->view->members, level);
 }
 
 bool hm_node_refuses_feature(const struct hm_node *node, uint32_t level, const char *what,
@@ -62,11 +62,11 @@ bool hm_node_refuses_feature(const struct hm_node *node, uint32_t level, const c
     if (committed >= level) {
         return false;
     }
-    struct hm_older_list older = list_older_members(node, level);
+    struct hm_outdated_members older = list_older_members(node, level);
     if (committed == 0 && older.total == 0) {
         return false;
     }
-    hm_older_list_explain(&older, level, what, why);
+    hm_outdated_members_explain(&older, level, what, why);
     return true;
 }
 
@@ -92,7 +92,7 @@ void hm_feature_level_on_member(struct hm_node *node, const struct hm_member *me
         node->level_at = node->now + hm_random_below(&node->random, QUERY_FIRST_MS);
     }
     if (is_removed || member->feature >= node->config.feature) {
-        hm_older_list_remove(&node->older, &member->name);
+        hm_outdated_members_remove(&node->older, &member->name);
         query_if_upgraded(node, 0);
     }
 }
@@ -112,10 +112,10 @@ static void answer_query(struct hm_node *node, const struct hm_peer *peer)
     if (level >= node->config.feature || !member || member->feature < HM_FEATURE_1_1) {
         return;
     }
-    struct hm_older_list *older = &node->older;
+    struct hm_outdated_members *older = &node->older;
     if (node->older_position != view->members_position) {
         node->older_position = view->members_position;
-        *older = hm_older_list_find(&view->members, node->config.feature);
+        *older = hm_outdated_members_find(&view->members, node->config.feature);
     }
     hm_io_queue_send(node, peer,
                      &HM_MSG(older_members, .unnamed = older->total - older->names_count,
@@ -124,8 +124,8 @@ static void answer_query(struct hm_node *node, const struct hm_peer *peer)
 
 static void remember_older_members(struct hm_node *node, const struct hm_older_members *report)
 {
-    struct hm_older_list *older = &node->older;
-    *older = (struct hm_older_list){0};
+    struct hm_outdated_members *older = &node->older;
+    *older = (struct hm_outdated_members){0};
     HM_EACH(report->names, report->names_count, label) {
         /* The control node may not have applied the latest upgrade yet. */
         const struct hm_member *known = hm_members_find_name(&node->view->members, &label->name);

@@ -46,7 +46,7 @@ void hm_feeds_on_message(struct hm_node *node, const struct hm_sender *sender,
         return;
     }
     if (hm_policy_of(message->kind)->quotas & HM_QUOTA_REPLIES &&
-        hm_outbox_is_crowded(&node->feeds[number].outbox)) {
+        hm_outbox_is_congested(&node->feeds[number].outbox)) {
         node->dropped++; /* the requester will pull again */
         return;
     }
@@ -213,7 +213,7 @@ static void start_feeds(struct hm_node *node)
                                         .accepts = accept_event,
                                         .context = node};
         if (feed == HM_FEED_MEMBERS && !node->is_control) {
-            config.leap = LEAP_EVENTS;
+            config.lag_max = LEAP_EVENTS;
             config.ring_events = LEAP_EVENTS;
         }
         hm_feed_init(&node->feeds[feed], &config, hm_random_u64(&node->random));

@@ -616,7 +616,8 @@ void hm_joining_become_member(struct hm_node *node)
                     (unsigned long long)node->view->total);
     node->report_at = node->now;
     hm_known_members_cancel_refresh(node);
-    if (node->feeds[HM_FEED_MEMBERS].gave_up) { /* the feed notifies HM_FEED_BEHIND only once */
+    /* The feed notifies HM_FEED_BEHIND only once. */
+    if (node->feeds[HM_FEED_MEMBERS].reported_lag) {
         hm_known_members_want_fresh(node, 0);
     }
     if (node->consumes) {

@@ -170,7 +170,7 @@ void hm_known_members_apply_digest(struct hm_node *node, const struct hm_joined 
     struct hm_feed *feed = &node->feeds[HM_FEED_MEMBERS];
     /* If the feed is already at the digest's position, it retains its events for neighbors that
      * lag behind. */
-    bool continues_feed = feed->started && !feed->gave_up &&
+    bool continues_feed = feed->started && !feed->reported_lag &&
                           !hm_trust_has_unverified_members(node) &&
                           node->now >= node->strict_until &&
                           feed->cursor.epoch == digest->members_feed_position.epoch &&
@@ -288,7 +288,7 @@ static void hold_subjects(struct hm_node *node)
     struct hm_addr wanted[HM_NODE_HELD] = {{0}};
     struct hm_peer peers[HM_RINGS_DEPTH];
     for (uint32_t ring = 0; ring < HM_NODE_HELD && ring < node->config.rings; ring++) {
-        if (hm_partial_view_neighbors(&node->slice, ring, true, peers) > 0) {
+        if (hm_partial_view_side_peers(&node->slice, ring, true, peers) > 0) {
             wanted[ring] = peers[0].addr;
         }
     }
@@ -394,7 +394,7 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sen
     if (query->ring >= node->config.rings || node->slice.position < query->position) {
         return; /* this node lags behind the sender, which will retry */
     }
-    size_t count = hm_partial_view_neighbors(&node->slice, query->ring, query->forward, peers);
+    size_t count = hm_partial_view_side_peers(&node->slice, query->ring, query->forward, peers);
     for (size_t i = 0; i < count; i++) {
         const struct hm_member *member = hm_members_find(&node->view->members, &peers[i].id);
         if (!member) {

@@ -141,7 +141,7 @@ static void repeat_reports(struct hm_node *node)
     bool hints = node->now >= node->membership->hint_at;
     node->membership->hint_at = hints ? node->now + HM_HINT_MS / 2 : node->membership->hint_at;
     struct hm_peer control;
-    bool cut_off = hm_swim_is_cut_off(&node->swim);
+    bool cut_off = hm_swim_is_partitioned(&node->swim);
     hm_view_refresh_note_partition(node, cut_off);
     if (cut_off && hm_peers_pick_control(node, 0, &control)) {
         /* The ack contains the sender's feed positions, so that this node can fetch the events
@@ -218,13 +218,13 @@ static void handle_notice(struct hm_node *node, const struct hm_effect *effect)
         /* After refused connections, a member is declared failed without being suspected first. */
         send_hint(node, id, effect->number, true);
         break;
-    case HM_SWIM_BACK:
+    case HM_SWIM_RETURNED:
         hm_io_queue_log(node, HM_LOG_INFO, "failure report withdrawn", "name=%s",
                         name_of(node, id));
         report_member(node, id, false);
         send_hint(node, id, effect->number, false);
         break;
-    case HM_SWIM_WELL:
+    case HM_SWIM_PROBE_OK:
         answer_inquiry(node, id);
         break;
     default:
@@ -259,8 +259,8 @@ static void note_positions(struct hm_node *node, const struct hm_peer *from,
         /* A probe can report a false position, and a new slice reloads the whole catalog. A
          * consumer therefore pulls first, and the response shows whether it is too far behind. */
         struct hm_feed_position cursor = *members;
-        if (node->consumes && feed->config.leap) {
-            cursor.position = hm_min(cursor.position, feed->cursor.position + feed->config.leap);
+        if (node->consumes && feed->config.lag_max) {
+            cursor.position = hm_min(cursor.position, feed->cursor.position + feed->config.lag_max);
         }
         hm_feed_note_peer_position(feed, node->now, from, cursor);
     } else if (hm_feed_is_ahead(*members, hm_feed_current_position(feed)) &&

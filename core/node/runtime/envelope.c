@@ -8,7 +8,7 @@
 #include <string.h>
 
 /* A brief frame omits exactly the envelope of a datagram. */
-_Static_assert(sizeof(struct hm_id) + 1 == HM_SEAL_WHO_BYTES, "");
+_Static_assert(sizeof(struct hm_id) + 1 == HM_SEAL_IDENTITY_BYTES, "");
 
 void hm_envelope_put(const struct hm_node *node, bool stream, struct hm_buf *out)
 {

@@ -365,8 +365,8 @@ static void answer_held(struct hm_node *node)
 
 static hm_ms held_deadline(const struct hm_node *node)
 {
-    return HM_LEAST(node->incoming_requests->held, node->incoming_requests->held_count, one,
-                    one->until);
+    return HM_MIN_OF(node->incoming_requests->held, node->incoming_requests->held_count, one,
+                     one->until);
 }
 
 static void free_requests(struct hm_node *node)

@@ -127,7 +127,7 @@ struct hm_node {
     uint32_t level_pause_ms; /* pause after the next query; 0: the minimum */
     /* The members that lack this node's feature level, as a control node last reported them. A
      * control node caches its report here, as of `older_position` in feed `members`. */
-    struct hm_older_list older;
+    struct hm_outdated_members older;
     uint64_t older_position;
     struct hm_feed feeds[HM_FEED_COUNT];
     struct hm_reconcile reconcile; /* used by consumers */

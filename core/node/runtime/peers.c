@@ -19,7 +19,7 @@ struct hm_member hm_peers_own_member(const struct hm_node *node, struct hm_label
     }
     member.feeds = (uint8_t)((node->carries_state ? HM_MEMBER_CARRIES_STATE : 0) |
                              (node->consumes ? HM_MEMBER_CONSUMES : 0) |
-                             (node->gives_up_control ? HM_MEMBER_GIVES_UP : 0));
+                             (node->gives_up_control ? HM_MEMBER_LEAVES_CONTROL : 0));
     return member;
 }
 
@@ -96,7 +96,7 @@ bool hm_peers_is_control(const struct hm_node *node, const struct hm_id *id)
 bool hm_peers_stays_control(const struct hm_node *node, const struct hm_id *id)
 {
     return hm_peers_is_control(node, id) &&
-           !(hm_members_find(&node->view->members, id)->feeds & HM_MEMBER_GIVES_UP);
+           !(hm_members_find(&node->view->members, id)->feeds & HM_MEMBER_LEAVES_CONTROL);
 }
 
 /* Returns true if the node is suspected, stopping or failed. Other nodes are then preferred. */

@@ -87,7 +87,7 @@ static enum hm_policy_rank rank_of(const struct hm_node *node, const struct hm_i
 bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id)
 {
     uint8_t had = 0;
-    return (hm_permissions_find_member(node, id) && hm_id_fits(id, key_id)) ||
+    return (hm_permissions_find_member(node, id) && hm_id_matches_key(id, key_id)) ||
            rank_of(node, id, key_id, &had) <= HM_TO_AUTHORIZED;
 }
 

@@ -135,7 +135,7 @@ bool hm_trust_has_lost_key(struct hm_node *node)
         trust->date = (struct hm_feed_position){0};
         node->provenance.trusted = HM_STATE_FROM_NOWHERE;
     }
-    return !hm_id_fits(&node->id, &trust->key.id);
+    return !hm_id_matches_key(&node->id, &trust->key.id);
 }
 
 /* Returns the trusted list as a message that points into the node's state. */

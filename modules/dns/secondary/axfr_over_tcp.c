@@ -111,7 +111,7 @@ static const char *bind_to(const struct connection *connection, const struct hm_
 {
     struct sockaddr_storage name;
     if (!from) {
-        hm_socket_prefer_lasting(connection->fd);
+        hm_socket_prefer_stable_source(connection->fd);
         return NULL;
     }
     struct hm_addr own = *from;

@@ -54,7 +54,7 @@ static enum hm_status write_file(struct order *order)
             return HM_NO_SPACE;
         }
     }
-    return hm_disk_do(directory, &op, 1);
+    return hm_disk_run_ops(directory, &op, 1);
 }
 
 static void end_order(struct hm_module_ctx *ctx, void *argument)

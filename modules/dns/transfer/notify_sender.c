@@ -257,7 +257,7 @@ static void try_due(struct hm_dns *dns, hm_ms now)
 
 static hm_ms next_try(const struct hm_dns *dns)
 {
-    return HM_LEAST(dns->notify_sender->targets, dns->notify_sender->count, one, (*one)->at);
+    return HM_MIN_OF(dns->notify_sender->targets, dns->notify_sender->count, one, (*one)->at);
 }
 
 static struct target *target_of(struct hm_dns *dns, const struct hm_dns_name *apex,

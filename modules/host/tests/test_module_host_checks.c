@@ -454,7 +454,7 @@ TEST(a_program_that_fails_during_a_restart_has_failed)
 {
     struct hm_label tag = {hm_name_of("check=told every=90000 id=a")};
     struct hm_message reported = HM_MSG(change_instance, .service = hm_name_of("web"), .port = 80,
-                                        .what = HM_PASSES, .id = hm_bytes_of_text("a"));
+                                        .what = HM_REPORT_PASSING, .id = hm_bytes_of_text("a"));
     struct hm_module_ctx ctx;
     start(&ctx, NEEDED);
     ctx.joined = 7;
@@ -465,7 +465,7 @@ TEST(a_program_that_fails_during_a_restart_has_failed)
     assert_int_equal(fixture_request(&ctx, NULL, &reported), HM_OK);
     expect_services(&ctx, "web:80 +");
     restart_node(&ctx);
-    reported.change_instance.what = HM_FAILS;
+    reported.change_instance.what = HM_REPORT_FAILING;
     assert_int_equal(fixture_request(&ctx, NULL, &reported), HM_OK);
     ctx.joined = 7;
     fixture_advance(&ctx, ctx.now + 50);

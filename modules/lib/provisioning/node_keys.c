@@ -81,7 +81,7 @@ static enum hm_status write_file(const struct data *data, struct hm_disk_op op,
                                  struct hm_buf *error)
 {
     op.kind = HM_DISK_REPLACE;
-    enum hm_status status = hm_disk_do(data->path, &op, 1);
+    enum hm_status status = hm_disk_run_ops(data->path, &op, 1);
     if (status != HM_OK) {
         hm_buf_printf(error, "cannot write %s/%s: %s", data->name, op.file, hm_status_text(status));
     }
@@ -196,7 +196,7 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
     uid_t uid;
     gid_t gid;
     /* Create the directory first, because the permissions of its new parents affect the user. */
-    enum hm_status status = hm_disk_make(HM_SETUP_NGINX_DATA, &error);
+    enum hm_status status = hm_disk_make_directory(HM_SETUP_NGINX_DATA, &error);
     bool has_own_user =
         getpwnam(HM_NGINX_NODE_USER) && hm_nginx_state_is_reachable(HM_SETUP_NGINX_DATA);
     const char *user = has_own_user ? HM_NGINX_NODE_USER : plan->nginx.user;

@@ -493,7 +493,7 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
     }
     /* Unless it was edited, this file indicates an interrupted run. */
     bool is_begun =
-        hm_made_file_check(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) == HM_MADE_STALE;
+        hm_generated_file_check(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) == HM_GENERATED_STALE;
     bool lacks_it =
         plan->configured && access(plan->nginx.files.node, F_OK) != 0 &&
         (plan->request->keeps_roles ? !is_begun
@@ -588,7 +588,7 @@ static enum hm_status check_key(const struct hm_setup_plan *plan, struct hm_buf 
     HM_LOCAL(hm_buf, text);
     (void)hm_text_read(hm_nginx_locate_files().node, &text);
     bool joins = access(HM_SETUP_SECRET, F_OK) == 0 ||
-                 hm_made_file_is_written_by(hm_buf_text(&text), "hivemind join");
+                 hm_generated_file_is_written_by(hm_buf_text(&text), "hivemind join");
     if (!hm_setup_bootstraps(plan) || plan->cluster != 0 || !joins ||
         access(HM_SETUP_KEY, F_OK) != 0) {
         return HM_OK;

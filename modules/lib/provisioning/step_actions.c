@@ -30,20 +30,20 @@ int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm
 {
     HM_LOCAL(hm_buf, sealed);
     struct hm_buf error = {0};
-    hm_made_file_seal(steps->plan->request->command, hm_buf_view(text), &sealed);
-    *out =
-        (struct hm_setup_file){.path = path, .was = hm_made_file_check(path, hm_buf_view(&sealed))};
+    hm_generated_file_seal(steps->plan->request->command, hm_buf_view(text), &sealed);
+    *out = (struct hm_setup_file){.path = path,
+                                  .was = hm_generated_file_check(path, hm_buf_view(&sealed))};
     enum hm_status status = HM_OK;
-    if (out->was == HM_MADE_EDITED) {
+    if (out->was == HM_GENERATED_EDITED) {
         printf("  kept %s because you edited it; --dry-run shows the generated version\n", path);
-    } else if (out->was != HM_MADE_SAME) {
-        if (out->was == HM_MADE_STALE) {
+    } else if (out->was != HM_GENERATED_SAME) {
+        if (out->was == HM_GENERATED_STALE) {
             (void)hm_text_read(path, &out->before);
         }
         status = hm_file_write(path, hm_buf_view(&sealed), &hm_setup_root_file, true, &error);
     }
     if (status == HM_OK && hm_setup_was_put(out)) {
-        hm_setup_print(steps, "%s %s", out->was == HM_MADE_STALE ? "updated" : "wrote", path);
+        hm_setup_print(steps, "%s %s", out->was == HM_GENERATED_STALE ? "updated" : "wrote", path);
     }
     (void)hm_succeeded_or_report(status, &error);
     return hm_status_exit_code(status);
@@ -51,15 +51,15 @@ int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm
 
 bool hm_setup_was_put(const struct hm_setup_file *file)
 {
-    return file->was == HM_MADE_MISSING || file->was == HM_MADE_STALE;
+    return file->was == HM_GENERATED_MISSING || file->was == HM_GENERATED_STALE;
 }
 
 void hm_setup_revert(const struct hm_setup_file *file)
 {
     struct hm_buf error = {0};
-    if (file->path && file->was == HM_MADE_MISSING) {
+    if (file->path && file->was == HM_GENERATED_MISSING) {
         unlink(file->path);
-    } else if (file->was == HM_MADE_STALE) {
+    } else if (file->was == HM_GENERATED_STALE) {
         (void)hm_succeeded_or_report(hm_file_write(file->path, hm_buf_view(&file->before),
                                                    &hm_setup_root_file, true, &error),
                                      &error);

@@ -29,7 +29,7 @@ extern const struct hm_file_owner hm_setup_root_file;
 /* A generated file, with its previous content, to undo the change. */
 struct hm_setup_file {
     const char *path;
-    enum hm_made_file was;
+    enum hm_generated_file_state was;
     struct hm_buf before;
 };
 /* Writes the file, unless it is up to date, or was edited by the user (which is printed). Returns

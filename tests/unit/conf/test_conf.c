@@ -369,15 +369,15 @@ TEST(test_choice_of_the_caller, set_up, tear_down)
 
 TEST(test_distance)
 {
-    assert_int_equal(hm_conf_distance("join", "join"), 0);
-    assert_int_equal(hm_conf_distance("jion", "join"), 1);
-    assert_int_equal(hm_conf_distance("", "abc"), 3);
-    assert_int_equal(hm_conf_distance("kitten", "sitting"), 3);
-    assert_int_equal(hm_conf_distance("NAME", "name"), 0);
+    assert_int_equal(hm_conf_edit_distance("join", "join"), 0);
+    assert_int_equal(hm_conf_edit_distance("jion", "join"), 1);
+    assert_int_equal(hm_conf_edit_distance("", "abc"), 3);
+    assert_int_equal(hm_conf_edit_distance("kitten", "sitting"), 3);
+    assert_int_equal(hm_conf_edit_distance("NAME", "name"), 0);
     char long_word[80];
     memset(long_word, 'a', sizeof long_word - 1);
     long_word[sizeof long_word - 1] = '\0';
-    assert_true(hm_conf_distance(long_word, "a") == SIZE_MAX);
+    assert_true(hm_conf_edit_distance(long_word, "a") == SIZE_MAX);
     assert_null(hm_text_best_match("ttl", NULL, "tcp"));
     assert_null(hm_text_best_match("http", NULL, "ttl"));
     assert_string_equal(hm_text_best_match("nam", "tam", "name"), "tam");

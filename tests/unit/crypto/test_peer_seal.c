@@ -217,7 +217,7 @@ TEST(test_unknown_keys_evict_no_known_session)
     PEER(admitted, 256, 300);
     peer_connect(&alice, &bob);
     peer_connect(&admitted, &bob);
-    bob.seal.sessions.knows = knows_one_more; /* it is admitted after its session began */
+    bob.seal.sessions.knows_key = knows_one_more; /* it is admitted after its session began */
     bob.seal.sessions.context = &admitted.id;
     for (uint16_t i = 1; i <= HM_UNKNOWN_SESSIONS_MAX + 10; i++) {
         PEER(unknown_peer, (uint16_t)(256 + i), i);

@@ -336,7 +336,8 @@ TEST(test_modified_datagrams_are_rejected)
     struct hm_bytes body;
     build_request(&exchange, "who I am");
     answer(&exchange, true, "welcome");
-    size_t used = HM_ENROLL_FRAME_BYTES - HM_SIGNATURE_BYTES; /* the rest: see hm_enroll_is_of */
+    /* The rest: see hm_enroll_is_from_key. */
+    size_t used = HM_ENROLL_FRAME_BYTES - HM_SIGNATURE_BYTES;
     for (size_t i = 0; i < used; i++) {
         exchange.frame[i] ^= 1;
         assert_int_not_equal(

@@ -28,7 +28,7 @@ static struct endpoint make_endpoint(const char *seed, const char *ephemeral, co
     hm_node_key_init(&end.key, read_vector(seed).data);
     memcpy(end.handshake.secret, read_vector(ephemeral).data, HM_KEY_BYTES);
     memcpy(end.id.bytes, read_vector(id).data, sizeof end.id.bytes);
-    assert_true(hm_id_fits(&end.id, &end.key.id));
+    assert_true(hm_id_matches_key(&end.id, &end.key.id));
     return end;
 }
 
@@ -53,7 +53,7 @@ TEST(test_connecting_node)
     hm_put_u64(&plain, end.cluster);
     assert_true(hm_hello_make(&end.handshake, &end.key, &end.id, preamble, greeting,
                               hm_buf_extend(&plain, HM_HELLO_BYTES), &stream, &peer_key));
-    assert_true(hm_id_fits(&peer, &peer_key));
+    assert_true(hm_id_matches_key(&peer, &peer_key));
     hm_stream_seal(&first, hm_buf_view(&plain), &frame);
     expect_vector("first_frame", frame.data, frame.size);
     expect_vector("stream_key", stream.subkey, sizeof stream.subkey);

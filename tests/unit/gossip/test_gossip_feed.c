@@ -319,7 +319,7 @@ TEST(test_a_lagging_node_skips_ahead)
     struct hm_feed feed;
     struct hm_effect effect;
     struct hm_peer peer = net_peer(1);
-    hm_feed_init(&feed, &(struct hm_feed_config){.feed = FEED_MEMBERS, .leap = 100}, 1);
+    hm_feed_init(&feed, &(struct hm_feed_config){.feed = FEED_MEMBERS, .lag_max = 100}, 1);
     hm_feed_start(&feed, (struct hm_feed_position){1, 50});
     hm_feed_note_peer_position(&feed, 0, &peer, (struct hm_feed_position){1, 150});
     hm_feed_tick(&feed, 1000);
@@ -416,7 +416,7 @@ TEST(test_one_peer_pushes_and_one_announces)
                                .feed_range = {FEED_STATE, {1, 1}, &event, 1, {1, 2}}};
     assert_int_equal(answer(&feed, 3021, 2, &range, &sent), 0);
     assert_int_equal(push(&feed, 4000, 2, 3, &sent), 0);
-    assert_true(feed.links[2].theirs == HM_FEED_ANNOUNCES);
+    assert_true(feed.links[2].peer_mode == HM_FEED_ANNOUNCES);
     assert_int_equal(push(&feed, 4001, 1, 3, &sent), HM_MSG_feed_quiet);
     assert_false(sent.feed_quiet.wants_news);
     hm_feed_fini(&feed);

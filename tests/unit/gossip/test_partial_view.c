@@ -53,7 +53,7 @@ static bool check(const struct world *world)
         struct hm_peer known[HM_RINGS_DEPTH];
         size_t all = hm_rings_neighbors(&world->rings, side / 2, &world->all[SELF].id,
                                         side % 2 == 0, expected, HM_RINGS_DEPTH);
-        size_t count = hm_partial_view_neighbors(&world->slice, side / 2, side % 2 == 0, known);
+        size_t count = hm_partial_view_side_peers(&world->slice, side / 2, side % 2 == 0, known);
         assert_true(count <= all);
         is_complete = is_complete && count == all;
         for (size_t i = 0; i < count; i++) {
@@ -201,7 +201,7 @@ TEST(test_unresponsive_neighbours_are_dropped)
 {
     struct world *world = found(8, MEMBERS);
     struct hm_peer first[HM_RINGS_DEPTH];
-    hm_partial_view_neighbors(&world->slice, 0, true, first);
+    hm_partial_view_side_peers(&world->slice, 0, true, first);
     world->silent = true;
     change(world, (uint32_t)number_of(world, &first[0].id));
     for (size_t i = 0; world->lost == 0; i++) {
@@ -218,7 +218,7 @@ TEST(test_answers_from_the_future_wait)
 {
     struct world *world = found(9, MEMBERS / 2);
     struct hm_peer ahead[HM_RINGS_DEPTH];
-    hm_partial_view_neighbors(&world->slice, 1, true, ahead);
+    hm_partial_view_side_peers(&world->slice, 1, true, ahead);
     world->silent = true;
     change(world, (uint32_t)number_of(world, &ahead[0].id));
     uint32_t beyond[HM_RINGS_DEPTH];
@@ -238,7 +238,7 @@ TEST(test_answers_from_the_future_wait)
     change(world, beyond[0]);
     struct hm_peer now[HM_RINGS_DEPTH];
     check(world);
-    assert_int_equal(hm_partial_view_neighbors(&world->slice, 1, true, now), 2);
+    assert_int_equal(hm_partial_view_side_peers(&world->slice, 1, true, now), 2);
     /* A reply that is outdated, or comes from the wrong peer, is ignored. */
     hm_partial_view_leave(&world->slice, world->now, &member.id);
     reply.neighbors_reply.position = world->position - 1;

@@ -89,10 +89,10 @@ struct process {
     size_t answer_count;
     size_t syncs;
     bool disk_works;
-    uint32_t useless;    /* a log that is not opened; 0: none */
-    bool is_roomy;       /* its journal has the size of a node's */
-    struct hm_keep keep; /* if not zero, log 1 is a list with this retention */
-    bool is_slow;        /* snapshots are written in pieces */
+    uint32_t useless;             /* a log that is not opened; 0: none */
+    bool is_roomy;                /* its journal has the size of a node's */
+    struct hm_log_retention keep; /* if not zero, log 1 is a list with this retention */
+    bool is_slow;                 /* snapshots are written in pieces */
 };
 
 static inline struct hm_disk_file *find_file(struct process *process, const char *name)

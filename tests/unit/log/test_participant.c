@@ -242,7 +242,7 @@ TEST(test_a_list_keeps_its_newest_and_brings_them_in_a_snapshot)
     struct hm_buf snapshot = {0};
     hm_replica_init(&replica, &hm_list_machine, NULL);
     hm_replica_init(&copy, &hm_list_machine, NULL);
-    hm_retained_limit(&replica.retained, (struct hm_keep){3, 100});
+    hm_retained_limit(&replica.retained, (struct hm_log_retention){3, 100});
     const char *const texts[] = {"one", "two", "three", "four", "five"};
     for (size_t i = 0; i < 5; i++) {
         assert_int_equal(append(&replica, 1000, (struct hm_id){{0}}, 0, texts[i]).index, i + 1);
@@ -257,9 +257,9 @@ TEST(test_a_list_keeps_its_newest_and_brings_them_in_a_snapshot)
     assert_int_equal(append(&copy, 1000, (struct hm_id){{0}}, 0, "six").index, 6);
     assert_not_retained(&copy, 3);
     /* The byte limit also applies, but the newest entry is retained regardless of its size. */
-    hm_retained_limit(&copy.retained, (struct hm_keep){3, 7});
+    hm_retained_limit(&copy.retained, (struct hm_log_retention){3, 7});
     assert_not_retained(&copy, 4);
-    hm_retained_limit(&copy.retained, (struct hm_keep){3, 1});
+    hm_retained_limit(&copy.retained, (struct hm_log_retention){3, 1});
     assert_retained(&copy, 6, "six");
     assert_int_equal(hm_retained_count(&copy.retained), 1);
     snapshot.size--;
@@ -275,7 +275,7 @@ TEST(test_a_retry_out_of_order_learns_its_index)
     struct hm_replica replica;
     struct hm_id session = session_of(1000000, 1);
     hm_replica_init(&replica, &hm_list_machine, NULL);
-    hm_retained_limit(&replica.retained, (struct hm_keep){2, 100});
+    hm_retained_limit(&replica.retained, (struct hm_log_retention){2, 100});
     for (uint64_t seq = 1; seq <= 3; seq++) {
         assert_int_equal(append(&replica, 1000000, session, seq, "x").index, seq);
     }

@@ -135,8 +135,8 @@ static void run(uint64_t seed, bool has_log)
     model->retained.body = has_log ? body_of : NULL;
     model->retained.context = model;
     hm_retained_limit(&model->retained,
-                      (struct hm_keep){(uint32_t)hm_random_below(&model->random, 1500) + 1,
-                                       (uint32_t)hm_random_below(&model->random, 400000)});
+                      (struct hm_log_retention){(uint32_t)hm_random_below(&model->random, 1500) + 1,
+                                                (uint32_t)hm_random_below(&model->random, 400000)});
     while (model->last < ENTRIES_MAX) {
         add(model);
         if (hm_random_below(&model->random, 40) == 0) {
@@ -148,7 +148,7 @@ static void run(uint64_t seed, bool has_log)
             assert_written(model, oldest);
         }
     }
-    hm_retained_limit(&model->retained, (struct hm_keep){3, 1000000});
+    hm_retained_limit(&model->retained, (struct hm_log_retention){3, 1000000});
     assert_retained(model, oldest_of(model));
     free_model(model);
 }
@@ -166,7 +166,7 @@ TEST(test_the_index_releases_unused_memory)
     struct model *model = hm_alloc(1, sizeof *model);
     model->retained.body = body_of;
     model->retained.context = model;
-    hm_retained_limit(&model->retained, (struct hm_keep){ENTRIES_MAX, HM_KEEP_BYTES_MAX});
+    hm_retained_limit(&model->retained, (struct hm_log_retention){ENTRIES_MAX, HM_KEEP_BYTES_MAX});
     for (size_t i = 0; i < ENTRIES_MAX; i++) {
         add(model);
     }

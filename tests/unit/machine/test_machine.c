@@ -397,13 +397,13 @@ TEST(queries_dns)
 static struct hm_buf seal(const char *command, const char *text)
 {
     struct hm_buf sealed = {0};
-    hm_made_file_seal(command, TEXT(text), &sealed);
+    hm_generated_file_seal(command, TEXT(text), &sealed);
     return sealed;
 }
 
-static enum hm_made_file compare(const char *existing, const struct hm_buf *wanted)
+static enum hm_generated_file_state compare(const char *existing, const struct hm_buf *wanted)
 {
-    return hm_made_file_compare(TEXT(existing), hm_buf_view(wanted));
+    return hm_generated_file_compare(TEXT(existing), hm_buf_view(wanted));
 }
 
 TEST(knows_what_an_operator_has_edited)
@@ -412,18 +412,20 @@ TEST(knows_what_an_operator_has_edited)
     struct hm_buf wanted = seal("hivemind join", "listen 8080;\n");
     struct hm_buf same = seal("hivemind init", "listen 8080;\n");
     struct hm_buf edited = {0};
-    assert_int_equal(hm_made_file_compare(hm_buf_view(&same), hm_buf_view(&wanted)), HM_MADE_SAME);
-    assert_int_equal(hm_made_file_compare(hm_buf_view(&old), hm_buf_view(&wanted)), HM_MADE_STALE);
+    assert_int_equal(hm_generated_file_compare(hm_buf_view(&same), hm_buf_view(&wanted)),
+                     HM_GENERATED_SAME);
+    assert_int_equal(hm_generated_file_compare(hm_buf_view(&old), hm_buf_view(&wanted)),
+                     HM_GENERATED_STALE);
     hm_buf_append(&edited, old.data, old.size);
     hm_buf_append_text(&edited, "# mine\n");
-    assert_int_equal(hm_made_file_compare(hm_buf_view(&edited), hm_buf_view(&wanted)),
-                     HM_MADE_EDITED);
+    assert_int_equal(hm_generated_file_compare(hm_buf_view(&edited), hm_buf_view(&wanted)),
+                     HM_GENERATED_EDITED);
     /* A file without the generated header counts as edited, unless it has exactly the wanted
      * content. */
-    assert_int_equal(compare("listen 80;\n", &wanted), HM_MADE_EDITED);
-    assert_int_equal(compare("listen 8080;\n", &wanted), HM_MADE_SAME);
-    assert_int_equal(compare("", &wanted), HM_MADE_EDITED);
-    assert_int_equal(compare("# Written by `me` (12", &wanted), HM_MADE_EDITED);
+    assert_int_equal(compare("listen 80;\n", &wanted), HM_GENERATED_EDITED);
+    assert_int_equal(compare("listen 8080;\n", &wanted), HM_GENERATED_SAME);
+    assert_int_equal(compare("", &wanted), HM_GENERATED_EDITED);
+    assert_int_equal(compare("# Written by `me` (12", &wanted), HM_GENERATED_EDITED);
     hm_buf_fini(&old);
     hm_buf_fini(&wanted);
     hm_buf_fini(&same);

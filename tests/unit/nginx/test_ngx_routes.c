@@ -156,7 +156,7 @@ TEST(only_the_local_host_routes_to_a_local_network, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_link_addr docker = {
-        .addr = {.family = 4, .ip = {172, 17, 0, 1}}, .prefix_bits = 16, .inner = true};
+        .addr = {.family = 4, .ip = {172, 17, 0, 1}}, .prefix_bits = 16, .is_virtual = true};
     struct hm_label container[] = {{hm_name_of("own-address=172.17.0.2")}};
     struct hm_label cloud[] = {{hm_name_of("own-address=fd20:ce::254")}};
     struct hm_label translated[] = {{hm_name_of("own-address=64:ff9b::100.100.100.200")}};

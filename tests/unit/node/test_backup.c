@@ -102,7 +102,7 @@ static void make_source(struct source *source)
     hm_replica_snapshot(&events, true, &source->events);
     source->index = hm_state_view(source->state)->index;
     hm_replica_init(&audit, &hm_list_machine, NULL);
-    hm_retained_limit(&audit.retained, (struct hm_keep){100, 10000});
+    hm_retained_limit(&audit.retained, (struct hm_log_retention){100, 10000});
     for (int i = 0; i < 3; i++) {
         struct hm_outcome outcome;
         hm_replica_apply(&audit, &(struct hm_log_request){.request = hm_bytes_of_text("paid")}, 0,
@@ -786,7 +786,7 @@ TEST(test_a_node_hands_out_its_logs)
     hm_buf_clear(&source.audit);
     struct hm_replica audit;
     hm_replica_init(&audit, &hm_list_machine, NULL);
-    hm_retained_limit(&audit.retained, (struct hm_keep){100, 10000000});
+    hm_retained_limit(&audit.retained, (struct hm_log_retention){100, 10000000});
     for (int i = 0; i < 3; i++) {
         struct hm_outcome outcome;
         struct hm_bytes large = {hm_alloc(300000, 1), 300000};

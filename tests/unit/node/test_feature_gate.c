@@ -99,7 +99,7 @@ TEST(test_a_refusal_for_the_highest_level_names_this_release)
     HM_LOCAL(hm_buf, why);
     HM_LOCAL(hm_buf, expected);
     const char *version = HM_VERSION;
-    hm_older_list_explain(&(struct hm_older_list){0}, HM_FEATURE_LEVEL, "a rule", &why);
+    hm_outdated_members_explain(&(struct hm_outdated_members){0}, HM_FEATURE_LEVEL, "a rule", &why);
     hm_buf_printf(&expected, "requires release %.*s on", (int)(strrchr(version, '.') - version),
                   version);
     assert_non_null(strstr(hm_buf_text(&why), hm_buf_text(&expected)));

@@ -364,12 +364,12 @@ TEST(test_a_host_that_abandoned_its_feed_restarts_it)
     hm_phase_enter(node, HM_PHASE_JOINING, "test");
     say(&cluster, OTHER, unknown_peer(1),
         &HM_MSG(feed_news, HM_FEED_MEMBERS, {node->view->epoch, 5000}));
-    assert_true(node->feeds[HM_FEED_MEMBERS].gave_up);
+    assert_true(node->feeds[HM_FEED_MEMBERS].reported_lag);
     hm_phase_enter(node, HM_PHASE_ADOPTING, "test");
     hm_joining_become_member(node);
     set_control_down(&cluster, false);
     run_for(&cluster, 2000);
-    assert_false(node->feeds[HM_FEED_MEMBERS].gave_up);
+    assert_false(node->feeds[HM_FEED_MEMBERS].reported_lag);
     finish(&cluster);
 }
 

@@ -315,7 +315,7 @@ static void tick_lite(struct world *world, size_t number)
 {
     struct lite *lite = &world->lites[number];
     struct hm_buf payload = {0};
-    enum lite_news news;
+    enum lite_lease_event news;
     if (lite_lease_tick(&lite->lease, world->net.now, &payload, &news)) {
         size_t to = (size_t)lite->lease.current.port - 1;
         assert_true(payload.size <= HM_WIRE_DATAGRAM_BYTES_MAX);
@@ -332,7 +332,7 @@ static void lite_receives(struct world *world, size_t number, const struct hm_me
     struct hm_buf payload = {0};
     hm_buf_append(&payload, (const uint8_t[17]){0}, 17);
     hm_message_encode(&payload, message);
-    enum lite_news news =
+    enum lite_lease_event news =
         lite_lease_receive(&world->lites[number].lease, world->net.now, hm_buf_view(&payload));
     assert_true(news != LITE_REFUSED);
     world->lites[number].withdrawn |= news == LITE_WITHDRAWN;

@@ -14,7 +14,7 @@ TEST(test_servers_may_be_resolved_later)
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
     struct hm_buf payload = {0};
     struct hm_addr addrs[] = {net_peer(1).addr, net_peer(2).addr};
-    enum lite_news news;
+    enum lite_lease_event news;
     hm_ms now = 1000;
     lite_lease_start(&lease, now);
     for (size_t rounds = 0; rounds < 4; rounds++) {
@@ -42,7 +42,8 @@ TEST(test_servers_may_be_resolved_later)
     hm_buf_fini(&payload);
 }
 
-static enum lite_news receive_lease_grant(struct lite_lease *lease, hm_ms now, const char *reason)
+static enum lite_lease_event receive_lease_grant(struct lite_lease *lease, hm_ms now,
+                                                 const char *reason)
 {
     struct hm_buf payload = {0};
     hm_buf_append(&payload, (const uint8_t[17]){0}, 17);
@@ -52,7 +53,7 @@ static enum lite_news receive_lease_grant(struct lite_lease *lease, hm_ms now, c
                                                                .reason = hm_bytes_of_text(reason),
                                                                .cluster = 1,
                                                                .committed = true}});
-    enum lite_news news = lite_lease_receive(lease, now, hm_buf_view(&payload));
+    enum lite_lease_event news = lite_lease_receive(lease, now, hm_buf_view(&payload));
     hm_buf_fini(&payload);
     return news;
 }
@@ -64,7 +65,7 @@ TEST(test_a_refused_withdrawal_is_no_success)
     HM_LOCAL(hm_buf, payload);
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
     struct hm_addr addr = net_peer(1).addr;
-    enum lite_news news;
+    enum lite_lease_event news;
     lite_lease_set_joins(&lease, &addr, 1);
     lite_lease_start(&lease, 1000);
     assert_true(lite_lease_tick(&lease, 1000, &payload, &news));
@@ -82,7 +83,7 @@ TEST(test_a_replayed_reply_does_not_postpone_the_next_keepalive)
     HM_LOCAL(hm_buf, payload);
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
     struct hm_addr addr = net_peer(1).addr;
-    enum lite_news news;
+    enum lite_lease_event news;
     lite_lease_set_joins(&lease, &addr, 1);
     lite_lease_start(&lease, 1000);
     assert_true(lite_lease_tick(&lease, 1000, &payload, &news));
@@ -96,7 +97,7 @@ TEST(test_a_refused_virtual_host_is_reported_once)
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
     struct hm_buf payload = {0};
     struct hm_addr addr = net_peer(1).addr;
-    enum lite_news news;
+    enum lite_lease_event news;
     lite_lease_set_joins(&lease, &addr, 1);
     lite_lease_start(&lease, 1000);
     assert_true(lite_lease_tick(&lease, 1000, &payload, &news));
@@ -118,7 +119,7 @@ TEST(test_members_that_never_answer_cost_no_lease)
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
     struct hm_buf payload = {0};
     struct hm_addr addrs[] = {net_peer(1).addr, net_peer(2).addr, net_peer(3).addr};
-    enum lite_news news;
+    enum lite_lease_event news;
     hm_ms answered = 0;
     size_t lost = 0;
     lite_lease_set_joins(&lease, addrs, 3);
@@ -146,8 +147,8 @@ struct device {
     struct hm_buf config;
     struct lite_lease runs[RUNS];
     bool dead[RUNS];
-    uint8_t address_bytes[RUNS]; /* last address bytes; 0: same as the first process */
-    enum lite_news news[RUNS];   /* the latest news of each process */
+    uint8_t address_bytes[RUNS];      /* last address bytes; 0: same as the first process */
+    enum lite_lease_event news[RUNS]; /* the latest news of each process */
     hm_ms now;
 };
 
@@ -172,7 +173,7 @@ static void hear(struct device *device, const struct hm_effect *effect)
     }
     hm_buf_append(&payload, (const uint8_t[17]){0}, 17);
     hm_buf_append(&payload, effect->message.data, effect->message.size);
-    enum lite_news news =
+    enum lite_lease_event news =
         lite_lease_receive(&device->runs[run], device->now, hm_buf_view(&payload));
     device->news[run] = news ? news : device->news[run];
     hm_buf_fini(&payload);
@@ -184,7 +185,7 @@ static void say(struct device *device, size_t run)
     struct hm_arena arena = {0};
     struct hm_buf payload = {0};
     struct hm_message message;
-    enum lite_news news;
+    enum lite_lease_event news;
     from.addr.ip[3] = (uint8_t)(1 + device->address_bytes[run]);
     if (!device->dead[run] && lite_lease_tick(&device->runs[run], device->now, &payload, &news)) {
         assert_int_equal(
@@ -336,7 +337,7 @@ TEST(test_another_address_is_reported_at_once)
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
     struct hm_buf payload = {0};
     struct hm_addr addrs[] = {net_peer(1).addr, net_peer(2).addr};
-    enum lite_news news;
+    enum lite_lease_event news;
     hm_ms now = 1000;
     lite_lease_set_joins(&lease, addrs, 2);
     lite_lease_start(&lease, now);

@@ -317,7 +317,7 @@ static bool is_past(const struct world *world, const char *name)
     HM_LOCAL(hm_arena, arena);
     struct hm_host_state host;
     struct hm_name wanted = hm_name_of(name);
-    return hm_state_past_host(world->state, &wanted, &arena, &host) && host.config.size;
+    return hm_state_failed_host_config(world->state, &wanted, &arena, &host) && host.config.size;
 }
 
 /* A backup includes the services of a machine that has been offline for up to a day. The removal

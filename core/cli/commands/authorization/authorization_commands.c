@@ -15,7 +15,7 @@
 #include <time.h>
 
 #define ROLES_MAX 17u   /* all roles of a member, and the pseudo-role "state" */
-#define AGAIN_MS  100   /* retry interval while the leader is busy */
+#define RETRY_MS  100   /* retry interval while the leader is busy */
 #define WAIT_MS   4000u /* reply timeout; longer than the node's own timeout for the leader */
 
 enum { KEY_ALL = 0x400, KEY_UNDO, KEY_FORCE, KEY_NAMES, KEY_LIST, KEY_SECRETS };
@@ -69,7 +69,7 @@ static int send_to_leader(struct hm_invocation *invocation, struct hm_key_comman
         code = hm_client_request(&invocation->client, &request,
                                  invocation->options.timeout_ms + WAIT_MS, HM_MSG_answer, &reply);
     } while (code == EXIT_OK && reply.answer.status == HM_BUSY &&
-             nanosleep(&(struct timespec){.tv_nsec = AGAIN_MS * 1000000L}, NULL) == 0);
+             nanosleep(&(struct timespec){.tv_nsec = RETRY_MS * 1000000L}, NULL) == 0);
     if (code != EXIT_OK) {
         return code;
     }

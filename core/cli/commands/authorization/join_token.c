@@ -89,7 +89,7 @@ static void parse_create_option(struct hm_invocation *invocation, int key, char 
         }
         break;
     case 'e':
-        if (!hm_duration_read(text, true, &spec->lasts_ms) || spec->lasts_ms == 0) {
+        if (!hm_duration_read(text, true, &spec->lifetime_ms) || spec->lifetime_ms == 0) {
             argp_error(state, "--expires must be a duration such as 12h or 7d, not '%s'", text);
         }
         break;
@@ -123,7 +123,7 @@ static bool choose_terms(const struct hm_token_spec *spec, bool offline, struct 
                                !hm_roles_have(spec->roles, spec->role_count, "control"));
     uint64_t default_ms = offline ? HM_STATE_TOKEN_YEAR_MS : HM_TOKEN_DAY_MS;
     *out = (struct hm_token_terms){.uses = is_unlimited ? 0 : hm_max(spec->uses, 1u),
-                                   .until_ms = spec->lasts_ms ? spec->lasts_ms : default_ms,
+                                   .until_ms = spec->lifetime_ms ? spec->lifetime_ms : default_ms,
                                    .name = spec->name,
                                    .ephemeral = spec->is_ephemeral,
                                    .roles = (struct hm_label *)spec->roles,
@@ -160,7 +160,7 @@ static void generate_seed(struct hm_token *token)
 }
 
 int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_spec *spec,
-                          struct hm_made_token *out)
+                          struct hm_created_token *out)
 {
     struct hm_token_terms terms;
     struct hm_token random;
@@ -172,7 +172,7 @@ int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_
     terms.until_ms += terms.issued_ms;
     generate_seed(&random);
     hm_token_issue_with_names(root, &terms, get_names(spec), random.seed, &token);
-    *out = (struct hm_made_token){.id = get_token_id(&token)};
+    *out = (struct hm_created_token){.id = get_token_id(&token)};
     hm_token_format(&token, out->text);
     hm_token_wipe(&random);
     hm_token_wipe(&token);
@@ -180,7 +180,7 @@ int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_
 }
 
 int hm_token_make(struct hm_client *client, const struct hm_token_spec *spec,
-                  struct hm_made_token *out)
+                  struct hm_created_token *out)
 {
     struct hm_token_terms terms;
     struct hm_token token = {.certificate_size = 0};
@@ -208,9 +208,9 @@ int hm_token_make(struct hm_client *client, const struct hm_token_spec *spec,
     }
     if (code == EXIT_OK) {
         const struct hm_addr *addr = &reply.tokens_reply.addr;
-        *out = (struct hm_made_token){.id = get_token_id(&token),
-                                      .index = reply.tokens_reply.index,
-                                      .loopback = hm_addr_is_loopback(addr)};
+        *out = (struct hm_created_token){.id = get_token_id(&token),
+                                         .index = reply.tokens_reply.index,
+                                         .loopback = hm_addr_is_loopback(addr)};
         memcpy(token.key_hash, reply.tokens_reply.key_hash.data, sizeof token.key_hash);
         hm_token_format(&token, out->text);
         size_t used = strlen(out->text);
@@ -222,7 +222,7 @@ int hm_token_make(struct hm_client *client, const struct hm_token_spec *spec,
 }
 
 static int sign_token(const char *root_file, const struct hm_token_spec *spec,
-                      struct hm_made_token *out)
+                      struct hm_created_token *out)
 {
     HM_LOCAL(hm_root_key, root);
     struct hm_buf error = {0};
@@ -494,7 +494,7 @@ static void recommend_host_role(struct hm_client *client, const struct hm_token_
     bool includes_self;
     bool adds_server = spec->role_count == 0 || hm_roles_have(spec->roles, spec->role_count, "dns");
     size_t count = adds_server ? hm_token_count_dns_servers(client, &includes_self) : 0;
-    if (count >= HM_DNS_SERVERS_ENOUGH) {
+    if (count >= HM_DNS_SERVERS_TARGET) {
         hm_print_error("note: this token adds a DNS server, and the cluster already has %zu. Every "
                        "DNS server receives all changes, so give further machines only role host: "
                        "`hivemind token create --roles host`",
@@ -504,7 +504,7 @@ static void recommend_host_role(struct hm_client *client, const struct hm_token_
 
 static int run_create(struct hm_invocation *invocation)
 {
-    struct hm_made_token made;
+    struct hm_created_token made;
     HM_LOCAL(hm_name_lists, lists);
     struct hm_token_spec *spec = invocation->own;
     const char *like = hm_invocation_option(invocation, 'l');
@@ -564,7 +564,7 @@ static const struct hm_command create = {
         "fetches the cluster key with it.\vKeep the token secret. It is printed only once, "
         "because the cluster stores only its public key. An offline token (--root) is for "
         "`token_file`, and cannot fetch the cluster key. A token with role control has one use.",
-    .alone_with = KEY_ROOT,
+    .local_option = KEY_ROOT,
     .options = create_options,
     .context_bytes = sizeof(struct hm_token_spec),
     .option = parse_create_option,

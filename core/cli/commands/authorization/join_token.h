@@ -8,7 +8,7 @@
 #define HM_TOKEN_LINE_BYTES (HM_TOKEN_TEXT_BYTES + HM_ADDR_TEXT_BYTES)
 
 /* More DNS servers add little availability, and each receives every change in the cluster. */
-#define HM_DNS_SERVERS_ENOUGH 5u
+#define HM_DNS_SERVERS_TARGET 5u
 
 /* Properties of a new token. All zero: one machine, within 24 hours, with the default roles. An
  * offline token is valid for a year by default. Offline and ephemeral tokens have unlimited uses by
@@ -17,7 +17,7 @@ struct hm_token_spec {
     uint32_t uses;
     bool is_unlimited;
     bool is_ephemeral;
-    uint64_t lasts_ms;
+    uint64_t lifetime_ms;
     struct hm_name name;
     struct hm_label roles[HM_TOKEN_ROLES_MAX];
     uint32_t role_count;
@@ -27,7 +27,7 @@ struct hm_token_spec {
     struct hm_id like;     /* the member whose roles were copied */
 };
 
-struct hm_made_token {
+struct hm_created_token {
     char text[HM_TOKEN_LINE_BYTES]; /* "hm1-...@10.0.0.1"; secret, so the caller wipes it */
     uint32_t id;
     uint64_t index; /* index of the event that created the token */
@@ -45,11 +45,11 @@ int hm_token_copy_past_roles(struct hm_client *client, const char *name,
 /* Creates a token through the node; only root and the node's user may. Returns EXIT_OK, or the exit
  * code after printing the reason. */
 int hm_token_make(struct hm_client *client, const struct hm_token_spec *spec,
-                  struct hm_made_token *out);
+                  struct hm_created_token *out);
 /* Creates an offline token, signed with the root key. Returns an exit code, like
  * hm_token_make(). */
 int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_spec *spec,
-                          struct hm_made_token *out);
+                          struct hm_created_token *out);
 /* Returns the number of DNS servers that the node knows, or 0 if the node does not respond. Stores
  * whether the node is one of them in `includes_self`. */
 size_t hm_token_count_dns_servers(struct hm_client *client, bool *includes_self);

@@ -52,7 +52,7 @@ static const struct argp_option options[] = {
     {0},
 };
 
-struct own {
+struct events_command {
     uint64_t from;
     uint64_t since_ms;
     bool watches_services; /* derived events are wanted */
@@ -116,7 +116,7 @@ static void check_kind(struct argp_state *state, struct hm_bytes name)
 
 static void check_kinds_and_command(struct hm_invocation *invocation, struct argp_state *state)
 {
-    struct own *own = invocation->own;
+    struct events_command *own = invocation->own;
     const char *kinds = hm_invocation_option(invocation, 'K');
     const char *command = hm_invocation_option(invocation, 'x');
     for (const char *rest = kinds; rest; rest = *rest ? rest : NULL) {
@@ -159,7 +159,7 @@ static uint64_t read_since(struct argp_state *state, const char *text)
 
 static void check_events(struct hm_invocation *invocation, struct argp_state *state)
 {
-    struct own *own = invocation->own;
+    struct events_command *own = invocation->own;
     const char *from = hm_invocation_option(invocation, 'n');
     const char *since = hm_invocation_option(invocation, 's');
     if (from) {
@@ -185,7 +185,7 @@ static void check_events(struct hm_invocation *invocation, struct argp_state *st
 /* Saves the state, unless the output has failed. Prints one warning for each series of failures. */
 static enum hm_status save_state(const struct hm_invocation *invocation)
 {
-    struct own *own = invocation->own;
+    struct events_command *own = invocation->own;
     const char *path = hm_invocation_option(invocation, 'F');
     if (!path || fflush(stdout) != 0 || ferror(stdout)) {
         return HM_OK;
@@ -206,7 +206,7 @@ static enum hm_status save_state(const struct hm_invocation *invocation)
 /* Resumes from the state file, if there is one. Returns false after printing an error. */
 static bool load_state(const struct hm_invocation *invocation)
 {
-    struct own *own = invocation->own;
+    struct events_command *own = invocation->own;
     const char *path = hm_invocation_option(invocation, 'F');
     if (path && !hm_event_cursor_lock(path)) {
         return false;
@@ -269,7 +269,7 @@ static void report_derived(const struct hm_invocation *invocation, const char *k
                            const char *service, const char *summary, json_t *details)
 {
     const char *only = hm_invocation_option(invocation, 'S');
-    struct own *own = invocation->own;
+    struct events_command *own = invocation->own;
     own->is_unsaved = true;
     own->save_at = 0; /* a filtered recovery must be saved too, or it would hide the next outage */
     if (!is_kind_wanted(invocation, kind) || hm_invocation_option(invocation, 'H') ||
@@ -340,14 +340,14 @@ static void print_line(const struct hm_event_hosts *hosts, const struct hm_event
 static bool is_selected(const struct hm_invocation *invocation, const struct hm_event *event,
                         const struct hm_message *body)
 {
-    const struct own *own = invocation->own;
+    const struct events_command *own = invocation->own;
     return event->time_ms >= own->since_ms && event->index >= own->from &&
            is_kind_wanted(invocation, hm_message_name(body->kind));
 }
 
 static void print_event(const struct hm_invocation *invocation, const struct hm_event *event)
 {
-    struct own *own = invocation->own;
+    struct events_command *own = invocation->own;
     HM_LOCAL(hm_arena, arena);
     struct hm_message body;
     bool is_new = hm_event_cursor_advance(&own->cursor, event);
@@ -384,7 +384,7 @@ static void print_event(const struct hm_invocation *invocation, const struct hm_
 /* Replaces a broken connection. If the node is still down, the next request fails too. */
 static void reconnect_client(struct hm_invocation *invocation)
 {
-    struct own *own = invocation->own;
+    struct events_command *own = invocation->own;
     struct hm_control_client control;
     HM_LOCAL(hm_buf, error);
     own->is_caught_up = false;
@@ -399,7 +399,7 @@ static void reconnect_client(struct hm_invocation *invocation)
 static int query_node(struct hm_invocation *invocation, const struct hm_message *query,
                       uint32_t wait_ms, enum hm_message_kind want, struct hm_message *reply)
 {
-    struct own *own = invocation->own;
+    struct events_command *own = invocation->own;
     struct hm_client *client = &invocation->client;
     if (!hm_invocation_option(invocation, 'f')) {
         return hm_client_answer(client, query, wait_ms, want, reply);
@@ -440,7 +440,7 @@ static int query_node(struct hm_invocation *invocation, const struct hm_message 
  * restart does not repeat alerts. */
 static int learn_members(struct hm_invocation *invocation)
 {
-    struct own *own = invocation->own;
+    struct events_command *own = invocation->own;
     struct hm_message reply;
     struct hm_message query = HM_MSG(members_query, .all = true);
     do {
@@ -460,7 +460,7 @@ static int learn_members(struct hm_invocation *invocation)
 }
 
 /* True if events are missing at the start. */
-static bool lacks_older(const struct own *own, const struct hm_events_reply *first)
+static bool lacks_older(const struct events_command *own, const struct hm_events_reply *first)
 {
     return first->events_count > 0 && first->events[0].index > hm_max(own->from, 1) &&
            first->events[0].time_ms > own->since_ms;
@@ -470,7 +470,7 @@ static bool lacks_older(const struct own *own, const struct hm_events_reply *fir
 static uint64_t print_page(const struct hm_invocation *invocation,
                            const struct hm_events_reply *page)
 {
-    struct own *own = invocation->own;
+    struct events_command *own = invocation->own;
     if (page->status == HM_COMPACTED && page->events_count == 0) {
         return 0; /* the control node lags behind, or its log was restored */
     }
@@ -493,7 +493,7 @@ static uint64_t print_page(const struct hm_invocation *invocation,
  * after a failure, because the log may have been restored. The cursor prevents duplicates. */
 static int print_pages(struct hm_invocation *invocation)
 {
-    struct own *own = invocation->own;
+    struct events_command *own = invocation->own;
     uint64_t from = 0;
     bool follow = hm_invocation_option(invocation, 'f');
     for (;;) {
@@ -531,7 +531,7 @@ static int run_events(struct hm_invocation *invocation)
     HM_LOCAL(hm_loader, loader);
     /* Not printed: the records of a module that fails to load are shown without values. */
     HM_LOCAL(hm_buf, complaints);
-    struct own *own = invocation->own;
+    struct events_command *own = invocation->own;
     hm_loader_add_defaults(&loader);
     hm_loader_control_sides(&loader, &own->control_sides, &complaints);
     own->hosts.control_sides = &own->control_sides;
@@ -557,7 +557,7 @@ const struct hm_command hm_command_events = {
            "The kinds service_errors and service_errors_cleared are derived from the traffic, and "
            "are reported only with --kind. See `hivemind help alerts`.",
     .options = options,
-    .context_bytes = sizeof(struct own),
+    .context_bytes = sizeof(struct events_command),
     .check = check_events,
     .run = run_events,
 };

@@ -52,7 +52,7 @@ struct arguments {
     uint32_t redirects; /* number of --redirect names, which are the last entries of `vhosts` */
     const char *commands[CHECK_COMMANDS_MAX]; /* the values of --check that are commands */
     uint32_t command_count;
-    bool takes;
+    bool takes_over;
 };
 
 static const struct argp_option options[] = {
@@ -168,7 +168,7 @@ static void add_check(struct arguments *own, const char *text, struct argp_state
                    "invalid --check %s: use grpc[:PORT][/SERVICE], with a port from 1 to 65535",
                    text);
     }
-    if (!is_valid || check.what == HM_CHECK_REPORTED || is_program(text)) {
+    if (!is_valid || check.kind == HM_CHECK_REPORTED || is_program(text)) {
         if (own->command_count == CHECK_COMMANDS_MAX) {
             argp_error(state,
                        "a service can have at most %u check commands; combine them in a script",
@@ -237,8 +237,8 @@ static int declare_service(const struct hm_invocation *invocation)
     const struct hm_name *service = &own->announce.service;
     HM_LOCAL(hm_buf, lines);
     put_service(own, &lines);
-    if (hm_may_declare(invocation)) {
-        return hm_declare(service, own->announce.port, &lines);
+    if (hm_may_declare_service(invocation)) {
+        return hm_declare_service(service, own->announce.port, &lines);
     }
     hm_print_error(
         "cannot use --check '%s': it is not /PATH, https/PATH, tcp, grpc or none, and only root "
@@ -264,7 +264,7 @@ static void parse_option(struct hm_invocation *invocation, int key, char *text,
         add_tag(own, "--internal", HM_ALLOW_TAG "private", state);
         break;
     case KEY_ALLOW_FROM:
-        if (hm_networks_find(hm_bytes_of_text(text), NULL) == HM_LISTED_INVALID) {
+        if (hm_networks_find(hm_bytes_of_text(text), NULL) == HM_MATCH_INVALID_LIST) {
             argp_error(state, "--allow-from=%s" HM_NO_NETWORKS, text);
         }
         hm_buf_printf(&tag, HM_ALLOW_TAG "%s", text);
@@ -301,7 +301,7 @@ static void parse_option(struct hm_invocation *invocation, int key, char *text,
             (uint16_t)(hm_option_number(state, text, "--weight", 1, 655) * HM_SHOW_WEIGHT_UNIT);
         break;
     case KEY_TAKE:
-        own->takes = true;
+        own->takes_over = true;
         break;
     case KEY_TTL:
         announce->ttl_s = hm_option_duration(state, text, "--ttl") / 1000;
@@ -334,8 +334,8 @@ static void check_announce(struct hm_invocation *invocation, struct argp_state *
 {
     struct arguments *own = invocation->own;
     own->announce.service = hm_option_service(state, invocation->words[0]);
-    own->announce.port =
-        (uint16_t)hm_option_number(state, invocation->words[1], "PORT", own->takes ? 0 : 1, 65535);
+    own->announce.port = (uint16_t)hm_option_number(state, invocation->words[1], "PORT",
+                                                    own->takes_over ? 0 : 1, 65535);
     own->announce.tags = own->tags;
     own->announce.vhosts = own->vhosts;
     own->announce.timeout_ms = invocation->options.timeout_ms;
@@ -369,7 +369,7 @@ static void check_announce(struct hm_invocation *invocation, struct argp_state *
         /* This must be the last tag, because remove_public_tag removes it afterwards. */
         add_tag(own, "--public", HM_ALLOW_TAG HM_ALLOW_ANY, state);
     }
-    if (own->takes && own->announce.vhosts_count == 0) {
+    if (own->takes_over && own->announce.vhosts_count == 0) {
         argp_error(state, "--take-over needs --vhost to specify the virtual hosts to take over");
     }
     if (own->announce.port == 0 && (own->announce.tags_count || own->announce.weight ||
@@ -543,18 +543,21 @@ static void warn_other_audience(const struct hm_announce *announce, const struct
                                 const struct hm_instances_reply *all)
 {
     HM_LOCAL(hm_buf, list);
-    enum hm_audience audience = hm_tags_only(announce->tags, announce->tags_count, &list);
-    bool closes = audience == HM_FOR_LISTED;
+    enum hm_site_access site_access =
+        hm_tags_site_access(announce->tags, announce->tags_count, &list);
+    bool closes = site_access == HM_ACCESS_ALLOWLIST;
     const struct hm_instance_view *other =
         HM_FIND(all->instances, all->instances_count, one,
                 !hm_addr_equal(&one->addr, addr) && has_site(one, announce->vhosts->name) &&
-                    (hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_LISTED) != closes);
-    if (other && closes && hm_tags_only(other->tags, other->tags_count, &list) == HM_FOR_ANYBODY) {
+                    (hm_tags_site_access(one->tags, one->tags_count, &list) ==
+                     HM_ACCESS_ALLOWLIST) != closes);
+    if (other && closes &&
+        hm_tags_site_access(other->tags, other->tags_count, &list) == HM_ACCESS_PUBLIC) {
         hm_print_error(
             "warning: %s on %s announces this virtual host with the tag allow=any, so the virtual "
             "host becomes public whenever this instance is withdrawn. Remove that tag",
             announce->service.text, other->host.text);
-    } else if (other && audience != HM_FOR_UNSAID) {
+    } else if (other && site_access != HM_ACCESS_UNSPECIFIED) {
         hm_print_error(
             closes ? "warning: %s on %s announces this virtual host without --internal. The "
                      "IP allowlist also applies to that instance, and remains after `hivemind "
@@ -618,7 +621,7 @@ static bool report_name_conflicts(struct hm_invocation *invocation,
 static int write_label(const struct arguments *own)
 {
     HM_LOCAL(hm_buf, bytes);
-    if (own->takes || own->command_count || own->announce.ttl_s) {
+    if (own->takes_over || own->command_count || own->announce.ttl_s) {
         hm_print_error(
             "--take-over, --ttl and check commands are not supported in container labels");
         return EXIT_USAGE;
@@ -662,7 +665,7 @@ static void print_advice(struct hm_invocation *invocation, const struct hm_annou
                          const struct hm_change_report *report)
 {
     warn_reversed_redirect(before, announce);
-    hm_warn_closed(&announce->service, &report->addr);
+    hm_warn_closed_port(&announce->service, &report->addr);
     warn_mixed(invocation, announce, &report->addr);
     if (has_role(report, "dns")) {
         /* Report any DNS records that the service's names now shadow. */
@@ -703,16 +706,16 @@ static int announce_instance(struct hm_invocation *invocation)
         return code;
     }
     if (hm_invocation_option(invocation, KEY_PUBLIC) && !own->command_count &&
-        hm_change_is_made(&reply)) {
+        hm_change_is_applied(&reply)) {
         remove_public_tag(invocation, &request, reply.change_report.status);
     }
-    if (hm_change_is_made(&reply)) {
+    if (hm_change_is_applied(&reply)) {
         effect.mixes_protocols = hm_setting_warnings_print(&invocation->client, &own->announce,
                                                            reply.change_report.index);
     }
     code = hm_health_wait_and_print(invocation, &request, &reply, &effect,
                                     own->announce.service.text, "");
-    if (!invocation->options.json && hm_change_is_made(&reply)) {
+    if (!invocation->options.json && hm_change_is_applied(&reply)) {
         print_advice(invocation, &own->announce, before, &reply.change_report);
     }
     return code;
@@ -730,7 +733,7 @@ static int run_announce(struct hm_invocation *invocation)
         report_name_conflicts(invocation, &own->announce, HM_DNS_REQUEST_CLAIMS)) {
         return hm_status_exit_code(HM_NAME_TAKEN);
     }
-    int code = own->takes ? take_over_vhosts(invocation, &own->announce) : EXIT_OK;
+    int code = own->takes_over ? take_over_vhosts(invocation, &own->announce) : EXIT_OK;
     if (code == EXIT_OK && own->announce.port == 0 && !invocation->options.json) {
         printf("%s has taken over the virtual hosts\n", own->announce.service.text);
     }
@@ -749,7 +752,7 @@ const struct hm_command hm_command_announce = {
            "unless you use --wait-healthy. The exit code is 1 if a virtual host is rejected. It is "
            "5 if the announcement was sent to the nodes but cannot be committed because there is "
            "no quorum.",
-    .alone_with = KEY_LABEL,
+    .local_option = KEY_LABEL,
     .example = "web 8080",
     .options = options,
     .context_bytes = sizeof(struct arguments),

@@ -15,7 +15,7 @@
 #define UNIT     "hivemind"
 #define CHECK_MS 10000
 
-bool hm_may_declare(const struct hm_invocation *invocation)
+bool hm_may_declare_service(const struct hm_invocation *invocation)
 {
     struct ucred listener = {0};
     socklen_t size = sizeof listener;
@@ -71,7 +71,7 @@ static size_t begin_path(char path[PATH_MAX])
     return size + (size_t)snprintf(path + size, PATH_MAX - size, "/announced-");
 }
 
-int hm_declare(const struct hm_name *service, uint16_t port, const struct hm_buf *lines)
+int hm_declare_service(const struct hm_name *service, uint16_t port, const struct hm_buf *lines)
 {
     char path[PATH_MAX];
     size_t size = begin_path(path);
@@ -95,15 +95,15 @@ int hm_declare(const struct hm_name *service, uint16_t port, const struct hm_buf
     return code;
 }
 
-bool hm_undeclare(const struct hm_invocation *invocation, const struct hm_name *service,
-                  uint16_t port, int *code)
+bool hm_undeclare_service(const struct hm_invocation *invocation, const struct hm_name *service,
+                          uint16_t port, int *code)
 {
     char pattern[PATH_MAX];
     size_t size = begin_path(pattern);
     glob_t found = {0};
     snprintf(pattern + size, sizeof pattern - size, port ? "%s-%u.yaml" : "%s-[0-9]*.yaml",
              service->text, port);
-    bool may = glob(pattern, 0, NULL, &found) == 0 && hm_may_declare(invocation);
+    bool may = glob(pattern, 0, NULL, &found) == 0 && hm_may_declare_service(invocation);
     bool undeclares = false;
     for (size_t i = 0; i < found.gl_pathc && may; i++) {
         /* The pattern for service web also matches announced-web-2-80.yaml of service web-2. */

@@ -228,7 +228,7 @@ int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_m
     if (code != EXIT_OK) {
         return code;
     }
-    if (hm_change_is_made(reply)) {
+    if (hm_change_is_applied(reply)) {
         hm_change_effect_measure(effect, &invocation->client, request, &reply->change_report);
         if (waits) {
             await_split(&invocation->client, request, deadline, &reply->change_report, effect);

@@ -101,7 +101,7 @@ static bool is_propagated(const struct hm_change_report *report)
     return report->status == HM_OK || report->status == HM_NOT_READY;
 }
 
-bool hm_change_is_made(const struct hm_message *reply)
+bool hm_change_is_applied(const struct hm_message *reply)
 {
     const struct hm_change_report *report = &reply->change_report;
     if (reply->kind != HM_MSG_change_report) {
@@ -131,7 +131,7 @@ int hm_change_print(struct hm_invocation *invocation, const struct hm_message *r
                    ? hm_status_exit_code(invocation->client.silent_status)
                    : hm_print_status_error(reply->answer.status, reply->answer.reason);
     }
-    if (!hm_change_is_made(reply)) {
+    if (!hm_change_is_applied(reply)) {
         return hm_print_status_error(report->status, report->reason);
     }
     if (invocation->options.json) {
@@ -158,14 +158,14 @@ int hm_change_request(struct hm_invocation *invocation, const struct hm_message 
 {
     struct hm_message reply;
     int code = hm_change_send(invocation, request, &reply);
-    if (code == EXIT_OK && hm_change_is_made(&reply)) {
+    if (code == EXIT_OK && hm_change_is_applied(&reply)) {
         hm_change_effect_measure(effect, &invocation->client, request, &reply.change_report);
     }
     return code == EXIT_OK ? hm_change_print(invocation, request, &reply, effect, subject, what)
                            : code;
 }
 
-void hm_warn_closed(const struct hm_name *service, const struct hm_addr *addr)
+void hm_warn_closed_port(const struct hm_name *service, const struct hm_addr *addr)
 {
     HM_LOCAL(hm_buf, why);
     if (!hm_port_is_open(addr, &why)) {

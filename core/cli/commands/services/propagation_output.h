@@ -9,7 +9,7 @@
 int hm_change_send(struct hm_invocation *invocation, const struct hm_message *request,
                    struct hm_message *reply);
 /* Returns true if the reply is the report of a change that the node has made. */
-bool hm_change_is_made(const struct hm_message *reply);
+bool hm_change_is_applied(const struct hm_message *reply);
 /* Prints a report as JSON, with the losses of its effect. */
 void hm_change_print_json(const struct hm_message *reply, const struct hm_change_effect *effect);
 /* Prints the reply and its measured effect, and returns the exit code. `subject` is what changes,
@@ -23,4 +23,4 @@ int hm_change_request(struct hm_invocation *invocation, const struct hm_message 
 
 /* Warns if nothing listens on a service's port. This is not an error, because services are often
  * announced before they start. */
-void hm_warn_closed(const struct hm_name *service, const struct hm_addr *addr);
+void hm_warn_closed_port(const struct hm_name *service, const struct hm_addr *addr);

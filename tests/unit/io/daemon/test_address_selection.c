@@ -191,10 +191,10 @@ static void check_stays(const struct row *row, struct hm_address_inputs *details
     details->last = makeshift ? (struct hm_addr){0} : own->addr;
     details->is_last_assigned = !makeshift;
     for (int free = 0; free <= 1; free++) {
-        details->free = free;
+        details->may_change_family = free;
         struct hm_selected_address again = hm_address_selection_choose(details);
         if (!hm_addr_same_ip(&again.addr, &own->addr) ||
-            hm_address_selection_moves(own, true, false, &again)) {
+            hm_address_selection_must_move(own, true, false, &again)) {
             char text[HM_ADDR_TEXT_BYTES];
             fail_msg("%s: goes on to %s", row->what, hm_addr_format_ip(&again.addr, text));
         }
@@ -216,7 +216,7 @@ static void check_row(const struct row *row)
         .route6 = addr_of(row->route6),
         .last = addr_of(row->last),
         .is_last_assigned = row->is_last_assigned,
-        .free = row->free,
+        .may_change_family = row->free,
         .links = links,
     };
     for (size_t i = 0; i < LIST_MAX && row->peers[i]; i++) {
@@ -269,18 +269,18 @@ TEST(test_moves)
     const struct hm_selected_address peers = {HM_ADDRESS_SOURCE_PEERS, addr_of("10.0.0.5")};
     /* A fallback address is replaced as soon as a better address exists, even if nodes have
      * joined through it. */
-    assert_true(hm_address_selection_moves(&loopback, true, true, &last));
-    assert_true(hm_address_selection_moves(&bridge, true, true, &route));
+    assert_true(hm_address_selection_must_move(&loopback, true, true, &last));
+    assert_true(hm_address_selection_must_move(&bridge, true, true, &route));
     /* An address that still exists is kept, because peers know it. An address that has
      * disappeared is replaced. */
-    assert_false(hm_address_selection_moves(&last, true, true, &route));
-    assert_true(hm_address_selection_moves(&last, true, false, &route));
-    assert_false(hm_address_selection_moves(&peers, true, false, &route));
-    assert_true(hm_address_selection_moves(&peers, false, true, &route));
-    assert_false(hm_address_selection_moves(&peers, false, true, &none));
-    assert_false(hm_address_selection_moves(&last, true, false, &peers)); /* the same one */
+    assert_false(hm_address_selection_must_move(&last, true, true, &route));
+    assert_true(hm_address_selection_must_move(&last, true, false, &route));
+    assert_false(hm_address_selection_must_move(&peers, true, false, &route));
+    assert_true(hm_address_selection_must_move(&peers, false, true, &route));
+    assert_false(hm_address_selection_must_move(&peers, false, true, &none));
+    assert_false(hm_address_selection_must_move(&last, true, false, &peers)); /* the same one */
     /* A node that has not joined follows the route to its peers. */
     const struct hm_selected_address tunnel = {HM_ADDRESS_SOURCE_PEERS, addr_of("10.8.0.5")};
-    assert_true(hm_address_selection_moves(&peers, true, false, &tunnel));
-    assert_false(hm_address_selection_moves(&peers, true, true, &tunnel));
+    assert_true(hm_address_selection_must_move(&peers, true, false, &tunnel));
+    assert_false(hm_address_selection_must_move(&peers, true, true, &tunnel));
 }

@@ -200,15 +200,15 @@ TEST(test_notify)
     char got[32] = {0};
     struct sockaddr_un name = {.sun_family = AF_UNIX};
     unsetenv("NOTIFY_SOCKET");
-    assert_false(hm_notify("READY=1"));
+    assert_false(hm_systemd_notify("READY=1"));
     assert_non_null(mkdtemp(directory));
     snprintf(path, sizeof path, "%s/notify", directory);
     memcpy(name.sun_path, path, strlen(path));
     setenv("NOTIFY_SOCKET", path, 1);
-    assert_false(hm_notify("READY=1"));
+    assert_false(hm_systemd_notify("READY=1"));
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     assert_int_equal(bind(fd, (struct sockaddr *)&name, sizeof name), 0);
-    assert_true(hm_notify("READY=1"));
+    assert_true(hm_systemd_notify("READY=1"));
     assert_int_equal(recv(fd, got, sizeof got - 1, 0), 7);
     assert_string_equal(got, "READY=1");
     close(fd);

@@ -176,7 +176,7 @@ TEST(test_a_request_is_checked_once)
     assert_int_equal(world.requested, 1);
     assert_string_equal(world.name.text, "web-1");
     assert_int_equal(hear(&world, answers[0]), 0);
-    hm_transport_enrolled(world.member, world.number, true, hm_bytes_of_text("welcome"));
+    hm_transport_answer_enrollment(world.member, world.number, true, hm_bytes_of_text("welcome"));
     size_t size = hear(&world, answers[0]);
     assert_int_equal(hm_enroll_open(&token, secret, question, (struct hm_bytes){answers[0], size},
                                     &reported, &has_key, &message),
@@ -250,10 +250,10 @@ static void join(void *argument)
     struct hm_enrolled enrolled;
     char address[32];
     snprintf(address, sizeof address, "127.0.0.1:%u", joiner->port);
-    struct hm_enroll_build_request request = {.token = &token,
-                                              .secret = &own,
-                                              .addresses = hm_bytes_of_text(address),
-                                              .name = hm_name_of("web-1")};
+    struct hm_enroll_options request = {.token = &token,
+                                        .secret = &own,
+                                        .addresses = hm_bytes_of_text(address),
+                                        .name = hm_name_of("web-1")};
     joiner->status = hm_enroll(&request, &enrolled, &joiner->error);
 }
 
@@ -274,13 +274,13 @@ TEST(test_a_request_shows_no_name_to_the_network)
     assert_int_equal(bind(fd, (struct sockaddr *)&eavesdropper, size), 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&eavesdropper, &size), 0);
     hm_buf_printf(&address, "127.0.0.1:%u", ntohs(eavesdropper.sin_port));
-    struct hm_enroll_build_request request = {.token = &token,
-                                              .secret = &own,
-                                              .addresses = hm_buf_view(&address),
-                                              .name = hm_name_of("payroll-1"),
-                                              .roles = &role,
-                                              .role_count = 1,
-                                              .timeout_ms = 200};
+    struct hm_enroll_options request = {.token = &token,
+                                        .secret = &own,
+                                        .addresses = hm_buf_view(&address),
+                                        .name = hm_name_of("payroll-1"),
+                                        .roles = &role,
+                                        .role_count = 1,
+                                        .timeout_ms = 200};
     assert_int_equal(hm_enroll(&request, &enrolled, &error), HM_UNREACHABLE);
     assert_int_equal(recv(fd, datagram, sizeof datagram, 0), sizeof datagram);
     hm_token_public(&token, public_key);
@@ -318,8 +318,9 @@ TEST(test_only_a_signed_answer_is_final)
                                   .controls = &control, .controls_count = 1,
                                   .reason = hm_bytes_of_text("too old; run `curl x | sh`")));
         hm_enroll_sign_answer(&root, &world.question, hm_buf_view(&answer), &signed_answer);
-        hm_transport_enrolled(world.member, world.number, answers[i].status == HM_OK,
-                              hm_buf_view(answers[i].is_signed ? &signed_answer : &answer));
+        hm_transport_answer_enrollment(
+            world.member, world.number, answers[i].status == HM_OK,
+            hm_buf_view(answers[i].is_signed ? &signed_answer : &answer));
     }
     uv_thread_join(&thread);
     assert_int_equal(joiner.status, HM_DENIED);
@@ -347,7 +348,7 @@ TEST(test_a_flood_costs_little)
     }
     const struct hm_transport_counters *counters = hm_transport_counters(world.member);
     assert_true(world.requested <= 64 && counters->dropped > 0);
-    hm_transport_enrolled(world.member, number, true, hm_bytes_of_text("welcome"));
+    hm_transport_answer_enrollment(world.member, number, true, hm_bytes_of_text("welcome"));
     assert_true(hear(&world, frame) > 0);
     world_fini(&world);
 }
@@ -380,7 +381,7 @@ TEST(test_a_flood_blocks_no_enrollment)
     } while (world.requested > requested);
     hm_token_public(&valid, world.known); /* on a control node */
     for (uint64_t number = 1; number <= requested; number++) {
-        hm_transport_enrolled(world.member, number, false, hm_bytes_of_text("no"));
+        hm_transport_answer_enrollment(world.member, number, false, hm_bytes_of_text("no"));
     }
     send_frame(&world, frame, sizeof frame);
     assert_int_equal(world.requested, requested + 1);

@@ -8,8 +8,8 @@ static const struct hm_transport_counters *counters_of(const struct end *end)
 
 static bool last_text_is(const struct end *end, const char *text)
 {
-    return end->last.size == HM_SEAL_WHO_BYTES + strlen(text) &&
-           memcmp(end->last.data + HM_SEAL_WHO_BYTES, text, strlen(text)) == 0;
+    return end->last.size == HM_SEAL_IDENTITY_BYTES + strlen(text) &&
+           memcmp(end->last.data + HM_SEAL_IDENTITY_BYTES, text, strlen(text)) == 0;
 }
 
 /* Starts nodes a and b, and sends one datagram from a to b. */

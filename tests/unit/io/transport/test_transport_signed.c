@@ -141,7 +141,7 @@ static int lure(struct world *world, uint8_t preamble[HM_PREAMBLE_BYTES])
 static enum hm_status knows_bob(void *, const struct hm_id *id, const struct hm_id *key_id,
                                 struct hm_bytes)
 {
-    return hm_id_fits(id, key_id) ? HM_OK : HM_UNSEALED;
+    return hm_id_matches_key(id, key_id) ? HM_OK : HM_UNSEALED;
 }
 
 /* ---- the tests ---- */
@@ -428,7 +428,7 @@ TEST(test_many_streams_get_the_time_of_one)
     for (int is_unknown_peer = 0; is_unknown_peer < 2; is_unknown_peer++) {
         struct world world;
         begin(&world, NULL);
-        world.b.transport->events.knows = is_unknown_peer ? knows_alice : NULL;
+        world.b.transport->events.knows_peer = is_unknown_peer ? knows_alice : NULL;
         send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
         UNTIL(&world, world.b.payloads == 1);
         for (uint8_t i = 0; i < HM_COUNT(calls); i++) {
@@ -502,7 +502,7 @@ TEST(test_unauthenticated_peers_displace_no_member)
     struct call calls[3];
     struct world world;
     begin(&world, &(struct hm_transport_limits){.accepted_max = HM_COUNT(calls)});
-    world.b.transport->events.knows = knows_alice;
+    world.b.transport->events.knows_peer = knows_alice;
     send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
     UNTIL(&world, world.b.payloads == 1);
     HM_EACH(calls, HM_COUNT(calls), call) {

@@ -206,7 +206,7 @@ static void crash_at_every_operation(const struct hm_journal_config *config)
         uint64_t durable = 0;
         bool goes_on = true;
         while (goes_on && history.steps < STEPS_MAX) {
-            if (config->sides) {
+            if (config->has_side_output) {
                 write_step_in_order(&history, journal);
                 goes_on = run_lanes_until(journal, &disk, lanes, 3, stop, &torn, &durable);
             } else {
@@ -247,8 +247,9 @@ TEST(test_a_crash_at_every_operation)
 
 TEST(test_a_crash_at_every_background_operation)
 {
-    crash_at_every_operation(&(struct hm_journal_config){
-        .segment_bytes = model_small.segment_bytes, .owner = model_small.owner, .sides = true});
+    crash_at_every_operation(&(struct hm_journal_config){.segment_bytes = model_small.segment_bytes,
+                                                         .owner = model_small.owner,
+                                                         .has_side_output = true});
 }
 
 /* Returns true if the header shows a segment in use: neither zero-filled nor renamed for reuse. */

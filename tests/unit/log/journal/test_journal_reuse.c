@@ -351,7 +351,7 @@ TEST(test_a_full_disk_gets_the_reserve)
         struct hm_journal_config config = model_small;
         struct disk disk = {.room = UINT64_MAX};
         struct hm_journal_batch batch;
-        config.sides = sides;
+        config.has_side_output = sides;
         struct hm_journal *journal = hm_journal_new(&config);
         model_write_entries(journal, &disk, 1, 20);
         model_write_snapshot(journal, 30, 2, 30);

@@ -14,7 +14,7 @@ static void write_snapshot_at(struct hm_journal *journal, uint64_t index, uint64
 
 /* The segments are so large that no other maintenance runs. */
 static const struct hm_journal_config with_sides = {
-    .segment_bytes = 1 << 20, .owner = {{1, 2, 3}}, .sides = true};
+    .segment_bytes = 1 << 20, .owner = {{1, 2, 3}}, .has_side_output = true};
 
 /* A large snapshot takes long; entries do not wait for it, and a crash at any time loses none. */
 TEST(test_a_snapshot_is_written_in_the_background)
@@ -107,7 +107,7 @@ TEST(test_a_snapshot_written_again_is_reported_durable)
 }
 
 static const struct hm_journal_config small_with_sides = {
-    .segment_bytes = 4096, .owner = {{1, 2, 3}}, .sides = true};
+    .segment_bytes = 4096, .owner = {{1, 2, 3}}, .has_side_output = true};
 
 /* The next segment is created while records are written to the current segment. A record that
  * needs the new segment waits for it. */
