@@ -9,7 +9,7 @@
 
 #define NODES_MAX 16u /* maximum number of tested nodes */
 #define ROUND_MS  1500u
-#define AGAIN_MS  300u
+#define RETRY_MS  300u
 
 /* The results of the current test. A zeroed struct means that no test is running. */
 struct hm_connectivity {
@@ -19,7 +19,7 @@ struct hm_connectivity {
     uint32_t count;
 };
 /* If there are fewer control nodes than this, other members are tested as well. */
-#define OTHERS_UP_TO 3u
+#define TESTED_NODES_MIN 3u
 /* Padding that brings a probe, with its envelope and other fields, close to the maximum datagram
  * size. */
 #define FILLER_BYTES (HM_WIRE_DATAGRAM_BYTES_MAX - 128u)
@@ -69,7 +69,7 @@ static void choose_peers(const struct hm_node *node, struct hm_connectivity *rou
     while (round->count < NODES_MAX && (member = hm_members_next(members, "control", &walk))) {
         add_peer(node, round, member);
     }
-    for (size_t i = 0; i < members->count && round->count < OTHERS_UP_TO; i++) {
+    for (size_t i = 0; i < members->count && round->count < TESTED_NODES_MIN; i++) {
         if (!hm_member_has_role(members->items[i], "control")) {
             add_peer(node, round, members->items[i]);
         }
@@ -91,7 +91,7 @@ void hm_connectivity_try(struct hm_node *node, struct hm_call *call)
             }
         }
     }
-    hm_calls_try_at(&node->calls, call, node->now + AGAIN_MS);
+    hm_calls_try_at(&node->calls, call, node->now + RETRY_MS);
 }
 
 void hm_connectivity_report(struct hm_node *node, const struct hm_call *call)

@@ -75,7 +75,7 @@ struct row {
 static void on_joined(struct hm_node *node, const struct hm_sender *sender,
                       const struct hm_message *message)
 {
-    if (hm_joining_answers_another(node, &message->joined)) {
+    if (hm_joining_is_foreign_digest(node, &message->joined)) {
         node->dropped++;
         return;
     }
@@ -244,7 +244,7 @@ const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT] = {
                          .expired = hm_propagation_report_no_destination},
     [HM_CALL_VERSION] = {.send = hm_propagation_report_request},
     [HM_CALL_LOGS] = {.submitted = hm_log_admin_submitted},
-    [HM_CALL_ADMIN] = {.send = hm_log_admin_again, .expired = hm_log_admin_expired},
+    [HM_CALL_ADMIN] = {.send = hm_log_admin_resend, .expired = hm_log_admin_expired},
     [HM_CALL_LOG] = {.send = hm_log_calls_send,
                      .answered = hm_log_calls_answered,
                      .expired = hm_log_calls_expired},
@@ -433,10 +433,10 @@ static void open_and_request(struct hm_node *node, const struct hm_sender *sende
     origin->call = *call;
     origin->requested = message->kind;
     struct hm_request request = {
-        .message = message, .owner = origin->owner || origin->wraps, .sender = sender};
-    request.from = origin->local || origin->wraps      ? (struct hm_id){{0}}
-                   : hm_id_is_none(&origin->requester) ? origin->peer.id
-                                                       : origin->requester;
+        .message = message, .owner = origin->owner || origin->wraps_response, .sender = sender};
+    request.from = origin->local || origin->wraps_response ? (struct hm_id){{0}}
+                   : hm_id_is_none(&origin->requester)     ? origin->peer.id
+                                                           : origin->requester;
     request.token = hm_incoming_open(node, sender, origin);
     if (request.token && hm_incoming_charge_body(node, &request)) {
         handle_request(node, &request);
@@ -450,7 +450,7 @@ static void request_command(struct hm_node *node, const struct hm_peer *from,
     HM_LOCAL(hm_arena, arena);
     struct hm_message command;
     struct hm_reader in = hm_reader_of(role_call->body);
-    struct hm_origin origin = {.peer = *from, .wraps = true};
+    struct hm_origin origin = {.peer = *from, .wraps_response = true};
     if (hm_message_decode(&in, &arena, &command) == HM_OK && hm_reader_left(&in) == 0 &&
         hm_message_class(command.kind) == HM_CLASS_CONTROL && hm_incoming_call_of(&command)) {
         *hm_incoming_call_of(&command) = role_call->call;
@@ -584,7 +584,7 @@ static void handle_command(struct hm_node *node, hm_ms now, uint64_t connection,
         open_and_request(node, &(struct hm_sender){.class = class}, &origin, &message);
     }
     hm_arena_clear(&node->arena);
-    node->fed = true;
+    node->has_input = true;
 }
 
 void hm_node_control(struct hm_node *node, hm_ms now, uint64_t connection, struct hm_bytes message)
@@ -618,7 +618,7 @@ void hm_node_cluster_reply(struct hm_node *node, hm_ms now, uint64_t number, enu
     answer.answer.call = number;
     hm_outgoing_on_reply(node, &(struct hm_sender){.class = HM_SENDER_OTHER_CLUSTER}, &answer);
     hm_arena_clear(&node->arena);
-    node->fed = true;
+    node->has_input = true;
 }
 
 void hm_node_control_closed(struct hm_node *node, hm_ms now, uint64_t connection)
@@ -628,12 +628,12 @@ void hm_node_control_closed(struct hm_node *node, hm_ms now, uint64_t connection
     hm_backup_reader_gone(node, connection);
 }
 
-void hm_dispatch_mail(struct hm_node *node)
+void hm_dispatch_local_messages(struct hm_node *node)
 {
     struct hm_sender self = {HM_SENDER_SELF, {node->id, node->config.addr}};
-    while (node->mail.size) {
-        struct hm_buf mail = node->mail;
-        node->mail = (struct hm_buf){0};
+    while (node->local_messages.size) {
+        struct hm_buf mail = node->local_messages;
+        node->local_messages = (struct hm_buf){0};
         struct hm_reader in = hm_reader_of(hm_buf_view(&mail));
         while (hm_reader_left(&in)) {
             HM_LOCAL(hm_arena, arena);
@@ -652,7 +652,7 @@ void hm_module_visit_host_services(struct hm_module_ctx *ctx,
                                    void *context)
 {
     const struct hm_service *service;
-    hm_dispatch_mail(ctx->node);
+    hm_dispatch_local_messages(ctx->node);
     for (size_t i = 0; (service = hm_local_services_at(ctx->node, i)); i++) {
         visit(context, service);
     }
@@ -824,7 +824,7 @@ static void receive_frame(struct hm_node *node, hm_ms now, const struct frame *f
         }
     }
     hm_arena_clear(&node->arena);
-    node->fed = true;
+    node->has_input = true;
 }
 
 void hm_node_receive(struct hm_node *node, hm_ms now, const struct hm_addr *from, bool stream,

@@ -7,7 +7,7 @@
 extern const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT];
 
 /* Handles the messages that this node has sent to itself. */
-void hm_dispatch_mail(struct hm_node *node);
+void hm_dispatch_local_messages(struct hm_node *node);
 
 /* ---- event_dispatch.c ---- */
 

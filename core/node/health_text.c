@@ -31,7 +31,7 @@ const char *hm_health_phase_text(const struct hm_node *node)
     }
     switch (node->phase) {
     case HM_PHASE_JOINING:
-        return hm_joining_why(node).size ? "joining"
+        return hm_joining_refusal_reason(node).size ? "joining"
                : node->config.addr.family == 6
                    ? "joining; no node listed under `join` has responded yet. A dual-stack node is "
                      "reachable only over IPv4 unless its `advertise` setting is an IPv6 address"
@@ -78,7 +78,7 @@ size_t hm_health_braked_hosts(const struct hm_node *node)
 static bool is_outside(struct hm_node *node, char *text, size_t size, unsigned *conditions)
 {
     int named = snprintf(text, size, "%s: ", node->config.name.text);
-    struct hm_bytes why = hm_joining_why(node);
+    struct hm_bytes why = hm_joining_refusal_reason(node);
     if (hm_cluster_bootstrap_status_text(node, text + named, size - (size_t)named)) {
         *conditions |= hm_cluster_bootstrap_is_stranded(node) ? HM_NODE_NEEDS_JOIN : 0;
         return true;
@@ -99,7 +99,8 @@ static bool is_outside(struct hm_node *node, char *text, size_t size, unsigned *
         return true;
     }
     if (node->phase != HM_PHASE_MEMBER || node->is_rolled_back) {
-        bool has_left = node->phase == HM_PHASE_STOPPED && node->leaves; /* nginx keeps serving */
+        /* nginx keeps serving. */
+        bool has_left = node->phase == HM_PHASE_STOPPED && node->is_leaving;
         snprintf(text, size, "%s: %s", node->config.name.text,
                  has_left ? "left the cluster; the node rejoins at its next start or reload"
                           : hm_health_phase_text(node));

@@ -31,7 +31,7 @@
 static const char *who_knows_more(const struct hm_node *node)
 {
     static const char *const roles[] = {"dns", "nginx"};
-    if (node->consumes || hm_raft_has_quorum(node->control.raft, node->now) ||
+    if (node->is_consumer || hm_raft_has_quorum(node->control.raft, node->now) ||
         hm_swim_is_partitioned(&node->swim)) {
         return NULL;
     }
@@ -98,7 +98,7 @@ static struct hm_bytes explain_absence(const struct hm_node *node, const struct 
         struct hm_vacant_vhost reserved;
         if (hm_view_read_reserved(records->items[i]->value, &reserved) &&
             hm_name_equal_nocase(&reserved.service, service)) {
-            return hm_node_text(
+            return hm_node_format_text(
                 arena,
                 "no host announces service %s; its virtual host %.*s stays reserved for a day",
                 service->text, HM_TEXT(records->items[i]->key));
@@ -109,13 +109,14 @@ static struct hm_bytes explain_absence(const struct hm_node *node, const struct 
     for (size_t cursor = 0;
          (lost = hm_catalog_next_lost_service(node->catalog, unix_ms, &cursor));) {
         if (hm_name_equal_nocase(lost, service)) {
-            return hm_node_text(arena,
-                                "no host announces service %s since its last host failed: see "
-                                "`hivemind events --service %s`",
-                                service->text, service->text);
+            return hm_node_format_text(
+                arena,
+                "no host announces service %s since its last host failed: see "
+                "`hivemind events --service %s`",
+                service->text, service->text);
         }
     }
-    return hm_node_text(
+    return hm_node_format_text(
         arena, "no host announces service %s; to list all services, run `hivemind services`",
         service->text);
 }
@@ -139,8 +140,9 @@ static struct hm_bytes describe_lost_services(const struct hm_node *node, struct
         hm_buf_printf(&names, HM_PHRASE_LOST_SERVICES_OMITTED, omitted_count);
     }
     return names.size
-               ? hm_node_text(arena, HM_PHRASE_LOST_SERVICES "%s" HM_PHRASE_LOST_SERVICES_END,
-                              hm_buf_text(&names))
+               ? hm_node_format_text(arena,
+                                     HM_PHRASE_LOST_SERVICES "%s" HM_PHRASE_LOST_SERVICES_END,
+                                     hm_buf_text(&names))
                : (struct hm_bytes){0};
 }
 
@@ -155,7 +157,7 @@ static bool lacks_catalog(const struct hm_node *node, struct hm_arena *arena, ui
         return false;
     }
     *status = HM_NO_QUORUM;
-    *reason = hm_node_text(
+    *reason = hm_node_format_text(
         arena,
         "cannot list the services: the control plane has had no quorum since node %s started",
         node->config.name.text);
@@ -258,7 +260,7 @@ static struct hm_instances_reply list_unpaged(const struct hm_node *node,
     }
     return (struct hm_instances_reply){
         .status = HM_TOO_LARGE,
-        .reason = hm_node_text(&page->arena, HM_UNPAGED_REFUSAL, HM_UNPAGED_INSTANCES_MAX)};
+        .reason = hm_node_format_text(&page->arena, HM_UNPAGED_REFUSAL, HM_UNPAGED_INSTANCES_MAX)};
 }
 
 static size_t answer_instances_query(struct hm_node *node, const struct hm_request *request)
@@ -302,7 +304,7 @@ static size_t answer_outages_query(struct hm_node *node, const struct hm_request
     }
     if (outages.count - outages.site_count > DOWN_SERVICES_MAX) {
         out->status = HM_TOO_LARGE;
-        out->reason = hm_node_text(
+        out->reason = hm_node_format_text(
             &arena, "more than %u services are down: run `hivemind services`", DOWN_SERVICES_MAX);
     } else {
         out->outages = outages.items;

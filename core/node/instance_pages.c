@@ -144,7 +144,7 @@ static struct hm_bytes reason_of(struct page_builder *builder,
         hm_buf_printf(&text, "%sconflicting settings: '%s' of another instance applies",
                       text.size ? ", " : "", conflict);
     }
-    return text.size ? hm_node_text(&builder->page->arena, "%s", hm_buf_text(&text))
+    return text.size ? hm_node_format_text(&builder->page->arena, "%s", hm_buf_text(&text))
                      : hm_bytes_of_text("");
 }
 
@@ -314,7 +314,8 @@ static void list_instance(void *context, const struct hm_catalog_instance *insta
 static void list_service(struct page_builder *builder, const struct hm_name *name)
 {
     const struct hm_catalog *catalog = builder->node->catalog;
-    const struct hm_offer *offer = hm_service_index_find(hm_catalog_offers(catalog), name);
+    const struct hm_indexed_service *offer =
+        hm_service_index_find(hm_catalog_offers(catalog), name);
     if (!offer) {
         return;
     }

@@ -43,28 +43,28 @@ void hm_node_stream_down(struct hm_node *node, hm_ms now, const struct hm_addr *
     } else if (why == HM_UNSEALED) {
         hm_joining_unsealed(node, addr);
     }
-    node->fed = true;
+    node->has_input = true;
 }
 
-void hm_node_stream_moves(struct hm_node *node, hm_ms now, const struct hm_addr *addr)
+void hm_node_stream_progress(struct hm_node *node, hm_ms now, const struct hm_addr *addr)
 {
     node->now = now;
-    hm_outgoing_stream_moves(node, addr);
-    hm_initial_sync_stream_moves(node, addr);
+    hm_outgoing_stream_progress(node, addr);
+    hm_initial_sync_stream_progress(node, addr);
 }
 
 void hm_node_refused(struct hm_node *node, hm_ms now, const struct hm_addr *addr)
 {
     node->now = now;
     hm_subsystems_refused(node, addr);
-    node->fed = true;
+    node->has_input = true;
 }
 
 void hm_node_disk_done(struct hm_node *node, hm_ms now, uint64_t number, enum hm_status status)
 {
     node->now = now;
     hm_data_on_disk_done(node, number, status);
-    node->fed = true;
+    node->has_input = true;
 }
 
 void hm_node_set_wall(struct hm_node *node, hm_ms now, uint64_t wall_ms)
@@ -108,7 +108,7 @@ void hm_node_stop(struct hm_node *node, hm_ms now)
         hm_state_cache_write(node);
         hm_membership_notify_stopping(node);
         if (node->control.raft) {
-            hm_named_logs_keep_commits(node);
+            hm_named_logs_persist_commits(node);
         }
         if (hm_node_is_leader(node) && hm_raft_transfer(node->control.raft, now, NULL) != HM_OK) {
             hm_io_queue_log(node, HM_LOG_DEBUG, "leadership not transferred",
@@ -118,7 +118,7 @@ void hm_node_stop(struct hm_node *node, hm_ms now)
     }
     hm_phase_end(node, HM_PHASE_STOPPING, node->stop_status, now + (is_member ? STOP_MS : 0),
                  "stop requested");
-    node->fed = true;
+    node->has_input = true;
 }
 
 /* ---- phases, ticks and output ---- */
@@ -186,7 +186,7 @@ static bool should_abandon_files(struct hm_node *node)
 static bool may_start_without_persisting(const struct hm_node *node)
 {
     uint64_t wall_s = (node->now + node->wall_offset) / 1000;
-    bool is_unique = node->boot_before == 0 || (node->config.boot_least && wall_s > node->boot);
+    bool is_unique = node->boot_before == 0 || (node->config.boot_min && wall_s > node->boot);
     return !node->is_control && node->disk_failure != HM_OK && is_unique;
 }
 
@@ -233,10 +233,10 @@ static void pump_node(struct hm_node *node)
         return;
     }
     do {
-        hm_dispatch_mail(node);
+        hm_dispatch_local_messages(node);
         step_phase(node);
         hm_subsystems_pump(node);
-    } while (node->mail.size || hm_known_members_has_changes(node));
+    } while (node->local_messages.size || hm_known_members_has_changes(node));
     hm_subsystems_settle(node);
 }
 
@@ -245,8 +245,8 @@ bool hm_node_output(struct hm_node *node, struct hm_io_action *out)
     if (hm_io_queue_next(node, out)) {
         return true;
     }
-    if (node->fed) {
-        node->fed = false;
+    if (node->has_input) {
+        node->has_input = false;
         pump_node(node);
     }
     return hm_io_queue_next(node, out);
@@ -256,7 +256,7 @@ void hm_node_tick(struct hm_node *node, hm_ms now)
 {
     node->now = now;
     hm_subsystems_tick(node);
-    node->fed = true;
+    node->has_input = true;
 }
 
 hm_ms hm_node_deadline(const struct hm_node *node)

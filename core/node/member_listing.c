@@ -48,7 +48,7 @@ static struct hm_bytes member_state(const struct hm_node *node, const struct hm_
         add_word(words, sizeof words, "alive");
         break;
     }
-    return hm_node_text(arena, "%s", words);
+    return hm_node_format_text(arena, "%s", words);
 }
 
 bool hm_member_listing_is_empty(const struct hm_node *node, struct hm_arena *arena,
@@ -58,14 +58,15 @@ bool hm_member_listing_is_empty(const struct hm_node *node, struct hm_arena *are
         return false;
     }
     *status = HM_NOT_READY;
-    *reason = hm_node_text(arena, "node %s is not a cluster member yet: see `hivemind status`",
-                           node->config.name.text);
+    *reason =
+        hm_node_format_text(arena, "node %s is not a cluster member yet: see `hivemind status`",
+                            node->config.name.text);
     return true;
 }
 
 bool hm_member_listing_is_loading(const struct hm_node *node)
 {
-    return !node->is_control && node->consumes && !hm_initial_sync_knows_state(node) &&
+    return !node->is_control && node->is_consumer && !hm_initial_sync_knows_state(node) &&
            node->view->members.count;
 }
 
@@ -102,9 +103,9 @@ static size_t answer_members(struct hm_node *node, const struct hm_request *requ
     }
     if (!hm_member_listing_is_empty(node, &arena, &out->status, &out->reason) &&
         members->count < node->view->total) {
-        out->reason = hm_node_text(&arena, "node %s knows only %zu of the %llu members",
-                                   node->config.name.text, members->count,
-                                   (unsigned long long)node->view->total);
+        out->reason = hm_node_format_text(&arena, "node %s knows only %zu of the %llu members",
+                                          node->config.name.text, members->count,
+                                          (unsigned long long)node->view->total);
     }
     hm_incoming_answer(node, request->token, &reply);
     return count * HM_LISTING_ITEM_WORK;

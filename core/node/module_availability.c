@@ -5,8 +5,8 @@
 #include "core/node/runtime/node_struct.h"
 #include "core/private_api/availability_calls.h"
 
-static const struct hm_offer *find_offer(const struct hm_module_ctx *ctx,
-                                         const struct hm_name *service)
+static const struct hm_indexed_service *find_offer(const struct hm_module_ctx *ctx,
+                                                   const struct hm_name *service)
 {
     const struct hm_catalog *catalog = ctx->node->catalog;
     return catalog ? hm_service_index_find(hm_catalog_offers(catalog), service) : NULL;
@@ -15,11 +15,11 @@ static const struct hm_offer *find_offer(const struct hm_module_ctx *ctx,
 void hm_module_evaluate_split(const struct hm_module_ctx *ctx, const struct hm_name *service,
                               const struct hm_split *split, struct hm_service_availability *out)
 {
-    const struct hm_offer *offer = find_offer(ctx, service);
+    const struct hm_indexed_service *offer = find_offer(ctx, service);
     if (!offer) {
         return;
     }
-    hm_offer_evaluate(offer, split, NULL, out);
+    hm_indexed_service_evaluate(offer, split, NULL, out);
     HM_EACH(out->sites, out->site_count, site) {
         site->is_granted = hm_catalog_is_granted(ctx->node->catalog, site->vhost, service);
     }
@@ -38,7 +38,7 @@ static bool needs_host(const struct hm_module_ctx *ctx, const struct hm_name *se
     struct hm_split split;
     (void)hm_service_split(ctx->node->view, service, &split);
     hm_module_evaluate_split(ctx, service, &split, &before);
-    hm_offer_evaluate(find_offer(ctx, service), &split, host, &after);
+    hm_indexed_service_evaluate(find_offer(ctx, service), &split, host, &after);
     hm_availability_losses(&before, &after, &losses);
     return losses.count > 0;
 }
@@ -58,7 +58,7 @@ bool hm_module_is_site_unhealthy(const struct hm_module_ctx *ctx, const struct h
     if (!catalog || !hm_catalog_is_granted(catalog, vhost, service)) {
         return false;
     }
-    const struct hm_offer *offer = find_offer(ctx, service);
+    const struct hm_indexed_service *offer = find_offer(ctx, service);
     if (!offer) {
         return true;
     }

@@ -9,16 +9,16 @@
 
 #include <stddef.h>
 
-#define SAME(ours, field, theirs, their_field)                                             \
+#define SAME_FIELD(ours, field, theirs, their_field)                                       \
     _Static_assert(offsetof(struct ours, field) == offsetof(struct theirs, their_field) && \
                        sizeof(((struct ours *)0)->field) ==                                \
                            sizeof(((struct theirs *)0)->their_field),                      \
                    #ours "." #field)
-SAME(hm_module_member, id, hm_member, id);
-SAME(hm_module_member, name, hm_member, name);
-SAME(hm_module_member, addr, hm_member, addr);
-SAME(hm_module_member, roles, hm_member, roles);
-SAME(hm_module_member, role_count, hm_member, roles_count);
+SAME_FIELD(hm_module_member, id, hm_member, id);
+SAME_FIELD(hm_module_member, name, hm_member, name);
+SAME_FIELD(hm_module_member, addr, hm_member, addr);
+SAME_FIELD(hm_module_member, roles, hm_member, roles);
+SAME_FIELD(hm_module_member, role_count, hm_member, roles_count);
 
 static const struct hm_module_member *to_public_view(const struct hm_member *member)
 {

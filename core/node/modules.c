@@ -30,7 +30,7 @@
 #define HM_STATUS_FIELDS_MAX 255u
 
 /* Longer than the pause between two attempts of a write. */
-#define DENIED_LATELY_MS 3000u
+#define RECENT_DENIAL_MS 3000u
 
 /* The fields of the status response that is being built. A zeroed struct is empty. */
 struct hm_status_fields {
@@ -171,7 +171,7 @@ void hm_node_reload(struct hm_node *node, hm_ms now, const struct hm_conf_node *
             ctx->module->reload(ctx, ctx->section, root);
         }
     }
-    node->fed = true;
+    node->has_input = true;
 }
 
 static void tick_modules(struct hm_node *node)
@@ -269,7 +269,7 @@ void hm_modules_write_denied(struct hm_node *node, struct hm_call *call,
 void hm_modules_write_expired(struct hm_node *node, const struct hm_call *call)
 {
     const struct hm_module_ctx *ctx = &node->modules[call->user];
-    bool denied = ctx->denial.size && node->now < ctx->denied_at + DENIED_LATELY_MS;
+    bool denied = ctx->denial.size && node->now < ctx->denied_at + RECENT_DENIAL_MS;
     struct hm_submitted answer = {
         .call = call->id,
         .status = HM_NO_QUORUM,
@@ -303,7 +303,7 @@ uint64_t hm_module_join_index(const struct hm_module_ctx *ctx)
 
 hm_ms hm_module_restart_grace(const struct hm_module_ctx *ctx)
 {
-    return ctx->node->leaves ? 0 : ctx->node->config.restart_grace_ms;
+    return ctx->node->is_leaving ? 0 : ctx->node->config.restart_grace_ms;
 }
 
 uint64_t hm_module_boot(const struct hm_module_ctx *ctx)
@@ -447,18 +447,18 @@ void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token,
     hm_propagation_report_begin(ctx->node, token, change, hm_data_last_write(ctx->node, prefix));
 }
 
-#define SAME(ours, field, theirs)                                                                \
+#define SAME_FIELD(ours, field, theirs)                                                          \
     _Static_assert(offsetof(struct ours, field) == offsetof(struct theirs, field) &&             \
                        sizeof(struct ours) == sizeof(struct theirs) &&                           \
                        sizeof(((struct ours *)0)->field) == sizeof(((struct theirs *)0)->field), \
                    #ours "." #field)
-SAME(hm_module_condition, scope, hm_condition);
-SAME(hm_module_condition, key, hm_condition);
-SAME(hm_module_condition, index, hm_condition);
-SAME(hm_module_change, scope, hm_change);
-SAME(hm_module_change, key, hm_change);
-SAME(hm_module_change, present, hm_change);
-SAME(hm_module_change, value, hm_change);
+SAME_FIELD(hm_module_condition, scope, hm_condition);
+SAME_FIELD(hm_module_condition, key, hm_condition);
+SAME_FIELD(hm_module_condition, index, hm_condition);
+SAME_FIELD(hm_module_change, scope, hm_change);
+SAME_FIELD(hm_module_change, key, hm_change);
+SAME_FIELD(hm_module_change, present, hm_change);
+SAME_FIELD(hm_module_change, value, hm_change);
 
 uint64_t hm_module_write(struct hm_module_ctx *ctx, const struct hm_module_write *write,
                          hm_ms deadline)

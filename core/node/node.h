@@ -93,7 +93,7 @@ struct hm_node_config {
     /* Lower bound for the boot number: the current time in seconds. A node whose data directory
      * was rolled back then still gets a higher number than all earlier boots. 0: boot numbers
      * are only incremented. */
-    uint64_t boot_least;
+    uint64_t boot_min;
     uint32_t feature;       /* supported feature level; 0 means the level of this release */
     uint32_t key_id;        /* short id of the cluster key, for messages; 0: unknown */
     uint32_t second_key_id; /* short id of the other key during a rotation; 0: there is none */
@@ -217,7 +217,8 @@ void hm_node_receive_signed(struct hm_node *node, hm_ms now, const struct hm_add
                             const struct hm_id *key_id, uint64_t cluster, struct hm_bytes payload);
 /* Returns true if `key_id` is the key of node `id`, and that node is a known member, is trusted
  * or has a permit. */
-bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id);
+bool hm_node_knows_peer(const struct hm_node *node, const struct hm_id *id,
+                        const struct hm_id *key_id);
 /* Returns true if `key_id` is the key of a trusted control node. */
 bool hm_node_is_control_key(const struct hm_node *node, const struct hm_id *key_id);
 /* Returns true if a trusted control node or an entry under `join` has this IP address. This is only
@@ -247,7 +248,7 @@ void hm_node_stream_up(struct hm_node *node, hm_ms now, const struct hm_addr *ad
 void hm_node_stream_down(struct hm_node *node, hm_ms now, const struct hm_addr *addr,
                          enum hm_status why);
 /* Reports progress of a large message to or from this host, which extends the related timeouts. */
-void hm_node_stream_moves(struct hm_node *node, hm_ms now, const struct hm_addr *addr);
+void hm_node_stream_progress(struct hm_node *node, hm_ms now, const struct hm_addr *addr);
 /* Reports that nothing listens at this address, on either UDP or TCP. */
 void hm_node_refused(struct hm_node *node, hm_ms now, const struct hm_addr *addr);
 /* Writes the node's health summary to `text`, as in `hivemind status`. Returns HM_OK if the node
@@ -278,7 +279,8 @@ void hm_node_enroll(struct hm_node *node, hm_ms now, uint64_t number,
                     const struct hm_message *request);
 /* Returns true if the cluster would accept this request_enroll. Returns false if it would not,
  * or if this node cannot determine that. */
-bool hm_node_expects(const struct hm_node *node, hm_ms now, const struct hm_message *request);
+bool hm_node_expects_enrollment(const struct hm_node *node, hm_ms now,
+                                const struct hm_message *request);
 /* Reports that a control socket connection was closed, which cancels its requests. */
 void hm_node_control_closed(struct hm_node *node, hm_ms now, uint64_t connection);
 /* Reports the result of the HM_IO_ACTION_DISK with this number. */

@@ -29,7 +29,7 @@
 #define FORWARD_WAIT_MS 2000u
 #define EVENTS_MAX      1024u
 #define EVENTS_WAIT_MS  30000u
-#define EVENTS_LATE     100u /* number of events by which a control node may lag */
+#define EVENTS_LAG_MAX  100u /* number of events by which a control node may lag */
 #define EVENTS_BYTES    (1u << 20)
 #define LEAVE_NAMED_MAX 3u /* nodes listed when the last control node refuses to leave */
 
@@ -97,8 +97,8 @@ static void add_control_fields(struct hm_node *node)
         }
     }
     HM_LOCAL(hm_buf, fenced);
-    struct hm_left_behind left[HM_RAFT_VOTERS_MAX];
-    count = node->generation ? hm_lost_voters_left_behind(node, left) : 0;
+    struct hm_excluded_voter left[HM_RAFT_VOTERS_MAX];
+    count = node->generation ? hm_lost_voters_find_excluded(node, left) : 0;
     for (size_t i = 0; i < count; i++) {
         char addr[HM_ADDR_TEXT_BYTES];
         if (!hm_members_find_name(&node->view->members, &left[i].name) &&
@@ -244,7 +244,7 @@ static bool answer_events(struct hm_node *node, const struct hm_request *request
     }
     /* After a restore, the log may end before the last index that the requester has seen. Even
      * without a restore, a control node can briefly lack the last few events. */
-    bool is_restored = from > newest + 1 + (query->wait_ms ? 0 : EVENTS_LATE);
+    bool is_restored = from > newest + 1 + (query->wait_ms ? 0 : EVENTS_LAG_MAX);
     struct hm_message reply = HM_MSG(events_reply, .next = is_restored ? newest + 1 : from);
     HM_AUTO_FREE struct hm_event *events = hm_alloc(max_count, sizeof *events);
     reply.events_reply.events = events;
@@ -290,14 +290,14 @@ void hm_query_on_events_query(struct hm_node *node, const struct hm_request *req
 /* ---- leave ---- */
 
 /* Error format for the last control node, which may not leave. Arguments: the node's name, and
- * HM_LAST_MACHINE or an empty string. */
-#define HM_LAST_CONTROL                                         \
+ * HM_LAST_MACHINE_TEXT or an empty string. */
+#define HM_LAST_CONTROL_TEXT                                    \
     "node %s is the " HM_PHRASE_LAST_VOTER                      \
     "%s: removing it would destroy the cluster. Add a control " \
     "node first, or stop the node instead"
-#define HM_LAST_MACHINE " (the control role is on " HM_PHRASE_NO_OTHER "machine)"
+#define HM_LAST_MACHINE_TEXT " (the control role is on " HM_PHRASE_NO_OTHER "machine)"
 /* Error format for the last node that has a role's data. Arguments: the role name, three times. */
-#define HM_LAST_OF_ROLE                                       \
+#define HM_LAST_OF_ROLE_TEXT                                  \
     "the data of role %s is on " HM_PHRASE_NO_OTHER           \
     "machine: run `hivemind role add %s` on another control " \
     "node to replicate it, or `hivemind role remove %s` here to discard it"
@@ -311,7 +311,7 @@ static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
         const char *name = role ? role : log->text;
         hm_incoming_answer_status(
             node, request->token, HM_DENIED,
-            role ? HM_LAST_OF_ROLE
+            role ? HM_LAST_OF_ROLE_TEXT
                  : "log %s is on " HM_PHRASE_NO_OTHER
                    "machine: replicate it to another control node with "
                    "`hivemind log add %s NODE`, or delete it with `hivemind log delete %s`",
@@ -330,7 +330,8 @@ static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
 }
 
 /* Rejects the leave of the only voter, and lists the nodes that remain on other machines.
- * debian/hivemind.prerm matches the text of HM_LAST_MACHINE to detect that such nodes exist. */
+ * debian/hivemind.prerm matches the text of HM_LAST_MACHINE_TEXT to detect that such nodes exist.
+ */
 static void refuse_last_voter(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_members *members = &hm_state_view(node->control.state)->members;
@@ -348,7 +349,7 @@ static void refuse_last_voter(struct hm_node *node, const struct hm_request *req
         remaining++;
     }
     if (remaining == 0) {
-        hm_incoming_answer_status(node, request->token, HM_DENIED, HM_LAST_CONTROL,
+        hm_incoming_answer_status(node, request->token, HM_DENIED, HM_LAST_CONTROL_TEXT,
                                   node->config.name.text, "");
         return;
     }
@@ -356,10 +357,10 @@ static void refuse_last_voter(struct hm_node *node, const struct hm_request *req
         hm_buf_printf(&names, " and %zu more", remaining - LEAVE_NAMED_MAX);
     }
     hm_incoming_answer_status(node, request->token, HM_DENIED,
-                              HM_LAST_CONTROL
+                              HM_LAST_CONTROL_TEXT
                               ". To uninstall the whole cluster, first remove the nodes that "
                               "remain on other machines: %s",
-                              node->config.name.text, HM_LAST_MACHINE, hm_buf_text(&names));
+                              node->config.name.text, HM_LAST_MACHINE_TEXT, hm_buf_text(&names));
 }
 
 void hm_query_on_leave(struct hm_node *node, const struct hm_request *request)
@@ -414,9 +415,9 @@ static void explain_leave(const struct hm_node *node, const struct hm_submitted 
     if (hm_message_decode_only(answer->data, HM_MSG_leave_refusal, &arena, &refusal) != HM_OK) {
         hm_buf_append(out, answer->reason.data, answer->reason.size);
     } else if (hm_name_is(role, "control")) {
-        hm_buf_printf(out, HM_LAST_CONTROL, node->config.name.text, HM_LAST_MACHINE);
+        hm_buf_printf(out, HM_LAST_CONTROL_TEXT, node->config.name.text, HM_LAST_MACHINE_TEXT);
     } else {
-        hm_buf_printf(out, HM_LAST_OF_ROLE, role->text, role->text, role->text);
+        hm_buf_printf(out, HM_LAST_OF_ROLE_TEXT, role->text, role->text, role->text);
     }
 }
 

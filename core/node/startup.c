@@ -25,13 +25,13 @@
 #define REMOVAL_BRAKE_MS 30000u
 #define VOTERS_TARGET    3u
 
-static const struct hm_upward upward = {.calls = hm_node_call_hooks,
-                                        .event = hm_event_dispatch_on_event,
-                                        .replaced = hm_event_dispatch_on_replaced,
-                                        .fenced = hm_event_dispatch_on_fenced,
-                                        .joins = hm_joining_begin,
-                                        .schedule_join = hm_joining_send_soon,
-                                        .stops = hm_node_stop};
+static const struct hm_node_callbacks upward = {.calls = hm_node_call_hooks,
+                                                .event = hm_event_dispatch_on_event,
+                                                .replaced = hm_event_dispatch_on_replaced,
+                                                .fenced = hm_event_dispatch_on_fenced,
+                                                .joins = hm_joining_begin,
+                                                .schedule_join = hm_joining_send_soon,
+                                                .stops = hm_node_stop};
 
 /* ---- creation ---- */
 
@@ -59,9 +59,9 @@ static bool roles_have_modules(struct hm_node *node, struct hm_buf *error)
         node->is_control = node->is_control || hm_name_is(&config->roles[i], "control");
     }
     for (size_t j = 0; j < config->module_count; j++) {
-        node->consumes = node->consumes || (config->modules[j]->feeds & HM_FEEDS_STATE);
+        node->is_consumer = node->is_consumer || (config->modules[j]->feeds & HM_FEEDS_STATE);
     }
-    node->carries_state = node->is_control || node->consumes;
+    node->carries_state = node->is_control || node->is_consumer;
     return true;
 }
 
@@ -80,7 +80,7 @@ struct hm_node *hm_node_new(const struct hm_node_config *config, struct hm_buf *
 {
     struct hm_node *node = hm_subsystems_new();
     node->config = *config;
-    node->upward = &upward;
+    node->callbacks = &upward;
     node->calls.call_bytes = sizeof(struct hm_node_call);
     set_defaults(&node->config);
     hm_random_init(&node->random, config->seed);
@@ -107,7 +107,7 @@ void hm_node_free(struct hm_node *node)
     hm_free(node->actions.items);
     hm_buf_fini(&node->actions.bytes);
     hm_arena_fini(&node->arena);
-    hm_buf_fini(&node->mail);
+    hm_buf_fini(&node->local_messages);
     hm_subsystems_free(node);
 }
 
@@ -126,7 +126,7 @@ static void withhold_control(struct hm_node *node)
         !hm_trust_is_control(node, &hm_node_own_key(node)->id)) {
         hm_trust_withhold_control(node);
         node->is_control = false;
-        node->carries_state = node->consumes;
+        node->carries_state = node->is_consumer;
     }
 }
 
@@ -330,7 +330,7 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     node->wall_offset = wall_ms - now;
     enum hm_status status = hm_data_format_check(node, files, file_count, error);
     if (status == HM_OK) {
-        hm_data_format_keep(node);
+        hm_data_format_update(node);
         status = hm_trust_load(node, files, file_count, error);
     }
     if (status == HM_OK) {
@@ -342,7 +342,7 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     if (status != HM_OK) {
         return status;
     }
-    node->boot = hm_max(node->boot, node->config.boot_least);
+    node->boot = hm_max(node->boot, node->config.boot_min);
     node->incarnation = node->boot << 32;
     hm_subsystems_start(node);
     hm_phase_enter(node, HM_PHASE_IDENTIFYING, "started");
@@ -375,6 +375,6 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
         hm_generation_adopt(node, node->control.raft ? hm_raft_generation(node->control.raft) : 0);
     }
     hm_data_save_identity(node);
-    node->fed = true;
+    node->has_input = true;
     return HM_OK;
 }

@@ -181,9 +181,10 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
         hm_restore_read_trusted(&check->file.head, hm_buf_view(&list), &arena);
     restore->config.known_epoch = known.date.epoch;
     HM_EACH(known.nodes, known.nodes_count, one) {
-        if (one->control && restore->config.former_count < HM_NODE_KNOWN_MAX &&
+        if (one->control && restore->config.former_control_count < HM_NODE_KNOWN_MAX &&
             !hm_addr_equal(&one->addr, &restore->target->addr)) {
-            restore->config.former[restore->config.former_count++].addr = one->addr;
+            restore->config.former_controls[restore->config.former_control_count++].addr =
+                one->addr;
         }
     }
     if (restore->target->replaces && refuses_replace(restore, &known, error)) {
@@ -199,7 +200,7 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
             was->name.text, HM_ADDR_TEXT(&was->addr));
         return HM_DENIED;
     }
-    enum hm_status status = hm_restore_may(check, &restore->config, error);
+    enum hm_status status = hm_restore_check_allowed(check, &restore->config, error);
     if (status == HM_OK && !has_root_key(restore->target)) {
         hm_buf_printf(
             error,
@@ -266,7 +267,7 @@ static enum hm_status inspect_directory(struct restore *restore, const struct hm
         restore->replaces = restore->target->replaces &&
                             hm_restore_has_control_data(head, restore->files, restore->file_count);
         if (!restore->replaces) {
-            status = hm_restore_is_free(head, restore->files, restore->file_count, error);
+            status = hm_restore_check_directory(head, restore->files, restore->file_count, error);
         }
         for (size_t i = 0; i < restore->file_count; i++) {
             restore->config.has_announcements |=

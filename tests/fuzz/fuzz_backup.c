@@ -94,7 +94,7 @@ static void restore(struct hm_backup_check *check)
                                                 .roles_count = 2,
                                                 .feature = HM_FEATURE_LEVEL},
                                        .other_key = true};
-    if (hm_restore_may(check, &config, &error) == HM_OK) {
+    if (hm_restore_check_allowed(check, &config, &error) == HM_OK) {
         enum hm_status status = hm_restore(&config, check, ignore, &ops);
         HM_ASSERT(status == HM_OK && ops > 0);
     }

@@ -49,7 +49,7 @@ bool sim_restore(struct sim_world *world, struct hm_bytes file, struct hm_member
                                        .history = hm_random_id(&world->random)};
     memcpy(config.public_key, key.public_key, sizeof config.public_key);
     bool ok = hm_backup_check(&check, true, next_bytes, &file, &error) == HM_OK &&
-              hm_restore_may(&check, &config, &error) == HM_OK;
+              hm_restore_check_allowed(&check, &config, &error) == HM_OK;
     if (ok) {
         sim_disk_wipe(disk);
         ok = hm_restore(&config, &check, write_ops, disk) == HM_OK;

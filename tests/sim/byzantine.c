@@ -83,7 +83,7 @@ static void write_canary(void *, uint64_t, struct hm_bytes)
     hm_message_encode(&request, &HM_MSG(request_write, .changes = &change, .changes_count = 1));
     hm_node_tick(leader->node, cluster.world.now);
     (void)!hm_proposals_propose(leader->node, &leader->id, 0, hm_buf_view(&request),
-                                &(struct hm_pending){.session = leader->id});
+                                &(struct hm_pending_proposal){.session = leader->id});
     cluster_settle(leader);
     if (cluster.world.now < ATTACK_END_MS) {
         sim_after(&cluster.world, REPEAT_MS, write_canary, NULL, 0);

@@ -138,7 +138,7 @@ static void check_held(struct cluster_node *node)
     if (!slice->started) {
         return;
     }
-    for (uint32_t ring = 0; ring < HM_NODE_HELD && ring < slice->config.rings; ring++) {
+    for (uint32_t ring = 0; ring < HM_NODE_HELD_STREAMS && ring < slice->config.rings; ring++) {
         struct hm_peer next[HM_RINGS_DEPTH];
         if (hm_partial_view_side_peers(slice, ring, true, next) > 0) {
             wanted[next[0].addr.ip[3] - 1] = true;

@@ -229,7 +229,7 @@ static uint64_t read_cost_ns(const struct crowd_node *node)
 static bool is_from_unknown_node(const struct crowd_node *node, const struct crowd_input *input)
 {
     struct hm_id key = hm_key_id_in(&input->peer->id);
-    return input->kind == CROWD_MESSAGE && !hm_node_knows(node->node, &input->peer->id, &key);
+    return input->kind == CROWD_MESSAGE && !hm_node_knows_peer(node->node, &input->peer->id, &key);
 }
 
 static void read_counted(struct crowd_node *node, enum crowd_inbox inbox, size_t budget)

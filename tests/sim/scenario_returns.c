@@ -118,7 +118,7 @@ static void emit(const char *name)
 /* Restarts a node with a new boot number, derived from the clock. */
 static void boot(size_t slot)
 {
-    cluster.nodes[slot].config.boot_least = cluster.world.now;
+    cluster.nodes[slot].config.boot_min = cluster.world.now;
     cluster_boot(&cluster, slot);
 }
 

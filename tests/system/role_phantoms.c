@@ -70,7 +70,8 @@ static void propose_request(struct hm_node *node, const struct hm_id *session,
 {
     HM_LOCAL(hm_buf, body);
     hm_message_encode(&body, request);
-    (void)!hm_proposals_propose(node, session, 0, hm_buf_view(&body), &(struct hm_pending){0});
+    (void)!hm_proposals_propose(node, session, 0, hm_buf_view(&body),
+                                &(struct hm_pending_proposal){0});
 }
 
 static void propose_member(struct hm_node *node, const struct phantom *phantom)

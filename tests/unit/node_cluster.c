@@ -280,7 +280,7 @@ size_t start(struct cluster *cluster, const char *name, const struct hm_module *
         .serve_joins = true,
         .rings = cluster->rings,
         .feature = cluster->feature,
-        .boot_least = cluster->boot_least,
+        .boot_min = cluster->boot_least,
         /* Journals are tested in the simulator. */
         .durable = module != &control_module,
         .seed = cluster->seed + 1000 * (number + 1),

@@ -287,7 +287,7 @@ static enum hm_status authorize_receiver(void *context, const struct hm_id *id,
 static bool knows_sender(void *context, const struct hm_id *id, const struct hm_id *key_id)
 {
     const struct hm_daemon *daemon = context;
-    return hm_node_knows(daemon->node, id, key_id);
+    return hm_node_knows_peer(daemon->node, id, key_id);
 }
 
 static bool is_control_key(void *context, const struct hm_id *key_id)
@@ -360,7 +360,7 @@ static void on_stream_down(void *context, const struct hm_addr *addr, enum hm_st
 static void on_stream_moves(void *context, const struct hm_addr *addr)
 {
     struct hm_daemon *daemon = context;
-    hm_node_stream_moves(daemon->node, now_of(daemon), addr);
+    hm_node_stream_progress(daemon->node, now_of(daemon), addr);
 }
 
 static void on_refused(void *context, const struct hm_addr *addr)
@@ -387,7 +387,7 @@ static void on_enroll(void *context, uint64_t number, const struct hm_message *r
 static bool expects_enrollment(void *context, const struct hm_message *request)
 {
     struct hm_daemon *daemon = context;
-    return hm_node_expects(daemon->node, now_of(daemon), request);
+    return hm_node_expects_enrollment(daemon->node, now_of(daemon), request);
 }
 
 static void on_cluster_request(void *context, uint64_t number, struct hm_bytes question)
@@ -647,7 +647,7 @@ static enum hm_status start_node(struct hm_daemon *daemon, const struct hm_daemo
     hm_token_hash_key(config->key, node.key_hash);
     node.second_key_id = hm_key_second_id(config->key);
     node.roots = hm_roots_of(config->key);
-    node.boot_least = boot_least();
+    node.boot_min = boot_least();
     node.join_count = known_addresses(config->join, config->join_count, node.join, node.join_entry);
     if (getrandom(&node.seed, sizeof node.seed, 0) != (ssize_t)sizeof node.seed ||
         getrandom(&node.secret, sizeof node.secret, 0) != (ssize_t)sizeof node.secret ||

@@ -25,7 +25,7 @@
  * are still accepted, because the log has a separate limit. */
 #define PUSHES_BYTES_MAX (128u << 20)
 
-struct withdrawn {
+struct withdrawn_vhost {
     struct hm_bytes vhost; /* name of the virtual host; owned */
     hm_ms until;
 };
@@ -35,12 +35,12 @@ struct hm_catalog {
     const struct hm_addr *own;
     hm_change_function *changed;
     void *context;
-    bool quiet; /* during a reload, which sends one note for all hosts at the end */
+    bool is_reloading; /* during a reload, which sends one note for all hosts at the end */
     struct hm_catalog_entries entries;
     size_t held_bytes; /* total size of all configs */
     struct hm_lost_services lost;
-    struct hm_lost_sites *lost_sites; /* a cache that readers fill */
-    struct withdrawn *withdrawn;      /* ordered by expiry */
+    struct hm_lost_sites *lost_sites;  /* a cache that readers fill */
+    struct withdrawn_vhost *withdrawn; /* ordered by expiry */
     size_t withdrawn_count;
     hm_ms grace_until; /* end of the last grace period; see hm_catalog_start_grace_period() */
     hm_ms next_expiry; /* next expiry of a suspicion, grace period or withdrawn virtual host */
@@ -54,7 +54,7 @@ static void ignore_note(void *, const struct hm_change_note *)
 
 static void notify_change(struct hm_catalog *catalog, const struct hm_change_note *note)
 {
-    if (!catalog->quiet) {
+    if (!catalog->is_reloading) {
         catalog->changed(catalog->context, note);
     }
 }
@@ -62,7 +62,7 @@ static void notify_change(struct hm_catalog *catalog, const struct hm_change_not
 static void notify_differences(struct hm_catalog *catalog, const struct hm_catalog_host *before,
                                const struct hm_catalog_host *after, bool all)
 {
-    if (!catalog->quiet) {
+    if (!catalog->is_reloading) {
         hm_config_changes_report(before, after, all, catalog->changed, catalog->context);
     }
 }
@@ -87,14 +87,14 @@ static bool supersedes_config(const struct hm_catalog_entry *entry,
 /* Replaces the config of an entry, or removes the config if `held` is NULL, and reports the
  * changes. The config is served unless the entry has `ended` set. */
 static void serve_host(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
-                       const struct hm_held *held)
+                       const struct hm_packed_config *held)
 {
-    struct hm_held old = entry->held;
+    struct hm_packed_config old = entry->held;
     struct hm_catalog_host before = entry->host;
     if (before.config) {
         before.config = &old.config;
     }
-    entry->held = held ? *held : (struct hm_held){0};
+    entry->held = held ? *held : (struct hm_packed_config){0};
     catalog->held_bytes += entry->held.bytes - old.bytes;
     entry->host.config = held && !entry->ended ? &entry->held.config : NULL;
     hm_host_table_reindex(&catalog->entries, entry, &before);
@@ -102,7 +102,7 @@ static void serve_host(struct hm_catalog *catalog, struct hm_catalog_entry *entr
         hm_lost_services_remove(&catalog->lost, entry->host.config);
     } else if (before.config && entry->failed_at) {
         hm_lost_services_add(&catalog->lost, &entry->host.name, before.config,
-                             &catalog->entries.offers, entry->failed_at);
+                             &catalog->entries.service_index, entry->failed_at);
     }
     if (before.config || entry->host.config) {
         notify_differences(catalog, &before, &entry->host, false);
@@ -116,7 +116,7 @@ static void serve_host(struct hm_catalog *catalog, struct hm_catalog_entry *entr
 static enum hm_status apply_config(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
                                    const struct hm_host_state *state, bool shared)
 {
-    struct hm_held held;
+    struct hm_packed_config held;
     if (hm_packed_config_read(state->config, &held) != HM_OK) {
         return HM_BAD_BYTES;
     }
@@ -220,7 +220,7 @@ static void set_suspicion(struct hm_catalog *catalog, struct hm_catalog_entry *e
     if (differs) {
         hm_host_table_reindex(&catalog->entries, entry, &before);
     }
-    if (differs && entry->host.config && !catalog->quiet) {
+    if (differs && entry->host.config && !catalog->is_reloading) {
         hm_config_changes_report_services(entry->host.config, catalog->changed, catalog->context);
     }
 }
@@ -541,7 +541,7 @@ void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, 
     if (is_vhost && !hm_records_find(&catalog->view->records, scope, key) &&
         catalog->withdrawn_count < WITHDRAWN_MAX) {
         HM_APPEND(catalog->withdrawn, catalog->withdrawn_count) =
-            (struct withdrawn){hm_bytes_copy(key), now + WITHDRAWN_MS};
+            (struct withdrawn_vhost){hm_bytes_copy(key), now + WITHDRAWN_MS};
         expire_at(catalog, now + WITHDRAWN_MS);
     }
     if (is_vhost || hm_name_is(scope, HM_SCOPE_RESERVED) ||
@@ -551,7 +551,7 @@ void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, 
     struct hm_name service;
     if (hm_name_is(scope, HM_SCOPE_SPLITS) &&
         hm_name_set(&service, (const char *)key.data, key.size)) {
-        hm_service_index_invalidate(&catalog->entries.offers, &service);
+        hm_service_index_invalidate(&catalog->entries.service_index, &service);
     }
     struct hm_name holder;
     if (hm_name_is(scope, HM_SCOPE_PERMITS) && hm_name_list_read_path(key, &holder)) {
@@ -588,7 +588,7 @@ static void load_members(struct hm_catalog *catalog)
 
 static void load_view(struct hm_catalog *catalog)
 {
-    catalog->quiet = true;
+    catalog->is_reloading = true;
     struct hm_catalog_entry *entry;
     for (size_t cursor = 0; (entry = hm_host_table_next(&catalog->entries, &cursor));) {
         entry->seen = false;
@@ -609,7 +609,7 @@ static void load_view(struct hm_catalog *catalog)
             enforce_name_list(catalog, entry);
         }
     }
-    catalog->quiet = false;
+    catalog->is_reloading = false;
 }
 
 /* Returns true if the config was pushed and the current view would accept it. The records that
@@ -630,19 +630,19 @@ static bool is_still_valid(const struct hm_catalog *catalog, const struct hm_cat
 
 void hm_catalog_drop(struct hm_catalog *catalog, bool may_be_forged)
 {
-    catalog->quiet = true;
+    catalog->is_reloading = true;
     struct hm_catalog_entry *entry;
     for (size_t cursor = 0; (entry = hm_host_table_next(&catalog->entries, &cursor));) {
         if (may_be_forged ? !is_still_valid(catalog, entry) : entry->pushed.boot == 0) {
             drop_host(catalog, entry);
         }
     }
-    catalog->quiet = false;
+    catalog->is_reloading = false;
 }
 
 void hm_catalog_reload(struct hm_catalog *catalog)
 {
-    hm_service_index_invalidate(&catalog->entries.offers, NULL);
+    hm_service_index_invalidate(&catalog->entries.service_index, NULL);
     hm_lost_sites_invalidate(catalog->lost_sites);
     load_view(catalog);
     notify_change(catalog, &(struct hm_change_note){.kind = HM_CHANGE_ALL});
@@ -667,7 +667,7 @@ void hm_catalog_free(struct hm_catalog *catalog)
     if (!catalog) {
         return;
     }
-    catalog->quiet = true;
+    catalog->is_reloading = true;
     end_withdrawn(catalog, HM_NEVER);
     hm_free(catalog->withdrawn);
     hm_host_table_fini(&catalog->entries);
@@ -706,18 +706,18 @@ const struct hm_catalog_host *hm_catalog_next_host(const struct hm_catalog *cata
 
 const struct hm_name *hm_catalog_next_service(const struct hm_catalog *catalog, size_t *cursor)
 {
-    return hm_service_index_next(&catalog->entries.offers, cursor);
+    return hm_service_index_next(&catalog->entries.service_index, cursor);
 }
 
-const struct hm_offers *hm_catalog_offers(const struct hm_catalog *catalog)
+const struct hm_service_index *hm_catalog_offers(const struct hm_catalog *catalog)
 {
-    return &catalog->entries.offers;
+    return &catalog->entries.service_index;
 }
 
-const struct hm_service_availability *hm_catalog_availability(const struct hm_catalog *catalog,
-                                                              const struct hm_offer *offer)
+const struct hm_service_availability *
+hm_catalog_availability(const struct hm_catalog *catalog, const struct hm_indexed_service *offer)
 {
-    return hm_service_index_availability(&catalog->entries.offers, offer, catalog->view);
+    return hm_service_index_availability(&catalog->entries.service_index, offer, catalog->view);
 }
 
 bool hm_catalog_is_granted(const struct hm_catalog *catalog, struct hm_bytes vhost,

@@ -28,8 +28,8 @@ struct hm_catalog_host {
 };
 
 struct hm_catalog; /* opaque */
-struct hm_offer;
-struct hm_offers;
+struct hm_indexed_service;
+struct hm_service_index;
 
 typedef void hm_change_function(void *context, const struct hm_change_note *note);
 
@@ -111,11 +111,11 @@ const struct hm_catalog_host *hm_catalog_next_host(const struct hm_catalog *cata
 const struct hm_name *hm_catalog_next_service(const struct hm_catalog *catalog, size_t *cursor);
 
 /* Returns the index of all services and their instances (service_index.h). */
-const struct hm_offers *hm_catalog_offers(const struct hm_catalog *catalog);
+const struct hm_service_index *hm_catalog_offers(const struct hm_catalog *catalog);
 
 /* Returns the availability of one of these offers; see hm_service_index_availability(). */
-const struct hm_service_availability *hm_catalog_availability(const struct hm_catalog *catalog,
-                                                              const struct hm_offer *offer);
+const struct hm_service_availability *
+hm_catalog_availability(const struct hm_catalog *catalog, const struct hm_indexed_service *offer);
 /* Returns true if the virtual host, given in lower case, is granted to the service. */
 bool hm_catalog_is_granted(const struct hm_catalog *catalog, struct hm_bytes vhost,
                            const struct hm_name *service);

@@ -55,7 +55,7 @@ struct hm_catalog_entry *hm_host_table_next(const struct hm_catalog_entries *ent
 struct hm_catalog_entry *hm_host_table_add(struct hm_catalog_entries *entries,
                                            const struct hm_id *id)
 {
-    size_t slot = entries->free;
+    size_t slot = entries->first_free;
     while (slot < entries->count && entries->items[slot]) {
         slot++;
     }
@@ -67,7 +67,7 @@ struct hm_catalog_entry *hm_host_table_add(struct hm_catalog_entries *entries,
     entry->host.id = *id;
     entry->slot = (uint32_t)slot;
     entries->items[slot] = entry;
-    entries->free = slot + 1;
+    entries->first_free = slot + 1;
     hm_index_add(&entries->by_id, hm_hash_id(0, id), entry->slot);
     return entry;
 }
@@ -83,7 +83,7 @@ void hm_host_table_remove(struct hm_catalog_entries *entries, struct hm_catalog_
 {
     hm_index_remove(&entries->by_id, hm_hash_id(0, &entry->host.id), entry->slot);
     entries->items[entry->slot] = NULL;
-    entries->free = entry->slot < entries->free ? entry->slot : entries->free;
+    entries->first_free = entry->slot < entries->first_free ? entry->slot : entries->first_free;
     free_entry(entry);
 }
 
@@ -96,10 +96,10 @@ void hm_host_table_reindex(struct hm_catalog_entries *entries, struct hm_catalog
     if (entry->host.config) {
         hm_index_add(&entries->by_name, hm_hash_name_nocase(&entry->host.name), entry->slot);
     }
-    hm_service_index_update(&entries->offers, &entry->host, before);
+    hm_service_index_update(&entries->service_index, &entry->host, before);
 }
 
-static const struct hm_service *service_of(const struct hm_offer_item *item)
+static const struct hm_service *service_of(const struct hm_indexed_instance *item)
 {
     return &item->host->config->services[item->position];
 }
@@ -108,8 +108,8 @@ static const struct hm_service *service_of(const struct hm_offer_item *item)
  * a walk over thousands of instances would otherwise spend most of its time on cache misses. Each
  * stage reads only what an earlier stage has fetched. Without inlining, gcc removes the call,
  * because the function has no visible effect. */
-static inline __attribute__((always_inline)) void prefetch_items(const struct hm_offer *offer,
-                                                                 size_t i)
+static inline __attribute__((always_inline)) void
+prefetch_items(const struct hm_indexed_service *offer, size_t i)
 {
     if (i + 3 * PREFETCH_STEP >= offer->count) {
         return;
@@ -131,7 +131,8 @@ void hm_host_table_instances(const struct hm_catalog_entries *entries,
                              const struct hm_addr *own, hm_catalog_visit_instance *each,
                              void *context)
 {
-    const struct hm_offer *offer = hm_service_index_find(&entries->offers, service);
+    const struct hm_indexed_service *offer =
+        hm_service_index_find(&entries->service_index, service);
     for (size_t i = 0; offer && i < offer->count; i++) {
         prefetch_items(offer, i);
         const struct hm_service *one = service_of(&offer->items[i]);
@@ -161,6 +162,6 @@ void hm_host_table_fini(struct hm_catalog_entries *entries)
     hm_free(entries->items);
     hm_index_fini(&entries->by_id);
     hm_index_fini(&entries->by_name);
-    hm_service_index_fini(&entries->offers);
+    hm_service_index_fini(&entries->service_index);
     *entries = (struct hm_catalog_entries){0};
 }

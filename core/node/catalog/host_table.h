@@ -10,7 +10,7 @@ struct hm_catalog_entry {
     /* `host.version` is the version of the newest config. It is retained when that config is
      * removed, so that older configs are still rejected. `host.config` is NULL or &held.config. */
     struct hm_catalog_host host;
-    struct hm_held held;
+    struct hm_packed_config held;
     /* The newest version that was pushed, not merely committed, since the host joined. */
     struct hm_version pushed;
     struct hm_id signer; /* id of the key in held.signature */
@@ -29,10 +29,10 @@ struct hm_catalog_entry {
 struct hm_catalog_entries {
     struct hm_catalog_entry **items; /* NULL: a free slot */
     size_t count;
-    size_t free;             /* no slot below this index is free */
-    struct hm_index by_id;   /* index of all hosts by id */
-    struct hm_index by_name; /* hosts by name; see hm_host_table_reindex() */
-    struct hm_offers offers; /* instances by service; see hm_host_table_reindex() */
+    size_t first_free;                     /* no slot below this index is free */
+    struct hm_index by_id;                 /* index of all hosts by id */
+    struct hm_index by_name;               /* hosts by name; see hm_host_table_reindex() */
+    struct hm_service_index service_index; /* instances by service; see hm_host_table_reindex() */
 };
 
 /* Returns the entry of a host, or NULL. */

@@ -42,8 +42,8 @@ static void remove_expired(struct hm_lost_services *lost, uint64_t unix_ms)
 }
 
 void hm_lost_services_add(struct hm_lost_services *lost, const struct hm_name *host,
-                          const struct hm_host_config *config, const struct hm_offers *offers,
-                          uint64_t failed_at)
+                          const struct hm_host_config *config,
+                          const struct hm_service_index *offers, uint64_t failed_at)
 {
     remove_expired(lost, failed_at);
     for (uint32_t i = 0; i < config->services_count; i++) {

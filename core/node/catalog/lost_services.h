@@ -20,8 +20,8 @@ struct hm_lost_services {
 /* Records that the host with this config was removed as failed at `failed_at` (Unix time in ms).
  * Adds each of its services that is not in `offers`, until the list is full. */
 void hm_lost_services_add(struct hm_lost_services *lost, const struct hm_name *host,
-                          const struct hm_host_config *config, const struct hm_offers *offers,
-                          uint64_t failed_at);
+                          const struct hm_host_config *config,
+                          const struct hm_service_index *offers, uint64_t failed_at);
 /* Removes the services of `config` from the list, because a host provides them again. */
 void hm_lost_services_remove(struct hm_lost_services *lost, const struct hm_host_config *config);
 /* Removes the service `name`, and the services whose last host was `name`. */

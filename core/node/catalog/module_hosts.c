@@ -103,7 +103,8 @@ static void visit_host(const struct hm_catalog_host *host, uint64_t index,
 /* Reads the committed config of a host into `held`, which the caller then owns. Returns false if
  * the host has no committed config. */
 static bool read_committed(const struct hm_records *records, struct hm_bytes key,
-                           struct hm_catalog_host *host, struct hm_held *held, uint64_t *index)
+                           struct hm_catalog_host *host, struct hm_packed_config *held,
+                           uint64_t *index)
 {
     const struct hm_record *config = hm_records_of(records, HM_SCOPE_HOSTS, key);
     const struct hm_record *address_record = hm_records_of(records, HM_SCOPE_HOST_ADDRESSES, key);
@@ -133,7 +134,7 @@ bool hm_module_hosts_visit_committed(const struct hm_view *view, struct hm_bytes
                                      hm_module_host_visitor *visit, void *context)
 {
     struct hm_catalog_host host;
-    struct hm_held held;
+    struct hm_packed_config held;
     uint64_t index;
     bool is_found = read_committed(&view->records, key, &host, &held, &index);
     if (is_found) {
@@ -184,7 +185,7 @@ void hm_committed_hosts_read(struct hm_committed_hosts *hosts, const struct hm_r
                              void *context)
 {
     struct hm_catalog_host host = {0};
-    struct hm_held held = {0};
+    struct hm_packed_config held = {0};
     struct hm_id id;
     uint64_t index;
     if (!hm_id_parse((const char *)key.data, key.size, &id)) {
@@ -196,7 +197,7 @@ void hm_committed_hosts_read(struct hm_committed_hosts *hosts, const struct hm_r
         return;
     }
     entry = entry ? entry : hm_host_table_add(&hosts->entries, &id);
-    struct hm_held old = entry->held;
+    struct hm_packed_config old = entry->held;
     struct hm_catalog_host before = entry->host;
     if (before.config) {
         before.config = &old.config;
@@ -225,7 +226,7 @@ const struct hm_name *hm_committed_next_host(const struct hm_committed_hosts *ho
 const struct hm_name *hm_committed_next_service(const struct hm_committed_hosts *hosts,
                                                 size_t *cursor)
 {
-    return hm_service_index_next(&hosts->entries.offers, cursor);
+    return hm_service_index_next(&hosts->entries.service_index, cursor);
 }
 
 bool hm_committed_find_host(const struct hm_committed_hosts *hosts, const struct hm_name *name,

@@ -4,7 +4,7 @@
 
 #define SITE_OUTAGES_MAX 16384u
 
-static void add_site(const struct hm_catalog *catalog, const struct hm_offer *offer,
+static void add_site(const struct hm_catalog *catalog, const struct hm_indexed_service *offer,
                      struct hm_bytes vhost, struct hm_outages *out)
 {
     enum hm_cause cause =
@@ -22,7 +22,7 @@ static void add_site(const struct hm_catalog *catalog, const struct hm_offer *of
         (struct hm_outage){offer->name, vhost, (uint8_t)cause, hm_cause_is_critical(cause)};
 }
 
-static void add_service(const struct hm_catalog *catalog, const struct hm_offer *offer,
+static void add_service(const struct hm_catalog *catalog, const struct hm_indexed_service *offer,
                         struct hm_outages *out)
 {
     const struct hm_service_availability *service = hm_catalog_availability(catalog, offer);
@@ -50,7 +50,7 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_offer 
 
 void hm_outages_collect(const struct hm_catalog *catalog, uint64_t unix_ms, struct hm_outages *out)
 {
-    const struct hm_offers *offers = hm_catalog_offers(catalog);
+    const struct hm_service_index *offers = hm_catalog_offers(catalog);
     HM_EACH(offers->items, offers->count, offer) {
         add_service(catalog, offer, out);
     }

@@ -49,12 +49,12 @@ static void pack_config(struct packer *packer, const struct hm_host_config *from
     }
 }
 
-enum hm_status hm_packed_config_read(struct hm_bytes bytes, struct hm_held *out)
+enum hm_status hm_packed_config_read(struct hm_bytes bytes, struct hm_packed_config *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     struct packer packer = {0};
-    struct hm_held held = {0};
+    struct hm_packed_config held = {0};
     enum hm_status status = hm_message_decode_only(bytes, HM_MSG_host_config, &arena, &message);
     if (status == HM_OK && !hm_message_is_plain(&message)) {
         status = HM_BAD_BYTES; /* pushed configs are not validated anywhere else */
@@ -70,7 +70,7 @@ enum hm_status hm_packed_config_read(struct hm_bytes bytes, struct hm_held *out)
     return status;
 }
 
-void hm_packed_config_write(const struct hm_held *held, struct hm_buf *out)
+void hm_packed_config_write(const struct hm_packed_config *held, struct hm_buf *out)
 {
     if (held->original.size) {
         hm_buf_append(out, held->original.data, held->original.size);
@@ -81,10 +81,10 @@ void hm_packed_config_write(const struct hm_held *held, struct hm_buf *out)
     hm_buf_append(out, held->signature.data, held->signature.size);
 }
 
-void hm_packed_config_fini(struct hm_held *held)
+void hm_packed_config_fini(struct hm_packed_config *held)
 {
     hm_bytes_free(held->original);
     hm_bytes_free(held->signature);
     hm_free(held->memory);
-    *held = (struct hm_held){0};
+    *held = (struct hm_packed_config){0};
 }

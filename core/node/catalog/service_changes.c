@@ -6,7 +6,7 @@
 
 /* The services of a config, sorted by name. Services with the same name retain their order in
  * the config. */
-struct sorted {
+struct sorted_services {
     const struct hm_service **items;
     size_t count;
 };
@@ -30,9 +30,9 @@ static int compare_services(const void *a, const void *b)
     return order ? order : (left > right) - (left < right);
 }
 
-static struct sorted sort_services(const struct hm_host_config *config)
+static struct sorted_services sort_services(const struct hm_host_config *config)
 {
-    struct sorted sorted = {.count = config ? config->services_count : 0};
+    struct sorted_services sorted = {.count = config ? config->services_count : 0};
     sorted.items = hm_alloc(sorted.count + 1, sizeof *sorted.items);
     for (size_t i = 0; i < sorted.count; i++) {
         sorted.items[i] = &config->services[i];
@@ -72,7 +72,7 @@ static bool same_host(const struct hm_host_config *a, const struct hm_host_confi
 }
 
 /* Returns the number of consecutive services with the same name, starting at `at`. */
-static size_t run_length(const struct sorted *sorted, size_t at)
+static size_t run_length(const struct sorted_services *sorted, size_t at)
 {
     size_t end = at;
     while (end < sorted->count &&
@@ -82,8 +82,8 @@ static size_t run_length(const struct sorted *sorted, size_t at)
     return end - at;
 }
 
-static void collect_vhosts(struct vhosts *vhosts, const struct sorted *services, size_t first,
-                           size_t count)
+static void collect_vhosts(struct vhosts *vhosts, const struct sorted_services *services,
+                           size_t first, size_t count)
 {
     for (size_t i = first; i < first + count; i++) {
         for (uint32_t j = 0; j < services->items[i]->vhosts_count; j++) {
@@ -104,7 +104,8 @@ static void report_vhosts(struct vhosts *vhosts, hm_change_function *changed, vo
     hm_free(vhosts->items);
 }
 
-static void report_services(const struct sorted *before, const struct sorted *after, bool all,
+static void report_services(const struct sorted_services *before,
+                            const struct sorted_services *after, bool all,
                             hm_change_function *changed, void *context)
 {
     struct vhosts vhosts = {0};
@@ -146,8 +147,8 @@ void hm_config_changes_report(const struct hm_catalog_host *before,
     bool renamed = !hm_name_equal(&before->name, &after->name);
     bool moved = renamed || !hm_addr_equal(&before->addr, &after->addr) || !before->config ||
                  !after->config || !same_host(before->config, after->config);
-    struct sorted sorted_before = sort_services(before->config);
-    struct sorted sorted_after = sort_services(after->config);
+    struct sorted_services sorted_before = sort_services(before->config);
+    struct sorted_services sorted_after = sort_services(after->config);
     report_services(&sorted_before, &sorted_after, all || moved, changed, context);
     hm_free(sorted_before.items);
     hm_free(sorted_after.items);
@@ -162,8 +163,8 @@ void hm_config_changes_report(const struct hm_catalog_host *before,
 void hm_config_changes_report_services(const struct hm_host_config *config,
                                        hm_change_function *changed, void *context)
 {
-    struct sorted none = {0};
-    struct sorted sorted = sort_services(config);
+    struct sorted_services none = {0};
+    struct sorted_services sorted = sort_services(config);
     report_services(&none, &sorted, true, changed, context);
     hm_free(sorted.items);
 }

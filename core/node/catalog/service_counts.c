@@ -13,7 +13,7 @@ const char *const hm_instance_state_names[HM_INSTANCE_STATES] = {
 void hm_service_counts_tally(const struct hm_catalog *catalog, uint64_t unix_ms,
                              struct hm_service_counts_tally *out)
 {
-    const struct hm_offers *offers = hm_catalog_offers(catalog);
+    const struct hm_service_index *offers = hm_catalog_offers(catalog);
     *out = (struct hm_service_counts_tally){.services = offers->count};
     memcpy(out->instances, offers->instance_counts, sizeof out->instances);
     HM_EACH(offers->items, offers->count, offer) {

@@ -8,22 +8,24 @@
 
 #include <string.h>
 
-static struct hm_offer *find_offer(const struct hm_offers *offers, const struct hm_name *service)
+static struct hm_indexed_service *find_offer(const struct hm_service_index *offers,
+                                             const struct hm_name *service)
 {
     uint32_t at = HM_INDEX_FIND(&offers->by_name, hm_hash_name_nocase(service), slot,
                                 hm_name_equal_nocase(&offers->items[slot].name, service));
     return at == HM_INDEX_END ? NULL : &offers->items[at];
 }
 
-static struct hm_offer *add_offer(struct hm_offers *offers, const struct hm_name *service)
+static struct hm_indexed_service *add_offer(struct hm_service_index *offers,
+                                            const struct hm_name *service)
 {
     hm_index_add(&offers->by_name, hm_hash_name_nocase(service), (uint32_t)offers->count);
-    HM_APPEND(offers->items, offers->count) = (struct hm_offer){.name = *service};
+    HM_APPEND(offers->items, offers->count) = (struct hm_indexed_service){.name = *service};
     return &offers->items[offers->count - 1];
 }
 
 /* Removes an offer, and moves the last offer into its slot. */
-static void remove_offer(struct hm_offers *offers, struct hm_offer *offer)
+static void remove_offer(struct hm_service_index *offers, struct hm_indexed_service *offer)
 {
     uint32_t slot = (uint32_t)(offer - offers->items);
     uint32_t last = (uint32_t)--offers->count;
@@ -35,7 +37,7 @@ static void remove_offer(struct hm_offers *offers, struct hm_offer *offer)
 
 /* Returns true if `item` sorts before `key`, whose host has the name `name`. That name may be the
  * host's previous name, under which its items are still sorted. */
-static bool is_before(const struct hm_offer_item *item, const struct hm_offer_item *key,
+static bool is_before(const struct hm_indexed_instance *item, const struct hm_indexed_instance *key,
                       const struct hm_name *name)
 {
     if (item->host == key->host) {
@@ -45,8 +47,8 @@ static bool is_before(const struct hm_offer_item *item, const struct hm_offer_it
     return (order ? order : hm_id_compare(&item->host->id, &key->host->id)) < 0;
 }
 
-static size_t find_item(const struct hm_offer *offer, const struct hm_offer_item *key,
-                        const struct hm_name *name)
+static size_t find_item(const struct hm_indexed_service *offer,
+                        const struct hm_indexed_instance *key, const struct hm_name *name)
 {
     return HM_SEARCH(offer->count, at, is_before(&offer->items[at], key, name));
 }
@@ -63,7 +65,7 @@ static enum hm_instance_state state_at(const struct hm_catalog_host *host, uint3
     return hm_catalog_instance_state(&instance);
 }
 
-static void invalidate_offer(struct hm_offer *offer)
+static void invalidate_offer(struct hm_indexed_service *offer)
 {
     if (offer && offer->availability) {
         hm_service_availability_fini(offer->availability);
@@ -72,10 +74,10 @@ static void invalidate_offer(struct hm_offer *offer)
     }
 }
 
-static void add_item(struct hm_offers *offers, const struct hm_offer_item *item)
+static void add_item(struct hm_service_index *offers, const struct hm_indexed_instance *item)
 {
     const struct hm_name *service = &service_at(item->host, item->position)->name;
-    struct hm_offer *offer = find_offer(offers, service);
+    struct hm_indexed_service *offer = find_offer(offers, service);
     if (!offer) {
         offer = add_offer(offers, service);
     }
@@ -88,10 +90,11 @@ static void add_item(struct hm_offers *offers, const struct hm_offer_item *item)
     invalidate_offer(offer);
 }
 
-static void remove_item(struct hm_offers *offers, const struct hm_offer_item *item,
+static void remove_item(struct hm_service_index *offers, const struct hm_indexed_instance *item,
                         const struct hm_catalog_host *before)
 {
-    struct hm_offer *offer = find_offer(offers, &service_at(before, item->position)->name);
+    struct hm_indexed_service *offer =
+        find_offer(offers, &service_at(before, item->position)->name);
     size_t at = find_item(offer, item, &before->name);
     HM_ASSERT(at < offer->count && offer->items[at].host == item->host &&
               offer->items[at].position == item->position);
@@ -103,7 +106,7 @@ static void remove_item(struct hm_offers *offers, const struct hm_offer_item *it
     }
 }
 
-static void recount_item(struct hm_offers *offers, const struct hm_offer_item *item,
+static void recount_item(struct hm_service_index *offers, const struct hm_indexed_instance *item,
                          const struct hm_catalog_host *before)
 {
     const struct hm_service *service = service_at(item->host, item->position);
@@ -118,7 +121,8 @@ static void recount_item(struct hm_offers *offers, const struct hm_offer_item *i
 }
 
 /* Returns true if the item is in the index both before and after the change, in the same place. */
-static bool is_retained(const struct hm_offer_item *item, const struct hm_catalog_host *before)
+static bool is_retained(const struct hm_indexed_instance *item,
+                        const struct hm_catalog_host *before)
 {
     const struct hm_service *old_service = service_at(before, item->position);
     const struct hm_service *new_service = service_at(item->host, item->position);
@@ -126,13 +130,13 @@ static bool is_retained(const struct hm_offer_item *item, const struct hm_catalo
            hm_name_equal(&before->name, &item->host->name);
 }
 
-const struct hm_offer *hm_service_index_find(const struct hm_offers *offers,
-                                             const struct hm_name *service)
+const struct hm_indexed_service *hm_service_index_find(const struct hm_service_index *offers,
+                                                       const struct hm_name *service)
 {
     return find_offer(offers, service);
 }
 
-const struct hm_name *hm_service_index_next(const struct hm_offers *offers, size_t *cursor)
+const struct hm_name *hm_service_index_next(const struct hm_service_index *offers, size_t *cursor)
 {
     return *cursor < offers->count ? &offers->items[(*cursor)++].name : NULL;
 }
@@ -147,8 +151,9 @@ struct hm_bytes hm_service_split(const struct hm_view *view, const struct hm_nam
     return record && hm_split_read(record->value, out, NULL) ? record->value : (struct hm_bytes){0};
 }
 
-void hm_offer_evaluate(const struct hm_offer *offer, const struct hm_split *split,
-                       const struct hm_id *omitted, struct hm_service_availability *out)
+void hm_indexed_service_evaluate(const struct hm_indexed_service *offer,
+                                 const struct hm_split *split, const struct hm_id *omitted,
+                                 struct hm_service_availability *out)
 {
     struct hm_instance_facts previous = {0};
     HM_EACH(offer->items, offer->count, item) {
@@ -163,21 +168,21 @@ void hm_offer_evaluate(const struct hm_offer *offer, const struct hm_split *spli
     }
 }
 
-const struct hm_service_availability *hm_service_index_availability(const struct hm_offers *offers,
-                                                                    const struct hm_offer *offer,
-                                                                    const struct hm_view *view)
+const struct hm_service_availability *
+hm_service_index_availability(const struct hm_service_index *offers,
+                              const struct hm_indexed_service *offer, const struct hm_view *view)
 {
     struct hm_service_availability **cache = &offers->items[offer - offers->items].availability;
     if (!*cache) {
         struct hm_split split;
         (void)hm_service_split(view, &offer->name, &split);
         *cache = hm_alloc(1, sizeof **cache);
-        hm_offer_evaluate(offer, &split, NULL, *cache);
+        hm_indexed_service_evaluate(offer, &split, NULL, *cache);
     }
     return *cache;
 }
 
-void hm_service_index_invalidate(struct hm_offers *offers, const struct hm_name *service)
+void hm_service_index_invalidate(struct hm_service_index *offers, const struct hm_name *service)
 {
     if (service) {
         invalidate_offer(find_offer(offers, service));
@@ -188,10 +193,10 @@ void hm_service_index_invalidate(struct hm_offers *offers, const struct hm_name 
     }
 }
 
-void hm_service_index_update(struct hm_offers *offers, const struct hm_catalog_host *host,
+void hm_service_index_update(struct hm_service_index *offers, const struct hm_catalog_host *host,
                              const struct hm_catalog_host *before)
 {
-    struct hm_offer_item item = {.host = host};
+    struct hm_indexed_instance item = {.host = host};
     /* Removals come first, because a search needs all items of a renamed host in one place. */
     for (item.position = 0; service_at(before, item.position); item.position++) {
         if (is_retained(&item, before)) {
@@ -207,10 +212,10 @@ void hm_service_index_update(struct hm_offers *offers, const struct hm_catalog_h
     }
 }
 
-void hm_service_index_fini(struct hm_offers *offers)
+void hm_service_index_fini(struct hm_service_index *offers)
 {
     hm_service_index_invalidate(offers, NULL);
     HM_FREE_ALL(offers->items, offers->count, offer, hm_free(offer->items));
     hm_index_fini(&offers->by_name);
-    *offers = (struct hm_offers){0};
+    *offers = (struct hm_service_index){0};
 }

@@ -6,22 +6,22 @@
 
 /* One service in the config of a host. A position stays valid when the host replaces its config,
  * so that the usual change, a new health state, moves nothing in the index. */
-struct hm_offer_item {
+struct hm_indexed_instance {
     const struct hm_catalog_host *host;
     uint32_t position; /* index in host->config->services */
 };
 
 /* A service and its instances. */
-struct hm_offer {
+struct hm_indexed_service {
     struct hm_name name;
-    struct hm_offer_item *items;                  /* sorted by host name, host id and position */
+    struct hm_indexed_instance *items;            /* sorted by host name, host id and position */
     size_t count;                                 /* at least 1 */
     struct hm_service_availability *availability; /* a cache; NULL: not evaluated since a change */
 };
 
 /* A zeroed struct is an empty index. */
-struct hm_offers {
-    struct hm_offer *items;
+struct hm_service_index {
+    struct hm_indexed_service *items;
     size_t count;
     struct hm_index by_name;                      /* case-insensitive */
     uint64_t instance_counts[HM_INSTANCE_STATES]; /* the items of all services, by state */
@@ -29,21 +29,22 @@ struct hm_offers {
 
 /* Returns the instances of a service, or NULL if no host provides the service. The result is valid
  * until the next change. */
-const struct hm_offer *hm_service_index_find(const struct hm_offers *offers,
-                                             const struct hm_name *service);
+const struct hm_indexed_service *hm_service_index_find(const struct hm_service_index *offers,
+                                                       const struct hm_name *service);
 /* Iterates over the names of all services. Start with `*cursor` 0. Returns NULL at the end. */
-const struct hm_name *hm_service_index_next(const struct hm_offers *offers, size_t *cursor);
+const struct hm_name *hm_service_index_next(const struct hm_service_index *offers, size_t *cursor);
 /* Evaluates an offer of the index under its split in `view`, unless the result is cached. No site
  * of the result is marked as granted. The result is valid until the next change. */
-const struct hm_service_availability *hm_service_index_availability(const struct hm_offers *offers,
-                                                                    const struct hm_offer *offer,
-                                                                    const struct hm_view *view);
+const struct hm_service_availability *
+hm_service_index_availability(const struct hm_service_index *offers,
+                              const struct hm_indexed_service *offer, const struct hm_view *view);
 /* Drops the cached availability of a service whose split has changed; for NULL, of all services. */
-void hm_service_index_invalidate(struct hm_offers *offers, const struct hm_name *service);
+void hm_service_index_invalidate(struct hm_service_index *offers, const struct hm_name *service);
 /* Adds the instances of an offer to the empty `out`, except those of the host `omitted`, which may
  * be NULL. */
-void hm_offer_evaluate(const struct hm_offer *offer, const struct hm_split *split,
-                       const struct hm_id *omitted, struct hm_service_availability *out);
+void hm_indexed_service_evaluate(const struct hm_indexed_service *offer,
+                                 const struct hm_split *split, const struct hm_id *omitted,
+                                 struct hm_service_availability *out);
 /* Reads the split of a service, and returns the value of its record. Both are empty if the service
  * has no valid split. */
 struct hm_bytes hm_service_split(const struct hm_view *view, const struct hm_name *service,
@@ -51,6 +52,6 @@ struct hm_bytes hm_service_split(const struct hm_view *view, const struct hm_nam
 /* Updates the index after the name, the config or the suspicion of `host` has changed. `before` is
  * a copy of the host from before the change. Either config may be NULL. The host must not move in
  * memory while it has a config. */
-void hm_service_index_update(struct hm_offers *offers, const struct hm_catalog_host *host,
+void hm_service_index_update(struct hm_service_index *offers, const struct hm_catalog_host *host,
                              const struct hm_catalog_host *before);
-void hm_service_index_fini(struct hm_offers *offers);
+void hm_service_index_fini(struct hm_service_index *offers);

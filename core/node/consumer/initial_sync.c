@@ -20,7 +20,7 @@
 #define CONTROL_TRIES      2u     /* attempts before another consumer is queried */
 #define TRIES_BEFORE_CACHE 6u     /* attempts before resuming from the cached state */
 /* Denials before the records are dropped; a role may be granted soon. */
-#define DENIALS            3u
+#define DENIALS_MAX        3u
 #define QUORUM_PROBE_CALL  UINT64_MAX /* call id of the queries that probe_quorum sends */
 #define REQUESTS_PER_BATCH 256u
 #define REQUEST_MORE_MS    20u
@@ -29,7 +29,7 @@
 #define PAGE_BYTES         (256u << 10)
 #define PAGE_RECORDS       1024u
 /* Grace period for hosts that a restored backup lacks. Live hosts rejoin within seconds. */
-#define SPARED_MS 15000u
+#define RESTORE_GRACE_MS 15000u
 /* Delay before unverified configs are dropped. Within this time a genuine config is committed
  * and its event arrives, so no service reverts to an older version. */
 #define DROP_MS 2000u
@@ -57,7 +57,7 @@ static void plan_drop(struct hm_node *node)
     bool is_due = node->provenance.services == HM_STATE_FROM_PEER && node->catalog &&
                   bootstrap->done && bootstrap->retry_at == HM_NEVER &&
                   node->provenance.records != HM_STATE_FROM_PEER;
-    hm_ms at = hm_max(node->now + DROP_MS, bootstrap->keeps_until);
+    hm_ms at = hm_max(node->now + DROP_MS, bootstrap->retain_until);
     bootstrap->drop_at = is_due ? hm_min(bootstrap->drop_at, at) : HM_NEVER;
 }
 
@@ -83,7 +83,7 @@ static bool needs_control(const struct hm_node *node)
 
 static hm_ms quorum_probe_deadline(const struct hm_node *node)
 {
-    bool needs_probe = node->consumes && !node->is_control;
+    bool needs_probe = node->is_consumer && !node->is_control;
     return needs_probe ? node->initial_sync->quorum_probe_at : HM_NEVER;
 }
 
@@ -141,7 +141,7 @@ static void pull_next(struct hm_node *node)
     pull_page(node);
 }
 
-void hm_initial_sync_stream_moves(struct hm_node *node, const struct hm_addr *addr)
+void hm_initial_sync_stream_progress(struct hm_node *node, const struct hm_addr *addr)
 {
     struct hm_initial_sync *bootstrap = node->initial_sync;
     if (bootstrap->retry_at != HM_NEVER && node->now < bootstrap->requested_at + PAGE_MS &&
@@ -219,7 +219,7 @@ static void start_config_requests(struct hm_node *node, bool has_lost_configs)
 void hm_initial_sync_start(struct hm_node *node, bool behind)
 {
     struct hm_initial_sync *bootstrap = node->initial_sync;
-    bootstrap->behind = behind;
+    bootstrap->needs_later_position = behind;
     bootstrap->drop_at = HM_NEVER;
     if (node->is_control) {
         /* A control node gets its records from the log. */
@@ -268,7 +268,7 @@ bool hm_initial_sync_knows_state(const struct hm_node *node)
 {
     return node->is_control
                ? node->caught_up || hm_generation_knows_log(node)
-               : node->consumes && (node->initial_sync->done || node->state_as_of_ms != 0);
+               : node->is_consumer && (node->initial_sync->done || node->state_as_of_ms != 0);
 }
 
 bool hm_initial_sync_is_proved(const struct hm_node *node)
@@ -297,8 +297,8 @@ void hm_initial_sync_on_pull(struct hm_node *node, const struct hm_request *requ
     const struct hm_initial_sync *bootstrap = node->initial_sync;
     /* A control node without a quorum may still serve its records, because the cluster will
      * continue from them. */
-    bool ready =
-        node->is_control ? node->caught_up : node->consumes && bootstrap->done && !bootstrap->loads;
+    bool ready = node->is_control ? node->caught_up
+                                  : node->is_consumer && bootstrap->done && !bootstrap->loads;
     if (node->phase != HM_PHASE_MEMBER || !ready ||
         (query->call == QUORUM_PROBE_CALL && !follows_quorum(node))) {
         page->status = HM_NOT_READY;
@@ -360,7 +360,7 @@ static void handle_first_page(struct hm_node *node, const struct hm_records_page
     struct hm_view *view = &node->initial_sync->loaded;
     node->initial_sync->loads = true;
     node->provenance.records = HM_STATE_FROM_CONTROL;
-    node->initial_sync->floor = (struct hm_feed_position){0};
+    node->initial_sync->position_min = (struct hm_feed_position){0};
     hm_records_fini(&view->records);
     view->state_position = page->state_feed_position.position;
     view->state_epoch = page->state_feed_position.epoch;
@@ -413,12 +413,13 @@ static bool is_of_no_use(const struct hm_node *node, struct hm_feed_position cur
     }
     if (first && node->provenance.records == HM_STATE_FROM_PEER &&
         hm_initial_sync_has_reached_quorum(node)) {
-        return hm_feed_is_ahead(bootstrap->floor, cursor);
+        return hm_feed_is_ahead(bootstrap->position_min, cursor);
     }
-    if (hm_feed_is_ahead(ours, cursor) || hm_feed_is_ahead(bootstrap->floor, cursor)) {
+    if (hm_feed_is_ahead(ours, cursor) || hm_feed_is_ahead(bootstrap->position_min, cursor)) {
         return true;
     }
-    bool makes_no_progress = bootstrap->behind && !hm_initial_sync_has_reached_quorum(node) &&
+    bool makes_no_progress = bootstrap->needs_later_position &&
+                             !hm_initial_sync_has_reached_quorum(node) &&
                              !hm_feed_is_ahead(cursor, ours);
     return first && (is_left || makes_no_progress);
 }
@@ -444,7 +445,7 @@ static void find_control(struct hm_node *node, const struct hm_records_page *pag
 {
     struct hm_initial_sync *bootstrap = node->initial_sync;
     bootstrap->quorum_probe_at = HM_NEVER;
-    bootstrap->floor = page->state_feed_position;
+    bootstrap->position_min = page->state_feed_position;
     if (node->provenance.records == HM_STATE_FROM_PEER ||
         (page->status == HM_DENIED && bootstrap->retry_at == HM_NEVER)) {
         hm_io_queue_log(node, HM_LOG_INFO, "control node reachable again",
@@ -475,7 +476,7 @@ void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sende
         return;
     }
     if (page->status == HM_DENIED) {
-        if (!is_unverified && ++bootstrap->denials >= DENIALS) {
+        if (!is_unverified && ++bootstrap->denials >= DENIALS_MAX) {
             hm_state_cache_drop(node);
         }
         return;
@@ -530,8 +531,8 @@ void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sende
     }
     /* After a restore, hosts that are not in the backup need time to rejoin. */
     if (node->stale && node->catalog) {
-        hm_catalog_start_grace_period(node->catalog, node->now + SPARED_MS);
-        bootstrap->keeps_until = node->now + DROP_RECOVERED_MS;
+        hm_catalog_start_grace_period(node->catalog, node->now + RESTORE_GRACE_MS);
+        bootstrap->retain_until = node->now + DROP_RECOVERED_MS;
     }
     handle_last_page(node);
     end_bootstrap(node);

@@ -28,7 +28,7 @@ HM_MUST_USE enum hm_status hm_initial_sync_apply_event(struct hm_node *node,
 void hm_initial_sync_reload_catalog(struct hm_node *node);
 /* Postpones the retry of a page request, because part of the page may have arrived from this
  * host. */
-void hm_initial_sync_stream_moves(struct hm_node *node, const struct hm_addr *addr);
+void hm_initial_sync_stream_progress(struct hm_node *node, const struct hm_addr *addr);
 /* Serves one page of records to another consumer's initial sync. */
 void hm_initial_sync_on_pull(struct hm_node *node, const struct hm_request *request);
 /* Handles a page of records, then requests the next page or completes the initial sync. */

@@ -9,12 +9,12 @@ struct hm_initial_sync {
     bool done;
     /* The feed position of the first control node with a quorum that responded. Reset to zero
      * when the next first page is accepted. */
-    struct hm_feed_position floor;
-    hm_ms quorum_probe_at; /* when to query a control node next; HM_NEVER: a control node has
-                              responded */
-    hm_ms drop_at;         /* when unverified host configs are dropped from the catalog */
-    hm_ms keeps_until;     /* after a recovery, nothing is dropped before this time */
-    bool behind;           /* accept only records from a later position than this node's */
+    struct hm_feed_position position_min;
+    hm_ms quorum_probe_at;     /* when to query a control node next; HM_NEVER: a control node has
+                                  responded */
+    hm_ms drop_at;             /* when unverified host configs are dropped from the catalog */
+    hm_ms retain_until;        /* after a recovery, nothing is dropped before this time */
+    bool needs_later_position; /* accept only records from a later position than this node's */
     /* Only some pages are loaded. The old records are served until all pages are loaded. */
     bool loads;
     /* The loaded records and their position. The other fields of the view are unused. */

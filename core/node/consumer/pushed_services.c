@@ -22,7 +22,7 @@ void hm_pushed_services_on_message(struct hm_node *node, const struct hm_sender 
      * revoked since. */
     bool is_own =
         message->kind == HM_MSG_push && hm_id_equal(&sender->peer.id, &message->push.state.host);
-    if (node->consumes && (is_own || node->phase == HM_PHASE_MEMBER)) {
+    if (node->is_consumer && (is_own || node->phase == HM_PHASE_MEMBER)) {
         (void)hm_reconcile_input(&node->reconcile, node->now, &sender->peer, message);
     }
 }

@@ -241,7 +241,7 @@ static const char *load_copy(struct hm_node *node, struct hm_bytes content)
 
 static bool is_wanted(const struct hm_node *node)
 {
-    return node->consumes && !node->is_control && node->config.durable &&
+    return node->is_consumer && !node->is_control && node->config.durable &&
            HM_FIND(node->config.modules, node->config.module_count, module,
                    (*module)->feeds & HM_FEEDS_CACHED);
 }

@@ -47,7 +47,7 @@ static bool is_of_this_boot(const struct hm_node *node, const struct hm_hint *hi
  * that by its catalog, which has received the same hints. */
 static bool is_redundant(const struct hm_node *node, const struct hm_hint *hint)
 {
-    if (!node->consumes) {
+    if (!node->is_consumer) {
         return false;
     }
     const struct hm_catalog_host *host = hm_catalog_host(node->catalog, &hint->target);
@@ -69,14 +69,14 @@ void hm_suspicion_hints_on_hint(struct hm_node *node, const struct hm_sender *se
                                 const struct hm_message *message)
 {
     bool own = hm_id_equal(&sender->peer.id, &node->id);
-    if (!own && (!node->consumes || !is_of_this_boot(node, &message->hint))) {
+    if (!own && (!node->is_consumer || !is_of_this_boot(node, &message->hint))) {
         node->dropped++;
         return;
     }
     if (own && !is_worth_sending(node, &message->hint)) {
         return;
     }
-    if (node->consumes) {
+    if (node->is_consumer) {
         hm_catalog_suspect(node->catalog, &message->hint.target,
                            message->hint.suspected ? node->now + HM_HINT_MS : 0);
     }

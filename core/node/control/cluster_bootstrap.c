@@ -23,7 +23,8 @@
 
 #define OLDER_JOIN_MS        30000u
 #define ANNOUNCE_INTERVAL_MS 2500u
-#define SIGHT_MS             8000u /* a node that sends nothing for this long is considered offline */
+/* A node that sends nothing for this long is considered offline. */
+#define OFFLINE_AFTER_MS 8000u
 
 /* ---- the electorate ---- */
 
@@ -43,7 +44,7 @@ bool hm_cluster_bootstrap_is_own_addr(const struct hm_node *node, const struct h
 
 static bool is_applicant_reachable(const struct hm_node *node, const struct hm_applicant *applicant)
 {
-    return node->now < applicant->last_seen_at + SIGHT_MS;
+    return node->now < applicant->last_seen_at + OFFLINE_AFTER_MS;
 }
 
 const struct hm_applicant *hm_cluster_bootstrap_applicant(const struct hm_node *node,
@@ -229,7 +230,7 @@ static void make_promise(struct hm_node *node, bool stands)
                                    node->config.addr};
     }
     HM_EACH(cluster_bootstrap->applicants, cluster_bootstrap->applicant_count, one) {
-        if (one->stands && is_applicant_reachable(node, one) &&
+        if (one->is_candidate && is_applicant_reachable(node, one) &&
             (hm_id_is_none(&best.node) || hm_id_compare(&one->peer.id, &best.node) < 0)) {
             best = (struct hm_promise){one->peer.id, one->round, one->name, one->peer.addr};
         }
@@ -330,7 +331,7 @@ void hm_cluster_bootstrap_on_message(struct hm_node *node, const struct hm_sende
             (struct hm_applicant){.peer = sender->peer,
                                   .name = reported->name,
                                   .bootstrap = is_certified && reported->bootstrap,
-                                  .stands = is_certified && reported->stands,
+                                  .is_candidate = is_certified && reported->stands,
                                   .round = reported->round,
                                   .promise = reported->promise,
                                   .last_seen_at = node->now};
@@ -451,7 +452,7 @@ static void propose_bootstrap(struct hm_node *node)
     struct hm_label roles[HM_NODE_ROLES_MAX];
     struct hm_member first_member = hm_peers_own_member(node, roles);
     HM_LOCAL(hm_buf, body);
-    struct hm_pending pending = {0};
+    struct hm_pending_proposal pending = {0};
     if (!cluster_bootstrap->cluster || hm_raft_role(node->control.raft) != HM_RAFT_LEADER) {
         return;
     }

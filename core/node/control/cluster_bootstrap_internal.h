@@ -18,7 +18,7 @@ struct hm_applicant {
     struct hm_peer peer;
     struct hm_name name;
     bool bootstrap;
-    bool stands; /* the node is a candidate: it requests promises to bootstrap the cluster */
+    bool is_candidate; /* the node is a candidate: it requests promises to bootstrap the cluster */
     uint64_t round;
     struct hm_promise promise;
     hm_ms last_seen_at;

@@ -82,7 +82,7 @@ static void close_control(struct hm_node *node)
  * leader does not respond, and the requester retries with the new leader. */
 static void answer_pending(struct hm_node *node, uint64_t token, const struct hm_outcome *outcome)
 {
-    struct hm_pending pending;
+    struct hm_pending_proposal pending;
     if (!hm_proposals_take_pending(node, token, &pending)) {
         /* The token belongs to a read: call ids are higher than proposal tokens. */
         hm_log_calls_outcome(node, token, outcome);
@@ -135,7 +135,7 @@ static void on_applied(struct hm_node *node, const struct hm_outcome *outcome)
         const struct hm_event *event = hm_state_event(node->control.state, i);
         HM_ASSERT(event != NULL);
         publish_event(node, event);
-        node->upward->event(node, event);
+        node->callbacks->event(node, event);
     }
 }
 
@@ -178,7 +178,7 @@ static void on_snapshot_installed(struct hm_node *node)
     hm_named_logs_on_state_replaced(node);
     learn_cluster(node);
     restart_feeds(node);
-    node->upward->replaced(node);
+    node->callbacks->replaced(node);
     if (node->caught_up) {
         hm_missed_events_find(node, reported,
                               hm_feed_current_position(&node->feeds[HM_FEED_MEMBERS]), &arena,
@@ -208,14 +208,14 @@ static void role_changed(struct hm_node *node, const struct hm_log_effect *effec
                                  : "none");
     }
     if (node->phase == HM_PHASE_JOINING && !hm_id_is_none(&effect->peer.id)) {
-        node->upward->schedule_join(node,
-                                    NULL); /* the leader can admit this node at its new address */
+        node->callbacks->schedule_join(
+            node, NULL); /* the leader can admit this node at its new address */
     }
     if (event_log->was_leader && !leads) {
         hm_member_removal_clear_reports(node);
     }
     if (event_log->was_leader != leads) {
-        hm_join_requests_rest(node);
+        hm_join_requests_on_leader_change(node);
     }
     event_log->was_leader = leads;
 }
@@ -233,14 +233,14 @@ static void handle_notice(struct hm_node *node, const struct hm_log_effect *effe
     case HM_RAFT_OTHER_GENERATION:
         /* The notice does not include the key that signed the message, so the claim is
          * unverified. */
-        hm_recovery_meet_generation(node, &(struct hm_sender){.peer = effect->peer},
-                                    effect->number);
+        hm_recovery_on_other_generation(node, &(struct hm_sender){.peer = effect->peer},
+                                        effect->number);
         break;
     case HM_RAFT_FORGOTTEN:
         hm_stale_data_directory_note_rollback(node, "reported by the leader");
         break;
     case HM_RAFT_CONTRADICTED:
-        hm_recovery_meet_history(node, &effect->peer, &hm_named_logs_event_log(node)->name);
+        hm_recovery_on_log_conflict(node, &effect->peer, &hm_named_logs_event_log(node)->name);
         break;
     case HM_RAFT_REMOVED:
         hm_io_queue_log(node, HM_LOG_INFO, "removed from the voters", "name=%s",
@@ -265,7 +265,7 @@ static void on_named_effect(struct hm_node *node, const struct hm_log_effect *ef
         effect->kind == HM_LOG_NOTICE ? hm_named_logs_at(node, effect->log) : NULL;
     if (named && effect->notice == HM_RAFT_CONTRADICTED &&
         hm_peers_is_control(node, &effect->peer.id)) {
-        hm_recovery_meet_history(node, &effect->peer, &named->name);
+        hm_recovery_on_log_conflict(node, &effect->peer, &named->name);
     }
     if (effect->kind != HM_LOG_ANSWER) {
         hm_named_logs_on_effect(node, effect);
@@ -485,7 +485,7 @@ static void notice_removal(struct hm_node *node)
     } else if (node->now >= node->event_log->silent_at) {
         node->event_log->silent_at = node->now + silence;
         if (votes || (!in_contact && known)) {
-            node->upward->schedule_join(node, NULL);
+            node->callbacks->schedule_join(node, NULL);
         } else {
             hm_phase_enter(node, HM_PHASE_JOINING, "not a member");
         }
@@ -498,7 +498,7 @@ static bool stop_if_level_unsupported(struct hm_node *node)
 {
     uint32_t level = hm_state_feature(node->control.state);
     if (level <= node->config.feature) {
-        hm_data_format_keep(node);
+        hm_data_format_update(node);
         return false;
     }
     if (node->phase != HM_PHASE_STOPPED) {
@@ -526,7 +526,7 @@ static void persist_commit_indexes(struct hm_node *node)
     } else if (event_log->commit_at != 0 && node->now >= event_log->commit_at) {
         event_log->commit_at = 0;
         event_log->commit = commit;
-        hm_named_logs_keep_commits(node);
+        hm_named_logs_persist_commits(node);
     }
 }
 

@@ -6,11 +6,11 @@
 
 #include "core/node/runtime/io_queue.h"
 
-#define TRIES      3u
-#define TRY_GAP_MS 200u
-#define SILENT_MS  5000u /* test timeout; a machine that is booting or runs many nodes is slow */
-#define HALF_MS    1000u /* timeout for UDP after TCP has worked */
-#define WITNESS_MS 2000u /* timeout for the observers' probes of the joiner */
+#define TRIES          3u
+#define TRY_GAP_MS     200u
+#define SILENT_MS      5000u /* test timeout; a machine that is booting or runs many nodes is slow */
+#define UDP_TIMEOUT_MS 1000u /* timeout for UDP after TCP has worked */
+#define WITNESS_MS     2000u /* timeout for the observers' probes of the joiner */
 
 static bool is_healthy(void *context, const struct hm_id *id)
 {
@@ -50,7 +50,7 @@ static enum hm_reach_result try_witnesses(struct hm_node *node, const struct hm_
         reach->next_at = node->now + TRY_GAP_MS;
     }
     if (2 * reach->reached_by >= reach->witnesses) {
-        reach->returns = false;
+        reach->was_member = false;
         return HM_REACH_OK;
     }
     return node->now < reach->until ? HM_REACH_OPEN : HM_REACH_NO_WITNESSES;
@@ -66,7 +66,7 @@ enum hm_reach_result hm_join_reachability_try(struct hm_node *node, const struct
         reach->requested = true;
     }
     if (reach->datagram && reach->stream) {
-        return reach->returns ? try_witnesses(node, joiner, call, reach) : HM_REACH_OK;
+        return reach->was_member ? try_witnesses(node, joiner, call, reach) : HM_REACH_OK;
     }
     if (node->now >= reach->until) {
         return reach->stream ? HM_REACH_NO_DATAGRAMS : HM_REACH_NO_STREAM;
@@ -90,7 +90,7 @@ void hm_join_reachability_note(struct hm_node *node, struct hm_joiner_probe *rea
     } else if (first) {
         reach->tries = 0;
         reach->next_at = node->now;
-        reach->until = node->now + HALF_MS;
+        reach->until = node->now + UDP_TIMEOUT_MS;
     } else if (reach->datagram) {
         reach->next_at = HM_NEVER;
     }

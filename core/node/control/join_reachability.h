@@ -8,7 +8,7 @@
 
 /* The state of one joiner's test. A zeroed struct means that the test has not started. */
 struct hm_joiner_probe {
-    bool returns;       /* the joiner was a member before */
+    bool was_member;    /* the joiner was a member before */
     bool requested;     /* the TCP probe was sent */
     bool datagram;      /* the UDP probe was answered: UDP works in both directions */
     bool stream;        /* the TCP probe was answered: a stream to the joiner works */

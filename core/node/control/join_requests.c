@@ -31,12 +31,12 @@ struct hm_waiting_join {
     uint64_t secret; /* nonce in the probes to the joiner's address */
     bool is_probed;  /* false: the leader admits the joiner without a reachability test */
     struct hm_joiner_probe reach;
-    struct hm_former_address former;
+    struct hm_former_address former_address;
     bool reached;   /* the joiner is reachable over UDP and TCP, so its join may be proposed */
     uint64_t batch; /* the batch in which this leader proposed the join; 0: not proposed yet */
     /* The batch was rejected. The join is proposed again alone, to obtain the reason for this
      * joiner. */
-    bool alone;
+    bool skips_batch;
     hm_ms requested_at;
     struct hm_bytes join; /* the encoded message `join`; owned */
 };
@@ -53,7 +53,7 @@ struct hm_join_requests {
     struct hm_peer requester; /* the leader that last asked this node to probe a joiner */
     /* This node's old address, while this node is the only voter and checks whether it is a
      * clone. */
-    struct hm_former_address former;
+    struct hm_former_address former_address;
 };
 
 static void tick_joins(struct hm_node *node);
@@ -144,8 +144,8 @@ static bool is_unchanged_member(const struct hm_node *node, const struct hm_join
 static void refuse_copy(struct hm_node *node, const struct hm_join *join,
                         const struct hm_addr *original)
 {
-    char text[HM_COPY_TEXT_BYTES];
-    char does[HM_COPY_TEXT_BYTES + 32];
+    char text[HM_CLONE_TEXT_BYTES];
+    char does[HM_CLONE_TEXT_BYTES + 32];
     hm_clone_detection_text(original, text);
     snprintf(does, sizeof does, HM_PHRASE_CLONE_REFUSED ": %s", text);
     refuse_join(node, join, HM_DENIED, does);
@@ -230,9 +230,9 @@ static bool try_joiner(struct hm_node *node, struct hm_waiting_join *waiting)
         joins->reach_at = hm_min(next, joins->reach_at);
         return true;
     }
-    if (result == HM_REACH_OK &&
-        !hm_clone_detection_is_allowed(node, &waiting->peer, waiting->call, &waiting->former)) {
-        hm_ms next = waiting->former.next_at;
+    if (result == HM_REACH_OK && !hm_clone_detection_is_allowed(node, &waiting->peer, waiting->call,
+                                                                &waiting->former_address)) {
+        hm_ms next = waiting->former_address.next_at;
         joins->reach_at = hm_min(next, joins->reach_at);
         return true;
     }
@@ -317,11 +317,11 @@ void hm_join_requests_on_moved_reply(struct hm_node *node, const struct hm_sende
 {
     struct hm_join_requests *joins = node->join_requests;
     if (hm_id_equal(&sender->peer.id, &node->id)) {
-        struct hm_former_address *former = &node->join_requests->former;
+        struct hm_former_address *former = &node->join_requests->former_address;
         if (former->call && former->call == message->moved_reply.call) {
             former->moved = message->moved_reply.same;
             former->is_taken = !former->moved;
-            node->upward->schedule_join(node, NULL);
+            node->callbacks->schedule_join(node, NULL);
         }
         return;
     }
@@ -332,17 +332,17 @@ void hm_join_requests_on_moved_reply(struct hm_node *node, const struct hm_sende
     for (size_t i = 0; i < joins->count && is_other; i++) {
         struct hm_waiting_join *waiting = &joins->items[i];
         if (!hm_id_equal(&waiting->peer.id, &sender->peer.id) || waiting->reached ||
-            waiting->former.call != message->moved_reply.call) {
+            waiting->former_address.call != message->moved_reply.call) {
             continue;
         }
-        if (!hm_clone_detection_is_proved(node, &waiting->former)) {
+        if (!hm_clone_detection_is_proved(node, &waiting->former_address)) {
             joins->reach_at = node->now;
             return;
         }
         HM_LOCAL(hm_arena, arena);
         struct hm_message join;
         if (read_join(waiting, &arena, &join)) {
-            refuse_copy(node, &join.join, &waiting->former.addr);
+            refuse_copy(node, &join.join, &waiting->former_address.addr);
         }
         drop_waiting(joins, waiting);
         return;
@@ -355,7 +355,7 @@ static void note_refused(struct hm_node *node, const struct hm_addr *addr, const
 {
     struct hm_join_requests *joins = node->join_requests;
     for (size_t i = 0; i < joins->count; i++) {
-        struct hm_former_address *former = &joins->items[i].former;
+        struct hm_former_address *former = &joins->items[i].former_address;
         if (!hm_addr_is_none(addr) && hm_addr_equal(&former->addr, addr)) {
             former->moved = true;
             joins->reach_at = node->now;
@@ -391,11 +391,11 @@ static void defer_join(struct hm_node *node, const struct hm_sender *sender,
          * nonce. */
         waiting->secret = hm_trust_secret_number(node) >> 18 | 1;
         waiting->reach = (struct hm_joiner_probe){0};
-        waiting->former = (struct hm_former_address){0};
+        waiting->former_address = (struct hm_former_address){0};
         waiting->reached = false;
     }
     if (waiting->reach.until == 0) { /* the test has not started yet */
-        waiting->reach.returns = join->cluster == node->cluster && joins->count <= RETURNS_MAX;
+        waiting->reach.was_member = join->cluster == node->cluster && joins->count <= RETURNS_MAX;
     }
     waiting->requested_at = node->now;
     waiting->join = hm_buf_view(&bytes); /* owned by `waiting` from here on */
@@ -426,7 +426,7 @@ static void end_former_self(struct hm_node *node, const struct hm_member *joiner
         return;
     }
     HM_LOCAL(hm_buf, body);
-    struct hm_pending pending = {0};
+    struct hm_pending_proposal pending = {0};
     struct hm_node_ref former = {.id = holder->id};
     hm_message_encode(&body,
                       &HM_MSG(request_fail, .nodes = &former, .nodes_count = 1, .stopped = 1));
@@ -450,9 +450,10 @@ static bool propose_batch(struct hm_node *node)
         if (joins->items[i].batch || !joins->items[i].reached) {
             continue;
         }
-        more = list->joiners_count == BATCH_MAX || (joins->items[i].alone && list->joiners_count);
+        more = list->joiners_count == BATCH_MAX ||
+               (joins->items[i].skips_batch && list->joiners_count);
         if (!more && read_join(&joins->items[i], &arena, &join)) {
-            more = joins->items[i].alone; /* this join must be alone in its batch */
+            more = joins->items[i].skips_batch; /* this join must be alone in its batch */
             joins->items[i].batch = batch;
             end_former_self(node, &join.join.member);
             list->joiners[list->joiners_count++] =
@@ -460,7 +461,7 @@ static bool propose_batch(struct hm_node *node)
         }
     }
     HM_LOCAL(hm_buf, body);
-    struct hm_pending pending = {.call = batch, .is_join = true};
+    struct hm_pending_proposal pending = {.call = batch, .is_join = true};
     hm_join_batch_add(&joins->join_batch, node->now, list->joiners_count);
     hm_message_encode(&body, &request);
     if (list->joiners_count == 0 ||
@@ -528,7 +529,7 @@ void hm_join_requests_decided(struct hm_node *node, uint64_t batch,
     struct hm_join_requests *joins = node->join_requests;
     size_t retained_count = 0;
     if (is_unsettled(outcome) && !hm_node_is_leader(node)) {
-        hm_join_requests_rest(node);
+        hm_join_requests_on_leader_change(node);
         return;
     }
     size_t together = HM_SUM(joins->items, joins->count, one, one->batch == batch);
@@ -542,7 +543,7 @@ void hm_join_requests_decided(struct hm_node *node, uint64_t batch,
         } else {
             if (ours) {
                 waiting.batch = 0;
-                waiting.alone = true;
+                waiting.skips_batch = true;
                 joins->flush_at = node->now;
             }
             joins->items[retained_count++] = waiting;
@@ -553,7 +554,7 @@ void hm_join_requests_decided(struct hm_node *node, uint64_t batch,
 
 /* ---- leader changes ---- */
 
-void hm_join_requests_rest(struct hm_node *node)
+void hm_join_requests_on_leader_change(struct hm_node *node)
 {
     struct hm_join_requests *joins = node->join_requests;
     HM_FILTER(joins->items, joins->count, waiting,
@@ -687,8 +688,9 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
     }
     hm_moved_voters_note(node, request->sender, &request->from, join);
     /* A leader that is no longer a member still admits other nodes, because no other node could. */
-    bool serves = node->phase == HM_PHASE_MEMBER ||
-                  (hm_node_is_leader(node) && hm_addr_is_none(&node->join_requests->former.addr));
+    bool serves =
+        node->phase == HM_PHASE_MEMBER ||
+        (hm_node_is_leader(node) && hm_addr_is_none(&node->join_requests->former_address.addr));
     if (!serves || node->cluster == 0) {
         hm_cluster_bootstrap_on_joiner(node, join);
         refuse_join(node, join, HM_NOT_READY,
@@ -741,7 +743,7 @@ static void free_joins(struct hm_node *node)
 
 struct hm_former_address *hm_join_requests_former_address(struct hm_node *node)
 {
-    return &node->join_requests->former;
+    return &node->join_requests->former_address;
 }
 
 const struct hm_subsystem hm_subsystem_join_requests = {

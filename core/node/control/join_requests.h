@@ -26,7 +26,7 @@ void hm_join_requests_decided(struct hm_node *node, uint64_t batch,
  * leader does not know who is waiting for a response. This node therefore retains the waiting
  * joins, and responds when they are committed. If this node is the new leader, it proposes them
  * itself. */
-void hm_join_requests_rest(struct hm_node *node);
+void hm_join_requests_on_leader_change(struct hm_node *node);
 /* Responds to a waiting join of member `id` that was committed outside this node's batches. */
 void hm_join_requests_committed(struct hm_node *node, const struct hm_id *id);
 

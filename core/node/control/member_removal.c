@@ -319,7 +319,7 @@ static void propose_failure(struct hm_node *node, struct hm_node_ref *gone, uint
                             uint32_t stopped)
 {
     HM_LOCAL(hm_buf, body);
-    struct hm_pending pending = {0};
+    struct hm_pending_proposal pending = {0};
     hm_message_encode(&body,
                       &HM_MSG(request_fail, .nodes = gone, .nodes_count = count, .stopped = stopped,
                               .brake_ms = (uint32_t)node->config.removal_brake_ms));
@@ -376,7 +376,7 @@ static bool is_reservation_due(struct hm_node *node, uint64_t time_ms)
 bool hm_member_removal_holds_brake(const struct hm_node *node)
 {
     struct hm_braked braked;
-    if (node->view->members.count != 1 || node->consumes) {
+    if (node->view->members.count != 1 || node->is_consumer) {
         return false;
     }
     struct hm_range failed = hm_records_range(&node->view->records, HM_SCOPE_CONSUMERS);
@@ -406,7 +406,7 @@ static void release_braked_hosts(struct hm_node *node)
     if (due) {
         node->member_removal->release_at = node->now + RELEASE_AGAIN_MS;
         HM_LOCAL(hm_buf, body);
-        struct hm_pending pending = {0};
+        struct hm_pending_proposal pending = {0};
         hm_message_encode(&body, &HM_MSG(request_release, .until_ms = time_ms));
         /* If the proposal is lost, the next check proposes it again. */
         (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);

@@ -29,22 +29,23 @@ struct removal {
     struct hm_id session;
     uint64_t seq;
     hm_ms requested_at;
-    struct hm_other_voters others; /* the latest tally; `count` never drops below its first value */
+    /* The latest tally; `count` never drops below its first value. */
+    struct hm_other_voters other_voters;
     /* The voter to remove, once the request has been allowed into the log; zero before that. */
-    struct hm_id passed;
+    struct hm_id approved_voter;
 };
 
 /* A zeroed struct is a valid initial state. */
 struct hm_proposals {
     uint64_t next_token;
-    struct hm_pending *pending; /* sorted by token */
+    struct hm_pending_proposal *pending; /* sorted by token */
     size_t pending_count;
     struct removal *removals;
     size_t removal_count;
 };
 
 enum hm_status hm_proposals_propose(struct hm_node *node, const struct hm_id *session, uint64_t seq,
-                                    struct hm_bytes request, struct hm_pending *pending)
+                                    struct hm_bytes request, struct hm_pending_proposal *pending)
 {
     struct hm_control *control = &node->control;
     struct hm_proposals *proposals = node->proposals;
@@ -63,10 +64,11 @@ enum hm_status hm_proposals_propose(struct hm_node *node, const struct hm_id *se
     return status;
 }
 
-bool hm_proposals_take_pending(struct hm_node *node, uint64_t token, struct hm_pending *out)
+bool hm_proposals_take_pending(struct hm_node *node, uint64_t token,
+                               struct hm_pending_proposal *out)
 {
     struct hm_proposals *proposals = node->proposals;
-    const struct hm_pending *found =
+    const struct hm_pending_proposal *found =
         HM_FIND(proposals->pending, proposals->pending_count, pending, pending->token == token);
     if (found) {
         *out = *found;
@@ -91,7 +93,7 @@ static struct hm_bytes add_advice(struct hm_node *node, struct hm_bytes data,
     return hm_buf_view(advised);
 }
 
-static void put_enrollment_refusal(struct hm_node *node, const struct hm_pending *pending,
+static void put_enrollment_refusal(struct hm_node *node, const struct hm_pending_proposal *pending,
                                    const struct hm_outcome *outcome, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
@@ -105,7 +107,7 @@ static void put_enrollment_refusal(struct hm_node *node, const struct hm_pending
     hm_message_encode(out, &answer);
 }
 
-void hm_proposals_answer(struct hm_node *node, const struct hm_pending *pending,
+void hm_proposals_answer(struct hm_node *node, const struct hm_pending_proposal *pending,
                          const struct hm_outcome *outcome)
 {
     HM_LOCAL(hm_buf, refusal);
@@ -235,7 +237,7 @@ static bool is_being_removed(const struct hm_node *node, const struct hm_id *vot
     return (hm_authorization_is_revoked(node->view, voter) &&
             hm_raft_answered_after(node->control.raft, voter, node->now - VOTERS_ANSWER_MS)) ||
            HM_FIND(proposals->removals, proposals->removal_count, one,
-                   hm_id_equal(&one->passed, voter));
+                   hm_id_equal(&one->approved_voter, voter));
 }
 
 /* Returns true if another voter is being removed, but is still counted by the log. A voter that
@@ -275,21 +277,21 @@ static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit
         return false;
     }
     struct removal *removal = find_removal(node, submit);
-    if (hm_id_is_none(&removal->passed) && is_another_going(node, &voter->id)) {
+    if (hm_id_is_none(&removal->approved_voter) && is_another_going(node, &voter->id)) {
         *removal = (struct removal){submit->session, submit->seq, node->now};
         out->status = HM_BUSY;
         return true;
     }
     struct hm_other_voters others =
         hm_peers_other_voters(node, &voter->id, leaves, removal->requested_at);
-    others.count = hm_max(others.count, removal->others.count);
-    others.missing = others.missing.size ? others.missing : removal->others.missing;
-    removal->others = others;
+    others.count = hm_max(others.count, removal->other_voters.count);
+    others.missing = others.missing.size ? others.missing : removal->other_voters.missing;
+    removal->other_voters = others;
     if (hm_peers_lack_quorum(&others, leaves, out) &&
         node->now < removal->requested_at + VOTERS_ANSWER_MS) {
         out->status = HM_BUSY;
     }
-    removal->passed = out->status == HM_OK ? voter->id : removal->passed;
+    removal->approved_voter = out->status == HM_OK ? voter->id : removal->approved_voter;
     if (revokes && out->status == HM_OK) {
         node->control.revoking = voter->id;
         node->control.revoking_until = node->now + REMOVAL_RETENTION_MS;
@@ -378,7 +380,7 @@ static void reject_request(struct hm_node *node, const struct hm_peer *to,
     hm_io_queue_send(node, to, &message);
 }
 
-static void note_enrollment(const struct hm_submit *submit, struct hm_pending *pending)
+static void note_enrollment(const struct hm_submit *submit, struct hm_pending_proposal *pending)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
@@ -398,7 +400,7 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
 {
     const struct hm_submit *submit = &request->message->submit;
     const struct hm_origin *origin = hm_incoming_origin(node, request->token);
-    struct hm_pending pending = {.session = submit->session, .call = submit->call};
+    struct hm_pending_proposal pending = {.session = submit->session, .call = submit->call};
     /* The address is looked up before the request is committed: a committed leave removes the
      * member with its address. */
     if (origin && hm_id_equal(&submit->session, &origin->peer.id)) {

@@ -6,7 +6,7 @@
 #include "core/node/runtime/node_struct.h"
 
 /* The recipient of the response to a request that awaits its commit. */
-struct hm_pending {
+struct hm_pending_proposal {
     uint64_t token; /* identifies the proposal in the log's response */
     struct hm_id session;
     uint64_t call;         /* the requester's call id; for joins, the batch number */
@@ -21,12 +21,13 @@ struct hm_pending {
  * known. Returns HM_NOT_LEADER if this node is not the leader. */
 HM_MUST_USE enum hm_status hm_proposals_propose(struct hm_node *node, const struct hm_id *session,
                                                 uint64_t seq, struct hm_bytes request,
-                                                struct hm_pending *pending);
+                                                struct hm_pending_proposal *pending);
 /* Removes the pending request with this token, and stores it in `out`. Returns false if there is
  * no such request. */
-bool hm_proposals_take_pending(struct hm_node *node, uint64_t token, struct hm_pending *out);
+bool hm_proposals_take_pending(struct hm_node *node, uint64_t token,
+                               struct hm_pending_proposal *out);
 /* Sends the outcome of a request to its session. The outcome of an enrollment is signed with the
  * root key, because the member that relays it is not trusted. */
-void hm_proposals_answer(struct hm_node *node, const struct hm_pending *pending,
+void hm_proposals_answer(struct hm_node *node, const struct hm_pending_proposal *pending,
                          const struct hm_outcome *outcome);
 void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *request);

@@ -21,10 +21,11 @@
 #include <string.h>
 
 #define ANNOUNCE_INTERVAL_MS 2000u
-#define LAPSE_MS             3000u   /* a shorter loss of quorum is treated as an election */
-#define SETTLED_MS           5000u   /* a quorum that has lasted longer does not yield to a claim */
-#define ALONE_MS             10000u  /* after this long without a quorum, any claim is accepted */
-#define CLAIM_MS             600000u /* how long the last claim is shown in the status */
+#define LAPSE_MS             3000u /* a shorter loss of quorum is treated as an election */
+#define SETTLED_MS           5000u /* a quorum that has lasted longer does not yield to a claim */
+/* After this long without a quorum, any claim is accepted. */
+#define NO_QUORUM_MS 10000u
+#define CLAIM_MS     600000u /* how long the last claim is shown in the status */
 /* How long a leader's claim is shown; the leader repeats the claim. */
 #define LEADER_MS 3000u
 #define STRAY_MS  60000u /* how long the report of a stray member is shown */
@@ -46,8 +47,8 @@ struct hm_recovery {
     hm_ms claim_log_at;               /* earliest time to log the next claim */
     /* The control nodes from before a restore, which the backup may lack. Retained until the
      * next start. */
-    struct hm_addr former[HM_NODE_KNOWN_MAX];
-    size_t former_count;
+    struct hm_addr former_controls[HM_NODE_KNOWN_MAX];
+    size_t former_control_count;
 };
 
 static uint64_t epoch_of(uint64_t generation)
@@ -126,7 +127,7 @@ static bool is_left_behind(struct hm_node *node, const struct hm_sender *sender)
     if (hm_recovery_may_claim(node, sender)) {
         return !quorum || node->now < recovery->quorum_since + SETTLED_MS;
     }
-    return !quorum && node->now >= recovery->quorum_seen + ALONE_MS;
+    return !quorum && node->now >= recovery->quorum_seen + NO_QUORUM_MS;
 }
 
 static void note_claim(struct hm_node *node, const struct hm_sender *sender, uint64_t generation,
@@ -206,8 +207,8 @@ bool hm_recovery_detects_other_leader(struct hm_node *node, const struct hm_send
     return is_other_leader;
 }
 
-void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader,
-                              const struct hm_name *log)
+void hm_recovery_on_log_conflict(struct hm_node *node, const struct hm_peer *leader,
+                                 const struct hm_name *log)
 {
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
     if (!claim) {
@@ -225,8 +226,8 @@ void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader
     }
 }
 
-void hm_recovery_meet_generation(struct hm_node *node, const struct hm_sender *sender,
-                                 uint64_t generation)
+void hm_recovery_on_other_generation(struct hm_node *node, const struct hm_sender *sender,
+                                     uint64_t generation)
 {
     bool is_active = hm_recovery_has_log(node) && node->cluster != 0 &&
                      node->phase >= HM_PHASE_JOINING && node->phase < HM_PHASE_FENCED;
@@ -258,16 +259,16 @@ static void notify_address(struct hm_node *node, const struct hm_addr *addr)
  * generation, and do not know any of its members if it started on another machine. */
 static void notify_generation(struct hm_node *node)
 {
-    struct hm_left_behind left[HM_RAFT_VOTERS_MAX];
+    struct hm_excluded_voter left[HM_RAFT_VOTERS_MAX];
     if (node->generation_durable == 0 || node->now < node->recovery->announce_at) {
         return;
     }
     node->recovery->announce_at = node->now + ANNOUNCE_INTERVAL_MS;
-    size_t count = hm_lost_voters_left_behind(node, left);
+    size_t count = hm_lost_voters_find_excluded(node, left);
     HM_EACH(left, count, one) {
         notify_address(node, &one->addr);
     }
-    HM_EACH(node->recovery->former, node->recovery->former_count, addr) {
+    HM_EACH(node->recovery->former_controls, node->recovery->former_control_count, addr) {
         notify_address(node, addr);
     }
     HM_EACH(node->config.join, node->config.join_count, addr) {
@@ -277,8 +278,8 @@ static void notify_generation(struct hm_node *node)
 
 void hm_recovery_record_restored_identity(struct hm_node *node)
 {
-    memcpy(node->recovery->former, node->known, sizeof node->known);
-    node->recovery->former_count = node->known_count;
+    memcpy(node->recovery->former_controls, node->known, sizeof node->known);
+    node->recovery->former_control_count = node->known_count;
 }
 
 /* ---- the survivor ---- */
@@ -510,7 +511,7 @@ void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *reques
     hm_incoming_answer_status(node, request->token, HM_OK, "%s is restarting to rejoin the cluster",
                               node->config.name.text);
     if (claim) {
-        hm_data_save_way(node, &claim->by);
+        hm_data_save_rejoin_address(node, &claim->by);
     }
     hm_phase_end(node, HM_PHASE_STOPPING, HM_STALE, node->now, "rejoins");
 }

@@ -26,15 +26,15 @@ bool hm_recovery_detects_other_leader(struct hm_node *node, const struct hm_send
 /* Handles a node of this cluster that is in another generation. A control node without a quorum
  * was excluded from the recovery, and is fenced. A control node with a quorum keeps running, and
  * reports the claim in its status. */
-void hm_recovery_meet_generation(struct hm_node *node, const struct hm_sender *sender,
-                                 uint64_t generation);
+void hm_recovery_on_other_generation(struct hm_node *node, const struct hm_sender *sender,
+                                     uint64_t generation);
 /* Returns the current claim of another control plane, or NULL. A claim expires after at most 10
  * minutes. */
 const struct hm_generation_claim *hm_recovery_claim(const struct hm_node *node);
 /* Records a claim that the leader of `log` contradicts this node's committed entries. Only the
  * operator can know which disks were rolled back. */
-void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader,
-                              const struct hm_name *log);
+void hm_recovery_on_log_conflict(struct hm_node *node, const struct hm_peer *leader,
+                                 const struct hm_name *log);
 /* Records a stray member: a member that reports another generation, for example because it
  * followed an earlier restore. That is not a claim, so it neither fences this node nor allows
  * `control rejoin`. */

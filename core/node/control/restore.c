@@ -89,8 +89,9 @@ static enum hm_status check_roles(const struct hm_backup_check *check,
     return HM_OK;
 }
 
-enum hm_status hm_restore_may(const struct hm_backup_check *check,
-                              const struct hm_restore_config *config, struct hm_buf *error)
+enum hm_status hm_restore_check_allowed(const struct hm_backup_check *check,
+                                        const struct hm_restore_config *config,
+                                        struct hm_buf *error)
 {
     const struct hm_backup_head *head = &check->file.head;
     if (head->key && head->key != config->key_id && !config->other_key) {
@@ -176,9 +177,9 @@ static enum hm_status check_rejoin(const struct hm_backup_head *head, struct hm_
     return HM_OK;
 }
 
-enum hm_status hm_restore_is_free(const struct hm_backup_head *head,
-                                  const struct hm_disk_file *files, size_t count,
-                                  struct hm_buf *error)
+enum hm_status hm_restore_check_directory(const struct hm_backup_head *head,
+                                          const struct hm_disk_file *files, size_t count,
+                                          struct hm_buf *error)
 {
     enum hm_status status = HM_OK;
     bool begun = HM_FIND(files, count, file, strcmp(file->name, HM_RESTORE_BEGUN) == 0);
@@ -214,7 +215,7 @@ enum hm_status hm_restore_clean(const struct hm_disk_file *files, size_t count,
 
 /* ---- restoring ---- */
 
-struct restoring {
+struct restore_job {
     const struct hm_restore_config *config;
     hm_restore_write *write;
     void *context;
@@ -223,7 +224,7 @@ struct restoring {
     uint64_t generation;
 };
 
-static enum hm_status write_file(const struct restoring *restoring, const char *name,
+static enum hm_status write_file(const struct restore_job *restoring, const char *name,
                                  const struct hm_buf *bytes)
 {
     struct hm_disk_op op = {.kind = HM_DISK_REPLACE, .bytes = hm_buf_view(bytes)};
@@ -232,7 +233,7 @@ static enum hm_status write_file(const struct restoring *restoring, const char *
 }
 
 /* Flushes all pending writes of the logs. */
-static enum hm_status write_logs(const struct restoring *restoring)
+static enum hm_status write_logs(const struct restore_job *restoring)
 {
     struct hm_log_effect effect;
     struct hm_journal_batch batch;
@@ -251,7 +252,7 @@ static enum hm_status write_logs(const struct restoring *restoring)
 
 /* Starts a log from its snapshot, as if a leader had sent the snapshot, and recovers the log.
  * The log's real state machine is not needed, because no further snapshot is taken here. */
-static enum hm_status restore_log(const struct restoring *restoring,
+static enum hm_status restore_log(const struct restore_job *restoring,
                                   const struct hm_backup_log *log, struct hm_bytes state)
 {
     const struct hm_restore_config *config = restoring->config;
@@ -328,7 +329,7 @@ static bool mark_lost_check(struct hm_service *service, struct hm_arena *arena)
 
 /* Without this file, the node would commit an empty host config. A service whose lost check cannot
  * be marked is omitted, because the service would otherwise receive traffic. */
-static enum hm_status restore_announcements(const struct restoring *restoring,
+static enum hm_status restore_announcements(const struct restore_job *restoring,
                                             const struct hm_state *known)
 {
     HM_LOCAL(hm_arena, arena);
@@ -351,7 +352,7 @@ static enum hm_status restore_announcements(const struct restoring *restoring,
 
 /* Writes the identity under its temporary name. The identity of a waiting node is removed before
  * the logs are written, because that node would otherwise mistake the logs for its own. */
-static enum hm_status begin_restore(const struct restoring *restoring, uint64_t cluster)
+static enum hm_status begin_restore(const struct restore_job *restoring, uint64_t cluster)
 {
     struct hm_bytes key = restoring->config->node_key;
     const struct hm_disk_op ops[] = {
@@ -359,14 +360,15 @@ static enum hm_status begin_restore(const struct restoring *restoring, uint64_t 
         {.kind = HM_DISK_REPLACE, .file = HM_NODE_KEY_FILE, .bytes = key}};
     HM_LOCAL(hm_buf, bytes);
     HM_LOCAL(hm_buf, format);
-    hm_data_put_identity(&bytes, &(struct hm_node_identity){
-                                     .id = restoring->config->self.id,
-                                     .name = restoring->config->self.name,
-                                     .cluster = cluster,
-                                     .boot = restoring->config->self.boot - 1,
-                                     .voted = true,
-                                     .controls = (struct hm_address *)restoring->config->former,
-                                     .controls_count = restoring->config->former_count});
+    hm_data_put_identity(&bytes,
+                         &(struct hm_node_identity){
+                             .id = restoring->config->self.id,
+                             .name = restoring->config->self.name,
+                             .cluster = cluster,
+                             .boot = restoring->config->self.boot - 1,
+                             .voted = true,
+                             .controls = (struct hm_address *)restoring->config->former_controls,
+                             .controls_count = restoring->config->former_control_count});
     /* The node raises the format when it applies the log. */
     hm_format_file_put(HM_FEATURE_OLDEST, &format);
     enum hm_status status = write_file(restoring, HM_NODE_FORMAT_FILE, &format);
@@ -385,11 +387,11 @@ enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_back
 {
     uint32_t chance;
     memcpy(&chance, config->history.bytes, sizeof chance);
-    struct restoring restoring = {.config = config,
-                                  .write = write,
-                                  .context = context,
-                                  .epoch =
-                                      hm_restore_epoch(&check->file.head, config->known_epoch)};
+    struct restore_job restoring = {.config = config,
+                                    .write = write,
+                                    .context = context,
+                                    .epoch =
+                                        hm_restore_epoch(&check->file.head, config->known_epoch)};
     restoring.generation = restoring.epoch << 32 | chance;
     restoring.logs = hm_logs_new(&(struct hm_logs_config){
         .self = {config->self.id, config->self.addr}, .secret = config->seed, .durable = true});

@@ -16,8 +16,8 @@ struct hm_restore_config {
     uint32_t key_id;
     bool other_key;       /* accept a backup from a cluster with another key */
     uint64_t known_epoch; /* last epoch that the node, and maybe others, followed; 0: unknown */
-    struct hm_address former[HM_NODE_KNOWN_MAX]; /* other control nodes that it knew */
-    uint32_t former_count;
+    struct hm_address former_controls[HM_NODE_KNOWN_MAX]; /* other control nodes that it knew */
+    uint32_t former_control_count;
     struct hm_id history; /* random id of the new epoch */
     uint64_t seed;        /* random secret for the journal */
     /* The directory already has the announcements file of role host, which is newer than the
@@ -46,9 +46,9 @@ const struct hm_member *hm_restore_find_displaced(const struct hm_backup_check *
 /* Checks whether this node may restore the verified backup. Returns HM_DENIED (wrong key or
  * missing role), HM_WRONG_FEATURE or HM_TOO_LARGE (the epoch cannot be increased), and appends a
  * message to `error`. */
-HM_MUST_USE enum hm_status hm_restore_may(const struct hm_backup_check *check,
-                                          const struct hm_restore_config *config,
-                                          struct hm_buf *error);
+HM_MUST_USE enum hm_status hm_restore_check_allowed(const struct hm_backup_check *check,
+                                                    const struct hm_restore_config *config,
+                                                    struct hm_buf *error);
 /* Returns true if the node key with this seed is revoked in the backup. */
 bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_key *seed);
 /* Adds the roles whose logs are in the backup to `roles`, which has `count` entries and space
@@ -59,9 +59,9 @@ size_t hm_restore_add_roles(const struct hm_backup_check *check, struct hm_name 
  * contain neither a member's files nor the quarantined identity of a node from another cluster.
  * Leftovers of an interrupted restore are allowed, and hm_restore_clean() removes them. Returns
  * HM_EXISTS, HM_WRONG_CLUSTER or HM_DAMAGED, and appends a message to `error`. */
-HM_MUST_USE enum hm_status hm_restore_is_free(const struct hm_backup_head *head,
-                                              const struct hm_disk_file *files, size_t count,
-                                              struct hm_buf *error);
+HM_MUST_USE enum hm_status hm_restore_check_directory(const struct hm_backup_head *head,
+                                                      const struct hm_disk_file *files,
+                                                      size_t count, struct hm_buf *error);
 
 /* The temporary name of the restored node's identity while the other files are written. If this
  * file exists, the other files belong to an interrupted restore. */

@@ -10,7 +10,7 @@
 /* Clone detection. If a joining node (joiner) has the id of a member at another address, either
  * the member has moved or the joiner is a clone of the member's machine. */
 
-#define HM_COPY_TEXT_BYTES 320u
+#define HM_CLONE_TEXT_BYTES 320u
 
 /* The state of the leader's check of the member's old address. A zeroed struct means that the
  * check has not started. */
@@ -35,7 +35,7 @@ bool hm_clone_detection_is_allowed(struct hm_node *node, const struct hm_peer *j
 bool hm_clone_detection_is_proved(struct hm_node *node, struct hm_former_address *former_address);
 /* Writes a message that explains that a node is a clone of the node at `original`, and what to
  * do. */
-void hm_clone_detection_text(const struct hm_addr *original, char text[HM_COPY_TEXT_BYTES]);
+void hm_clone_detection_text(const struct hm_addr *original, char text[HM_CLONE_TEXT_BYTES]);
 
 /* ---- voter_demotion.c ---- */
 
@@ -59,15 +59,15 @@ struct hm_lost_voter {
 bool hm_lost_voters_find(const struct hm_node *node, const struct hm_id *id,
                          struct hm_lost_voter *out);
 
-struct hm_left_behind {
+struct hm_excluded_voter {
     struct hm_name name;
     struct hm_addr addr;
 };
 
 /* Finds the control nodes that the last recovery or restore excluded, as far as the events are
  * retained, and returns their count. If those nodes run, they are fenced until they rejoin. */
-size_t hm_lost_voters_left_behind(const struct hm_node *node,
-                                  struct hm_left_behind out[HM_RAFT_VOTERS_MAX]);
+size_t hm_lost_voters_find_excluded(const struct hm_node *node,
+                                    struct hm_excluded_voter out[HM_RAFT_VOTERS_MAX]);
 /* Appends "control node NAME (ADDRESS) was revoked; " for each revoked voter. `hivemind doctor`
  * parses this text. */
 void hm_lost_voters_put_revoked(const struct hm_node *node, struct hm_buf *out);

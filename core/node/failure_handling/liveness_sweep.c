@@ -6,14 +6,15 @@
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/peers.h"
 
-#define SPARED_MS         15000u /* initial grace period; a working member follows much sooner */
-#define SIGN_MS           10000u /* grace period after a message from the old generation */
+/* Initial grace period; a working member follows much sooner. */
+#define INITIAL_GRACE_MS  15000u
+#define CONTACT_GRACE_MS  10000u /* grace period after a message from the old generation */
 #define STEP_MS           20u
 #define STEP_PINGS_MAX    64u  /* members that are pinged in one step */
 #define ROUND_MS          500u /* interval after the first round; later intervals are longer */
 #define ROUND_BACKOFF_MAX 16u  /* maximum interval, in units of ROUND_MS */
 
-struct hm_roll_entry {
+struct hm_sweep_entry {
     struct hm_id id;
     hm_ms grace_until; /* failure reports are ignored until then */
     bool follows;      /* the member has responded in this generation, or was removed */
@@ -21,7 +22,7 @@ struct hm_roll_entry {
 
 /* A zeroed struct means that no sweep is in progress. */
 struct hm_liveness_sweep {
-    struct hm_roll_entry *entries;
+    struct hm_sweep_entry *entries;
     size_t count;
     size_t missing; /* members that have not responded in this generation yet */
     struct hm_index by_id;
@@ -31,7 +32,7 @@ struct hm_liveness_sweep {
     hm_ms next_at;
 };
 
-static struct hm_roll_entry *find_entry(const struct hm_node *node, const struct hm_id *id)
+static struct hm_sweep_entry *find_entry(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_liveness_sweep *sweep = node->liveness_sweep;
     uint32_t at = HM_INDEX_FIND(&sweep->by_id, hm_hash_id(0, id), slot,
@@ -47,7 +48,7 @@ static void end_sweep(struct hm_node *node)
     *sweep = (struct hm_liveness_sweep){.term = sweep->term};
 }
 
-static void remove_entry(struct hm_node *node, struct hm_roll_entry *entry)
+static void remove_entry(struct hm_node *node, struct hm_sweep_entry *entry)
 {
     node->liveness_sweep->missing -= !entry->follows;
     entry->follows = true;
@@ -62,7 +63,7 @@ static void begin_sweep(struct hm_node *node)
     const struct hm_members *members = &node->view->members;
     /* Only the survivor of the recovery grants a grace period. A later leader repeats the sweep
      * for members that have not followed, but accepts failure reports about them. */
-    hm_ms grace_until = hm_peers_is_only_voter(node) ? node->now + SPARED_MS : 0;
+    hm_ms grace_until = hm_peers_is_only_voter(node) ? node->now + INITIAL_GRACE_MS : 0;
     end_sweep(node);
     sweep->term = hm_raft_term(node->control.raft);
     sweep->entries = hm_alloc(members->count, sizeof *sweep->entries);
@@ -71,7 +72,7 @@ static void begin_sweep(struct hm_node *node)
         if (!hm_id_equal(id, &node->id)) {
             hm_index_add(&sweep->by_id, hm_hash_id(0, id), (uint32_t)sweep->count);
             sweep->entries[sweep->count++] =
-                (struct hm_roll_entry){.id = *id, .grace_until = grace_until};
+                (struct hm_sweep_entry){.id = *id, .grace_until = grace_until};
         }
     }
     sweep->missing = sweep->count;
@@ -83,7 +84,7 @@ static void begin_sweep(struct hm_node *node)
 /* Pings a member. Every live member responds, and the response contains its generation (see
  * handle_other_generation in dispatch.c). Also announces the new generation, because the reactions
  * to those responses are limited to a few hundred per second. */
-static void call_member(struct hm_node *node, struct hm_roll_entry *entry)
+static void call_member(struct hm_node *node, struct hm_sweep_entry *entry)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, &entry->id);
     if (!member) {
@@ -102,7 +103,7 @@ static void ping_next_members(struct hm_node *node)
     unsigned requested = 0;
     sweep->next_at = node->now + STEP_MS;
     while (sweep->missing && sweep->next < sweep->count && requested < STEP_PINGS_MAX) {
-        struct hm_roll_entry *entry = &sweep->entries[sweep->next++];
+        struct hm_sweep_entry *entry = &sweep->entries[sweep->next++];
         if (!entry->follows) {
             call_member(node, entry);
             requested++;
@@ -137,7 +138,7 @@ static hm_ms sweep_deadline(const struct hm_node *node)
 
 void hm_liveness_sweep_answered(struct hm_node *node, const struct hm_id *id)
 {
-    struct hm_roll_entry *entry = find_entry(node, id);
+    struct hm_sweep_entry *entry = find_entry(node, id);
     if (entry) {
         remove_entry(node, entry);
     }
@@ -145,9 +146,9 @@ void hm_liveness_sweep_answered(struct hm_node *node, const struct hm_id *id)
 
 void hm_liveness_sweep_is_alive(struct hm_node *node, const struct hm_id *id)
 {
-    struct hm_roll_entry *entry = find_entry(node, id);
-    if (entry && entry->grace_until < node->now + SIGN_MS) {
-        entry->grace_until = node->now + SIGN_MS;
+    struct hm_sweep_entry *entry = find_entry(node, id);
+    if (entry && entry->grace_until < node->now + CONTACT_GRACE_MS) {
+        entry->grace_until = node->now + CONTACT_GRACE_MS;
     }
 }
 
@@ -156,7 +157,7 @@ void hm_liveness_sweep_is_alive(struct hm_node *node, const struct hm_id *id)
 static void end_grace_period(struct hm_node *node, const struct hm_addr *,
                              const struct hm_member *member)
 {
-    struct hm_roll_entry *entry = member ? find_entry(node, &member->id) : NULL;
+    struct hm_sweep_entry *entry = member ? find_entry(node, &member->id) : NULL;
     if (entry) {
         entry->grace_until = 0;
     }
@@ -164,7 +165,7 @@ static void end_grace_period(struct hm_node *node, const struct hm_addr *,
 
 bool hm_liveness_sweep_is_in_grace_period(const struct hm_node *node, const struct hm_id *id)
 {
-    const struct hm_roll_entry *entry = find_entry(node, id);
+    const struct hm_sweep_entry *entry = find_entry(node, id);
     return entry && !entry->follows && node->now < entry->grace_until;
 }
 

@@ -52,8 +52,8 @@ bool hm_lost_voters_find(const struct hm_node *node, const struct hm_id *id,
     return found;
 }
 
-size_t hm_lost_voters_left_behind(const struct hm_node *node,
-                                  struct hm_left_behind out[HM_RAFT_VOTERS_MAX])
+size_t hm_lost_voters_find_excluded(const struct hm_node *node,
+                                    struct hm_excluded_voter out[HM_RAFT_VOTERS_MAX])
 {
     uint64_t oldest;
     uint64_t newest;
@@ -76,7 +76,7 @@ size_t hm_lost_voters_left_behind(const struct hm_node *node,
                    (begins_list || count < HM_RAFT_VOTERS_MAX)) {
             count = begins_list ? 0 : count;
             begins_list = false;
-            out[count++] = (struct hm_left_behind){member->name, member->addr};
+            out[count++] = (struct hm_excluded_voter){member->name, member->addr};
         }
     }
     return count;

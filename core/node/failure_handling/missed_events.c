@@ -49,7 +49,7 @@ void hm_missed_events_deliver(struct hm_node *node, const struct hm_missed *miss
     for (uint32_t i = 0; i < missed->events_count; i++) {
         /* The list comes from another node, so validate it. */
         if (is_user_event(&missed->events[i])) {
-            node->upward->event(node, &missed->events[i]);
+            node->callbacks->event(node, &missed->events[i]);
         }
     }
 }

@@ -87,7 +87,7 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_sender *sender,
     all->count += slot == all->count;
     forward_join(node, join);
     if (has_changed) {
-        node->upward->schedule_join(
+        node->callbacks->schedule_join(
             node, &requester->addr); /* the voter must learn this node's address too */
     }
 }

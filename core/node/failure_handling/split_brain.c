@@ -17,7 +17,7 @@
 #define ANNOUNCE_INTERVAL_MS 5000u
 #define FORGET_MS            16000u /* after three missed messages, the other cluster is considered gone */
 #define SETTLE_MS            1000u  /* time to commit the proposals from before the clusters met */
-#define ALONE_MS             10000u /* after this long without a quorum, a node decides alone */
+#define NO_QUORUM_MS         10000u /* after this long without a quorum, a node decides alone */
 #define STOP_MS              150u   /* time to flush the send queue */
 
 /* A zeroed struct is a valid initial state. */
@@ -54,7 +54,7 @@ static bool is_recent(const struct hm_node *node)
 
 static bool is_alone(const struct hm_node *node)
 {
-    return node->now >= node->split_brain->quorum_at + ALONE_MS;
+    return node->now >= node->split_brain->quorum_at + NO_QUORUM_MS;
 }
 
 /* If both clusters are empty, the cluster with the higher id yields. An empty cluster without a
@@ -128,7 +128,7 @@ void hm_split_brain_on_conflict(struct hm_node *node, const struct hm_sender *se
     if (node->phase == HM_PHASE_JOINING && node->cluster == 0 && reported->cluster != 0) {
         /* The first node of a cluster need not be listed under `join` on the other nodes. A
          * false address is harmless, because the response requires a control certificate. */
-        node->upward->schedule_join(node, &reported->addr);
+        node->callbacks->schedule_join(node, &reported->addr);
         return;
     }
     bool is_control_member = node->control.raft && node->phase == HM_PHASE_MEMBER;

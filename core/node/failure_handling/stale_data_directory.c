@@ -17,7 +17,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LEADERS_MS 500u /* how long to wait for the leaders of named logs */
+#define LEADER_WAIT_MS 500u /* how long to wait for the leaders of named logs */
 
 /* This file lists the named logs that this node must not lead, although it is their only voter.
  * The next start needs the list, because the rollback cannot be detected a second time. */
@@ -36,7 +36,7 @@ void hm_stale_data_directory_note_rollback(struct hm_node *node, const char *sig
     if (!node->stale_data_directory->reported) {
         node->stale_data_directory->reported = node->is_rolled_back = true;
         node->stale_data_directory->checked = false;
-        node->stale_data_directory->wait_until = node->now + LEADERS_MS;
+        node->stale_data_directory->wait_until = node->now + LEADER_WAIT_MS;
         hm_io_queue_log(node, HM_LOG_WARN, "data directory was rolled back", "evidence=\"%s\"",
                         sign);
     }

@@ -69,7 +69,7 @@ void hm_voter_demotion_answered(struct hm_node *node, struct hm_call *call,
         hm_io_queue_log(node, HM_LOG_INFO, "control role removed",
                         "next=\"quarantining the control data and restarting without the role\"");
         node->stop_status = HM_STALE;
-        node->upward->stops(node, node->now);
+        node->callbacks->stops(node, node->now);
     }
 }
 

@@ -19,9 +19,9 @@
 #define ROLES_MAX 16u
 /* If no control node has listed the consumers within this time, the locally known consumers are
  * queried. */
-#define WHO_MS           500u
-#define SOON_MS          100u
-#define AGAIN_MS         1000u
+#define CONSUMER_LIST_MS 500u
+#define FAST_RETRY_MS    100u
+#define RETRY_MS         1000u
 #define CHANGE_WAITS_MAX 256u
 /* Maximum wait; less than the 60 s after which a request is dropped. */
 #define WAIT_MS 55000u
@@ -33,7 +33,7 @@ struct hm_propagation_reports {
 };
 
 /* A consumer that was queried for its version. */
-struct awaited {
+struct awaited_consumer {
     size_t role; /* index into hm_change_wait.roles */
     struct hm_name name;
     uint64_t call;
@@ -58,8 +58,8 @@ struct hm_change_wait {
     size_t role_count;
     struct hm_name roles[ROLES_MAX];
     /* Pending call that lists the consumers of each role; 0: the consumers are known. */
-    uint64_t who_calls[ROLES_MAX];
-    struct awaited *awaited;
+    uint64_t list_calls[ROLES_MAX];
+    struct awaited_consumer *awaited;
     size_t awaited_count;
 };
 
@@ -101,8 +101,9 @@ static void query_consumers(struct hm_node *node, struct hm_change_wait *wait, s
 {
     struct hm_peer control;
     struct hm_message request = HM_MSG(members_query, .role = wait->roles[role]);
-    hm_ms deadline = hm_peers_pick_control(node, 1, &control) ? node->now + WHO_MS : node->now;
-    wait->who_calls[role] =
+    hm_ms deadline =
+        hm_peers_pick_control(node, 1, &control) ? node->now + CONSUMER_LIST_MS : node->now;
+    wait->list_calls[role] =
         hm_outgoing_query(node, HM_CALL_MEMBERS, wait->number, deadline, &request);
 }
 
@@ -151,12 +152,13 @@ void hm_propagation_report_begin(struct hm_node *node, uint64_t token,
 
 /* A consumer that restarts, as the nginx node does on a reload, loses the query. The query is
  * therefore repeated, quickly at first because a command waits for only a second, and the
- * consumer holds it for only AGAIN_MS. */
+ * consumer holds it for only RETRY_MS. */
 void hm_propagation_report_request(struct hm_node *node, struct hm_call *call)
 {
     hm_io_queue_send_bytes(node, &call->peer, hm_buf_view(&call->message));
     call->attempt++;
-    hm_calls_try_at(&node->calls, call, node->now + hm_min(SOON_MS * call->attempt, AGAIN_MS));
+    hm_calls_try_at(&node->calls, call,
+                    node->now + hm_min(FAST_RETRY_MS * call->attempt, RETRY_MS));
 }
 
 static void query_version(struct hm_node *node, struct hm_change_wait *wait, size_t role,
@@ -164,17 +166,17 @@ static void query_version(struct hm_node *node, struct hm_change_wait *wait, siz
 {
     struct hm_call *call = hm_calls_add(&node->calls, HM_CALL_VERSION, wait->number, wait->until);
     HM_APPEND(wait->awaited, wait->awaited_count) =
-        (struct awaited){.role = role, .name = member->name, .call = call->id};
+        (struct awaited_consumer){.role = role, .name = member->name, .call = call->id};
     call->peer = (struct hm_peer){member->id, member->addr};
     hm_message_encode(&call->message, &HM_MSG(version_query, .call = call->id, .host = node->id,
-                                              .version = wait->version, .timeout_ms = AGAIN_MS));
+                                              .version = wait->version, .timeout_ms = RETRY_MS));
     hm_propagation_report_request(node, call);
 }
 
 static void use_members(struct hm_node *node, struct hm_change_wait *wait, size_t role,
                         const struct hm_members_reply *reply)
 {
-    wait->who_calls[role] = 0;
+    wait->list_calls[role] = 0;
     for (uint32_t i = 0; reply && i < reply->members_count; i++) {
         query_version(node, wait, role, &reply->members[i].member);
     }
@@ -193,7 +195,7 @@ static void handle_members(struct hm_node *node, uint64_t call,
     struct hm_change_wait *wait = found ? find_wait(node, found->user) : NULL;
     hm_calls_remove(&node->calls, call);
     for (size_t i = 0; wait && i < wait->role_count; i++) {
-        if (wait->who_calls[i] == call) {
+        if (wait->list_calls[i] == call) {
             use_members(node, wait, i, reply);
             return;
         }
@@ -259,13 +261,13 @@ static void fill_serving(const struct hm_change_wait *wait, struct hm_arena *are
                          awaited->name.text);
             }
         }
-        out->serving[role].missing = hm_node_text(arena, "%s", missing);
+        out->serving[role].missing = hm_node_format_text(arena, "%s", missing);
     }
 }
 
 static bool is_served(const struct hm_change_wait *wait)
 {
-    return !HM_FIND(wait->who_calls, wait->role_count, call, *call) &&
+    return !HM_FIND(wait->list_calls, wait->role_count, call, *call) &&
            !HM_FIND(wait->awaited, wait->awaited_count, awaited, !awaited->serves);
 }
 
@@ -304,11 +306,12 @@ static void add_write_status(const struct hm_node *node, const struct hm_change_
     if (status == HM_OK) {
         return;
     }
-    report->reason = hm_node_text(arena,
-                                  "%.*s%sthe change is not saved on this node's disk (%s) and "
-                                  "would be lost in a restart; the write is retried every second",
-                                  HM_TEXT(report->reason), report->reason.size ? "; " : "",
-                                  status == HM_BUSY ? "the disk is slow" : hm_status_text(status));
+    report->reason =
+        hm_node_format_text(arena,
+                            "%.*s%sthe change is not saved on this node's disk (%s) and "
+                            "would be lost in a restart; the write is retried every second",
+                            HM_TEXT(report->reason), report->reason.size ? "; " : "",
+                            status == HM_BUSY ? "the disk is slow" : hm_status_text(status));
     if (report->status == HM_OK || report->status == HM_TIMEOUT) {
         report->status = (uint16_t)(status == HM_BUSY ? HM_TIMEOUT : status);
     }
@@ -341,8 +344,8 @@ static void answer_report(struct hm_node *node, struct hm_change_wait *wait)
         report->status = HM_NOT_READY;
     }
     if (wait->warning) {
-        report->reason = hm_node_text(&arena, "%.*s%s%s", HM_TEXT(report->reason),
-                                      report->reason.size ? "; " : "", wait->warning);
+        report->reason = hm_node_format_text(&arena, "%.*s%s%s", HM_TEXT(report->reason),
+                                             report->reason.size ? "; " : "", wait->warning);
     }
     hm_incoming_answer(node, wait->token, &message);
 }

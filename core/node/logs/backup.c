@@ -16,7 +16,7 @@
 #define TOKEN_BIT (UINT64_C(1) << 63)
 
 #define ANSWER_MS 5000u
-#define AGAIN_MS  200u   /* retry interval of a request to the leader */
+#define RETRY_MS  200u   /* retry interval of a request to the leader */
 #define PIECE_MS  1000u  /* retry interval of a request for a snapshot piece */
 #define IDLE_MS   30000u /* a reader that is idle for this long is considered gone */
 
@@ -215,7 +215,7 @@ static void query_leader(struct hm_node *node, struct hm_download *download, str
         fail_download(node, download, HM_NOT_FOUND,
                       "the log was deleted during the backup: start the backup again");
     } else if (find_leader(node, participant, &call->peer)) {
-        hm_calls_try_at(&node->calls, call, node->now + AGAIN_MS);
+        hm_calls_try_at(&node->calls, call, node->now + RETRY_MS);
         hm_io_queue_send(node, &call->peer, &request);
     } else {
         hm_calls_try_at(&node->calls, call, node->now + HM_RETRY_STEP_MS);

@@ -11,11 +11,11 @@
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/state/conditional_write.h"
 
-#define HM_MADE_MAX  60u   /* maximum number of logs made with `log create` */
-#define LOGS_MAX     64u   /* maximum number of logs, including the logs of roles */
-#define COMMIT_MS    4000u /* commit timeout; less than the timeout of a forwarding node */
-#define ROLE_LOGS_MS 500u
-#define KEEP_BYTES   (4u << 20)
+#define HM_USER_LOGS_MAX 60u   /* maximum number of logs made with `log create` */
+#define LOGS_MAX         64u   /* maximum number of logs, including the logs of roles */
+#define COMMIT_MS        4000u /* commit timeout; less than the timeout of a forwarding node */
+#define ROLE_LOGS_MS     500u
+#define KEEP_BYTES       (4u << 20)
 
 /* A zeroed struct is a valid initial state. */
 struct hm_log_admin {
@@ -105,8 +105,8 @@ static uint32_t first_voters(const struct hm_node *node, const char *role, struc
     return taken;
 }
 
-/* Logs the limit once. Clusters from early releases can have more than HM_MADE_MAX user-created
- * logs. */
+/* Logs the limit once. Clusters from early releases can have more than HM_USER_LOGS_MAX
+ * user-created logs. */
 static void report_log_limit(struct hm_node *node, const struct hm_name *name)
 {
     if (!node->log_admin->limit_logged) {
@@ -249,11 +249,11 @@ static void create_log(struct hm_node *node, const struct hm_request *request)
         bool ours = create->requested && known.record.requested == create->requested;
         hm_incoming_answer_status(node, token, ours ? HM_OK : HM_EXISTS, "log %s %s", name.text,
                                   ours ? "was created" : "already exists");
-    } else if (hm_log_records_count(&node->view->records) >= HM_MADE_MAX) {
+    } else if (hm_log_records_count(&node->view->records) >= HM_USER_LOGS_MAX) {
         hm_incoming_answer_status(
             node, token, HM_FULL,
             "cannot create the log: %zu logs already exist, and the limit is %u",
-            hm_log_records_count(&node->view->records), HM_MADE_MAX);
+            hm_log_records_count(&node->view->records), HM_USER_LOGS_MAX);
     } else if (record.voters_count == 0) {
         hm_incoming_answer_status(node, token, HM_NO_QUORUM,
                                   "this node does not know the voters of the control plane");
@@ -382,7 +382,7 @@ void hm_log_admin_change(struct hm_node *node, const struct hm_request *request)
     }
 }
 
-void hm_log_admin_again(struct hm_node *node, struct hm_call *call)
+void hm_log_admin_resend(struct hm_node *node, struct hm_call *call)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
@@ -493,7 +493,7 @@ void hm_log_admin_reply_logs(struct hm_node *node, uint64_t token, const struct 
 static void tick_log_admin(struct hm_node *node)
 {
     if (hm_raft_role(node->control.raft) == HM_RAFT_LEADER) {
-        hm_named_logs_event_log(node)->maintenance.alone = must_remain_sole_voter(node);
+        hm_named_logs_event_log(node)->maintenance.adds_no_learners = must_remain_sole_voter(node);
         hm_voter_selection_tick(node, &hm_named_logs_event_log(node)->maintenance);
     }
     create_role_logs(node);

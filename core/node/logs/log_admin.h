@@ -17,5 +17,5 @@ void hm_log_admin_reply_members(struct hm_node *node, uint64_t token,
 void hm_log_admin_submitted(struct hm_node *node, const struct hm_call *call,
                             const struct hm_submitted *answer);
 /* Hooks of HM_CALL_ADMIN. */
-void hm_log_admin_again(struct hm_node *node, struct hm_call *call);
+void hm_log_admin_resend(struct hm_node *node, struct hm_call *call);
 void hm_log_admin_expired(struct hm_node *node, const struct hm_call *call);

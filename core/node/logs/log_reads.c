@@ -48,18 +48,18 @@ void hm_log_reads_serve(struct hm_node *node, uint64_t token, const struct hm_na
     uint64_t first = read->from ? read->from : read->to;
     if (hm_named_logs_role_of(&named->name)) {
         page->status = HM_BAD_ARGUMENT;
-        page->reason = hm_node_text(&arena, "log %s belongs to a role and has no readable entries",
-                                    named->name.text);
+        page->reason = hm_node_format_text(
+            &arena, "log %s belongs to a role and has no readable entries", named->name.text);
     } else if (first && first < page->oldest) {
         page->status = HM_COMPACTED;
-        page->reason = hm_node_text(
+        page->reason = hm_node_format_text(
             &arena, "log %s starts at index %llu; entry %llu is no longer retained",
             named->name.text, (unsigned long long)page->oldest, (unsigned long long)first);
     } else if (read->from > page->newest && read->wait_ms == 0) {
         page->status = HM_NOT_FOUND;
-        page->reason = hm_node_text(&arena, "log %s ends at index %llu; entry %llu does not exist",
-                                    named->name.text, (unsigned long long)page->newest,
-                                    (unsigned long long)read->from);
+        page->reason = hm_node_format_text(
+            &arena, "log %s ends at index %llu; entry %llu does not exist", named->name.text,
+            (unsigned long long)page->newest, (unsigned long long)read->from);
     } else {
         fill_page(replica, read, &arena, page);
         /* A client that knows a full session id could make that session's entries look like

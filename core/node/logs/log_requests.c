@@ -38,7 +38,7 @@ struct hm_log_calls {
 #define HOST_BYTES_MAX (10u << 20)
 #define ANSWER_MS      5000u
 #define CUT_OFF_MS     2500u /* three attempts; a lock holder must learn of a partition quickly */
-#define PASSED_ON_MS \
+#define FORWARDED_MS \
     4000u /* timeout for a forwarded call: less than the forwarding node's timeout */
 #define HOPS_MAX     3u
 #define RETRY_MAX_MS 400u
@@ -48,17 +48,17 @@ struct hm_log_calls {
 #define FOLLOW_MS     500u /* how long a remote replica waits for an entry: less than REMOTE_MS */
 
 /* The fields that all log requests have: the log's name and the hop count. */
-struct heading {
+struct request_header {
     struct hm_name *name;
     uint8_t *hops;
 };
 
-static struct heading heading_of(struct hm_message *message)
+static struct request_header heading_of(struct hm_message *message)
 {
     switch (message->kind) {
 #define HEADING(kind)   \
     case HM_MSG_##kind: \
-        return (struct heading){&message->kind.name, &message->kind.hops};
+        return (struct request_header){&message->kind.name, &message->kind.hops};
         HEADING(log_write)
         HEADING(log_read)
         HEADING(log_query)
@@ -66,7 +66,7 @@ static struct heading heading_of(struct hm_message *message)
         HEADING(log_list)
 #undef HEADING
     default:
-        return (struct heading){&message->log_change.name, &message->log_change.hops};
+        return (struct request_header){&message->log_change.name, &message->log_change.hops};
     }
 }
 
@@ -271,7 +271,7 @@ static void query_locally(struct hm_node *node, const struct hm_call *call,
         hm_log_clock_put(&time, hm_log_clock_now(node, named));
         outcome.data = hm_buf_view(&time);
         end_with_outcome(node, call, &outcome);
-    } else if (hm_incoming_is_crowded(node, call->user)) {
+    } else if (hm_incoming_is_congested(node, call->user)) {
         /* All waiting queries complete in one burst, which could overfill the send queue. */
         end_with_status(node, call, HM_BUSY, "this node is handling too many requests: try again");
     } else if (replica->machine->query) {
@@ -578,7 +578,7 @@ void hm_log_calls_answered(struct hm_node *node, struct hm_call *call,
  * are counted by key. */
 static bool is_plain_host(const struct hm_origin *requester)
 {
-    return requester && requester->of_key;
+    return requester && requester->key_counter;
 }
 
 /* Returns true if `bytes` more would exceed the requesting host's quota of bytes in flight. */
@@ -592,7 +592,7 @@ static bool exceeds_host_share(struct hm_node *node, uint64_t token, size_t byte
         const struct hm_call *call = hm_calls_at(&node->calls, i);
         const struct hm_origin *other =
             call->kind == HM_CALL_LOG ? hm_incoming_origin(node, call->user) : NULL;
-        bytes += other && other->of_key == requester->of_key ? call->message.size : 0;
+        bytes += other && other->key_counter == requester->key_counter ? call->message.size : 0;
     }
     return bytes > HOST_BYTES_MAX;
 }
@@ -616,7 +616,7 @@ static void begin_call(struct hm_node *node, uint64_t token, const struct hm_mes
         return;
     }
     uint8_t *hops = heading_of(&onward).hops;
-    uint32_t wait_ms = *hops                                                       ? PASSED_ON_MS
+    uint32_t wait_ms = *hops                                                       ? FORWARDED_MS
                        : node->log_calls->is_cut_off && targets_event_log(message) ? CUT_OFF_MS
                                                                                    : ANSWER_MS;
     struct hm_call *call = hm_calls_add(&node->calls, HM_CALL_LOG, token, node->now + wait_ms);

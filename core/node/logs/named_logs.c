@@ -132,10 +132,10 @@ static struct hm_named_log *add_log(struct hm_node *node, uint32_t id,
     const struct hm_module_ctx *ctx = module_of(node, id);
     named->id = id;
     named->participant = participant;
-    named->maintenance = (struct hm_maintenance){.raft = hm_participant_raft(participant),
-                                                 .log = named->name.text,
-                                                 .role = ctx ? ctx->module->roles[0] : NULL,
-                                                 .next_check_at = node->now};
+    named->maintenance = (struct hm_voter_selection){.raft = hm_participant_raft(participant),
+                                                     .log = named->name.text,
+                                                     .role = ctx ? ctx->module->roles[0] : NULL,
+                                                     .next_check_at = node->now};
     HM_APPEND(carried->named, carried->named_count) = named;
     return named;
 }
@@ -362,7 +362,7 @@ static hm_ms named_deadline(const struct hm_node *node)
     return soonest;
 }
 
-void hm_named_logs_keep_commits(struct hm_node *node)
+void hm_named_logs_persist_commits(struct hm_node *node)
 {
     hm_raft_persist_commit(node->control.raft);
     HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {

@@ -18,7 +18,7 @@ struct hm_named_log {
     uint32_t id;
     struct hm_name name; /* empty: the log's record is not known yet */
     struct hm_participant *participant;
-    struct hm_maintenance maintenance;
+    struct hm_voter_selection maintenance;
     uint64_t recovered; /* Raft index of the last entry at the recovery; 0: not recovered */
 };
 
@@ -67,7 +67,7 @@ void hm_named_logs_hand_over(struct hm_node *node);
  * other voters. */
 void hm_named_logs_defer(struct hm_node *node);
 /* Writes the commit index of each log to disk, including the event log. */
-void hm_named_logs_keep_commits(struct hm_node *node);
+void hm_named_logs_persist_commits(struct hm_node *node);
 /* Records that this node's disk was rolled back. The node neither votes in a named log nor leads
  * it until it has caught up, unless no other node replicates that log. The member list is
  * checked in addition to the log's configuration, which lacks the nodes that were added after

@@ -19,7 +19,7 @@ static bool is_among(const struct hm_id *ids, size_t count, const struct hm_id *
     return HM_FIND(ids, count, one, hm_id_equal(one, id)) != NULL;
 }
 
-void hm_voter_selection_note_left(struct hm_maintenance *maintenance, const struct hm_id *id)
+void hm_voter_selection_note_left(struct hm_voter_selection *maintenance, const struct hm_id *id)
 {
     if (hm_raft_voter(maintenance->raft, id) &&
         !is_among(maintenance->left, maintenance->left_count, id) &&
@@ -28,14 +28,14 @@ void hm_voter_selection_note_left(struct hm_maintenance *maintenance, const stru
     }
 }
 
-void hm_voter_selection_forget_left(struct hm_maintenance *maintenance, const struct hm_id *id)
+void hm_voter_selection_forget_left(struct hm_voter_selection *maintenance, const struct hm_id *id)
 {
     HM_FILTER(maintenance->left, maintenance->left_count, left, !hm_id_equal(left, id));
 }
 
 /* Returns true if this member must not replicate the log, because it was excluded or lacks the
  * log's role. */
-static bool is_unwanted(const struct hm_node *node, const struct hm_maintenance *maintenance,
+static bool is_unwanted(const struct hm_node *node, const struct hm_voter_selection *maintenance,
                         const struct hm_id *id)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, id);
@@ -61,7 +61,8 @@ struct tally {
     const struct hm_voter *candidate;  /* the first of those learners */
 };
 
-static struct tally count_candidates(struct hm_node *node, const struct hm_maintenance *maintenance)
+static struct tally count_candidates(struct hm_node *node,
+                                     const struct hm_voter_selection *maintenance)
 {
     struct tally tally = {0};
     const struct hm_voter *voters = hm_raft_voters(maintenance->raft, &tally.replicas);
@@ -98,7 +99,7 @@ static struct tally count_candidates(struct hm_node *node, const struct hm_maint
  * while the leaving voter still votes. This does not apply to a revoked voter, which no longer
  * votes. */
 static const struct hm_voter *failed_before(const struct hm_node *node,
-                                            const struct hm_maintenance *maintenance,
+                                            const struct hm_voter_selection *maintenance,
                                             const struct tally *tally)
 {
     size_t count;
@@ -114,7 +115,7 @@ static const struct hm_voter *failed_before(const struct hm_node *node,
 
 /* Adds one control node as a learner, or updates its changed address. Returns true if it made a
  * change. */
-static bool add_newcomer(struct hm_node *node, const struct hm_maintenance *maintenance)
+static bool add_newcomer(struct hm_node *node, const struct hm_voter_selection *maintenance)
 {
     struct hm_members_walk walk = {0};
     const struct hm_member *member;
@@ -138,7 +139,8 @@ static bool add_newcomer(struct hm_node *node, const struct hm_maintenance *main
 /* Removes the second of two voters when its revocation is applied. Returns true if that voter is
  * revoked or about to be revoked, so that no other change may begin. Such a change would never
  * receive the voter's acknowledgement, and would block the voter's removal. */
-static bool remove_revoked_partner(struct hm_node *node, const struct hm_maintenance *maintenance)
+static bool remove_revoked_partner(struct hm_node *node,
+                                   const struct hm_voter_selection *maintenance)
 {
     struct tally tally = count_candidates(node, maintenance);
     if (tally.voting != 2) {
@@ -157,7 +159,7 @@ static bool remove_revoked_partner(struct hm_node *node, const struct hm_mainten
     return true;
 }
 
-void hm_voter_selection_tick(struct hm_node *node, struct hm_maintenance *maintenance)
+void hm_voter_selection_tick(struct hm_node *node, struct hm_voter_selection *maintenance)
 {
     if (node->now < maintenance->next_check_at) {
         return;
@@ -166,7 +168,7 @@ void hm_voter_selection_tick(struct hm_node *node, struct hm_maintenance *mainte
         maintenance->next_check_at = node->now + CHECK_INTERVAL_MS;
         return;
     }
-    bool has_added = !maintenance->alone && add_newcomer(node, maintenance);
+    bool has_added = !maintenance->adds_no_learners && add_newcomer(node, maintenance);
     struct tally tally = count_candidates(node, maintenance);
     /* A learner reports that it is ready when it has caught up, so its promotion must not lag. */
     bool will_grow =

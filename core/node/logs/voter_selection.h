@@ -3,7 +3,7 @@
 
 #include "core/node/runtime/node_struct.h"
 
-struct hm_maintenance {
+struct hm_voter_selection {
     struct hm_raft *raft;
     const char *log;     /* the log's name, for messages */
     const char *role;    /* role that a replica needs in addition to `control`; NULL: none */
@@ -12,15 +12,15 @@ struct hm_maintenance {
     size_t left_count;
     struct hm_id excluded[HM_RAFT_VOTERS_MAX]; /* control nodes that must not replicate the log */
     size_t excluded_count;
-    bool alone; /* add no learners for now */
+    bool adds_no_learners; /* add no learners for now */
 };
 
 /* Makes the next required change to the voters, if any, in a log of which this node is the
  * leader. */
-void hm_voter_selection_tick(struct hm_node *node, struct hm_maintenance *maintenance);
+void hm_voter_selection_tick(struct hm_node *node, struct hm_voter_selection *maintenance);
 /* Record that a member has left, or has rejoined. */
-void hm_voter_selection_note_left(struct hm_maintenance *maintenance, const struct hm_id *id);
-void hm_voter_selection_forget_left(struct hm_maintenance *maintenance, const struct hm_id *id);
+void hm_voter_selection_note_left(struct hm_voter_selection *maintenance, const struct hm_id *id);
+void hm_voter_selection_forget_left(struct hm_voter_selection *maintenance, const struct hm_id *id);
 /* Returns true if a learner has caught up and is not stopping. Promoting a stopping learner
  * could cost the quorum. */
 bool hm_voter_selection_may_vote(const struct hm_node *node, const struct hm_raft *raft,

@@ -51,8 +51,9 @@ static void tick_level(struct hm_node *node)
  * control node of release 1.0 reports none, but is itself in every view. */
 static struct hm_outdated_members list_older_members(const struct hm_node *node, uint32_t level)
 {
-    bool has_report = !node->control.state && node->older.names_count > 0;
-    return has_report ? node->older : hm_outdated_members_find(&node->view->members, level);
+    bool has_report = !node->control.state && node->outdated_members.names_count > 0;
+    return has_report ? node->outdated_members
+                      : hm_outdated_members_find(&node->view->members, level);
 }
 
 bool hm_node_refuses_feature(const struct hm_node *node, uint32_t level, const char *what,
@@ -92,7 +93,7 @@ void hm_feature_level_on_member(struct hm_node *node, const struct hm_member *me
         node->level_at = node->now + hm_random_below(&node->random, QUERY_FIRST_MS);
     }
     if (is_removed || member->feature >= node->config.feature) {
-        hm_outdated_members_remove(&node->older, &member->name);
+        hm_outdated_members_remove(&node->outdated_members, &member->name);
         query_if_upgraded(node, 0);
     }
 }
@@ -112,9 +113,9 @@ static void answer_query(struct hm_node *node, const struct hm_peer *peer)
     if (level >= node->config.feature || !member || member->feature < HM_FEATURE_1_1) {
         return;
     }
-    struct hm_outdated_members *older = &node->older;
-    if (node->older_position != view->members_position) {
-        node->older_position = view->members_position;
+    struct hm_outdated_members *older = &node->outdated_members;
+    if (node->outdated_position != view->members_position) {
+        node->outdated_position = view->members_position;
         *older = hm_outdated_members_find(&view->members, node->config.feature);
     }
     hm_io_queue_send(node, peer,
@@ -124,7 +125,7 @@ static void answer_query(struct hm_node *node, const struct hm_peer *peer)
 
 static void remember_older_members(struct hm_node *node, const struct hm_older_members *report)
 {
-    struct hm_outdated_members *older = &node->older;
+    struct hm_outdated_members *older = &node->outdated_members;
     *older = (struct hm_outdated_members){0};
     HM_EACH(report->names, report->names_count, label) {
         /* The control node may not have applied the latest upgrade yet. */

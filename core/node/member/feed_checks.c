@@ -12,11 +12,13 @@
 #define CHECK_MS  60000u
 #define STRICT_MS 3600000u
 /* Interval in strict mode, where the checks are the only source of events. */
-#define AGAIN_MS  1000u
-#define AHEAD     4u    /* checks in which the control nodes may lag behind this node */
-#define BACK      64u   /* number of verified events that a check reads again */
-#define SILENT    8u    /* after this many unanswered checks, the control plane may have moved */
-#define SILENT_MS 5000u /* interval between checks after SILENT unanswered checks */
+#define REPEAT_MS          1000u
+#define LAGGING_CHECKS_MAX 4u  /* checks in which the control nodes may lag behind this node */
+#define OVERLAP_EVENTS     64u /* number of verified events that a check reads again */
+/* After this many unanswered checks, the control plane may have moved. */
+#define UNANSWERED_CHECKS_MAX 8u
+#define SILENT_MS             5000u /* interval between checks after UNANSWERED_CHECKS_MAX unanswered checks \
+                                     */
 
 struct hm_feed_checks {
     struct feed_check {
@@ -35,14 +37,14 @@ struct hm_feed_checks {
  * control nodes have lost. */
 static bool is_checked(const struct hm_node *node, uint8_t number)
 {
-    return node->consumes && !node->is_control &&
+    return node->is_consumer && !node->is_control &&
            (!hm_initial_sync_is_running(node) || number == HM_FEED_MEMBERS ||
             hm_initial_sync_is_loading(node));
 }
 
 bool hm_feed_checks_are_silent(const struct hm_node *node)
 {
-    return node->feed_checks->silent > SILENT;
+    return node->feed_checks->silent > UNANSWERED_CHECKS_MAX;
 }
 
 static void query_control(struct hm_node *node, uint8_t number, const struct hm_peer *control)
@@ -72,7 +74,7 @@ static void reread_events(struct hm_node *node, uint8_t number, const struct hm_
         node->now >= node->strict_until) {
         uint64_t held = check->verified.position - feed->first_held + 1;
         struct hm_feed_position after =
-            hm_feed_position_at(feed, check->verified.position - hm_min(held, BACK));
+            hm_feed_position_at(feed, check->verified.position - hm_min(held, OVERLAP_EVENTS));
         hm_io_queue_send(node, control, &HM_MSG(feed_pull, .feed = number, .after = after));
     }
 }
@@ -85,7 +87,7 @@ static void reload_state(struct hm_node *node)
         *check = (struct feed_check){0};
     }
     node->strict_until = node->now + STRICT_MS;
-    hm_known_members_want_fresh(node, 0);
+    hm_known_members_schedule_refresh(node, 0);
     hm_initial_sync_start(node, false);
     node->provenance.services = HM_STATE_FROM_PEER;
 }
@@ -102,12 +104,12 @@ static void tick_checks(struct hm_node *node)
         return;
     }
     bool begins = checks->check_at == 0;
-    checks->check_at = node->now + (node->now < node->strict_until ? AGAIN_MS : CHECK_MS);
+    checks->check_at = node->now + (node->now < node->strict_until ? REPEAT_MS : CHECK_MS);
     if (begins) {
         return;
     }
-    checks->silent += checks->silent <= SILENT; /* reset when a response arrives */
-    checks->repeat_at = node->now + (hm_feed_checks_are_silent(node) ? SILENT_MS : AGAIN_MS);
+    checks->silent += checks->silent <= UNANSWERED_CHECKS_MAX; /* reset when a response arrives */
+    checks->repeat_at = node->now + (hm_feed_checks_are_silent(node) ? SILENT_MS : REPEAT_MS);
     if (hm_feed_checks_are_silent(node)) {
         hm_view_refresh_renew_soon(node);
     }
@@ -154,7 +156,7 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
     node->feed_checks->silent = 0;
     node->feed_checks->repeat_at = 0;
     count_lag(check, range);
-    if (check->ahead == AHEAD || !hm_feed_agrees(feed, range)) {
+    if (check->ahead == LAGGING_CHECKS_MAX || !hm_feed_agrees(feed, range)) {
         hm_io_queue_log(
             node, HM_LOG_WARN, "invalid events",
             "feed=%s reason=\"the events differ from the control plane's events: a machine is "
@@ -164,7 +166,7 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
         return;
     }
     if (check->ahead) {
-        node->feed_checks->check_at = hm_min(node->feed_checks->check_at, node->now + AGAIN_MS);
+        node->feed_checks->check_at = hm_min(node->feed_checks->check_at, node->now + REPEAT_MS);
     }
     struct hm_feed_position end =
         hm_feed_position_at(feed, range->after.position + range->events_count);

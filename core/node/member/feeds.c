@@ -11,16 +11,16 @@
 #include "core/node/runtime/policy.h"
 #include "core/node/runtime/trusted_nodes.h"
 
-#define LEAP_EVENTS   1000u /* a node that lags by more member events fetches a new slice */
-#define REQUEST_MS    1000u /* interval between pulls of rejected events from control nodes */
-#define FORGERIES_MAX 100u  /* invalid signatures per interval, after which verification stops */
-#define REQUESTS      2u    /* unanswered pulls before the feed is restarted */
+#define LEAP_EVENTS          1000u /* a node that lags by more member events fetches a new slice */
+#define REQUEST_MS           1000u /* interval between pulls of rejected events from control nodes */
+#define FORGERIES_MAX        100u /* invalid signatures per interval, after which verification stops */
+#define UNANSWERED_PULLS_MAX 2u /* unanswered pulls before the feed is restarted */
 
 /* Events that this node has rejected. They may be genuine: the signer may be a control node that
  * this node does not know yet, or an event may be unsigned because its control node published it
  * again after a restart. */
 struct hm_refused_events {
-    struct refused {
+    struct refused_event {
         uint64_t position;         /* position of the last rejected event; 0: already requested */
         uint32_t unanswered_pulls; /* pulls since a control node last responded */
     } items[HM_FEED_COUNT];
@@ -80,7 +80,7 @@ static void apply_event(struct hm_node *node, struct hm_bytes bytes)
     bool fits = !is_of_members ||
                 (kind <= UINT16_MAX && hm_view_reports_members((enum hm_message_kind)kind));
     if (fits && hm_initial_sync_apply_event(node, event) == HM_OK) {
-        node->upward->event(node, event);
+        node->callbacks->event(node, event);
     } else if (!is_of_members) { /* not fatal in feed `members`, which a host may have relayed */
         hm_io_queue_log(
             node, HM_LOG_ERROR, "unknown event type",
@@ -148,7 +148,7 @@ static void pull_refused_events(struct hm_node *node)
     }
     refused->request_at = refused->forgeries = 0;
     for (uint8_t feed = 0; feed < HM_FEED_COUNT; feed++) {
-        struct refused *one = &refused->items[feed];
+        struct refused_event *one = &refused->items[feed];
         struct hm_feed_position cursor = hm_feed_current_position(&node->feeds[feed]);
         if (one->position) {
             refused->request_at =
@@ -156,7 +156,7 @@ static void pull_refused_events(struct hm_node *node)
         }
         if (one->position <= cursor.position) {
             one->unanswered_pulls = 0;
-        } else if (one->unanswered_pulls++ == REQUESTS) {
+        } else if (one->unanswered_pulls++ == UNANSWERED_PULLS_MAX) {
             one->unanswered_pulls = 0;
             feed_is_behind(node, feed);
         } else if (hm_trust_pick_control(node, &control)) {

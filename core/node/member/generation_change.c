@@ -54,7 +54,7 @@ static void request_digest(struct hm_node *node, const struct hm_sender *sender)
     struct hm_peer peers[HM_PEERS_MAX + 2] = {sender->peer};
     if (node->phase == HM_PHASE_JOINING) {
         /* After `control rejoin`, the node may know only failed nodes. */
-        node->upward->schedule_join(node, &sender->peer.addr);
+        node->callbacks->schedule_join(node, &sender->peer.addr);
         return;
     }
     if (node->phase != HM_PHASE_MEMBER || node->now < following->request_at) {
@@ -94,7 +94,7 @@ static void handle_generation(struct hm_node *node, const struct hm_sender *send
         hm_trust_request_list(node, &sender->peer);
         hm_recovery_note_stray(node, &sender->peer, generation);
     } else if (hm_recovery_has_log(node)) {
-        hm_recovery_meet_generation(node, sender, generation);
+        hm_recovery_on_other_generation(node, sender, generation);
     } else if (node->cluster && number_of(generation) > number_of(node->generation)) {
         request_digest(node, sender);
     }

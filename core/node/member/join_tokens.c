@@ -80,7 +80,7 @@ void hm_node_enroll(struct hm_node *node, hm_ms now, uint64_t number,
                     const struct hm_message *request)
 {
     node->now = now;
-    node->fed = true;
+    node->has_input = true;
     if (node->phase != HM_PHASE_MEMBER) {
         answer_joiner(node, number, HM_NOT_READY,
                       hm_bytes_of_text("the contacted node is not currently a cluster member"));
@@ -93,7 +93,8 @@ void hm_node_enroll(struct hm_node *node, hm_ms now, uint64_t number,
     }
 }
 
-bool hm_node_expects(const struct hm_node *node, hm_ms now, const struct hm_message *request)
+bool hm_node_expects_enrollment(const struct hm_node *node, hm_ms now,
+                                const struct hm_message *request)
 {
     struct hm_outcome refusal = {0};
     struct hm_request_enroll renewed = request->request_enroll;

@@ -75,7 +75,7 @@ struct hm_joining {
     hm_ms proved_until;     /* until this time, a trusted control node's reason takes precedence */
 };
 
-struct hm_bytes hm_joining_why(const struct hm_node *node)
+struct hm_bytes hm_joining_refusal_reason(const struct hm_node *node)
 {
     return hm_buf_view(&node->joining->why);
 }
@@ -155,7 +155,7 @@ static uint32_t list_wanted(const struct hm_node *node, struct hm_label out[WANT
     return count;
 }
 
-bool hm_joining_answers_another(const struct hm_node *node, const struct hm_joined *digest)
+bool hm_joining_is_foreign_digest(const struct hm_node *node, const struct hm_joined *digest)
 {
     struct hm_label wanted[WANTED_MAX];
     HM_LOCAL(hm_buf, roles);
@@ -233,7 +233,7 @@ static void propose_own_join(struct hm_node *node)
 {
     struct hm_label roles[HM_NODE_ROLES_MAX];
     HM_LOCAL(hm_buf, body);
-    struct hm_pending pending = {0};
+    struct hm_pending_proposal pending = {0};
     hm_message_encode(&body,
                       &HM_MSG(request_join, .member = hm_peers_own_member(node, roles),
                               .cluster = node->cluster, .seq = hm_outgoing_begin_session(node)));
@@ -512,7 +512,7 @@ static bool may_resume_membership(struct hm_node *node)
     struct hm_former_address *former = hm_join_requests_former_address(node);
     const struct hm_peer own = {node->id, node->config.addr};
     if (former->is_taken) {
-        char text[HM_COPY_TEXT_BYTES];
+        char text[HM_CLONE_TEXT_BYTES];
         hm_clone_detection_text(&former->addr, text);
         keep_reason(node, hm_bytes_of_text(text), "copy");
         hm_buf_append_text(&joining->why, "; if this node is meant to replace that node, stop that "
@@ -618,9 +618,9 @@ void hm_joining_become_member(struct hm_node *node)
     hm_known_members_cancel_refresh(node);
     /* The feed notifies HM_FEED_BEHIND only once. */
     if (node->feeds[HM_FEED_MEMBERS].reported_lag) {
-        hm_known_members_want_fresh(node, 0);
+        hm_known_members_schedule_refresh(node, 0);
     }
-    if (node->consumes) {
+    if (node->is_consumer) {
         hm_initial_sync_start(node, false);
     } else {
         hm_initial_sync_skip(node);
@@ -779,7 +779,7 @@ static void check_membership(struct hm_node *node, const struct hm_sender *sende
     }
     if (digest->status == HM_OK && digest->cluster == node->cluster && hm_recovery_has_log(node) &&
         digest->generation != node->generation) {
-        hm_recovery_meet_generation(node, sender, digest->generation);
+        hm_recovery_on_other_generation(node, sender, digest->generation);
     } else if (hm_joining_obstacle_of(digest->status) && !hm_recovery_may_claim(node, sender)) {
         /* The sender may be a new leader that is not in the trusted list yet. */
         hm_trust_request_list(node, &sender->peer);
@@ -815,7 +815,7 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
     hm_cluster_bootstrap_on_cluster_seen(node, &sender->peer.addr);
     if (digest->status == HM_OK && digest->cluster == node->cluster && hm_recovery_has_log(node) &&
         digest->generation != node->generation) {
-        hm_recovery_meet_generation(node, sender, digest->generation);
+        hm_recovery_on_other_generation(node, sender, digest->generation);
         return;
     }
     if (digest->status != HM_OK) {

@@ -5,11 +5,12 @@
 
 /* Returns the reason for the last rejected join. The reason is empty if there was no response
  * yet. */
-struct hm_bytes hm_joining_why(const struct hm_node *node);
+struct hm_bytes hm_joining_refusal_reason(const struct hm_node *node);
 /* Returns that reason as a keyword for `hivemind doctor`: udp, tcp, "udp, tcp", key, trust,
  * allow, name, copy or cluster. Returns NULL for any other reason. */
 const char *hm_joining_obstacle(const struct hm_node *node);
-/* Returns what hm_joining_why() reports and proposes, as a mask of enum hm_node_condition. */
+/* Returns what hm_joining_refusal_reason() reports and proposes, as a mask of enum
+ * hm_node_condition. */
 unsigned hm_joining_conditions(const struct hm_node *node);
 /* Returns true if a trusted control node has rejected the join because this node's key is revoked.
  * The text of the reason is no evidence of that: anyone with the cluster key can supply it. */
@@ -18,7 +19,7 @@ bool hm_joining_is_revoked(const struct hm_node *node);
  * this node's identity. The obstacle `copy` is weaker: it also covers a denial by a middleware. */
 bool hm_joining_is_clone(const struct hm_node *node);
 
-/* Implement the callbacks `joins` and `schedule_join` of struct hm_upward. */
+/* Implement the callbacks `joins` and `schedule_join` of struct hm_node_callbacks. */
 void hm_joining_begin(struct hm_node *node);
 void hm_joining_send_soon(struct hm_node *node, const struct hm_addr *destination);
 
@@ -53,7 +54,7 @@ bool hm_joining_is_own_call(const struct hm_node *node, uint64_t call);
 /* Returns true if the digest responds to a join that someone else sent in this node's name. Such
  * a digest was made for other roles than this node requests, or rejects this node as a clone of
  * the node at its own address. */
-bool hm_joining_answers_another(const struct hm_node *node, const struct hm_joined *digest);
+bool hm_joining_is_foreign_digest(const struct hm_node *node, const struct hm_joined *digest);
 /* Returns true if this node has been joining for at least a second without being admitted. */
 bool hm_joining_is_unanswered(const struct hm_node *node);
 /* Records that an untrusted control node responded from `addr`, for `hivemind status`. */

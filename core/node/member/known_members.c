@@ -199,7 +199,7 @@ void hm_known_members_apply_digest(struct hm_node *node, const struct hm_joined 
     for (uint32_t i = 0; i < digest->members_count; i++) {
         hm_members_put(&view->members, &digest->members[i]);
     }
-    if (node->consumes && digest->is_complete) { /* only control nodes know all members */
+    if (node->is_consumer && digest->is_complete) { /* only control nodes know all members */
         forget_absent(node, before, before_count);
     }
     hm_free(before);
@@ -237,7 +237,7 @@ static void refresh_consumers(struct hm_node *node)
 {
     const struct hm_members *members = &node->view->members;
     struct hm_peer *peers = NULL;
-    if (node->consumes) {
+    if (node->is_consumer) {
         peers = hm_alloc(members->state_rings.count, sizeof *peers);
         size_t count = hm_peers_consumers(node, &node->id, peers, members->state_rings.count);
         bool has_old_consumer = node->config.feature < HM_FEATURE_1_1 ||
@@ -278,21 +278,21 @@ static size_t add_state_links(const struct hm_node *node, struct hm_peer *peers,
 
 static bool is_held(const struct hm_addr *held, const struct hm_addr *addr)
 {
-    return HM_FIND(held, HM_NODE_HELD, one, hm_addr_equal(one, addr)) != NULL;
+    return HM_FIND(held, HM_NODE_HELD_STREAMS, one, hm_addr_equal(one, addr)) != NULL;
 }
 
 /* Holds a stream open to the next member on each of the first rings. When a process exits, its
  * streams close, so the peer notices the failure immediately instead of at the next probe. */
 static void hold_subjects(struct hm_node *node)
 {
-    struct hm_addr wanted[HM_NODE_HELD] = {{0}};
+    struct hm_addr wanted[HM_NODE_HELD_STREAMS] = {{0}};
     struct hm_peer peers[HM_RINGS_DEPTH];
-    for (uint32_t ring = 0; ring < HM_NODE_HELD && ring < node->config.rings; ring++) {
+    for (uint32_t ring = 0; ring < HM_NODE_HELD_STREAMS && ring < node->config.rings; ring++) {
         if (hm_partial_view_side_peers(&node->slice, ring, true, peers) > 0) {
             wanted[ring] = peers[0].addr;
         }
     }
-    for (size_t i = 0; i < HM_NODE_HELD; i++) {
+    for (size_t i = 0; i < HM_NODE_HELD_STREAMS; i++) {
         bool spare = !is_held(wanted, &node->known_members->held[i]);
         if (!hm_addr_is_none(&node->known_members->held[i]) && spare) {
             hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_HOLD,
@@ -311,7 +311,7 @@ static void hold_subjects(struct hm_node *node)
  * needs a digest, and a failed rack would make all consumers request one. */
 static bool knows_all_members(const struct hm_node *node)
 {
-    return node->consumes && !node->is_control && node->slice.started &&
+    return node->is_consumer && !node->is_control && node->slice.started &&
            node->provenance.members == HM_STATE_FROM_CONTROL &&
            node->view->members.count == node->view->total;
 }
@@ -412,14 +412,14 @@ static void pump_slice(struct hm_node *node)
         if (effect.kind == HM_EFFECT_SEND) {
             hm_io_queue_send_bytes(node, &effect.peer, effect.message);
         } else if (effect.kind == HM_EFFECT_NOTIFY && effect.notice == HM_PARTIAL_VIEW_LOST) {
-            hm_known_members_want_fresh(node, 0);
+            hm_known_members_schedule_refresh(node, 0);
         }
     }
 }
 
 /* ---- requesting a new slice ---- */
 
-void hm_known_members_want_fresh(struct hm_node *node, hm_ms later)
+void hm_known_members_schedule_refresh(struct hm_node *node, hm_ms later)
 {
     struct hm_known_members *slices = node->known_members;
     bool is_planned = slices->fresh_at != HM_NEVER && (later || !slices->fresh_can_wait);
@@ -435,14 +435,14 @@ bool hm_known_members_is_digest_stale(struct hm_node *node, const struct hm_join
     struct hm_known_members *slices = node->known_members;
     struct hm_feed_position ours = hm_feed_current_position(&node->feeds[HM_FEED_MEMBERS]);
     bool replaces_unverified = digest->is_complete && hm_trust_has_unverified_members(node) &&
-                               (!node->consumes || hm_initial_sync_has_reached_quorum(node));
+                               (!node->is_consumer || hm_initial_sync_has_reached_quorum(node));
     if (node->is_control || !hm_feed_is_ahead(ours, digest->members_feed_position) ||
         replaces_unverified) {
         return false;
     }
     bool must_revert = !slices->fresh_can_wait && !hm_trust_has_unverified_members(node) &&
                        node->now < node->strict_until;
-    if (node->consumes && node->phase == HM_PHASE_MEMBER && !must_revert) {
+    if (node->is_consumer && node->phase == HM_PHASE_MEMBER && !must_revert) {
         /* The control node may have no quorum, and may have missed a revocation. This node
          * reverts to an older position only after its checks have found invalid events
          * (feed_checks.c). */
@@ -487,7 +487,7 @@ bool hm_known_members_has_changes(const struct hm_node *node)
 void hm_known_members_refresh_limited(struct hm_node *node, hm_ms interval)
 {
     struct hm_known_members *slices = node->known_members;
-    hm_known_members_want_fresh(node, 0);
+    hm_known_members_schedule_refresh(node, 0);
     slices->fresh_at = hm_max(slices->fresh_at, slices->behind_until);
     slices->behind_until = node->now + interval;
 }

@@ -6,7 +6,7 @@
 
 /* Number of monitored members to which a node keeps a stream open. A closed stream shows
  * immediately that the peer's process has exited. */
-#define HM_NODE_HELD 2u
+#define HM_NODE_HELD_STREAMS 2u
 
 /* Returns true if the member's committed boot is later than the boot that this node's failure
  * detector last reached. The leader ignores reports about such an earlier boot. */
@@ -30,7 +30,7 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sen
                                const struct hm_message *message);
 /* Schedules a request for a new slice from the control plane, after a random delay between
  * `later` and twice `later`. */
-void hm_known_members_want_fresh(struct hm_node *node, hm_ms later);
+void hm_known_members_schedule_refresh(struct hm_node *node, hm_ms later);
 /* Returns true if the digest must be ignored because it is older than this node's view. That
  * applies only for a few seconds, while the control nodes catch up. After that, this node
  * concludes that it has received invalid events, and accepts the digest. */

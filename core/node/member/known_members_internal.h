@@ -6,7 +6,8 @@
 struct hm_known_members {
     /* The slice has changed, or the members with roles that this node needs have changed. */
     bool changed;
-    struct hm_addr held[HM_NODE_HELD]; /* the streams that are held open; no address: unused slot */
+    /* The streams that are held open; no address: unused slot. */
+    struct hm_addr held[HM_NODE_HELD_STREAMS];
     hm_ms fresh_at; /* when to request a new slice from a control node; HM_NEVER: not needed */
     /* When an isolated node starts to contact the addresses under `join` too; HM_NEVER: not
      * isolated. */

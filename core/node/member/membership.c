@@ -50,7 +50,8 @@ void hm_membership_on_member_removed(struct hm_node *node, const struct hm_id *i
     const char *event = kind == HM_MSG_member_left      ? "member left"
                         : kind == HM_MSG_member_stopped ? "member stopped"
                                                         : "member failed";
-    bool was_known = node->is_control || hm_partial_view_holds(&node->slice, id) || node->consumes;
+    bool was_known =
+        node->is_control || hm_partial_view_holds(&node->slice, id) || node->is_consumer;
     hm_io_queue_log(node, was_known ? HM_LOG_INFO : HM_LOG_DEBUG, event, "name=%s", name->text);
     if (!hm_id_equal(id, &node->id)) {
         hm_known_members_remove(node, id);
@@ -259,7 +260,7 @@ static void note_positions(struct hm_node *node, const struct hm_peer *from,
         /* A probe can report a false position, and a new slice reloads the whole catalog. A
          * consumer therefore pulls first, and the response shows whether it is too far behind. */
         struct hm_feed_position cursor = *members;
-        if (node->consumes && feed->config.lag_max) {
+        if (node->is_consumer && feed->config.lag_max) {
             cursor.position = hm_min(cursor.position, feed->cursor.position + feed->config.lag_max);
         }
         hm_feed_note_peer_position(feed, node->now, from, cursor);

@@ -15,7 +15,7 @@
 #define FAST_CHECK_INTERVAL_MS 500u /* interval while a role is missing, or may be */
 /* A role is missing only after its members have been down for this long, which tolerates quick
  * restarts. */
-#define CALM_MS          2000u
+#define ROLE_GRACE_MS    2000u
 #define SERVING_CHECK_MS 1000u
 #define SETTLE_MS        1000u /* longer than most elections */
 #define SETTLE_CHECK_MS  10u
@@ -68,19 +68,19 @@ static bool is_responsive(const struct hm_node *node, const struct hm_id *id)
                                           hm_swim_incarnation(&node->swim, id) > 0);
 }
 
-enum finding { RESPONSIVE, UNRESPONSIVE, GONE, NO_PEER };
+enum peer_state { RESPONSIVE, UNRESPONSIVE, GONE, NO_PEER };
 
 /* Returns the best state among all members that have the role. */
-static enum finding find_role(const struct hm_node *node, const char *role)
+static enum peer_state find_role(const struct hm_node *node, const char *role)
 {
     struct hm_members_walk walk = {0};
     const struct hm_member *member;
-    enum finding found = NO_PEER;
+    enum peer_state found = NO_PEER;
     while (found != RESPONSIVE && (member = hm_members_next(&node->view->members, role, &walk))) {
         bool gone = hm_swim_state(&node->swim, &member->id) == HM_SWIM_STATE_GONE;
-        enum finding one = is_responsive(node, &member->id) ? RESPONSIVE
-                           : gone                           ? GONE
-                                                            : UNRESPONSIVE;
+        enum peer_state one = is_responsive(node, &member->id) ? RESPONSIVE
+                              : gone                           ? GONE
+                                                               : UNRESPONSIVE;
         found = hm_min(one, found);
     }
     return found;
@@ -142,7 +142,7 @@ static hm_ms required_deadline(const struct hm_node *node)
 
 static void check_required_role(struct hm_node *node, struct hm_required_role *role)
 {
-    enum finding found = find_role(node, role->role);
+    enum peer_state found = find_role(node, role->role);
     bool live = role->live;
     if (found != GONE) {
         role->gone_at = HM_NEVER;
@@ -151,7 +151,7 @@ static void check_required_role(struct hm_node *node, struct hm_required_role *r
     }
     if (found == RESPONSIVE) {
         live = true;
-    } else if (found == NO_PEER || (found == GONE && node->now >= role->gone_at + CALM_MS)) {
+    } else if (found == NO_PEER || (found == GONE && node->now >= role->gone_at + ROLE_GRACE_MS)) {
         live = false;
     }
     if (live != role->live && node->ready_reported) {
@@ -195,7 +195,8 @@ const struct hm_subsystem hm_subsystem_required_roles = {
 bool hm_node_is_ready(const struct hm_node *node)
 {
     /* A control node that has only just joined has no log yet. */
-    bool caught_up = node->view->cluster != 0 && (!node->consumes || hm_initial_sync_is_done(node));
+    bool caught_up =
+        node->view->cluster != 0 && (!node->is_consumer || hm_initial_sync_is_done(node));
     return node->phase == HM_PHASE_MEMBER && caught_up && !hm_required_roles_missing(node);
 }
 

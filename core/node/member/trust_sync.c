@@ -17,7 +17,7 @@
 
 #define CHECK_INTERVAL_MS 1000u
 #define LISTED_WANTED     3u /* nodes of each role that a plain host wants in its list */
-#define REQUESTS          3u
+#define REQUESTS_MAX      3u
 
 /* ---- the trusted list ---- */
 
@@ -56,7 +56,7 @@ void hm_trust_sync_on_list(struct hm_node *node, const struct hm_sender *sender,
     if (!is_known && had_list) {
         hm_io_queue_log(node, HM_LOG_INFO, "control certificate accepted", "addr=%s",
                         HM_ADDR_TEXT(&sender->peer.addr));
-        node->upward->schedule_join(node, &sender->peer.addr);
+        node->callbacks->schedule_join(node, &sender->peer.addr);
     }
 }
 
@@ -125,7 +125,7 @@ void hm_trust_sync_on_event(struct hm_node *node, const struct hm_event *event)
     trust->is_outdated = true;
     trust->wanted = (struct hm_feed_position){event->epoch, event->index};
     trust->next_check_at = trust->requests_left ? trust->next_check_at : node->now + later;
-    trust->requests_left = node->is_control ? 0 : REQUESTS;
+    trust->requests_left = node->is_control ? 0 : REQUESTS_MAX;
 }
 
 /* Returns true if, for one of the member's roles, the trusted list has too few nodes that a
@@ -206,7 +206,7 @@ static bool follow_control(struct hm_node *node)
     hm_io_queue_log(node, HM_LOG_INFO, may ? "role control allowed" : "role control not allowed",
                     "next=\"restarting %s the role\"", may ? "with" : "without");
     node->stop_status = hm_recovery_has_log(node) ? HM_STALE : HM_NOT_READY;
-    node->upward->stops(node, node->now);
+    node->callbacks->stops(node, node->now);
     return true;
 }
 
@@ -216,11 +216,11 @@ static bool follow_control(struct hm_node *node)
 static void request_list(struct hm_node *node)
 {
     struct hm_peer control;
-    if (node->consumes && node->trust->requests_left == REQUESTS &&
+    if (node->is_consumer && node->trust->requests_left == REQUESTS_MAX &&
         hm_trust_pick_control(node, &control)) {
         hm_io_queue_send(node, &control, &HM_MSG(trusted_query, .cluster = node->cluster));
     } else {
-        hm_known_members_want_fresh(node, 0);
+        hm_known_members_schedule_refresh(node, 0);
     }
 }
 
@@ -232,7 +232,7 @@ static void tick_trust(struct hm_node *node)
         return;
     }
     trust->next_check_at = node->now + CHECK_INTERVAL_MS;
-    if (trust->requests_left < REQUESTS && !hm_feed_is_ahead(trust->wanted, trust->date)) {
+    if (trust->requests_left < REQUESTS_MAX && !hm_feed_is_ahead(trust->wanted, trust->date)) {
         trust->requests_left =
             0; /* stop only after one request, because the list may be ahead of the log */
     }
@@ -250,7 +250,7 @@ static void tick_trust(struct hm_node *node)
         trust->requests_left -= trust->requests_left > 0;
         trust->request_at = node->now + CHECK_INTERVAL_MS;
     } else if (node->provenance.trusted != HM_STATE_FROM_CONTROL) {
-        hm_known_members_want_fresh(node, CHECK_INTERVAL_MS);
+        hm_known_members_schedule_refresh(node, CHECK_INTERVAL_MS);
     } else if (!waits) {
         trust->next_check_at =
             HM_NEVER; /* until the next list or key event: an idle host must not wake */

@@ -11,18 +11,18 @@
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
 
-#define FRESH_AGAIN_MS 500u
+#define REFRESH_RETRY_MS 500u
 /* After this many attempts the node rejoins once, which also contacts nodes outside the control
  * plane. */
-#define FRESH_TRIES     6u
-#define FRESH_SELDOM_MS 5000u
-#define CUT_OFF_MS      10000u /* restarts and most network problems are shorter */
+#define REFRESH_TRIES         6u
+#define REFRESH_SLOW_RETRY_MS 5000u
+#define CUT_OFF_MS            10000u /* restarts and most network problems are shorter */
 /* Interval for renewing the slice, with up to 100% jitter. A host may have relayed invalid
  * events, or all control nodes may have been rolled back. */
 #define RENEW_MS 600000u
 /* Neighbors ignore the pulls of a revoked node. A node therefore contacts the control plane
  * after this many rounds of unanswered pulls, which take about 10 s. */
-#define ROUNDS_IN_VAIN 16u
+#define UNANSWERED_ROUNDS_MAX 16u
 
 /* Sends a join to a control node, or sometimes to an address under `join`. The control plane may
  * have moved while this node was isolated. Then no known address responds, and the names under
@@ -59,7 +59,7 @@ void hm_view_refresh_note_partition(struct hm_node *node, bool cut_off)
     } else if (slices->seek_at == HM_NEVER) {
         slices->seek_at = node->now + CUT_OFF_MS;
     } else if (node->now >= slices->seek_at) {
-        hm_known_members_want_fresh(node, 0);
+        hm_known_members_schedule_refresh(node, 0);
     }
 }
 
@@ -80,9 +80,9 @@ void hm_view_refresh_on_member(struct hm_node *node, const struct hm_sender *sen
     if (!may_refresh || !is_moved_control(node, sender)) {
         return;
     }
-    hm_known_members_want_fresh(node, 0);
-    slices->follow_at = node->now + FRESH_SELDOM_MS;
-    slices->fresh_at = node->now + FRESH_AGAIN_MS;
+    hm_known_members_schedule_refresh(node, 0);
+    slices->follow_at = node->now + REFRESH_SLOW_RETRY_MS;
+    slices->fresh_at = node->now + REFRESH_RETRY_MS;
     slices->fresh_call = hm_joining_send(node, &sender->peer);
 }
 
@@ -94,7 +94,7 @@ static void tick_fresh_slice(struct hm_node *node)
     }
     if (hm_trust_has_unverified_members(node)) { /* unverified members may hide the control nodes */
         node->known_members->fresh_at =
-            node->now + FRESH_AGAIN_MS + hm_random_below(&node->random, FRESH_AGAIN_MS);
+            node->now + REFRESH_RETRY_MS + hm_random_below(&node->random, REFRESH_RETRY_MS);
         if (hm_trust_pick_control(node, &control)) {
             node->known_members->fresh_call = hm_joining_send(node, &control);
         }
@@ -106,19 +106,19 @@ static void tick_fresh_slice(struct hm_node *node)
     /* If the node is isolated or does not urgently need a new slice, it remains a member and
      * retries at a low rate. */
     if (node->now >= node->known_members->seek_at || node->known_members->fresh_can_wait) {
-        node->known_members->fresh_at =
-            node->now + FRESH_SELDOM_MS + hm_random_below(&node->random, FRESH_SELDOM_MS);
+        node->known_members->fresh_at = node->now + REFRESH_SLOW_RETRY_MS +
+                                        hm_random_below(&node->random, REFRESH_SLOW_RETRY_MS);
         seek_cluster(node);
         return;
     }
     bool uses_long_interval = node->known_members->fresh_by_joining;
-    if (node->known_members->fresh_tries++ >= FRESH_TRIES && !uses_long_interval) {
+    if (node->known_members->fresh_tries++ >= REFRESH_TRIES && !uses_long_interval) {
         node->known_members->fresh_at = HM_NEVER;
         node->known_members->fresh_by_joining = true;
         hm_phase_enter(node, HM_PHASE_JOINING, "no control node sent a member list");
         return;
     }
-    hm_ms wait = uses_long_interval ? FRESH_SELDOM_MS : FRESH_AGAIN_MS;
+    hm_ms wait = uses_long_interval ? REFRESH_SLOW_RETRY_MS : REFRESH_RETRY_MS;
     node->known_members->fresh_at = node->now + wait + hm_random_below(&node->random, wait);
     if (hm_trust_pick_control(node, &control)) {
         control = hm_moved_voters_locate(node, &control);
@@ -191,7 +191,7 @@ void hm_view_refresh_renew_soon(struct hm_node *node)
 {
     if (node->known_members->fresh_can_wait && node->known_members->fresh_at != HM_NEVER) {
         node->known_members->fresh_at =
-            hm_min(node->known_members->fresh_at, node->now + FRESH_AGAIN_MS);
+            hm_min(node->known_members->fresh_at, node->now + REFRESH_RETRY_MS);
     }
 }
 
@@ -199,11 +199,11 @@ void hm_view_refresh_renew_soon(struct hm_node *node)
 static void plan_renewal(struct hm_node *node)
 {
     if (hm_trust_has_unverified_members(node)) {
-        hm_known_members_want_fresh(node, 0);
+        hm_known_members_schedule_refresh(node, 0);
     } else if (node->provenance.trusted == HM_STATE_FROM_CONTROL) {
-        hm_known_members_want_fresh(node, RENEW_MS);
+        hm_known_members_schedule_refresh(node, RENEW_MS);
     }
-    if (node->feeds[HM_FEED_MEMBERS].rounds_without_progress == ROUNDS_IN_VAIN) {
+    if (node->feeds[HM_FEED_MEMBERS].rounds_without_progress == UNANSWERED_ROUNDS_MAX) {
         hm_view_refresh_renew_soon(node);
     }
 }

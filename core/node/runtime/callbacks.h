@@ -52,8 +52,8 @@ struct hm_recipient {
 struct hm_node_call {
     struct hm_call call;
     struct hm_recipient recipient;
-    hm_ms latest;     /* limit for extending the deadline for a slow peer; 0: no extension */
-    uint32_t refused; /* attempts of a submit that got HM_BUSY, or were rejected and renumbered */
+    hm_ms deadline_max; /* limit for extending the deadline for a slow peer; 0: no extension */
+    uint32_t refused;   /* attempts of a submit that got HM_BUSY, or were rejected and renumbered */
 };
 
 static inline const struct hm_recipient *hm_call_recipient(const struct hm_call *call)
@@ -77,7 +77,7 @@ struct hm_call_hooks {
     void (*expired)(struct hm_node *node, const struct hm_call *call);
 };
 
-struct hm_upward {
+struct hm_node_callbacks {
     const struct hm_call_hooks *calls; /* HM_CALL_KIND_COUNT entries, indexed by kind */
     /* An event was applied to the view. */
     void (*event)(struct hm_node *node, const struct hm_event *event);

@@ -237,7 +237,7 @@ void hm_data_save_known(struct hm_node *node)
     }
 }
 
-void hm_data_save_way(struct hm_node *node, const struct hm_addr *to)
+void hm_data_save_rejoin_address(struct hm_node *node, const struct hm_addr *to)
 {
     struct hm_address control = {.addr = *to};
     persist_identity(node, &control, 1);

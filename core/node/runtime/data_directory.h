@@ -44,7 +44,7 @@ void hm_data_save_identity(struct hm_node *node);
 void hm_data_save_known(struct hm_node *node);
 /* Writes the file `identity` with `to` as the only address to contact, for a node that will
  * restart with an empty log. */
-void hm_data_save_way(struct hm_node *node, const struct hm_addr *to);
+void hm_data_save_rejoin_address(struct hm_node *node, const struct hm_addr *to);
 
 /* Returns true while a write of hm_data_save_copy() is in flight. */
 bool hm_data_copy_is_in_flight(const struct hm_node *node);

@@ -44,7 +44,7 @@ enum hm_status hm_data_format_check(struct hm_node *node, const struct hm_disk_f
     return found ? check_text(node, found->content, error) : HM_OK;
 }
 
-void hm_data_format_keep(struct hm_node *node)
+void hm_data_format_update(struct hm_node *node)
 {
     uint32_t level = node->control.state ? hm_state_feature(node->control.state) : 0;
 

@@ -18,4 +18,4 @@ HM_MUST_USE enum hm_status hm_data_format_check(struct hm_node *node,
  * the committed feature level, so on a control node the format is that level. Other nodes use
  * HM_FEATURE_OLDEST. Must be called before the identity is first written, because an identity
  * without this file indicates a directory of a 0.x release. */
-void hm_data_format_keep(struct hm_node *node);
+void hm_data_format_update(struct hm_node *node);

@@ -38,12 +38,12 @@
 #define ALL_REQUESTS_BYTES_MAX (256u << 20)
 
 /* A request that is held until its response is available. */
-struct held {
+struct held_request {
     struct hm_request request;
     struct hm_message message;
     uint64_t about;
     hm_ms until;
-    hm_try_answer *answer;
+    hm_held_request_handler *answer;
 };
 
 struct hm_incoming_requests {
@@ -51,15 +51,15 @@ struct hm_incoming_requests {
     size_t count;
     struct hm_index by_token; /* token -> index into `origins` */
     uint64_t last_token;
-    uint16_t of_address[ADDRESSES];
-    uint16_t of_key[ADDRESSES];
+    uint16_t address_counts[ADDRESSES];
+    uint16_t key_counts[ADDRESSES];
     uint32_t took_us[ADDRESSES]; /* processing time in the current second */
     hm_ms second_ends;
-    struct held *held;
+    struct held_request *held;
     size_t held_count;
 };
 
-struct hm_bytes hm_node_text(struct hm_arena *arena, const char *format, ...)
+struct hm_bytes hm_node_format_text(struct hm_arena *arena, const char *format, ...)
 {
     char text[HM_WIRE_TEXT_BYTES_MAX];
     va_list arguments;
@@ -140,14 +140,14 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
 {
     struct hm_incoming_requests *requests = node->incoming_requests;
     size_t index = find_index(node, &sender->source);
-    uint16_t *of_address = &requests->of_address[index];
+    uint16_t *of_address = &requests->address_counts[index];
 
     bool is_counted = !hm_addr_is_none(&sender->source) &&
                       (hm_sender_is_revoked(sender) ||
                        !hm_permissions_replicates_records(node, &origin->peer.id));
     uint16_t *of_key =
         is_counted && !hm_id_is_none(&sender->key)
-            ? &requests->of_key[hm_hash_id(node->config.secret, &sender->key) % ADDRESSES]
+            ? &requests->key_counts[hm_hash_id(node->config.secret, &sender->key) % ADDRESSES]
             : NULL;
     bool is_greedy = *of_address >= REQUESTS_OF_HOST_MAX ||
                      (of_key && *of_key >= REQUESTS_OF_HOST_MAX) ||
@@ -166,8 +166,8 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
     }
     struct hm_origin *opened = &HM_APPEND(requests->origins, requests->count);
     *opened = *origin;
-    opened->of_address = is_counted ? of_address : NULL;
-    opened->of_key = of_key;
+    opened->address_counter = is_counted ? of_address : NULL;
+    opened->key_counter = of_key;
     opened->token = hm_incoming_new_token(node);
     opened->forget_at = node->now + (origin->requested == HM_MSG_join ? JOIN_MS : REQUEST_MS);
     hm_index_add(&requests->by_token, opened->token, (uint32_t)requests->count - 1);
@@ -210,7 +210,7 @@ bool hm_incoming_charge_body(struct hm_node *node, const struct hm_request *requ
     return false;
 }
 
-bool hm_incoming_is_crowded(const struct hm_node *node, uint64_t token)
+bool hm_incoming_is_congested(const struct hm_node *node, uint64_t token)
 {
     const struct hm_origin *origin = hm_incoming_origin(node, token);
     return origin && !origin->local && node->actions.first < node->actions.count &&
@@ -221,11 +221,11 @@ static void forget_origin(struct hm_incoming_requests *requests, size_t at)
 {
     struct hm_origin *origin = &requests->origins[at];
     uint32_t last = (uint32_t)--requests->count;
-    if (origin->of_address) {
-        --*origin->of_address;
+    if (origin->address_counter) {
+        --*origin->address_counter;
     }
-    if (origin->of_key) {
-        --*origin->of_key;
+    if (origin->key_counter) {
+        --*origin->key_counter;
     }
     hm_index_remove(&requests->by_token, origin->token, (uint32_t)at);
     *origin = requests->origins[last];
@@ -267,7 +267,7 @@ void hm_incoming_answer(struct hm_node *node, uint64_t token, struct hm_message 
     }
     bool is_page =
         message->kind != HM_MSG_answer && hm_message_class(message->kind) == HM_CLASS_CONTROL;
-    if (is_page && hm_incoming_is_crowded(node, token)) {
+    if (is_page && hm_incoming_is_congested(node, token)) {
         hm_incoming_answer_busy(node, token);
         return;
     }
@@ -285,11 +285,11 @@ void hm_incoming_answer(struct hm_node *node, uint64_t token, struct hm_message 
         hm_buf_clear(&bytes);
         hm_message_encode(&bytes, message);
     }
-    if (!origin.local && !(origin.wraps && message->kind != HM_MSG_answer)) {
+    if (!origin.local && !(origin.wraps_response && message->kind != HM_MSG_answer)) {
         hm_io_queue_send_bytes(node, &origin.peer, hm_buf_view(&bytes));
         return;
     }
-    if (origin.wraps) {
+    if (origin.wraps_response) {
         struct hm_message outer = HM_MSG(answer, .call = origin.call, .data = hm_buf_view(&bytes));
         hm_io_queue_send(node, &origin.peer, &outer);
         return;
@@ -340,12 +340,12 @@ void hm_incoming_forget_requester(struct hm_node *node, uint64_t connection)
 }
 
 void hm_incoming_hold(struct hm_node *node, const struct hm_request *request, uint64_t about,
-                      uint32_t wait_ms, hm_try_answer *answer)
+                      uint32_t wait_ms, hm_held_request_handler *answer)
 {
     struct hm_incoming_requests *requests = node->incoming_requests;
     if (!answer(node, request, about, wait_ms == 0)) {
         HM_APPEND(requests->held, requests->held_count) =
-            (struct held){*request, *request->message, about, node->now + wait_ms, answer};
+            (struct held_request){*request, *request->message, about, node->now + wait_ms, answer};
         requests->held[requests->held_count - 1].request.sender = NULL;
     }
 }
@@ -354,7 +354,7 @@ static void answer_held(struct hm_node *node)
 {
     struct hm_incoming_requests *requests = node->incoming_requests;
     for (size_t i = requests->held_count; i > 0; i--) {
-        struct held *held = &requests->held[i - 1];
+        struct held_request *held = &requests->held[i - 1];
         held->request.message = &held->message;
         if (!hm_incoming_origin(node, held->request.token) ||
             held->answer(node, &held->request, held->about, node->now >= held->until)) {

@@ -22,12 +22,13 @@ struct hm_origin {
     uint64_t call;          /* the requester's number for the request */
     enum hm_message_kind requested;
     /* A module of this node sent the command. The response is wrapped in a message `answer`. */
-    bool wraps;
+    bool wraps_response;
     hm_ms forget_at;
-    size_t body_bytes;    /* body size of a large role request; otherwise 0 */
-    uint16_t *of_address; /* counter of open requests from the source address; NULL: not counted */
+    size_t body_bytes; /* body size of a large role request; otherwise 0 */
+    /* Counter of open requests from the source address; NULL: not counted. */
+    uint16_t *address_counter;
     /* Counter of open requests for the key that signed the stream; NULL: not counted. */
-    uint16_t *of_key;
+    uint16_t *key_counter;
 };
 
 /* Returns a pointer to the `call` field of a request or response, or NULL for any other message. */
@@ -43,7 +44,7 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
 HM_MUST_USE bool hm_incoming_charge_body(struct hm_node *node, const struct hm_request *request);
 /* Returns true if the request is from another node and the send queue is too full for a large
  * response, such as a list or a page. */
-bool hm_incoming_is_crowded(const struct hm_node *node, uint64_t token);
+bool hm_incoming_is_congested(const struct hm_node *node, uint64_t token);
 /* Responds with HM_BUSY: nothing was changed, and the requester may retry. */
 void hm_incoming_answer_busy(struct hm_node *node, uint64_t token);
 /* Sends `message` as the response, after setting its `call` field, and releases the token.
@@ -62,16 +63,16 @@ void hm_incoming_close(struct hm_node *node, uint64_t token);
 const struct hm_origin *hm_incoming_origin(const struct hm_node *node, uint64_t token);
 /* Tries to respond to a held request, and returns false if the request must keep waiting. Must
  * respond if `now` is true. `about` is the value that was passed to hm_incoming_hold(). */
-typedef bool hm_try_answer(struct hm_node *node, const struct hm_request *request, uint64_t about,
-                           bool now);
+typedef bool hm_held_request_handler(struct hm_node *node, const struct hm_request *request,
+                                     uint64_t about, bool now);
 /* Holds a request (long polling). Calls `answer` immediately, and again after each input until
  * it returns true. After `wait_ms`, `answer` must respond. The message is shallow-copied, so it
  * must not contain lists or texts. */
 void hm_incoming_hold(struct hm_node *node, const struct hm_request *request, uint64_t about,
-                      uint32_t wait_ms, hm_try_answer *answer);
+                      uint32_t wait_ms, hm_held_request_handler *answer);
 /* Drops the requests of a control socket connection that was closed. */
 void hm_incoming_forget_requester(struct hm_node *node, uint64_t connection);
 /* Formats a text for a wire field. The text is allocated in `arena`, and truncated to the
  * field's limit. */
-struct hm_bytes hm_node_text(struct hm_arena *arena, const char *format, ...)
+struct hm_bytes hm_node_format_text(struct hm_arena *arena, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

@@ -46,14 +46,14 @@ bool hm_io_queue_next(struct hm_node *node, struct hm_io_action *out)
  * window. Returns 0 if the line identifies no peer, or if the log level is debug. */
 static uint32_t count_of_peer(struct hm_node *node, const char *event, const char *line)
 {
-    struct hm_peer_lines *lines = &node->actions.lines;
+    struct hm_peer_log_limit *lines = &node->actions.log_limit;
     const char *from = strstr(line, " from=");
     from = from ? from : strstr(line, " by=");
     if (from == NULL || node->log_level == HM_LOG_DEBUG) {
         return 0;
     }
     if (node->now >= lines->until) {
-        *lines = (struct hm_peer_lines){.until = node->now + PEER_LINES_MS};
+        *lines = (struct hm_peer_log_limit){.until = node->now + PEER_LINES_MS};
     }
     struct hm_bytes peer = {(const uint8_t *)from, 1 + strcspn(from + 1, " ")};
     uint64_t hash = hm_hash(hm_hash(0, hm_bytes_of_text(event)), peer);
@@ -108,9 +108,9 @@ static bool needs_stream(const struct hm_node *node, const struct hm_id *to,
     return hm_io_action_feed_of(in) == HM_FEED_STATE || receiver_carries_state;
 }
 
-enum way { AS_ITS_CLASS, BRIEFLY, BY_STREAM };
+enum send_mode { SEND_BY_CLASS, SEND_BRIEF, SEND_BY_STREAM };
 
-static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way way,
+static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum send_mode way,
                        struct hm_bytes message)
 {
     struct hm_peer known = *to;
@@ -126,14 +126,14 @@ static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way 
     bool is_here = hm_addr_equal(&known.addr, &node->config.addr);
     if (hm_id_equal(&known.id, &node->id) &&
         (is_here || (kind != HM_MSG_moved_query && kind != HM_MSG_moved_reply))) {
-        hm_put_u32(&node->mail, (uint32_t)message.size);
-        hm_buf_append(&node->mail, message.data, message.size);
+        hm_put_u32(&node->local_messages, (uint32_t)message.size);
+        hm_buf_append(&node->local_messages, message.data, message.size);
         return;
     }
     if (is_here) {
         return;
     }
-    bool stream = way == BY_STREAM || needs_stream(node, &to->id, kind, in);
+    bool stream = way == SEND_BY_STREAM || needs_stream(node, &to->id, kind, in);
     HM_LOCAL(hm_buf, payload);
     hm_envelope_put(node, stream, &payload);
     if (!stream && payload.size + message.size > HM_WIRE_DATAGRAM_BYTES_MAX - 64) {
@@ -149,13 +149,13 @@ static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way 
                                                  .addr = known.addr,
                                                  .to = receiver,
                                                  .stream = stream,
-                                                 .brief = way == BRIEFLY && !stream,
+                                                 .brief = way == SEND_BRIEF && !stream,
                                                  .bytes = hm_buf_view(&payload)});
 }
 
 void hm_io_queue_send_bytes(struct hm_node *node, const struct hm_peer *to, struct hm_bytes message)
 {
-    send_bytes(node, to, AS_ITS_CLASS, message);
+    send_bytes(node, to, SEND_BY_CLASS, message);
 }
 
 bool hm_io_queue_send_effects(struct hm_node *node, struct hm_outbox *outbox,
@@ -165,7 +165,7 @@ bool hm_io_queue_send_effects(struct hm_node *node, struct hm_outbox *outbox,
         if (next->kind != HM_EFFECT_SEND) {
             return true;
         }
-        send_bytes(node, &next->peer, next->brief ? BRIEFLY : AS_ITS_CLASS, next->message);
+        send_bytes(node, &next->peer, next->brief ? SEND_BRIEF : SEND_BY_CLASS, next->message);
     }
     return false;
 }
@@ -183,5 +183,5 @@ void hm_io_queue_send_stream(struct hm_node *node, const struct hm_peer *to,
 {
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, message);
-    send_bytes(node, to, BY_STREAM, hm_buf_view(&bytes));
+    send_bytes(node, to, SEND_BY_STREAM, hm_buf_view(&bytes));
 }

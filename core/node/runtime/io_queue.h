@@ -11,7 +11,7 @@ struct hm_queued_io_action {
 };
 
 /* Rate limit for log lines that peers cause. Lines are counted by a hash of event and peer. */
-struct hm_peer_lines {
+struct hm_peer_log_limit {
     hm_ms until; /* when the counts are reset */
     uint32_t counts[64];
 };
@@ -22,7 +22,7 @@ struct hm_io_queue {
     size_t first;
     size_t count;
     struct hm_buf bytes;
-    struct hm_peer_lines lines;
+    struct hm_peer_log_limit log_limit;
 };
 
 /* Queues a log line. If the key-value pairs identify a peer with `from=` or `by=`, the line is

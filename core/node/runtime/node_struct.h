@@ -55,7 +55,7 @@ struct hm_control {
 
 struct hm_node {
     struct hm_node_config config;
-    const struct hm_upward *upward;
+    const struct hm_node_callbacks *callbacks;
     struct hm_random random;
     hm_ms now;
     uint64_t wall_offset; /* wall clock minus monotonic clock, modulo 2^64 */
@@ -72,7 +72,7 @@ struct hm_node {
     /* The role was removed from the configuration; see failure_handling/voter_demotion.c. */
     bool gives_up_control;
     bool carries_state;
-    bool consumes;
+    bool is_consumer;
     enum hm_node_phase phase; /* written only by hm_phase_enter() */
     uint64_t cluster;
     /* Generation of the event log that this node follows; 0: never recovered. */
@@ -93,8 +93,8 @@ struct hm_node {
     char trouble[256]; /* human-readable problem reported by the adapter; empty: none */
     /* Error of the last failed disk write, which is being retried; HM_OK: none. */
     enum hm_status disk_failure;
-    hm_ms stop_at; /* when phase STOPPING or LEAVING ends */
-    bool leaves;   /* the node is leaving the cluster, or has stopped because it left */
+    hm_ms stop_at;   /* when phase STOPPING or LEAVING ends */
+    bool is_leaving; /* the node is leaving the cluster, or has stopped because it left */
     enum hm_status stop_status;
 
     /* The known members and records, and the engines that keep them up to date. */
@@ -126,9 +126,9 @@ struct hm_node {
     hm_ms level_at;          /* when to query the level again */
     uint32_t level_pause_ms; /* pause after the next query; 0: the minimum */
     /* The members that lack this node's feature level, as a control node last reported them. A
-     * control node caches its report here, as of `older_position` in feed `members`. */
-    struct hm_outdated_members older;
-    uint64_t older_position;
+     * control node caches its report here, as of `outdated_position` in feed `members`. */
+    struct hm_outdated_members outdated_members;
+    uint64_t outdated_position;
     struct hm_feed feeds[HM_FEED_COUNT];
     struct hm_reconcile reconcile; /* used by consumers */
     struct hm_pusher pusher;
@@ -136,9 +136,9 @@ struct hm_node {
 
     /* Messages, requests and actions. */
     struct hm_arena arena; /* memory for the message that is being handled */
-    bool fed;              /* there was input since the last pump */
+    bool has_input;        /* there was input since the last pump */
     struct hm_io_queue actions;
-    struct hm_buf mail; /* messages to this node itself: length (u32), message */
+    struct hm_buf local_messages; /* messages to this node itself: length (u32), message */
     struct hm_calls calls;
     uint64_t dropped; /* count of malformed or unusable messages */
     uint64_t denied;  /* count of messages that the policy denied (policy.h) */

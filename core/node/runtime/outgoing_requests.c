@@ -14,8 +14,8 @@
 
 #define RETRY_MAX_MS 2000u
 /* Retry delay after a refused connection, multiplied by the number of attempts. */
-#define REFUSED_MS  5u
-#define HASTY_TRIES 20u
+#define REFUSED_MS 5u
+#define FAST_TRIES 20u
 /* Maximum renumberings of a request; more cannot help a node whose disk was rolled back. */
 #define RENUMBERS_MAX 4u
 #define FORWARD_MS    5000u
@@ -23,7 +23,8 @@
 #define COMMAND_MS    5000u
 /* Maximum timeout of a command; less than the 60 s after which a request is dropped. */
 #define COMMAND_MAX_MS 50000u
-#define MOVES_MS       3000u /* deadline extension while a large message makes progress */
+/* Deadline extension while a large message makes progress. */
+#define PROGRESS_EXTENSION_MS 3000u
 /* Timeout of an ordered attempt through a control node, which does not report a failed receiver. */
 #define RELAYED_MS    4000u
 #define RELAYED_BYTES 32u /* RELAYED_MS grows by 1 ms per this many bytes */
@@ -32,13 +33,13 @@ struct hm_outgoing_requests {
     uint64_t seq;                         /* number of the last request in the log session */
     uint64_t numbered[HM_SESSION_WINDOW]; /* ids of the latest calls, at seq % HM_SESSION_WINDOW */
     /* A submit may be waiting for a free slot in the session window. */
-    bool holds;
+    bool has_blocked_submit;
     struct hm_store_order order;
 };
 
 static const struct hm_call_hooks *hooks_of(const struct hm_node *node, const struct hm_call *call)
 {
-    return &node->upward->calls[call->kind];
+    return &node->callbacks->calls[call->kind];
 }
 
 static bool is_submit(const struct hm_node *node, const struct hm_call *call)
@@ -130,7 +131,7 @@ static bool number_submit(struct hm_node *node, struct hm_call *call)
     HM_LOCAL(hm_buf, before);
     struct hm_message message;
     if (!node->boot_is_durable || is_window_full(node)) {
-        requests->holds = true;
+        requests->has_blocked_submit = true;
         return false;
     }
     hm_buf_append(&before, call->message.data, call->message.size);
@@ -213,7 +214,7 @@ static void send_call(struct hm_node *node, struct hm_call *call)
 
 static void retry_sooner(struct hm_node *node, struct hm_call *call, hm_ms wait)
 {
-    if (call->attempt < HASTY_TRIES) {
+    if (call->attempt < FAST_TRIES) {
         hm_calls_try_sooner(&node->calls, call, node->now + wait);
     }
 }
@@ -231,13 +232,14 @@ void hm_outgoing_stream_lost(struct hm_node *node, const struct hm_addr *addr)
     }
 }
 
-void hm_outgoing_stream_moves(struct hm_node *node, const struct hm_addr *addr)
+void hm_outgoing_stream_progress(struct hm_node *node, const struct hm_addr *addr)
 {
     for (size_t i = 0; i < node->calls.count; i++) {
         struct hm_call *call = hm_calls_at(&node->calls, i);
-        hm_ms latest = ((struct hm_node_call *)call)->latest;
+        hm_ms latest = ((struct hm_node_call *)call)->deadline_max;
         if (latest && hm_addr_same_ip(&call->peer.addr, addr)) {
-            call->deadline = hm_max(call->deadline, hm_min(node->now + MOVES_MS, latest));
+            call->deadline =
+                hm_max(call->deadline, hm_min(node->now + PROGRESS_EXTENSION_MS, latest));
         }
     }
 }
@@ -256,9 +258,10 @@ uint64_t hm_outgoing_begin_session(struct hm_node *node)
 /* Sends the submits that wait for a free slot in the session window, oldest first. */
 static void send_held(struct hm_node *node)
 {
-    bool held = node->outgoing_requests->holds;
-    node->outgoing_requests->holds = false;
-    for (size_t i = 0; held && !node->outgoing_requests->holds && i < node->calls.count; i++) {
+    bool held = node->outgoing_requests->has_blocked_submit;
+    node->outgoing_requests->has_blocked_submit = false;
+    for (size_t i = 0;
+         held && !node->outgoing_requests->has_blocked_submit && i < node->calls.count; i++) {
         struct hm_call *call = hm_calls_at(&node->calls, i);
         if (is_submit(node, call) && !call->request_id.seq) {
             send_call(node, call);
@@ -387,7 +390,7 @@ static struct hm_call *add_request(struct hm_node *node, enum hm_call_kind kind,
 {
     struct hm_call *call = hm_calls_add(&node->calls, kind, user, deadline);
     ((struct hm_node_call *)call)->recipient = *recipient;
-    ((struct hm_node_call *)call)->latest = node->now + COMMAND_MAX_MS;
+    ((struct hm_node_call *)call)->deadline_max = node->now + COMMAND_MAX_MS;
     return call;
 }
 

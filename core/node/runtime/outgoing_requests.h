@@ -38,7 +38,7 @@ HM_MUST_USE bool hm_outgoing_is_answer(const struct hm_node *node, const struct 
 void hm_outgoing_stream_lost(struct hm_node *node, const struct hm_addr *addr);
 /* Extends the deadlines of calls to this host, because a large message to or from the host is
  * making progress. */
-void hm_outgoing_stream_moves(struct hm_node *node, const struct hm_addr *addr);
+void hm_outgoing_stream_progress(struct hm_node *node, const struct hm_addr *addr);
 /* Sends a request to a control node, and to another control node if the stream breaks. Sets the
  * `call` field of `question`, and returns its value. */
 uint64_t hm_outgoing_query(struct hm_node *node, enum hm_call_kind kind, uint64_t user,

@@ -18,7 +18,7 @@ struct hm_member hm_peers_own_member(const struct hm_node *node, struct hm_label
         roles[i].name = node->config.roles[i];
     }
     member.feeds = (uint8_t)((node->carries_state ? HM_MEMBER_CARRIES_STATE : 0) |
-                             (node->consumes ? HM_MEMBER_CONSUMES : 0) |
+                             (node->is_consumer ? HM_MEMBER_CONSUMES : 0) |
                              (node->gives_up_control ? HM_MEMBER_LEAVES_CONTROL : 0));
     return member;
 }

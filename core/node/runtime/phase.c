@@ -33,16 +33,17 @@ void hm_phase_enter(struct hm_node *node, enum hm_node_phase phase, const char *
     hm_io_queue_log(node, HM_LOG_DEBUG, "phase", "from=%s to=%s why=\"%s\"",
                     phases[node->phase].name, phases[phase].name, why);
     node->phase = phase;
-    node->leaves = phase == HM_PHASE_LEAVING || (node->leaves && phase >= HM_PHASE_STOPPING);
+    node->is_leaving =
+        phase == HM_PHASE_LEAVING || (node->is_leaving && phase >= HM_PHASE_STOPPING);
     if (phase == HM_PHASE_JOINING) {
         node->level = 0; /* unknown until a cluster admits the node */
         node->level_at = 0;
         node->level_pause_ms = 0;
-        node->older = (struct hm_outdated_members){0};
-        node->older_position = 0;
-        node->upward->joins(node);
+        node->outdated_members = (struct hm_outdated_members){0};
+        node->outdated_position = 0;
+        node->callbacks->joins(node);
     } else if (phase == HM_PHASE_FENCED) {
-        node->upward->fenced(node);
+        node->callbacks->fenced(node);
     } else if (phase == HM_PHASE_STOPPED) {
         hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_STOPPED,
                                                      .status = node->stop_status});

@@ -39,7 +39,7 @@ const char *hm_roles_next_bootstrap(const struct hm_node *node, size_t *cursor)
 const char *hm_roles_next_wanted(const struct hm_node *node, size_t *cursor)
 {
     size_t at = (*cursor)++;
-    size_t own = node->consumes ? 2 : 1;
+    size_t own = node->is_consumer ? 2 : 1;
     return at == 0 ? "control" : at < own ? HM_ROLE_HOST : role_at(node, at - own, true);
 }
 

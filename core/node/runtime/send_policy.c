@@ -84,7 +84,8 @@ static enum hm_policy_rank rank_of(const struct hm_node *node, const struct hm_i
     return !is_owner ? HM_TO_IMPOSTOR : is_control ? HM_TO_READER : HM_TO_AUTHORIZED;
 }
 
-bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id)
+bool hm_node_knows_peer(const struct hm_node *node, const struct hm_id *id,
+                        const struct hm_id *key_id)
 {
     uint8_t had = 0;
     return (hm_permissions_find_member(node, id) && hm_id_matches_key(id, key_id)) ||

@@ -421,7 +421,7 @@ static void boot(void *context, uint64_t number, struct hm_bytes bytes)
     (void)number;
     (void)bytes;
     node->config.seed = sim_between(&fed.world, 0, UINT32_MAX);
-    node->config.boot_least = (WALL_START_MS + fed.world.now) / 1000;
+    node->config.boot_min = (WALL_START_MS + fed.world.now) / 1000;
     node->wake_at = HM_NEVER;
     memcpy(node->config.key_seed, &node->config.seed, sizeof node->config.seed);
     give_root_key(&node->config);

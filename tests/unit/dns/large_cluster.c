@@ -47,7 +47,7 @@ void large_cluster_turn(struct large_cluster *cluster)
     uint64_t start_us = hm_thread_cpu_us();
     /* Only the modules get a tick. SWIM would remove the hosts, which never respond to probes. */
     cluster->node->now = ++cluster->now;
-    cluster->node->fed = true;
+    cluster->node->has_input = true;
     hm_subsystem_modules.tick(cluster->node);
     drain_actions(cluster);
     cluster->longest_turn_us = hm_max(cluster->longest_turn_us, hm_thread_cpu_us() - start_us);
@@ -138,7 +138,7 @@ void large_cluster_propose(struct large_cluster *cluster, const struct hm_id *se
     HM_LOCAL(hm_buf, body);
     hm_message_encode(&body, request);
     enum hm_status status = hm_proposals_propose(cluster->node, session, 0, hm_buf_view(&body),
-                                                 &(struct hm_pending){0});
+                                                 &(struct hm_pending_proposal){0});
     HM_ASSERT(status == HM_OK);
 }
 

@@ -493,7 +493,7 @@ static enum hm_status restore_as(struct disk *disk, struct hm_bytes file,
     struct hm_buf error = {0};
     struct hm_backup_check check;
     assert_int_equal(check_file(&check, file, &error), HM_OK);
-    assert_int_equal(hm_restore_may(&check, &config, &error), HM_OK);
+    assert_int_equal(hm_restore_check_allowed(&check, &config, &error), HM_OK);
     enum hm_status status = hm_restore(&config, &check, do_ops, disk);
     hm_backup_check_fini(&check);
     hm_buf_fini(&error);
@@ -687,7 +687,8 @@ TEST(test_a_restore_that_stops_is_no_node)
         struct hm_backup_head head = head_of(&source);
         struct disk disk = {.fails_at = at};
         hm_buf_append(file_of(&disk, HM_NODE_IDENTITY_FILE), waiting.data, waiting.size);
-        assert_int_equal(hm_restore_is_free(&head, files_of(&disk), disk.count, &error), HM_OK);
+        assert_int_equal(hm_restore_check_directory(&head, files_of(&disk), disk.count, &error),
+                         HM_OK);
         assert_int_equal(restore(&disk, hm_buf_view(&file)), HM_NO_SPACE);
         const struct hm_disk_file *files = files_of(&disk);
         bool has_log = false;
@@ -709,7 +710,7 @@ TEST(test_a_restore_that_stops_is_no_node)
             hm_node_free(node);
             hm_buf_clear(&error);
         }
-        assert_int_equal(hm_restore_is_free(&head, files, disk.count, &error), HM_OK);
+        assert_int_equal(hm_restore_check_directory(&head, files, disk.count, &error), HM_OK);
         struct hm_disk_file before[FILES_MAX];
         size_t before_count = disk.count;
         memcpy(before, files, sizeof before);
@@ -841,23 +842,23 @@ TEST(test_what_does_not_fit_is_refused)
     make_file(&source, &file);
     assert_int_equal(check_file(&check, hm_buf_view(&file), &error), HM_OK);
     struct hm_restore_config valid = own_config();
-    assert_int_equal(hm_restore_may(&check, &valid, &error), HM_OK);
+    assert_int_equal(hm_restore_check_allowed(&check, &valid, &error), HM_OK);
 
     struct hm_restore_config bad = valid;
     bad.key_id++;
-    assert_int_equal(hm_restore_may(&check, &bad, &error), HM_DENIED);
+    assert_int_equal(hm_restore_check_allowed(&check, &bad, &error), HM_DENIED);
     assert_true(says(&error, "key 0000abcd"));
     bad.other_key = true;
-    assert_int_equal(hm_restore_may(&check, &bad, &error), HM_OK);
+    assert_int_equal(hm_restore_check_allowed(&check, &bad, &error), HM_OK);
 
     bad = valid;
     bad.self.roles = &host_role;
-    assert_int_equal(hm_restore_may(&check, &bad, &error), HM_DENIED);
+    assert_int_equal(hm_restore_check_allowed(&check, &bad, &error), HM_DENIED);
     bad = valid;
     bad.self.feature = 0;
-    assert_int_equal(hm_restore_may(&check, &bad, &error), HM_WRONG_FEATURE);
+    assert_int_equal(hm_restore_check_allowed(&check, &bad, &error), HM_WRONG_FEATURE);
     check.file.head.epoch = UINT32_MAX - 1;
-    assert_int_equal(hm_restore_may(&check, &valid, &error), HM_TOO_LARGE);
+    assert_int_equal(hm_restore_check_allowed(&check, &valid, &error), HM_TOO_LARGE);
     hm_backup_check_fini(&check);
     end_all(&source, &file, &error);
 }
@@ -870,18 +871,18 @@ TEST(test_only_a_free_directory_is_taken)
     struct hm_buf error = {0};
     struct hm_buf was = {0};
     struct hm_disk_file file = {.name = "announcements"};
-    assert_int_equal(hm_restore_is_free(&head, &file, 1, &error), HM_OK);
+    assert_int_equal(hm_restore_check_directory(&head, &file, 1, &error), HM_OK);
     for (size_t i = 0; i < sizeof taken / sizeof *taken; i++) {
         snprintf(file.name, sizeof file.name, "%s", taken[i]);
-        assert_int_equal(hm_restore_is_free(&head, &file, 1, &error), HM_EXISTS);
+        assert_int_equal(hm_restore_check_directory(&head, &file, 1, &error), HM_EXISTS);
     }
     snprintf(file.name, sizeof file.name, HM_NODE_REJOIN_FILE);
-    assert_int_equal(hm_restore_is_free(&head, &file, 1, &error), HM_DAMAGED);
+    assert_int_equal(hm_restore_check_directory(&head, &file, 1, &error), HM_DAMAGED);
     hm_data_put_identity(&was, &(struct hm_node_identity){.cluster = CLUSTER});
     file.content = hm_buf_view(&was);
-    assert_int_equal(hm_restore_is_free(&head, &file, 1, &error), HM_OK);
+    assert_int_equal(hm_restore_check_directory(&head, &file, 1, &error), HM_OK);
     head.cluster++;
-    assert_int_equal(hm_restore_is_free(&head, &file, 1, &error), HM_WRONG_CLUSTER);
+    assert_int_equal(hm_restore_check_directory(&head, &file, 1, &error), HM_WRONG_CLUSTER);
     hm_buf_fini(&was);
     hm_buf_fini(&error);
 }

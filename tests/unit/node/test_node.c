@@ -645,7 +645,7 @@ TEST(test_a_full_disk_keeps_no_host_out_of_service)
         run_for(&cluster, 10000);
         assert_int_equal(instances(&cluster, 3, "web"), 1);
         hm_node_free(cluster.nodes[5]);
-        cluster.configs[5].boot_least = has_clock ? (cluster.now + 1000000) / 1000 : 0;
+        cluster.configs[5].boot_min = has_clock ? (cluster.now + 1000000) / 1000 : 0;
         boot(&cluster, 5);
         run_for(&cluster, 5000);
         assert_int_equal(instances(&cluster, 3, "web"), has_clock ? 2 : 1);

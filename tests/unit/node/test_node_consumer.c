@@ -313,7 +313,7 @@ TEST(test_a_slow_page_counts)
     struct hm_addr from = addr_at(world.pulled_of);
     for (hm_ms end = world.now + 5000; world.now < end;) {
         world.now += 500;
-        hm_node_stream_moves(world.node, world.now, &from);
+        hm_node_stream_progress(world.node, world.now, &from);
         hm_node_tick(world.node, world.now);
         drain(&world);
     }
@@ -805,7 +805,7 @@ TEST(test_the_same_members_again_reload_nothing)
     complete_notifications = 0;
     for (size_t others = HOST_2; others >= HOST_1; others--) {
         uint64_t call = world.join_call;
-        hm_known_members_want_fresh(world.node, 0);
+        hm_known_members_schedule_refresh(world.node, 0);
         PASS_UNTIL(&world, world.join_call != call);
         let_in(&world, CONTROL_1, others, 10);
         assert_int_equal(complete_notifications, others < HOST_2);

@@ -263,7 +263,7 @@ TEST(test_a_node_without_replies_reports_the_firewall)
     same_machine.port++;
     hm_node_stream_up(cluster.nodes[1], cluster.now, &same_machine);
     run_for(&cluster, 12000);
-    assert_int_equal(hm_joining_why(cluster.nodes[1]).size, 0);
+    assert_int_equal(hm_joining_refusal_reason(cluster.nodes[1]).size, 0);
     hm_node_stream_up(cluster.nodes[1], cluster.now, &first);
     run_for(&cluster, 12000);
     expect_refused(&cluster, 1, "no response arrives on port 9610");

@@ -179,7 +179,7 @@ TEST(test_a_node_with_a_copy_borrows_none)
         run_for(&cluster, 20);
         say(&cluster, DNS, other, &HM_MSG(feed_behind, HM_FEED_STATE));
         run_for(&cluster, 1);
-        assert_true(node->initial_sync->behind);
+        assert_true(node->initial_sync->needs_later_position);
         for (int i = 0; i < 100; i++) {
             give_false_copy(&cluster);
             assert_false(has_false_record(&cluster));
@@ -444,7 +444,7 @@ TEST(test_joins_requested_by_others_bring_no_fresh_partial_view)
     struct cluster cluster;
     begin(&cluster);
     struct hm_node *node = cluster.nodes[DNS];
-    hm_known_members_want_fresh(node, 0);
+    hm_known_members_schedule_refresh(node, 0);
     run_for(&cluster, 3000);
     hm_ms renewal = node->known_members->fresh_at;
     assert_true(renewal > cluster.now + 60000);
@@ -512,9 +512,9 @@ TEST(test_a_join_in_the_name_of_another_gives_it_no_partial_view)
             wanted[join.join.wanted_count++].name = name;
         }
     }
-    hm_known_members_want_fresh(node, 0);
+    hm_known_members_schedule_refresh(node, 0);
     run_for(&cluster, 1000);
-    hm_known_members_want_fresh(node, 0);
+    hm_known_members_schedule_refresh(node, 0);
     /* As after skipping ahead a second time. */
     hm_ms planned = node->known_members->fresh_at = cluster.now + 1000;
     join.join.call = node->known_members->fresh_call;

@@ -411,9 +411,9 @@ TEST(test_a_node_that_once_waited_follows_a_recovery_at_any_address)
     run_for(&cluster, 5000);
     struct hm_node *node = cluster.nodes[number];
     assert_int_equal(node->phase, HM_PHASE_MEMBER);
-    struct hm_upward watched = *node->upward;
+    struct hm_node_callbacks watched = *node->callbacks;
     watched.schedule_join = count_join;
-    node->upward = &watched;
+    node->callbacks = &watched;
     hm_phase_enter(node, HM_PHASE_JOINING, "test");
     say(&cluster, number, unknown_peer(1),
         &HM_MSG(generation, node->cluster, (uint64_t)(1 + HM_EPOCH_RECOVERY) << 32));
