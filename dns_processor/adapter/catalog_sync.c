@@ -14,13 +14,13 @@
 
 #include <stdio.h>
 
-#define COMPLETE_CHECK_MS 200  /* interval of checks until the catalog is complete */
-#define EMPTY_BELIEF_MS   1000 /* an empty catalog is trusted after this time */
+#define COMPLETE_CHECK_MS     200  /* interval of checks until the catalog is complete */
+#define EMPTY_CATALOG_WAIT_MS 1000 /* an empty catalog is trusted after this time */
 /* TTL of answers from the state on disk (RFC 8767, section 4). */
 #define STALE_TTL_S 30u
 
 /* A new map under construction. Once filled, it replaces the active map. */
-struct filling {
+struct map_rebuild {
     struct hm_dns_map *map; /* NULL if no rebuild is in progress */
     bool complete;          /* built from the full catalog, live or from disk */
     bool composed;          /* all names have been submitted to the writer */
@@ -31,7 +31,7 @@ struct hm_dns_catalog_sync {
     bool answers; /* the active map is complete; if false, zones return SERVFAIL */
     bool stale;   /* answers come from the state on disk, not from the cluster */
     bool ended;   /* the node is fenced; stays incomplete until it rejoins */
-    struct filling filling;
+    struct map_rebuild filling;
     struct hm_dns_slice slice;
     struct hm_dns_pairs failover_names; /* names from roles, with the services they depend on */
     hm_ms reported_at; /* time of the last HM_CHANGE_ALL with live state; 0: never */
@@ -79,7 +79,7 @@ static void queue_failover_names(struct hm_dns *dns, const struct hm_name *servi
     struct hm_bytes name;
     for (uint32_t cursor = 0; hm_dns_pairs_next(index, service, &cursor, &name);) {
         hm_dns_rebuild_queue_add(&dns->synthesis.queue,
-                                 &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, false, name});
+                                 &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_NAME, false, name});
     }
 }
 
@@ -187,7 +187,7 @@ bool hm_dns_catalog_sync_serves(struct hm_dns *dns)
            hm_dns_writer_is_done(dns->synthesis.writer) && activate_if_filled(dns);
 }
 
-bool hm_dns_catalog_sync_fills(const struct hm_dns *dns)
+bool hm_dns_catalog_sync_is_rebuilding(const struct hm_dns *dns)
 {
     return dns->catalog_sync->filling.map != NULL;
 }
@@ -207,12 +207,12 @@ static void rebuild_map(struct hm_dns *dns)
     dns->synthesis.max_ttl = follow->stale ? STALE_TTL_S : 0;
     hm_dns_synthesis_begin(&dns->synthesis, configs, dns->zones.count);
     struct hm_dns_map *map = dns->synthesis.build->map;
-    hm_dns_map_number_zones(map, &dns->counted);
+    hm_dns_map_number_zones(map, &dns->zone_numbers);
     hm_dns_map_hand_over(map);
     if (has_answers(dns)) {
         queue_all_names(dns);
     }
-    follow->filling = (struct filling){.map = map, .complete = has_answers(dns)};
+    follow->filling = (struct map_rebuild){.map = map, .complete = has_answers(dns)};
     build_queued_names(dns);
 }
 
@@ -237,7 +237,7 @@ static void update_all(struct hm_dns *dns)
 }
 
 /* Returns true if the catalog is complete. An empty catalog may simply not have been fetched
- * yet, so it is trusted only after EMPTY_BELIEF_MS. */
+ * yet, so it is trusted only after EMPTY_CATALOG_WAIT_MS. */
 static bool is_complete(const struct hm_dns *dns, hm_ms now)
 {
     bool reported = dns->catalog_sync->reported_at != 0;
@@ -245,7 +245,7 @@ static bool is_complete(const struct hm_dns *dns, hm_ms now)
     if (dns->catalog_sync->ended || hm_module_state_as_of(dns->ctx)) {
         return false;
     }
-    return reported && (has_state || now - dns->catalog_sync->reported_at >= EMPTY_BELIEF_MS);
+    return reported && (has_state || now - dns->catalog_sync->reported_at >= EMPTY_CATALOG_WAIT_MS);
 }
 
 /* Updates the inputs of record synthesis after a record has changed. */
@@ -450,7 +450,8 @@ static void report_status_fields(struct hm_dns *dns)
                            : dns->catalog_sync->answers ? "yes"
                            : dns->catalog_sync->ended   ? "no: fenced"
                                                         : "no");
-    if (hm_dns_catalog_sync_fills(dns) || !hm_dns_rebuild_queue_is_empty(&dns->synthesis.queue)) {
+    if (hm_dns_catalog_sync_is_rebuilding(dns) ||
+        !hm_dns_rebuild_queue_is_empty(&dns->synthesis.queue)) {
         hm_module_status_field(dns->ctx, "dns.behind",
                                "still applying the latest changes to the zones");
     }

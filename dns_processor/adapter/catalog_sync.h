@@ -7,7 +7,7 @@
  * change. */
 bool hm_dns_catalog_sync_serves(struct hm_dns *dns);
 /* Returns true while a replacement for the active map is being filled. */
-bool hm_dns_catalog_sync_fills(const struct hm_dns *dns);
+bool hm_dns_catalog_sync_is_rebuilding(const struct hm_dns *dns);
 
 /* Applies changed zone settings, whether committed or configured. If `from_scratch` is set,
  * rebuilds the map even if nothing changed. */

@@ -320,7 +320,7 @@ static bool collect_vhost(void *context, const char *name, struct hm_name *servi
 }
 
 static bool read_static(const struct hm_module_ctx *ctx, struct hm_bytes key,
-                        struct hm_arena *arena, struct hm_dns_static *out)
+                        struct hm_arena *arena, struct hm_dns_static_records *out)
 {
     const struct hm_module_record *record =
         hm_dns_record_find(hm_module_records(ctx), HM_DNS_SCOPE_RECORDS, key);
@@ -330,11 +330,11 @@ static bool read_static(const struct hm_module_ctx *ctx, struct hm_bytes key,
 /* Finds the static records at a name. The order of precedence is roles, the configuration,
  * then records added by command. NS records at the apex are merged from all sources. */
 static bool collect_added(void *context, const char *zone, const char *name, struct hm_arena *arena,
-                          struct hm_dns_static *out)
+                          struct hm_dns_static_records *out)
 {
     static const char *const marks[] = {HM_DNS_STATIC_FILE, ""};
     char within[HM_DNS_NAME_TEXT_BYTES + sizeof HM_DNS_STATIC_FILE];
-    struct hm_dns_static added;
+    struct hm_dns_static_records added;
     struct hm_dns_role_record published;
     bool found = hm_dns_role_record_find(hm_module_records(context), zone, hm_bytes_of_text(name),
                                          &published);
@@ -362,11 +362,11 @@ static bool collect_added(void *context, const char *zone, const char *name, str
 
 /* Merges the static records at a name with the zone file's records, in order of precedence. */
 static bool collect_static(void *context, const char *zone, const char *name,
-                           struct hm_arena *arena, struct hm_dns_static *out)
+                           struct hm_arena *arena, struct hm_dns_static_records *out)
 {
     const struct hm_records *records = hm_module_records(context);
     struct hm_bytes value;
-    struct hm_dns_static filed;
+    struct hm_dns_static_records filed;
     enum hm_dns_file_order order = hm_dns_file_option_of(records, zone).order;
     bool added = order != HM_DNS_FILE_ALONE && collect_added(context, zone, name, arena, out);
     if (order == HM_DNS_FILE_NONE ||

@@ -16,9 +16,9 @@
 static struct hm_dns_zones zones_of(const struct hm_dns_synthesis *synthesis)
 {
     struct hm_dns_zones zones = synthesis->dns->zones;
-    if (synthesis->alone) {
+    if (synthesis->only_zone) {
         zones = (struct hm_dns_zones){
-            .items = hm_dns_zones_find(&zones, hm_bytes_of_text(synthesis->alone)), .count = 1};
+            .items = hm_dns_zones_find(&zones, hm_bytes_of_text(synthesis->only_zone)), .count = 1};
         HM_ASSERT(zones.items);
     }
     return zones;
@@ -27,7 +27,7 @@ static struct hm_dns_zones zones_of(const struct hm_dns_synthesis *synthesis)
 bool hm_dns_synthesis_delegates(struct hm_dns_synthesis *synthesis)
 {
     struct hm_dns_zones zones = zones_of(synthesis);
-    synthesis->delegations.view = synthesis->alone ? &synthesis->view : NULL;
+    synthesis->delegations.view = synthesis->only_zone ? &synthesis->view : NULL;
     return hm_dns_delegations_reload(&synthesis->delegations, &zones, synthesis->dns->ctx);
 }
 
@@ -53,22 +53,22 @@ void hm_dns_synthesis_begin(struct hm_dns_synthesis *synthesis, struct hm_dns_zo
 
 /* Returns true if records are generated for the zone. A secondary zone is served from its image,
  * so it needs generated records only if this node also has a parent zone. */
-static bool is_composed(const struct hm_dns_build *build, const struct hm_dns_forward *forward)
+static bool is_composed(const struct hm_dns_build *build, const struct hm_dns_forward_zone *forward)
 {
-    return !forward->config.copied || build->created[hm_dns_zone_index(forward->zone)].above;
+    return !forward->config.is_secondary || build->created[hm_dns_zone_index(forward->zone)].parent;
 }
 
 static void add_name(struct hm_dns_synthesis *synthesis, struct hm_bytes name)
 {
     hm_dns_rebuild_queue_add(&synthesis->queue,
-                             &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, false, name});
+                             &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_NAME, false, name});
 }
 
 void hm_dns_synthesis_add(struct hm_dns_synthesis *synthesis, enum hm_dns_subject subject,
                           const struct hm_name *name)
 {
     hm_dns_rebuild_queue_add(&synthesis->queue,
-                             &(struct hm_dns_queued){subject, false, hm_name_bytes(name)});
+                             &(struct hm_dns_rebuild_item){subject, false, hm_name_bytes(name)});
 }
 
 /* Queues the name of a static record, given the tail of its key. */
@@ -131,7 +131,7 @@ static void add_reverse(struct hm_dns_synthesis *synthesis, struct hm_bytes key)
 static void add_vhosts_of(struct hm_dns_synthesis *synthesis, struct hm_bytes service)
 {
     hm_dns_rebuild_queue_add(&synthesis->queue,
-                             &(struct hm_dns_queued){HM_DNS_SUBJECT_VHOSTS, false, service});
+                             &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_VHOSTS, false, service});
 }
 
 static void add_vhosts(struct hm_dns_synthesis *synthesis)
@@ -171,7 +171,7 @@ static void set_servers_of(struct hm_dns_synthesis *synthesis, struct hm_bytes n
 static void add_servers(struct hm_dns_synthesis *synthesis, struct hm_bytes zone)
 {
     hm_dns_rebuild_queue_add(&synthesis->queue,
-                             &(struct hm_dns_queued){HM_DNS_SUBJECT_ZONE, false, zone});
+                             &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_ZONE, false, zone});
 }
 
 /* Queues an update of every zone's name servers, since there may be thousands of zones, and sets
@@ -233,9 +233,9 @@ static void follow_service(struct hm_dns_synthesis *synthesis, const struct hm_d
     struct hm_dns *dns = synthesis->dns;
     struct hm_bytes key;
     hm_dns_rebuild_queue_add(
-        &synthesis->queue,
-        &(struct hm_dns_queued){HM_DNS_SUBJECT_SERVICE, !synthesis->alone, hm_name_bytes(name)});
-    bool leads = dns->proxies.address_count == 0 || hm_dns_zones_show_some(zones);
+        &synthesis->queue, &(struct hm_dns_rebuild_item){
+                               HM_DNS_SUBJECT_SERVICE, !synthesis->only_zone, hm_name_bytes(name)});
+    bool leads = dns->proxies.address_count == 0 || hm_dns_zones_have_tag_filter(zones);
     if (leads && hm_dns_pairs_next(&dns->vhosts, name, &(uint32_t){0}, &key)) {
         add_vhosts_of(synthesis, hm_name_bytes(name));
     }
@@ -307,7 +307,7 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *synthesis, const struct hm
     } else if (note->kind == HM_CHANGE_VHOST) {
         hm_dns_rebuild_queue_add(
             &synthesis->queue,
-            &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, !synthesis->alone, note->key});
+            &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_NAME, !synthesis->only_zone, note->key});
         differs = synthesis->delegations.has_ns_records &&
                   hm_dns_delegations_differ_by_vhost(&zones, ctx, note->key);
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_RECORDS)) {
@@ -340,7 +340,7 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *synthesis, const struct hm
 /* ---- composing ---- */
 
 /* Generates the records of a queued item. Logs the reason if a virtual host cannot be served. */
-static void compose_item(struct hm_dns_synthesis *synthesis, const struct hm_dns_queued *item)
+static void compose_item(struct hm_dns_synthesis *synthesis, const struct hm_dns_rebuild_item *item)
 {
     static const char *const holders[] = {
         [HM_DNS_HOLDER_HOST] = "host",       [HM_DNS_HOLDER_NAMESERVER] = "nameserver",
@@ -374,7 +374,7 @@ static void compose_item(struct hm_dns_synthesis *synthesis, const struct hm_dns
 bool hm_dns_synthesis_continue(struct hm_dns_synthesis *synthesis, struct hm_dns_slice *slice)
 {
     hm_ms now = hm_module_now(synthesis->dns->ctx);
-    struct hm_dns_queued item;
+    struct hm_dns_rebuild_item item;
     synthesis->has_room = true;
     while (!hm_dns_rebuild_queue_is_empty(&synthesis->queue) && hm_dns_slice_is_open(slice, now) &&
            (synthesis->has_room = hm_dns_writer_has_room(synthesis->writer)) &&

@@ -10,7 +10,7 @@
 
 struct hm_dns_synthesis {
     struct hm_dns *dns;
-    const char *alone; /* the only zone to build; NULL for all zones of this node */
+    const char *only_zone; /* the only zone to build; NULL for all zones of this node */
     struct hm_dns_view view;
     struct hm_dns_writer *writer;
     uint32_t max_ttl;                      /* limit for all TTLs; 0: none */

@@ -75,7 +75,7 @@ bool hm_dns_role_record_find(const struct hm_records *records, const char *zone,
 }
 
 void hm_dns_role_record_sets(const struct hm_dns_addresses *addresses, struct hm_arena *arena,
-                             struct hm_dns_static *out)
+                             struct hm_dns_static_records *out)
 {
     out->count = 0;
     out->has_role_addresses = true;
@@ -198,8 +198,8 @@ static bool is_alternative(struct hm_bytes candidate, struct hm_bytes name)
 
 /* Returns true if the answer already points to the alternative, judged by the first address of each
  * type. */
-static bool has_same_addresses(struct hm_dns_static *answer,
-                               const struct hm_dns_static *alternative)
+static bool has_same_addresses(struct hm_dns_static_records *answer,
+                               const struct hm_dns_static_records *alternative)
 {
     HM_EACH(alternative->sets, alternative->count, set) {
         const struct hm_dns_static_set *current = hm_dns_static_find(answer, set->type);
@@ -214,14 +214,14 @@ static bool has_same_addresses(struct hm_dns_static *answer,
  * the role has already selected an alternative. */
 static void fail_over(const struct hm_records *records, const char *zone,
                       const struct hm_dns_role_record *record, struct hm_arena *arena,
-                      struct hm_dns_static *answer)
+                      struct hm_dns_static_records *answer)
 {
     struct hm_dns_walk walk = walk_role(records, &record->role, zone, hm_bytes_of_text("_"));
-    struct hm_dns_static first = {.count = 0};
+    struct hm_dns_static_records first = {.count = 0};
     const struct hm_module_record *at;
     for (struct hm_bytes name; (at = hm_dns_walk_next(&walk, &name)) && name.data[0] == '_';) {
         struct hm_dns_role_record alternative;
-        struct hm_dns_static sets;
+        struct hm_dns_static_records sets;
         if (!is_alternative(name, record->name) || !read_record(at, &record->role, &alternative)) {
             continue;
         }
@@ -238,7 +238,7 @@ static void fail_over(const struct hm_records *records, const char *zone,
 }
 
 bool hm_dns_failover_records(void *context, const char *zone, const char *name,
-                             struct hm_arena *arena, struct hm_dns_static *out)
+                             struct hm_arena *arena, struct hm_dns_static_records *out)
 {
     const struct hm_records *records = hm_module_records(context);
     struct hm_dns_role_record record;

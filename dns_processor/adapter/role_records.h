@@ -30,7 +30,7 @@ bool hm_dns_role_record_find(const struct hm_records *records, const char *zone,
                              struct hm_bytes name, struct hm_dns_role_record *out);
 /* Converts the addresses to A and AAAA records in `arena`, and sets `out->has_role_addresses`. */
 void hm_dns_role_record_sets(const struct hm_dns_addresses *addresses, struct hm_arena *arena,
-                             struct hm_dns_static *out);
+                             struct hm_dns_static_records *out);
 /* Returns true if the note reports a change of a name's addresses by a role that the zone lists. */
 bool hm_dns_role_record_changed(const struct hm_records *records,
                                 const struct hm_change_note *note);
@@ -51,7 +51,7 @@ bool hm_dns_role_walk_next(struct hm_dns_role_walk *walk, struct hm_dns_role_rec
 /* Implements the `own` callback for live answers. Behaves like hm_dns_cluster_view, but returns an
  * alternative's addresses while the service of a role's record has no healthy instance. */
 bool hm_dns_failover_records(void *context, const char *zone, const char *name,
-                             struct hm_arena *arena, struct hm_dns_static *out);
+                             struct hm_arena *arena, struct hm_dns_static_records *out);
 /* Updates the entry of one name in `index`, which maps full names to the services of their
  * records. */
 void hm_dns_failover_index_name(struct hm_dns_pairs *index, const struct hm_records *records,

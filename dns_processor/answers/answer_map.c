@@ -308,7 +308,7 @@ static struct hm_dns_node *node_new(struct hm_dns_zone *zone, struct hm_bytes na
         to->target_offset = from->extra.size || from->finds_addresses
                                 ? (uint16_t)(HM_DNS_RR_HEAD + from->target_offset)
                                 : 0;
-        node->leads_on |= from->type == HM_DNS_CNAME || from->type == HM_DNS_DNAME;
+        node->has_indirection |= from->type == HM_DNS_CNAME || from->type == HM_DNS_DNAME;
         to->max = from->max;
         to->count = from->count;
         to->preferred = from->preferred;
@@ -370,7 +370,8 @@ static void publish_node(struct hm_dns_map *map, struct hm_dns_node *node, struc
     struct hm_bytes name = hm_dns_node_name(node);
     check_writer(map);
     node->children = old ? old->children : 0;
-    node->leads_on = node->leads_on || (old && old->leads_on && find_wildcard(map, name));
+    node->has_indirection =
+        node->has_indirection || (old && old->has_indirection && find_wildcard(map, name));
     struct hm_dns_node *replaced = hm_dns_name_table_put(&map->names, node);
     HM_ASSERT(replaced == old);
     count_node(node->zone, node, old);
@@ -398,7 +399,7 @@ static void count_labels(struct hm_dns_map *map, struct hm_bytes name)
     }
 }
 
-/* Updates `leads_on` of the parent after a wildcard was added or removed. */
+/* Updates `has_indirection` of the parent after a wildcard was added or removed. */
 static void mark_wildcard(const struct hm_dns_map *map, struct hm_bytes name)
 {
     if (name.size < 3 || name.data[0] != 1 || name.data[1] != '*') {
@@ -406,10 +407,10 @@ static void mark_wildcard(const struct hm_dns_map *map, struct hm_bytes name)
     }
     struct hm_dns_node *above = find_node(map, hm_dns_name_parent(name));
     if (above) {
-        bool leads_on = find_wildcard(map, hm_dns_node_name(above)) ||
-                        hm_dns_node_find_set(above, HM_DNS_CNAME) ||
-                        hm_dns_node_find_set(above, HM_DNS_DNAME);
-        __atomic_store_n(&above->leads_on, leads_on, __ATOMIC_RELEASE);
+        bool has_indirection = find_wildcard(map, hm_dns_node_name(above)) ||
+                               hm_dns_node_find_set(above, HM_DNS_CNAME) ||
+                               hm_dns_node_find_set(above, HM_DNS_DNAME);
+        __atomic_store_n(&above->has_indirection, has_indirection, __ATOMIC_RELEASE);
     }
 }
 
@@ -440,7 +441,7 @@ static void unlink_above(struct hm_dns_map *map, struct hm_dns_zone *zone, struc
         struct hm_dns_node *node = find_node(map, at);
         HM_ASSERT(node && node->children > 0);
         node->children--;
-        if (node->children > 0 || node->named) {
+        if (node->children > 0 || node->is_explicit) {
             return;
         }
         retire_node(map, node);
@@ -461,7 +462,7 @@ enum hm_status hm_dns_map_put(struct hm_dns_map *map, struct hm_dns_zone *zone,
         link_above(map, zone, hm_dns_name_bytes(name));
     }
     struct hm_dns_node *node = node_new(zone, hm_dns_name_bytes(name), sets, count);
-    node->named = true;
+    node->is_explicit = true;
     publish_node(map, node, old);
     mark_wildcard(map, hm_dns_name_bytes(name));
     return HM_OK;
@@ -471,12 +472,12 @@ void hm_dns_map_remove(struct hm_dns_map *map, struct hm_dns_zone *zone,
                        const struct hm_dns_name *name)
 {
     struct hm_dns_node *old = find_node(map, hm_dns_name_bytes(name));
-    if (!old || old->zone != zone || !old->named) {
+    if (!old || old->zone != zone || !old->is_explicit) {
         return;
     }
     if (old->children > 0 || hm_dns_name_equal(name, &zone->name)) {
         struct hm_dns_node *empty = node_new(zone, hm_dns_name_bytes(name), NULL, 0);
-        empty->named = hm_dns_name_equal(name, &zone->name);
+        empty->is_explicit = hm_dns_name_equal(name, &zone->name);
         publish_node(map, empty, old);
         return;
     }

@@ -42,18 +42,18 @@ static inline struct hm_bytes hm_dns_rrset_record(const struct hm_dns_rrset *set
 }
 
 /* All records at one name. Immutable, except `children`, which only the writer uses, and
- * `leads_on`. */
+ * `has_indirection`. */
 struct hm_dns_node {
     struct rcu_head rcu;
     struct hm_dns_zone *zone;
     /* Number of direct child nodes. An empty non-terminal exists only while this is nonzero. */
     uint32_t children;
-    bool named; /* added with hm_dns_map_put; false: an empty non-terminal */
+    bool is_explicit; /* added with hm_dns_map_put; false: an empty non-terminal */
     uint8_t name_size;
     uint8_t set_count;
     /* True if a query for a missing type or for a name below this node can still have an answer,
      * because the node has a CNAME or DNAME record or a wildcard child. */
-    bool leads_on;
+    bool has_indirection;
     const uint8_t *name; /* lower case */
     struct hm_dns_rrset sets[];
 };

@@ -54,8 +54,8 @@ static void compose_service_name(struct service_build *service, struct hm_bytes 
     }
     if (is_late(service) && instance_count >= LARGE_NAME_INSTANCES) {
         hm_dns_rebuild_queue_add(
-            build->queue, &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, false,
-                                                  hm_bytes_of_text(HM_DNS_NAME_TEXT(&name))});
+            build->queue, &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_NAME, false,
+                                                        hm_bytes_of_text(HM_DNS_NAME_TEXT(&name))});
     } else {
         (void)hm_dns_compose_name(build, &name, &service->has_no_healthy_instance);
     }
@@ -93,7 +93,7 @@ static void compose_tag_names(struct service_build *service, const struct hm_nam
 {
     const struct hm_dns_build *build = service->build;
     for (size_t i = 0; i < build->cluster_count; i++) {
-        const struct hm_dns_forward *forward = build->cluster[i];
+        const struct hm_dns_forward_zone *forward = build->cluster[i];
         struct hm_dns_name base;
         if (forward->consul &&
             hm_dns_name_prepend(hm_name_bytes(&build->snapshot.service),
@@ -122,8 +122,9 @@ static void compose_label(struct service_build *service, const struct hm_dns_lab
     }
     struct hm_name host = hm_dns_address_host_of_key(&label->name);
     if (is_late(service)) {
-        hm_dns_rebuild_queue_add(build->queue, &(struct hm_dns_queued){HM_DNS_SUBJECT_HOST, false,
-                                                                       hm_name_bytes(&host)});
+        hm_dns_rebuild_queue_add(
+            build->queue,
+            &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_HOST, false, hm_name_bytes(&host)});
     } else {
         hm_dns_build_host(build, &host);
     }
@@ -160,7 +161,7 @@ enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
     service.has_udp_name = hm_dns_labels_find(&service.before, HM_DNS_LABEL_TAG, &udp) ||
                            hm_dns_labels_find(&snapshot->labels, HM_DNS_LABEL_TAG, &udp);
     for (size_t i = 0; i < build->cluster_count; i++) {
-        const struct hm_dns_forward *forward = build->cluster[i];
+        const struct hm_dns_forward_zone *forward = build->cluster[i];
         compose_service_names(&service, &forward->name);
         if (forward->consul) {
             compose_service_names(&service, &forward->reserved->consul_services);
@@ -210,7 +211,7 @@ void hm_dns_build_host(struct hm_dns_build *build, const struct hm_name *name)
         return;
     }
     for (size_t i = 0; i < build->cluster_count; i++) {
-        const struct hm_dns_forward *forward = build->cluster[i];
+        const struct hm_dns_forward_zone *forward = build->cluster[i];
         compose_below(build, hm_name_bytes(name), &forward->reserved->hosts);
         if (forward->config.host_names) {
             compose_below(build, hm_name_bytes(name), &forward->name);
@@ -226,8 +227,8 @@ void hm_dns_build_host(struct hm_dns_build *build, const struct hm_name *name)
     }
 }
 
-enum hm_dns_holder hm_dns_build_item(struct hm_dns_build *build, const struct hm_dns_queued *item,
-                                     bool *none_healthy)
+enum hm_dns_holder hm_dns_build_item(struct hm_dns_build *build,
+                                     const struct hm_dns_rebuild_item *item, bool *none_healthy)
 {
     struct hm_name name;
     const char *text = (const char *)item->text.data;

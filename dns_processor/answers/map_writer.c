@@ -23,8 +23,8 @@
 /* Seed for name hashes; any constant works, because collisions are no risk here. */
 #define NAME_SEED 0x7772
 
-struct order {
-    struct hm_dns_put put;
+struct writer_job {
+    struct hm_dns_name_write put;
     void (*run)(void *argument); /* the job's function; NULL: the job writes `put` */
     void *argument;
     size_t count;
@@ -33,7 +33,7 @@ struct order {
 
 /* Jobs that are processed together. A zeroed struct is an empty batch. */
 struct batch {
-    struct order **orders;
+    struct writer_job **orders;
     size_t count;
     struct hm_index by_name;       /* indexes the jobs after the last `run` job */
     struct hm_dns_map *serial_map; /* map whose serial is set at the end; NULL: none */
@@ -41,7 +41,7 @@ struct batch {
 };
 
 struct hm_dns_writer {
-    struct hm_dnssec_served served; /* used only by the writer thread */
+    struct hm_dnssec_zones served; /* used only by the writer thread */
     bool threaded;
     pthread_t thread;
     void (*notify_done)(void *context);
@@ -74,10 +74,10 @@ static struct timespec make_deadline(uint64_t us)
 /* Writes the records of a name to the map and to the zone's pending signed image. Records that a
  * parent zone has inside a child zone (delegation and glue) go only into the parent's signed
  * image. */
-static void write_name(struct hm_dns_writer *writer, const struct hm_dns_put *put,
+static void write_name(struct hm_dns_writer *writer, const struct hm_dns_name_write *put,
                        const struct hm_dns_set *sets, size_t count)
 {
-    hm_dnssec_served_put(&writer->served, put->zone, &put->name, sets, count);
+    hm_dnssec_zones_put(&writer->served, put->zone, &put->name, sets, count);
     if (put->exists) {
         enum hm_status status = hm_dns_map_put(put->map, put->zone, &put->name, sets, count);
         HM_ASSERT(status == HM_OK || hm_dns_map_zone_of(put->map, &put->name) != put->zone);
@@ -94,7 +94,7 @@ static void free_sets(const struct hm_dns_set *sets, size_t count)
     }
 }
 
-static void free_order(struct order *order)
+static void free_order(struct writer_job *order)
 {
     free_sets(order->sets, order->count);
     hm_free(order);
@@ -103,7 +103,7 @@ static void free_order(struct order *order)
 static void write_batch(struct hm_dns_writer *writer, struct batch *batch)
 {
     for (size_t i = 0; i < batch->count; i++) {
-        struct order *order = batch->orders[i];
+        struct writer_job *order = batch->orders[i];
         if (order->run) {
             order->run(order->argument);
         } else {
@@ -114,7 +114,7 @@ static void write_batch(struct hm_dns_writer *writer, struct batch *batch)
     if (batch->serial_map) {
         hm_dns_map_set_serial(batch->serial_map, batch->serial);
     }
-    hm_dnssec_served_sign(&writer->served);
+    hm_dnssec_zones_sign(&writer->served);
 }
 
 static void free_batch(struct batch *batch)
@@ -210,7 +210,7 @@ void hm_dns_writer_free(struct hm_dns_writer *writer)
         (void)pthread_join(writer->thread, NULL);
     }
     free_batch(&writer->waiting);
-    hm_dnssec_served_fini(&writer->served);
+    hm_dnssec_zones_fini(&writer->served);
     (void)pthread_cond_destroy(&writer->written);
     (void)pthread_cond_destroy(&writer->ordered);
     (void)pthread_mutex_destroy(&writer->lock);
@@ -244,20 +244,20 @@ static void unlock_waiting(struct hm_dns_writer *writer)
     }
 }
 
-static void add_order(struct batch *batch, struct order *order)
+static void add_order(struct batch *batch, struct writer_job *order)
 {
     HM_APPEND(batch->orders, batch->count) = order;
 }
 
-static bool is_same_name(const struct hm_dns_put *a, const struct hm_dns_put *b)
+static bool is_same_name(const struct hm_dns_name_write *a, const struct hm_dns_name_write *b)
 {
     return a->map == b->map && a->zone == b->zone && hm_dns_name_equal(&a->name, &b->name);
 }
 
-void hm_dns_writer_put(struct hm_dns_writer *writer, const struct hm_dns_put *put,
+void hm_dns_writer_put(struct hm_dns_writer *writer, const struct hm_dns_name_write *put,
                        const struct hm_dns_set *sets, size_t count)
 {
-    struct order *order = hm_alloc(1, sizeof *order + count * sizeof *sets);
+    struct writer_job *order = hm_alloc(1, sizeof *order + count * sizeof *sets);
     uint64_t hash = hm_hash(NAME_SEED, hm_dns_name_bytes(&put->name));
     order->put = *put;
     order->count = count;
@@ -267,7 +267,7 @@ void hm_dns_writer_put(struct hm_dns_writer *writer, const struct hm_dns_put *pu
     struct batch *batch = lock_waiting(writer);
     uint32_t waiting =
         HM_INDEX_FIND(&batch->by_name, hash, slot, is_same_name(&batch->orders[slot]->put, put));
-    struct order *replaced = NULL;
+    struct writer_job *replaced = NULL;
     if (waiting != HM_INDEX_END) {
         replaced = batch->orders[waiting];
         batch->orders[waiting] = order;
@@ -291,7 +291,7 @@ void hm_dns_writer_serial(struct hm_dns_writer *writer, struct hm_dns_map *map, 
 
 void hm_dns_writer_run(struct hm_dns_writer *writer, void (*run)(void *argument), void *argument)
 {
-    struct order *order = hm_alloc(1, sizeof *order);
+    struct writer_job *order = hm_alloc(1, sizeof *order);
     order->run = run;
     order->argument = argument;
     struct batch *batch = lock_waiting(writer);
@@ -304,8 +304,8 @@ void hm_dns_writer_run(struct hm_dns_writer *writer, void (*run)(void *argument)
 }
 
 /* A job that adds a signed zone or retires a map. */
-struct signing_order {
-    struct hm_dnssec_served *served;
+struct signing_job {
+    struct hm_dnssec_zones *served;
     struct hm_dns_map *map;
     struct hm_dns_zone *zone; /* NULL: retire the map */
     struct hm_dnssec_signer signer;
@@ -313,11 +313,11 @@ struct signing_order {
 
 static void do_signing_order(void *argument)
 {
-    struct signing_order *order = argument;
+    struct signing_job *order = argument;
     if (order->zone) {
-        hm_dnssec_served_add(order->served, order->map, order->zone, &order->signer);
+        hm_dnssec_zones_add(order->served, order->map, order->zone, &order->signer);
     } else {
-        hm_dnssec_served_drop(order->served, order->map);
+        hm_dnssec_zones_drop(order->served, order->map);
         hm_dns_map_retire(order->map);
     }
     hm_wipe(order, sizeof *order);
@@ -327,8 +327,8 @@ static void do_signing_order(void *argument)
 void hm_dns_writer_sign(struct hm_dns_writer *writer, struct hm_dns_map *map,
                         struct hm_dns_zone *zone, const struct hm_dnssec_signer *signer)
 {
-    struct signing_order *order = hm_alloc(1, sizeof *order);
-    *order = (struct signing_order){&writer->served, map, zone, *signer};
+    struct signing_job *order = hm_alloc(1, sizeof *order);
+    *order = (struct signing_job){&writer->served, map, zone, *signer};
     hm_dns_writer_run(writer, do_signing_order, order);
 }
 
@@ -339,8 +339,8 @@ void hm_dns_writer_free_map(struct hm_dns_writer *writer, struct hm_dns_map *map
         batch->serial_map = NULL;
     }
     pthread_mutex_unlock(&writer->lock);
-    struct signing_order *order = hm_alloc(1, sizeof *order);
-    *order = (struct signing_order){.served = &writer->served, .map = map};
+    struct signing_job *order = hm_alloc(1, sizeof *order);
+    *order = (struct signing_job){.served = &writer->served, .map = map};
     hm_dns_writer_run(writer, do_signing_order, order);
 }
 
@@ -380,7 +380,7 @@ bool hm_dns_writer_wait(struct hm_dns_writer *writer, uint64_t order, uint32_t m
         pthread_cond_signal(&writer->ordered);
     }
     while (writer->done < order && !expired) {
-        expired = ms == HM_DNS_WRITER_FOR_EVER
+        expired = ms == HM_DNS_WRITER_NO_TIMEOUT
                       ? pthread_cond_wait(&writer->written, &writer->lock)
                       : pthread_cond_timedwait(&writer->written, &writer->lock, &until);
     }

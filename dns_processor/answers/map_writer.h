@@ -24,7 +24,7 @@ void hm_dns_writer_free(struct hm_dns_writer *writer);
 /* ---- jobs: submit from a single thread, which must be RCU offline ---- */
 
 /* New records of a name; see hm_dns_map_put and hm_dns_map_remove. */
-struct hm_dns_put {
+struct hm_dns_name_write {
     struct hm_dns_map *map; /* a map that was passed to hm_dns_map_hand_over */
     struct hm_dns_zone *zone;
     struct hm_dns_name name;
@@ -32,7 +32,7 @@ struct hm_dns_put {
 };
 /* Queues the records of a name, taking ownership of the sets' buffers. Replaces a pending job
  * for the same name. Does not wait for the writer thread; see hm_dns_writer_has_room. */
-void hm_dns_writer_put(struct hm_dns_writer *writer, const struct hm_dns_put *put,
+void hm_dns_writer_put(struct hm_dns_writer *writer, const struct hm_dns_name_write *put,
                        const struct hm_dns_set *sets, size_t count);
 
 /* Sets the serial of all zones with an SOA record, after all previous records were written. */
@@ -64,5 +64,5 @@ bool hm_dns_writer_is_done(struct hm_dns_writer *writer);
 
 /* Waits up to `ms` for job `order` and all earlier jobs to complete. Returns false on timeout;
  * `done` is then called on completion. */
-#define HM_DNS_WRITER_FOR_EVER UINT32_MAX /* as `ms`: wait without a time limit */
+#define HM_DNS_WRITER_NO_TIMEOUT UINT32_MAX /* as `ms`: wait without a time limit */
 bool hm_dns_writer_wait(struct hm_dns_writer *writer, uint64_t order, uint32_t ms);

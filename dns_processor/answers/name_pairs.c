@@ -79,12 +79,12 @@ static void unlink_pair(struct hm_dns_pairs *pairs, uint32_t slot)
 
 bool hm_dns_pairs_add(struct hm_dns_pairs *pairs, struct hm_bytes left, const struct hm_name *right)
 {
-    uint32_t slot = pairs->free - 1;
+    uint32_t slot = pairs->first_free - 1;
     if (find_slot(pairs, left, right) != HM_INDEX_END) {
         return false;
     }
-    if (pairs->free > 0) {
-        pairs->free = pairs->items[slot].next;
+    if (pairs->first_free > 0) {
+        pairs->first_free = pairs->items[slot].next;
     } else {
         pairs->items = hm_grow(pairs->items, pairs->count, sizeof *pairs->items);
         slot = (uint32_t)pairs->count++;
@@ -100,8 +100,8 @@ static void remove_pair(struct hm_dns_pairs *pairs, uint32_t slot)
     unlink_pair(pairs, slot);
     hm_index_remove(&pairs->by_left, hash_left(pairs->items[slot].left), slot);
     hm_bytes_free(pairs->items[slot].left);
-    pairs->items[slot] = (struct hm_dns_pair){.next = pairs->free};
-    pairs->free = slot + 1;
+    pairs->items[slot] = (struct hm_dns_pair){.next = pairs->first_free};
+    pairs->first_free = slot + 1;
 }
 
 bool hm_dns_pairs_take(struct hm_dns_pairs *pairs, struct hm_bytes left, struct hm_name *right)

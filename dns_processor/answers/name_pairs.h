@@ -20,8 +20,8 @@ struct hm_dns_pair {
 /* A zeroed struct is a valid empty set. */
 struct hm_dns_pairs {
     struct hm_dns_pair *items;
-    size_t count;  /* number of slots, including free slots */
-    uint32_t free; /* the first free slot + 1, 0: none */
+    size_t count;        /* number of slots, including free slots */
+    uint32_t first_free; /* the first free slot + 1, 0: none */
     struct hm_index by_left;
     struct hm_index by_right; /* indexes the head of each list */
 };

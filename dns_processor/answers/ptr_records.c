@@ -26,7 +26,8 @@ static bool is_member_address(const struct hm_dns_build *build, const struct hm_
                    one->is_member_address && hm_addr_same_ip(&one->addr, addr));
 }
 
-struct hm_dns_set hm_dns_ptr_set(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+struct hm_dns_set hm_dns_ptr_set(struct hm_dns_build *build,
+                                 const struct hm_dns_forward_zone *forward,
                                  const struct hm_addr *addr)
 {
     HM_AUTO_FREE struct hm_dns_name *targets = NULL;

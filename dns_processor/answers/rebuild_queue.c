@@ -3,18 +3,19 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 
-static uint64_t hash_item(const struct hm_dns_queued *item)
+static uint64_t hash_item(const struct hm_dns_rebuild_item *item)
 {
     return hm_hash(2U * item->subject + item->logs_unserved, item->text);
 }
 
-static bool is_same(const struct hm_dns_queued *a, const struct hm_dns_queued *b)
+static bool is_same(const struct hm_dns_rebuild_item *a, const struct hm_dns_rebuild_item *b)
 {
     return a->subject == b->subject && a->logs_unserved == b->logs_unserved &&
            hm_bytes_equal(a->text, b->text);
 }
 
-void hm_dns_rebuild_queue_add(struct hm_dns_rebuild_queue *queue, const struct hm_dns_queued *item)
+void hm_dns_rebuild_queue_add(struct hm_dns_rebuild_queue *queue,
+                              const struct hm_dns_rebuild_item *item)
 {
     uint64_t hash = hash_item(item);
     if (HM_INDEX_FIND(&queue->by_text, hash, slot, is_same(&queue->items[slot], item)) !=
@@ -43,7 +44,7 @@ static void drop_finished_items(struct hm_dns_rebuild_queue *queue)
     *queue = pending;
 }
 
-bool hm_dns_rebuild_queue_take(struct hm_dns_rebuild_queue *queue, struct hm_dns_queued *out)
+bool hm_dns_rebuild_queue_take(struct hm_dns_rebuild_queue *queue, struct hm_dns_rebuild_item *out)
 {
     if (hm_dns_rebuild_queue_is_empty(queue)) {
         hm_dns_rebuild_queue_clear(queue);

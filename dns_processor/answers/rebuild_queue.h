@@ -37,7 +37,7 @@ enum hm_dns_subject {
     HM_DNS_SUBJECT_VHOSTS, /* the virtual hosts of a service; without a name, of all services */
 };
 
-struct hm_dns_queued {
+struct hm_dns_rebuild_item {
     enum hm_dns_subject subject;
     bool logs_unserved;   /* log a message if the name is not served */
     struct hm_bytes text; /* name of the subject, NUL-terminated */
@@ -45,19 +45,20 @@ struct hm_dns_queued {
 
 /* A zeroed struct is a valid empty queue. */
 struct hm_dns_rebuild_queue {
-    struct hm_dns_queued *items; /* their text is allocated from `arena` */
-    size_t first;                /* index of the first pending item */
-    size_t count;                /* number of items, including the finished items before `first` */
-    struct hm_index by_text;     /* index of the pending items */
+    struct hm_dns_rebuild_item *items; /* their text is allocated from `arena` */
+    size_t first;                      /* index of the first pending item */
+    size_t count;            /* number of items, including the finished items before `first` */
+    struct hm_index by_text; /* index of the pending items */
     struct hm_arena arena;
 };
 
 /* Adds a copy of an item, unless an equal item is pending. */
-void hm_dns_rebuild_queue_add(struct hm_dns_rebuild_queue *queue, const struct hm_dns_queued *item);
+void hm_dns_rebuild_queue_add(struct hm_dns_rebuild_queue *queue,
+                              const struct hm_dns_rebuild_item *item);
 bool hm_dns_rebuild_queue_is_empty(const struct hm_dns_rebuild_queue *queue);
 /* Pops the first item, which is valid until the next take or clear. Returns false if the queue is
  * empty. */
-bool hm_dns_rebuild_queue_take(struct hm_dns_rebuild_queue *queue, struct hm_dns_queued *out);
+bool hm_dns_rebuild_queue_take(struct hm_dns_rebuild_queue *queue, struct hm_dns_rebuild_item *out);
 /* Removes all items. */
 void hm_dns_rebuild_queue_clear(struct hm_dns_rebuild_queue *queue);
 void hm_dns_rebuild_queue_fini(struct hm_dns_rebuild_queue *queue);

@@ -10,15 +10,15 @@
 #define SETS_MAX (7 /* NS, DS, A, AAAA, TXT, SRV, PTR */ + HM_DNS_STATIC_TYPES_MAX)
 
 /* Returns the configured zone that contains a name, or NULL. */
-static struct hm_dns_forward *forward_of(const struct hm_dns_build *build,
-                                         const struct hm_dns_name *name)
+static struct hm_dns_forward_zone *forward_of(const struct hm_dns_build *build,
+                                              const struct hm_dns_name *name)
 {
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
     return zone ? build->created[hm_dns_zone_index(zone)].forward : NULL;
 }
 
 /* Returns true for a name at or below _tcp.ZONE or _udp.ZONE. */
-static bool is_srv_name(const struct hm_dns_forward *forward, const struct hm_dns_name *name)
+static bool is_srv_name(const struct hm_dns_forward_zone *forward, const struct hm_dns_name *name)
 {
     return hm_dns_name_labels_before(name, &forward->reserved->tcp) >= 0 ||
            hm_dns_name_labels_before(name, &forward->reserved->udp) >= 0;
@@ -26,8 +26,8 @@ static bool is_srv_name(const struct hm_dns_forward *forward, const struct hm_dn
 
 bool hm_dns_build_reserves(const struct hm_dns_build *build, const struct hm_dns_name *name)
 {
-    const struct hm_dns_forward *forward = forward_of(build, name);
-    if (!forward || forward->config.elsewhere || !forward->reserved) {
+    const struct hm_dns_forward_zone *forward = forward_of(build, name);
+    if (!forward || forward->config.is_remote || !forward->reserved) {
         return false;
     }
     if (hm_dns_name_labels_before(name, &forward->reserved->hosts) >= 0 ||
@@ -42,9 +42,9 @@ bool hm_dns_build_reserves(const struct hm_dns_build *build, const struct hm_dns
 const struct hm_dns_name *hm_dns_build_zone_of(const struct hm_dns_build *build,
                                                const struct hm_dns_name *name, uint16_t type)
 {
-    const struct hm_dns_forward *forward = forward_of(build, name);
-    bool is_others = forward && (forward->config.elsewhere || forward->config.copied);
-    bool is_of_cluster = forward && (!forward->config.elsewhere || forward->nameserver_count > 0);
+    const struct hm_dns_forward_zone *forward = forward_of(build, name);
+    bool is_others = forward && (forward->config.is_remote || forward->config.is_secondary);
+    bool is_of_cluster = forward && (!forward->config.is_remote || forward->nameserver_count > 0);
     bool may_be_glue = is_others && (type == HM_DNS_A || type == HM_DNS_AAAA);
     return is_of_cluster && !may_be_glue ? &forward->name : NULL;
 }
@@ -73,7 +73,7 @@ static struct hm_name label_at(const struct hm_dns_name *name, int skipped)
     return fits ? label : (struct hm_name){0};
 }
 
-static struct hm_dns_set ns_set(const struct hm_dns_forward *forward)
+static struct hm_dns_set ns_set(const struct hm_dns_forward_zone *forward)
 {
     struct hm_dns_set set = {.type = HM_DNS_NS, .ttl = forward->config.settings.ttl_zone};
     HM_LOCAL(hm_buf, extra);
@@ -91,7 +91,7 @@ static struct hm_dns_set ns_set(const struct hm_dns_forward *forward)
     return set;
 }
 
-static bool gather_glue(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+static bool gather_glue(struct hm_dns_build *build, const struct hm_dns_forward_zone *forward,
                         const struct hm_dns_name *name)
 {
     bool found = false;
@@ -106,7 +106,7 @@ static bool gather_glue(struct hm_dns_build *build, const struct hm_dns_forward 
 
 /* Collects the instances of a service that the zone publishes, and that have `build->tag` unless
  * that tag is empty. Returns false if there are none. */
-static bool collect_service(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+static bool collect_service(struct hm_dns_build *build, const struct hm_dns_forward_zone *forward,
                             const struct hm_name *name)
 {
     struct hm_dns_targets *targets = &build->targets;
@@ -138,7 +138,7 @@ static bool read_address(const struct hm_name *host, struct hm_addr *out)
  * instance at that address. Uses an index, because a service can have thousands of
  * such instances. */
 static bool collect_synthetic_address(struct hm_dns_build *build,
-                                      const struct hm_dns_forward *forward,
+                                      const struct hm_dns_forward_zone *forward,
                                       const struct hm_name *name)
 {
     struct hm_addr addr;
@@ -155,7 +155,7 @@ static bool collect_synthetic_address(struct hm_dns_build *build,
 
 /* Collects a host if the zone publishes it. A zone with a tag filter omits the TXT record, which
  * would reveal all of the host's tags, including internal tags. */
-static bool collect_host(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+static bool collect_host(struct hm_dns_build *build, const struct hm_dns_forward_zone *forward,
                          const struct hm_name *name)
 {
     /* Check synthetic hosts first: a host could join under such a name to hijack the service's
@@ -171,7 +171,7 @@ static bool collect_host(struct hm_dns_build *build, const struct hm_dns_forward
 
 /* Collects a virtual host if the zone publishes an instance of its service. The same condition
  * applies if the virtual host resolves to nginx. */
-static bool collect_vhost(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+static bool collect_vhost(struct hm_dns_build *build, const struct hm_dns_forward_zone *forward,
                           const char *name, const struct hm_name *service)
 {
     struct hm_dns_targets *targets = &build->targets;
@@ -196,7 +196,7 @@ static bool collect_vhost(struct hm_dns_build *build, const struct hm_dns_forwar
  * precedence, through its own virtual host or its instances, so that no other service can remove
  * it from DNS by claiming the name. */
 static enum hm_dns_holder gather_claimed(struct hm_dns_build *build,
-                                         const struct hm_dns_forward *forward,
+                                         const struct hm_dns_forward_zone *forward,
                                          const struct hm_name *service,
                                          const struct hm_dns_name *name)
 {
@@ -216,7 +216,7 @@ static enum hm_dns_holder gather_claimed(struct hm_dns_build *build,
  * glue, service, virtual host. Sets `has_no_healthy_instance` if a service has no healthy instance.
  */
 static enum hm_dns_holder gather_name(struct hm_dns_build *build,
-                                      const struct hm_dns_forward *forward,
+                                      const struct hm_dns_forward_zone *forward,
                                       const struct hm_dns_name *name, bool *has_no_healthy_instance)
 {
     struct hm_dns_targets *targets = &build->targets;
@@ -250,10 +250,11 @@ static void put_or_remove(struct hm_dns_build *build, struct hm_dns_zone *zone,
 {
     build->composed++;
     if (build->deliver) {
-        build->deliver(build->taker, zone, name, sets, count);
+        build->deliver(build->deliver_context, zone, name, sets, count);
     } else {
-        hm_dns_writer_put(build->writer, &(struct hm_dns_put){build->map, zone, *name, exists},
-                          sets, count);
+        hm_dns_writer_put(build->writer,
+                          &(struct hm_dns_name_write){build->map, zone, *name, exists}, sets,
+                          count);
     }
 }
 
@@ -261,7 +262,7 @@ static void put_or_remove(struct hm_dns_build *build, struct hm_dns_zone *zone,
 
 static bool collect_static(struct hm_dns_build *build, const struct hm_dns_name *zone,
                            const struct hm_dns_name *name, struct hm_arena *arena,
-                           struct hm_dns_static *own)
+                           struct hm_dns_static_records *own)
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     char within[HM_DNS_NAME_TEXT_BYTES];
@@ -313,8 +314,9 @@ static size_t add_static(const struct hm_dns_static_set *own, uint32_t max_ttl, 
 
 /* Adds static NS records to the zone's generated NS RRset. Returns false if there is no
  * generated NS RRset. */
-static bool add_servers(const struct hm_dns_static_set *own, const struct hm_dns_forward *forward,
-                        struct hm_dns_set *sets, size_t count)
+static bool add_servers(const struct hm_dns_static_set *own,
+                        const struct hm_dns_forward_zone *forward, struct hm_dns_set *sets,
+                        size_t count)
 {
     struct hm_dns_set *servers = HM_FIND(sets, count, set, set->type == HM_DNS_NS);
     for (uint32_t i = 0; servers && i < own->count; i++) {
@@ -345,8 +347,8 @@ static size_t drop_addresses(struct hm_dns_set *sets, size_t count)
 /* --- Zone cuts --- */
 
 /* Returns the configured zone for a zone of the map; for a reverse zone, its forward zone. */
-static const struct hm_dns_forward *owner_of(const struct hm_dns_build *build,
-                                             const struct hm_dns_zone *zone)
+static const struct hm_dns_forward_zone *owner_of(const struct hm_dns_build *build,
+                                                  const struct hm_dns_zone *zone)
 {
     const struct hm_dns_zone_binding *created = &build->created[hm_dns_zone_index(zone)];
     return created->forward ? created->forward : &build->forward[created->reverse->owner];
@@ -356,10 +358,10 @@ static const struct hm_dns_forward *owner_of(const struct hm_dns_build *build,
  * apex of `zone`. */
 static bool collect_parent_records(struct hm_dns_build *build, const struct hm_dns_zone *zone,
                                    const struct hm_dns_name *name, struct hm_arena *arena,
-                                   struct hm_dns_static *own)
+                                   struct hm_dns_static_records *own)
 {
-    const struct hm_dns_zone *above = build->created[hm_dns_zone_index(zone)].above;
-    *own = (struct hm_dns_static){0};
+    const struct hm_dns_zone *above = build->created[hm_dns_zone_index(zone)].parent;
+    *own = (struct hm_dns_static_records){0};
     return above && owner_of(build, above)->config.sources != HM_DNS_SOURCES_CLUSTER &&
            collect_static(build, hm_dns_zone_name(above), name, arena, own);
 }
@@ -371,8 +373,8 @@ static size_t gather_ds(struct hm_dns_build *build, const struct hm_dns_zone *zo
 {
     const struct hm_dns_zone_config *config = &owner_of(build, zone)->config;
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_static own;
-    if (config->key.size && build->created[hm_dns_zone_index(zone)].above) {
+    struct hm_dns_static_records own;
+    if (config->key.size && build->created[hm_dns_zone_index(zone)].parent) {
         struct hm_dnssec_key key;
         uint8_t ds[HM_DNSSEC_DS_BYTES];
         hm_dnssec_key_from_public(config->key.data[HM_DNSSEC_PUBLIC_AT - 1],
@@ -398,15 +400,15 @@ static size_t gather_ds(struct hm_dns_build *build, const struct hm_dns_zone *zo
 static size_t gather_cut(struct hm_dns_build *build, const struct hm_dns_zone *zone,
                          const struct hm_dns_name *name, struct hm_dns_set sets[SETS_MAX])
 {
-    const struct hm_dns_forward *forward = owner_of(build, zone);
+    const struct hm_dns_forward_zone *forward = owner_of(build, zone);
     const struct hm_dns_name *apex = hm_dns_zone_name(zone);
     bool is_apex = hm_dns_name_equal(name, apex);
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_static own;
+    struct hm_dns_static_records own;
     size_t count = 0;
     bool has_static_ns =
         forward->nameserver_count == 0 ||
-        (forward->config.copied && collect_parent_records(build, zone, apex, &arena, &own) &&
+        (forward->config.is_secondary && collect_parent_records(build, zone, apex, &arena, &own) &&
          hm_dns_static_find(&own, HM_DNS_NS));
     (void)collect_parent_records(build, zone, name, &arena, &own);
     hm_dns_targets_clear(&build->targets);
@@ -434,7 +436,7 @@ static size_t gather_cut(struct hm_dns_build *build, const struct hm_dns_zone *z
 static void compose_cut(struct hm_dns_build *build, struct hm_dns_zone *zone,
                         const struct hm_dns_name *name)
 {
-    struct hm_dns_zone *above = build->created[hm_dns_zone_index(zone)].above;
+    struct hm_dns_zone *above = build->created[hm_dns_zone_index(zone)].parent;
     if (above && (build->deliver || owner_of(build, above)->config.signer)) {
         struct hm_dns_set sets[SETS_MAX] = {{0}};
         size_t count = gather_cut(build, zone, name, sets);
@@ -457,12 +459,12 @@ static void compose_cut(struct hm_dns_build *build, struct hm_dns_zone *zone,
  * - If the cluster is the first source, the apex NS records of both sources are combined.
  * Delegations are separate zones (delegations.h). Returns true if the name has static records and
  * they are the only records or override the generated addresses. */
-static bool merge_with_static(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+static bool merge_with_static(struct hm_dns_build *build, const struct hm_dns_forward_zone *forward,
                               struct hm_dns_zone *zone, const struct hm_dns_name *name,
                               struct hm_dns_set sets[SETS_MAX], size_t count, bool exists)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_static own;
+    struct hm_dns_static_records own;
     const struct hm_dns_name *apex = hm_dns_zone_name(zone);
     bool is_apex = hm_dns_name_equal(name, apex);
     bool is_alone = !exists || (is_apex && count == 0);
@@ -530,7 +532,7 @@ static bool is_srv_label(const struct hm_name *label)
  * _NAME._udp or _NAME._TAG. Sets `srv_alone` for the last three forms, which have only SRV records
  * (RFC 2782). */
 static bool gather_reserved_service(struct hm_dns_build *build,
-                                    const struct hm_dns_forward *forward,
+                                    const struct hm_dns_forward_zone *forward,
                                     const struct hm_dns_name *name, int depth, bool *srv_alone)
 {
     struct hm_name first = label_at(name, 0);
@@ -555,7 +557,7 @@ static bool gather_reserved_service(struct hm_dns_build *build,
 
 /* Builds a name at or below _tcp.ZONE or _udp.ZONE, or below the Consul-compatible service.ZONE and
  * node.ZONE. Virtual hosts cannot claim these names. Returns false for any other name. */
-static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_forward_zone *forward,
                              const struct hm_dns_name *name, enum hm_dns_holder *holder)
 {
     const struct hm_dns_zone_config *config = &forward->config;
@@ -602,13 +604,13 @@ static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_for
 
 /* Collects a host for the short name HOST.ZONE, unless the name is reserved or is used by a
  * service, virtual host, name server or static record. */
-static bool gather_host_alone(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+static bool gather_host_alone(struct hm_dns_build *build, const struct hm_dns_forward_zone *forward,
                               const struct hm_dns_name *name)
 {
     struct hm_name label = label_at(name, 0);
     enum hm_dns_sources sources = forward->config.sources;
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_static own;
+    struct hm_dns_static_records own;
     bool is_free = forward->config.host_names && sources != HM_DNS_SOURCES_RECORDS &&
                    hm_dns_name_labels_before(name, &forward->name) == 1 &&
                    hm_name_is_label(&label) && !hm_name_is_special(hm_name_bytes(&label)) &&
@@ -624,13 +626,13 @@ static bool gather_host_alone(struct hm_dns_build *build, const struct hm_dns_fo
 enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct hm_dns_name *name,
                                        bool *has_no_healthy_instance)
 {
-    struct hm_dns_forward *forward = forward_of(build, name);
+    struct hm_dns_forward_zone *forward = forward_of(build, name);
     build->service = build->tag = (struct hm_name){0};
     if (!forward) {
         return hm_dns_compose_reverse(build, name);
     }
     compose_cut(build, forward->zone, name);
-    if (forward->config.elsewhere || !forward->reserved) {
+    if (forward->config.is_remote || !forward->reserved) {
         return HM_DNS_HOLDER_NONE;
     }
     enum hm_dns_holder holder;
@@ -653,8 +655,8 @@ enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct 
 
 /* --- PTR records ------------------------------------------------------------------------------ */
 
-static const struct hm_dns_reverse *reverse_of(const struct hm_dns_build *build,
-                                               const struct hm_dns_name *name)
+static const struct hm_dns_reverse_zone *reverse_of(const struct hm_dns_build *build,
+                                                    const struct hm_dns_name *name)
 {
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
     return zone ? build->created[hm_dns_zone_index(zone)].reverse : NULL;
@@ -663,10 +665,10 @@ static const struct hm_dns_reverse *reverse_of(const struct hm_dns_build *build,
 enum hm_dns_holder hm_dns_compose_reverse(struct hm_dns_build *build,
                                           const struct hm_dns_name *name)
 {
-    const struct hm_dns_reverse *reverse = reverse_of(build, name);
+    const struct hm_dns_reverse_zone *reverse = reverse_of(build, name);
     struct hm_dns_set sets[SETS_MAX] = {{0}};
     struct hm_addr addr;
-    const struct hm_dns_forward *forward = reverse ? &build->forward[reverse->owner] : NULL;
+    const struct hm_dns_forward_zone *forward = reverse ? &build->forward[reverse->owner] : NULL;
     if (!forward || !forward->reserved) {
         return HM_DNS_HOLDER_NONE;
     }

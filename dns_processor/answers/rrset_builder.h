@@ -14,7 +14,7 @@ struct hm_dns_ns {
 };
 
 /* Subdomains reserved for hosts and services. */
-struct hm_dns_reserved {
+struct hm_dns_reserved_names {
     struct hm_dns_name hosts;           /* host.ZONE */
     struct hm_dns_name tcp;             /* _tcp.ZONE */
     struct hm_dns_name udp;             /* _udp.ZONE */
@@ -23,12 +23,12 @@ struct hm_dns_reserved {
 };
 
 /* A configured zone. */
-struct hm_dns_forward {
+struct hm_dns_forward_zone {
     struct hm_dns_zone_config config; /* `key` is the only pointer that stays valid */
     struct hm_dns_zone *zone;         /* NULL: remote zone without a local delegation */
     struct hm_dns_name name;
-    struct hm_dns_reserved *reserved; /* NULL for a secondary zone */
-    bool consul;                      /* has Consul-compatible names */
+    struct hm_dns_reserved_names *reserved; /* NULL for a secondary zone */
+    bool consul;                            /* has Consul-compatible names */
     struct hm_dns_ns *nameservers;
     size_t nameserver_count;
     size_t reverse_at; /* index of its first reverse zone; the others follow */
@@ -36,7 +36,7 @@ struct hm_dns_forward {
 };
 
 /* A reverse zone of forward[owner]. */
-struct hm_dns_reverse {
+struct hm_dns_reverse_zone {
     struct hm_dns_zone *zone;
     struct hm_dns_name name;
     size_t owner;
@@ -44,9 +44,9 @@ struct hm_dns_reverse {
 
 /* The configured or reverse zone that a zone of the map belongs to; the other pointer is NULL. */
 struct hm_dns_zone_binding {
-    struct hm_dns_forward *forward;
-    struct hm_dns_reverse *reverse;
-    struct hm_dns_zone *above; /* parent zone; NULL if not served locally */
+    struct hm_dns_forward_zone *forward;
+    struct hm_dns_reverse_zone *reverse;
+    struct hm_dns_zone *parent; /* parent zone; NULL if not served locally */
 };
 
 /* Receives the new records of a name and takes ownership of their buffers, like
@@ -60,13 +60,13 @@ struct hm_dns_build {
     struct hm_dns_writer *writer; /* writes to the map; only zones are added directly */
     /* If not NULL, receives the built names instead of the writer. */
     hm_dns_receive_function *deliver;
-    void *taker;
+    void *deliver_context;
     struct hm_dns_view view;
-    struct hm_dns_forward *forward;
+    struct hm_dns_forward_zone *forward;
     size_t forward_count;
-    struct hm_dns_forward **cluster; /* zones that publish services and hosts */
+    struct hm_dns_forward_zone **cluster; /* zones that publish services and hosts */
     size_t cluster_count;
-    struct hm_dns_reverse *reverse;
+    struct hm_dns_reverse_zone *reverse;
     size_t reverse_count;
     struct hm_dns_zone_binding *created; /* indexed by hm_dns_zone_index */
     uint32_t serial;
@@ -100,7 +100,7 @@ enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct 
 
 /* Returns true if the zone publishes the host. */
 static inline bool hm_dns_shows_host(const struct hm_dns_build *build,
-                                     const struct hm_dns_forward *forward,
+                                     const struct hm_dns_forward_zone *forward,
                                      const struct hm_name *name)
 {
     const struct hm_dns_tag_filter *tag_filter = &forward->config.tag_filter;
@@ -110,7 +110,8 @@ static inline bool hm_dns_shows_host(const struct hm_dns_build *build,
 /* Formats an address as a key for hm_dns_build.holders. */
 struct hm_name hm_dns_name_of_address(const struct hm_addr *addr);
 /* Builds the PTR RRset of an address (ptr_records.c). */
-struct hm_dns_set hm_dns_ptr_set(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+struct hm_dns_set hm_dns_ptr_set(struct hm_dns_build *build,
+                                 const struct hm_dns_forward_zone *forward,
                                  const struct hm_addr *addr);
 
 /* Builds the records of a name in a reverse zone: generated or static PTR records, and NS

@@ -14,7 +14,7 @@ bool hm_dns_is_address_host(const struct hm_name *host)
 }
 
 struct hm_name hm_dns_address_host_key(const struct hm_dns_build *build,
-                                       const struct hm_dns_forward *forward,
+                                       const struct hm_dns_forward_zone *forward,
                                        const struct hm_name *host)
 {
     char text[HM_NAME_MAX + 1];

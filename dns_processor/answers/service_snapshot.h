@@ -7,7 +7,7 @@
 #include "dns_processor/answers/view.h"
 
 struct hm_dns_build;
-struct hm_dns_forward;
+struct hm_dns_forward_zone;
 
 /* An instance in the list of a tag. */
 struct hm_dns_tag_member {
@@ -40,7 +40,7 @@ bool hm_dns_is_address_host(const struct hm_name *host);
 /* Returns the key that marks a synthetic host as published in a zone: its name, after the zone's
  * index and a space if the zone has a tag filter. */
 struct hm_name hm_dns_address_host_key(const struct hm_dns_build *build,
-                                       const struct hm_dns_forward *forward,
+                                       const struct hm_dns_forward_zone *forward,
                                        const struct hm_name *host);
 /* Returns the name of the synthetic host in such a key. */
 struct hm_name hm_dns_address_host_of_key(const struct hm_name *key);

@@ -13,14 +13,14 @@ struct hm_dnssec_zone {
     struct hm_dns_image_changes changes; /* changes since `plain` */
 };
 
-static struct hm_dnssec_zone *find_zone(const struct hm_dnssec_served *served,
+static struct hm_dnssec_zone *find_zone(const struct hm_dnssec_zones *served,
                                         const struct hm_dns_zone *zone)
 {
     return HM_FIND(served->zones, served->count, one, one->zone == zone);
 }
 
-void hm_dnssec_served_add(struct hm_dnssec_served *served, const struct hm_dns_map *map,
-                          struct hm_dns_zone *zone, const struct hm_dnssec_signer *signer)
+void hm_dnssec_zones_add(struct hm_dnssec_zones *served, const struct hm_dns_map *map,
+                         struct hm_dns_zone *zone, const struct hm_dnssec_signer *signer)
 {
     struct hm_dnssec_signer *own = hm_alloc(1, sizeof *own);
     *own = *signer;
@@ -40,7 +40,7 @@ static void end_zone(struct hm_dnssec_zone *zone)
     hm_free(zone->signer);
 }
 
-void hm_dnssec_served_drop(struct hm_dnssec_served *served, const struct hm_dns_map *map)
+void hm_dnssec_zones_drop(struct hm_dnssec_zones *served, const struct hm_dns_map *map)
 {
     for (size_t i = served->count; i-- > 0;) {
         if (served->zones[i].map == map) {
@@ -50,15 +50,15 @@ void hm_dnssec_served_drop(struct hm_dnssec_served *served, const struct hm_dns_
     }
 }
 
-void hm_dnssec_served_fini(struct hm_dnssec_served *served)
+void hm_dnssec_zones_fini(struct hm_dnssec_zones *served)
 {
     HM_FREE_ALL(served->zones, served->count, zone, end_zone(zone));
-    *served = (struct hm_dnssec_served){0};
+    *served = (struct hm_dnssec_zones){0};
 }
 
-void hm_dnssec_served_put(struct hm_dnssec_served *served, const struct hm_dns_zone *zone,
-                          const struct hm_dns_name *name, const struct hm_dns_set *sets,
-                          size_t count)
+void hm_dnssec_zones_put(struct hm_dnssec_zones *served, const struct hm_dns_zone *zone,
+                         const struct hm_dns_name *name, const struct hm_dns_set *sets,
+                         size_t count)
 {
     struct hm_dnssec_zone *to = served->count ? find_zone(served, zone) : NULL;
     bool is_absent = to && count == 0 && to->changes.count == 0 && to->plain &&
@@ -71,7 +71,7 @@ void hm_dnssec_served_put(struct hm_dnssec_served *served, const struct hm_dns_z
 /* ---- signing ---- */
 
 /* Finds the signed image of the same zone in another map. */
-static const struct hm_dns_image *find_before(const struct hm_dnssec_served *served,
+static const struct hm_dns_image *find_before(const struct hm_dnssec_zones *served,
                                               const struct hm_dnssec_zone *zone)
 {
     const struct hm_dnssec_zone *found =
@@ -81,7 +81,7 @@ static const struct hm_dns_image *find_before(const struct hm_dnssec_served *ser
     return found ? found->signed_image : NULL;
 }
 
-static void sign_zone(const struct hm_dnssec_served *served, struct hm_dnssec_zone *zone)
+static void sign_zone(const struct hm_dnssec_zones *served, struct hm_dnssec_zone *zone)
 {
     if (!hm_dns_zone_soa(zone->zone)) {
         return; /* the zone is not ready, and answers SERVFAIL */
@@ -102,7 +102,7 @@ static void sign_zone(const struct hm_dnssec_served *served, struct hm_dnssec_zo
     hm_dns_zone_set_signed(zone->zone, hm_dns_image_hold(image));
 }
 
-void hm_dnssec_served_sign(struct hm_dnssec_served *served)
+void hm_dnssec_zones_sign(struct hm_dnssec_zones *served)
 {
     for (size_t i = 0; i < served->count; i++) {
         sign_zone(served, &served->zones[i]);

@@ -73,7 +73,7 @@ struct hm_dns_view {
     /* Loads the static records of a name into `arena`. The name is relative to the zone ("@" for
      * the apex). NULL if the view has no static records. */
     bool (*own)(void *context, const char *zone, const char *name, struct hm_arena *arena,
-                struct hm_dns_static *out);
+                struct hm_dns_static_records *out);
     /* Returns true if the host or one of its instances has one of the tags. */
     bool (*shows_host)(void *context, const struct hm_name *name,
                        const struct hm_dns_tag_filter *tag_filter);

@@ -6,22 +6,22 @@
 #include "dns_processor/answers/rrset_builder.h"
 #include "dns_processor/records/zone_image.h"
 
-struct soa_order {
+struct soa_job {
     struct hm_dns_zone *zone;
     struct hm_dns_soa_fields fields;
 };
 
 static void write_soa(void *argument)
 {
-    struct soa_order *order = argument;
+    struct soa_job *order = argument;
     hm_dns_zone_set_soa(order->zone, &order->fields);
     hm_free(order);
 }
 
-static void set_soa(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+static void set_soa(struct hm_dns_build *build, const struct hm_dns_forward_zone *forward,
                     struct hm_dns_zone *zone)
 {
-    struct soa_order *order = hm_alloc(1, sizeof *order);
+    struct soa_job *order = hm_alloc(1, sizeof *order);
     const struct hm_dns_soa_settings *soa = &forward->config.soa;
     struct hm_dns_soa_fields *fields = &order->fields;
     order->zone = zone;
@@ -46,9 +46,9 @@ static void set_soa(struct hm_dns_build *build, const struct hm_dns_forward *for
 }
 
 /* Sets the SOA records of a configured zone and its reverse zones. */
-static void set_soas(struct hm_dns_build *build, const struct hm_dns_forward *forward)
+static void set_soas(struct hm_dns_build *build, const struct hm_dns_forward_zone *forward)
 {
-    if (forward->config.pending || forward->config.elsewhere) {
+    if (forward->config.pending || forward->config.is_remote) {
         return;
     }
     set_soa(build, forward, forward->zone);
@@ -97,7 +97,7 @@ enum hm_status hm_dns_build_nameservers(struct hm_dns_build *build, size_t index
                                         struct hm_buf *error)
 {
     HM_ASSERT(index < build->forward_count);
-    struct hm_dns_forward *forward = &build->forward[index];
+    struct hm_dns_forward_zone *forward = &build->forward[index];
     struct hm_dns_ns *fresh = hm_alloc(count, sizeof *fresh);
     for (size_t i = 0; i < count; i++) {
         const struct hm_dns_nameserver *from = &nameservers[i];
@@ -186,7 +186,7 @@ bool hm_dns_reverse_next(const struct hm_zone_settings *settings, struct hm_dns_
 }
 
 /* Builds host.ZONE, _tcp.ZONE and _udp.ZONE. Returns false if the zone name is too long. */
-static bool name_for_hosts(struct hm_dns_forward *forward)
+static bool name_for_hosts(struct hm_dns_forward_zone *forward)
 {
     return !forward->reserved || (hm_dns_name_prepend(hm_bytes_of_text("host"), &forward->name,
                                                       &forward->reserved->hosts) == HM_OK &&
@@ -198,7 +198,7 @@ static bool name_for_hosts(struct hm_dns_forward *forward)
 
 /* Builds service.ZONE and node.ZONE for Consul compatibility. Returns false if the zone name is
  * too long. */
-static bool name_for_consul(struct hm_dns_forward *forward)
+static bool name_for_consul(struct hm_dns_forward_zone *forward)
 {
     return hm_dns_name_prepend(hm_bytes_of_text("service"), &forward->name,
                                &forward->reserved->consul_services) == HM_OK &&
@@ -219,11 +219,11 @@ static void limit_ttls(struct hm_dns_zone_config *config)
 static void read_zone(struct hm_dns_build *build, const struct hm_dns_zone_config *config)
 {
     size_t index = build->forward_count++;
-    struct hm_dns_forward *forward = &build->forward[index];
+    struct hm_dns_forward_zone *forward = &build->forward[index];
     forward->config = *config;
     forward->config.key = hm_bytes_copy(config->key);
     limit_ttls(&forward->config);
-    forward->reserved = config->copied ? NULL : hm_alloc(1, sizeof *forward->reserved);
+    forward->reserved = config->is_secondary ? NULL : hm_alloc(1, sizeof *forward->reserved);
     bool is_named =
         hm_dns_name_parse(config->name, &forward->name) == HM_OK && name_for_hosts(forward);
     HM_ASSERT(is_named);
@@ -232,7 +232,7 @@ static void read_zone(struct hm_dns_build *build, const struct hm_dns_zone_confi
     struct hm_dns_reverse_cursor at = {0};
     for (struct hm_dns_name name; hm_dns_reverse_next(&config->settings, &at, &name);) {
         HM_APPEND(build->reverse, build->reverse_count) =
-            (struct hm_dns_reverse){.name = name, .owner = index};
+            (struct hm_dns_reverse_zone){.name = name, .owner = index};
     }
     forward->reverse_count = build->reverse_count - forward->reverse_at;
 }
@@ -241,7 +241,7 @@ static void read_zone(struct hm_dns_build *build, const struct hm_dns_zone_confi
 struct pending_zone {
     const struct hm_dns_name *name;
     struct hm_dns_zone **zone;
-    bool elsewhere;
+    bool is_remote;
     struct hm_dns_zone_binding created;
 };
 
@@ -250,7 +250,7 @@ static int compare_pending_zones(const void *left, const void *right)
     const struct pending_zone *a = left;
     const struct pending_zone *b = right;
     int order = a->name->size - b->name->size;
-    return order ? order : a->elsewhere - b->elsewhere;
+    return order ? order : a->is_remote - b->is_remote;
 }
 
 /* Adds a delegation below a local zone. Skips it if the zone is served locally, is below another
@@ -274,19 +274,19 @@ static void create_zones(struct hm_dns_build *build)
     HM_AUTO_FREE struct pending_zone *pending_zones = hm_alloc(count, sizeof *pending_zones);
     build->created = hm_alloc(count, sizeof *build->created);
     for (size_t i = 0; i < build->forward_count; i++) {
-        struct hm_dns_forward *forward = &build->forward[i];
+        struct hm_dns_forward_zone *forward = &build->forward[i];
         pending_zones[i] = (struct pending_zone){
-            &forward->name, &forward->zone, forward->config.elsewhere, {.forward = forward}};
+            &forward->name, &forward->zone, forward->config.is_remote, {.forward = forward}};
     }
     for (size_t i = 0; i < build->reverse_count; i++) {
-        struct hm_dns_reverse *reverse = &build->reverse[i];
+        struct hm_dns_reverse_zone *reverse = &build->reverse[i];
         pending_zones[build->forward_count + i] =
             (struct pending_zone){&reverse->name, &reverse->zone, false, {.reverse = reverse}};
     }
     HM_SORT(pending_zones, count, compare_pending_zones);
     for (size_t i = 0; i < count; i++) {
         struct hm_dns_zone *above = hm_dns_map_zone_of(build->map, pending_zones[i].name);
-        if (pending_zones[i].elsewhere) {
+        if (pending_zones[i].is_remote) {
             add_delegation(build, &pending_zones[i]);
         } else {
             enum hm_status status = hm_dns_map_add_zone(build->map, pending_zones[i].name, false,
@@ -294,23 +294,23 @@ static void create_zones(struct hm_dns_build *build)
             HM_ASSERT(status == HM_OK);
         }
         if (*pending_zones[i].zone) {
-            pending_zones[i].created.above =
+            pending_zones[i].created.parent =
                 above && !hm_dns_zone_is_delegated(above) ? above : NULL;
             build->created[hm_dns_zone_index(*pending_zones[i].zone)] = pending_zones[i].created;
         }
     }
 }
 
-size_t hm_dns_build_twice(const struct hm_dns_zone_config *zones, size_t count,
-                          struct hm_dns_twice *out, size_t capacity)
+size_t hm_dns_find_duplicate_zones(const struct hm_dns_zone_config *zones, size_t count,
+                                   struct hm_dns_duplicate_zone *out, size_t capacity)
 {
     /* First the configured zones, then the reverse ones. */
-    HM_AUTO_FREE struct hm_dns_twice *known = NULL;
+    HM_AUTO_FREE struct hm_dns_duplicate_zone *known = NULL;
     HM_LOCAL(hm_index, by_name);
     size_t known_count = 0;
     size_t found = 0;
     for (size_t i = 0; i < 2 * count; i++) {
-        struct hm_dns_twice one = {.owner = i % count, .reverse = i >= count};
+        struct hm_dns_duplicate_zone one = {.owner = i % count, .reverse = i >= count};
         const struct hm_dns_zone_config *zone = &zones[one.owner];
         struct hm_dns_reverse_cursor at = {0};
         while (one.reverse ? hm_dns_reverse_next(&zone->settings, &at, &one.name)
@@ -328,7 +328,7 @@ size_t hm_dns_build_twice(const struct hm_dns_zone_config *zones, size_t count,
     return found;
 }
 
-static void sign_zones(struct hm_dns_build *build, const struct hm_dns_forward *forward)
+static void sign_zones(struct hm_dns_build *build, const struct hm_dns_forward_zone *forward)
 {
     const struct hm_dnssec_signer *signer = forward->config.signer;
     if (!signer) {
@@ -341,21 +341,21 @@ static void sign_zones(struct hm_dns_build *build, const struct hm_dns_forward *
     }
 }
 
-struct image_order {
+struct image_job {
     struct hm_dns_zone *zone;
     struct hm_dns_image *image;
 };
 
 static void write_image(void *argument)
 {
-    struct image_order *order = argument;
+    struct image_job *order = argument;
     hm_dns_zone_set_signed(order->zone, order->image);
     hm_free(order);
 }
 
 void hm_dns_build_image(struct hm_dns_build *build, size_t index, const struct hm_dns_image *image)
 {
-    struct image_order *order = hm_alloc(1, sizeof *order);
+    struct image_job *order = hm_alloc(1, sizeof *order);
     HM_ASSERT(index < build->forward_count && build->forward[index].config.pending);
     order->zone = build->forward[index].zone;
     order->image = image ? hm_dns_image_hold(image) : NULL;
@@ -379,8 +379,8 @@ struct hm_dns_build *hm_dns_build_new(struct hm_dns_map *map, struct hm_dns_writ
     urcu_qsbr_thread_offline();
     build->cluster = hm_alloc(count, sizeof *build->cluster);
     for (size_t i = 0; i < build->forward_count; i++) {
-        struct hm_dns_forward *forward = &build->forward[i];
-        if (!forward->config.elsewhere && forward->config.sources != HM_DNS_SOURCES_RECORDS) {
+        struct hm_dns_forward_zone *forward = &build->forward[i];
+        if (!forward->config.is_remote && forward->config.sources != HM_DNS_SOURCES_RECORDS) {
             build->cluster[build->cluster_count++] = forward;
         }
         sign_zones(build, &build->forward[i]);

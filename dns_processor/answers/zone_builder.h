@@ -51,7 +51,7 @@ struct hm_dns_zone_config {
     bool pending;
     /* The zone is served by other servers. If it is below a local zone, queries get a referral
      * to its name servers. Its reverse zones are not created here. */
-    bool elsewhere;
+    bool is_remote;
     struct hm_dns_soa_settings soa;
     struct hm_dns_tag_filter tag_filter; /* selects the published services and hosts */
     bool host_names;                     /* publish HOST.ZONE too, if the name is unused */
@@ -64,12 +64,12 @@ struct hm_dns_zone_config {
     /* RDATA of the DNSKEY record that the DS record refers to; empty if the zone is unsigned. */
     struct hm_bytes key;
     /* Secondary zone. Static NS records in the parent zone determine its delegation. */
-    bool copied;
+    bool is_secondary;
     const char *owner; /* forward zone of a remote reverse zone; NULL otherwise */
 };
 
 /* A zone name that is defined more than once. */
-struct hm_dns_twice {
+struct hm_dns_duplicate_zone {
     /* Index of the configured zone that causes the conflict: the owner of the reverse zone if
      * one is involved, otherwise the later zone. */
     size_t owner;
@@ -79,16 +79,16 @@ struct hm_dns_twice {
 
 /* Finds zones with equal names, and returns how many were written to `out`. All names and prefixes
  * must be valid. */
-size_t hm_dns_build_twice(const struct hm_dns_zone_config *zones, size_t count,
-                          struct hm_dns_twice *out, size_t capacity);
+size_t hm_dns_find_duplicate_zones(const struct hm_dns_zone_config *zones, size_t count,
+                                   struct hm_dns_duplicate_zone *out, size_t capacity);
 
 struct hm_dns_build;
 
 /* Creates a builder and adds all zones and reverse zones to `map`, without names. The zones
  * answer SERVFAIL until the first hm_dns_build_serial. All later changes go through `writer`.
  * `map`, `writer` and the view's context must outlive the builder; everything else is copied.
- * Names and prefixes must be valid and unique (see hm_dns_build_twice). The calling thread must
- * be registered with urcu_qsbr, and is left offline. */
+ * Names and prefixes must be valid and unique (see hm_dns_find_duplicate_zones). The calling thread
+ * must be registered with urcu_qsbr, and is left offline. */
 struct hm_dns_build *hm_dns_build_new(struct hm_dns_map *map, struct hm_dns_writer *writer,
                                       const struct hm_dns_view *view,
                                       const struct hm_dns_zone_config *zones, size_t count);
@@ -140,11 +140,11 @@ enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
                                                const struct hm_name *name);
 void hm_dns_build_host(struct hm_dns_build *build, const struct hm_name *name);
 
-struct hm_dns_queued;
+struct hm_dns_rebuild_item;
 /* Rebuilds the names for a queue item (rebuild_queue.h). For a domain name, returns the source
  * of its records. For a service, sets `none_healthy` if no instance is healthy. */
-enum hm_dns_holder hm_dns_build_item(struct hm_dns_build *build, const struct hm_dns_queued *item,
-                                     bool *none_healthy);
+enum hm_dns_holder hm_dns_build_item(struct hm_dns_build *build,
+                                     const struct hm_dns_rebuild_item *item, bool *none_healthy);
 /* Rebuilds the name of a virtual host. Returns the source of its records, which need not be the
  * virtual host. */
 enum hm_dns_holder hm_dns_build_vhost(struct hm_dns_build *build, const char *name);

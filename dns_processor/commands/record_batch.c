@@ -60,7 +60,7 @@ int hm_dns_batch_send(struct hm_dns_batch *batch, const struct hm_dns_name_list 
 }
 
 static bool find_resulting(void *context, const char *name, struct hm_arena *arena,
-                           struct hm_dns_static *out)
+                           struct hm_dns_static_records *out)
 {
     const struct hm_dns_batch *batch = context;
     const struct hm_dns_list_name key = {.name = hm_bytes_of_text(name)};
@@ -78,7 +78,7 @@ static bool is_server(void *context, const struct hm_dns_name *name)
     bool found = false;
     for (size_t i = 0; i < batch->resulting.count && !found; i++) {
         HM_LOCAL(hm_arena, arena);
-        struct hm_dns_static own;
+        struct hm_dns_static_records own;
         const struct hm_dns_static_set *servers =
             hm_dns_static_has(batch->resulting.items[i].records, HM_DNS_NS) &&
                     hm_dns_static_read(batch->resulting.items[i].records, &arena, &own)
@@ -111,13 +111,13 @@ static int leave_out_hidden_cuts(struct hm_dns_batch *batch)
         struct hm_dns_list_name *name = &batch->resulting.items[i];
         HM_LOCAL(hm_arena, arena);
         HM_LOCAL(hm_buf, value);
-        struct hm_dns_static own;
+        struct hm_dns_static_records own;
         size_t reported = batch->hidden.size;
         size_t from = 0;
         if (hm_dns_static_has(name->records, HM_DNS_NS) &&
             hm_dns_static_read(name->records, &arena, &own)) {
-            struct hm_dns_static servers = {.sets = {*hm_dns_static_find(&own, HM_DNS_NS)},
-                                            .count = 1};
+            struct hm_dns_static_records servers = {.sets = {*hm_dns_static_find(&own, HM_DNS_NS)},
+                                                    .count = 1};
             hm_dns_static_write(&servers, &value);
             struct hm_dns_list_name requested = {.name = name->name,
                                                  .records = hm_buf_view(&value)};
@@ -148,9 +148,9 @@ int hm_dns_batch_find_occluded(struct hm_dns_batch *batch, const struct hm_dns_l
     int code = leave_out_hidden_cuts(batch);
     for (size_t i = 0; i < count && code == EXIT_OK; i++) {
         HM_LOCAL(hm_arena, arena);
-        struct hm_dns_static own;
+        struct hm_dns_static_records own;
         struct hm_dns_name name;
-        const char *text = hm_dns_text(&arena, names[i].name);
+        const char *text = hm_dns_copy_text(&arena, names[i].name);
         bool known = hm_dns_static_read(names[i].records, &arena, &own) &&
                      hm_dns_name_parse_in(text, &zone, &name) == HM_OK;
         for (uint32_t j = 0; known && j < own.count; j++) {
@@ -190,7 +190,7 @@ static void add_replaced(struct hm_dns_batch *batch, const struct hm_dns_list_na
                          struct hm_bytes configured)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_static own, later;
+    struct hm_dns_static_records own, later;
     if (!hm_dns_static_read(configured, &arena, &own) ||
         !hm_dns_static_read(added->records, &arena, &later)) {
         return;

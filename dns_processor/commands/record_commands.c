@@ -248,7 +248,7 @@ static void put_record(struct hm_cli *cli, const struct hm_dns_list_name *name,
 static void put_name(void *cli, const struct hm_dns_list_name *name)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_static own;
+    struct hm_dns_static_records own;
     bool read = hm_dns_static_read(name->records, &arena, &own);
     for (uint32_t i = 0; read && i < own.count; i++) {
         for (uint32_t j = 0; j < own.sets[i].count; j++) {

@@ -146,8 +146,9 @@ static void put_content(struct hm_cli *cli, const json_t *content)
     }
     hm_cli_cell(cli, "%lld", (long long)json_integer_value(json_object_get(content, "serial")));
     hm_cli_cell(cli, "%lld", (long long)json_integer_value(json_object_get(content, "names")));
-    hm_cli_cell(cli, "%s",
-                HM_DNS_SPAN_TEXT((uint64_t)json_integer_value(json_object_get(content, "age"))));
+    hm_cli_cell(
+        cli, "%s",
+        HM_DNS_DURATION_TEXT((uint64_t)json_integer_value(json_object_get(content, "age"))));
 }
 
 static void put_zone(struct hm_cli *cli, const struct hm_dns_list_zone *zone, json_t *contents,

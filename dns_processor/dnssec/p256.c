@@ -8,7 +8,7 @@
 #include <gnutls/crypto.h>
 #include <string.h>
 
-#define HALF 32u /* size of one of the two numbers of a point or a signature */
+#define SCALAR_BYTES 32u /* size of one of the two numbers of a point or a signature */
 
 /* The GnuTLS symbols to load. */
 #define FUNCTIONS(F)                  \
@@ -39,12 +39,13 @@ bool hm_p256_is_available(void)
 }
 
 /* Converts a number to its fixed size. The library omits leading zeros, or adds one. */
-static void pad_number(const struct library *library, gnutls_datum_t *from, uint8_t out[HALF])
+static void pad_number(const struct library *library, gnutls_datum_t *from,
+                       uint8_t out[SCALAR_BYTES])
 {
-    size_t extra = from->size > HALF ? from->size - HALF : 0;
+    size_t extra = from->size > SCALAR_BYTES ? from->size - SCALAR_BYTES : 0;
     size_t size = from->size - extra;
-    memset(out, 0, HALF - size);
-    memcpy(out + HALF - size, from->data + extra, size);
+    memset(out, 0, SCALAR_BYTES - size);
+    memcpy(out + SCALAR_BYTES - size, from->data + extra, size);
     hm_wipe(from->data, from->size);
     (*library->gnutls_free)(from->data);
 }
@@ -68,7 +69,7 @@ bool hm_p256_make(uint8_t secret[HM_P256_SECRET_BYTES], uint8_t public_key[HM_P2
             0;
     HM_ASSERT(made && curve == GNUTLS_ECC_CURVE_SECP256R1);
     pad_number(&library, &x, public_key);
-    pad_number(&library, &y, public_key + HALF);
+    pad_number(&library, &y, public_key + SCALAR_BYTES);
     pad_number(&library, &k, secret);
     library.gnutls_privkey_deinit(key);
     return true;
@@ -79,8 +80,8 @@ bool hm_p256_is_pair(const uint8_t secret[HM_P256_SECRET_BYTES],
 {
     struct library library;
     gnutls_privkey_t key;
-    gnutls_datum_t x = {(uint8_t *)public_key, HALF};
-    gnutls_datum_t y = {(uint8_t *)public_key + HALF, HALF};
+    gnutls_datum_t x = {(uint8_t *)public_key, SCALAR_BYTES};
+    gnutls_datum_t y = {(uint8_t *)public_key + SCALAR_BYTES, SCALAR_BYTES};
     gnutls_datum_t k = {(uint8_t *)secret, HM_P256_SECRET_BYTES};
     if (!load_gnutls(&library) || library.gnutls_privkey_init(&key) != 0) {
         return false;
@@ -98,8 +99,8 @@ void hm_p256_sign(const uint8_t secret[HM_P256_SECRET_BYTES],
 {
     struct library library;
     gnutls_privkey_t key;
-    gnutls_datum_t x = {(uint8_t *)public_key, HALF};
-    gnutls_datum_t y = {(uint8_t *)public_key + HALF, HALF};
+    gnutls_datum_t x = {(uint8_t *)public_key, SCALAR_BYTES};
+    gnutls_datum_t y = {(uint8_t *)public_key + SCALAR_BYTES, SCALAR_BYTES};
     gnutls_datum_t k = {(uint8_t *)secret, HM_P256_SECRET_BYTES};
     gnutls_datum_t data = {(uint8_t *)message.data, (unsigned)message.size};
     gnutls_datum_t signature;
@@ -114,7 +115,7 @@ void hm_p256_sign(const uint8_t secret[HM_P256_SECRET_BYTES],
         library.gnutls_decode_rs_value(&signature, &r, &s) == 0;
     HM_ASSERT(done);
     pad_number(&library, &r, out);
-    pad_number(&library, &s, out + HALF);
+    pad_number(&library, &s, out + SCALAR_BYTES);
     (*library.gnutls_free)(signature.data);
     library.gnutls_privkey_deinit(key);
 }

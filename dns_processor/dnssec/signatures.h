@@ -17,9 +17,9 @@ uint32_t hm_dnssec_inception(struct hm_bytes owner, uint16_t type, uint32_t time
 
 /* Validity at `now` of the signatures of a zone with this signing time. */
 enum hm_dnssec_period {
-    HM_DNSSEC_HOLDS,
-    HM_DNSSEC_EARLY, /* some signatures are not valid yet */
-    HM_DNSSEC_LATE   /* some signatures have expired */
+    HM_DNSSEC_VALID,
+    HM_DNSSEC_NOT_YET_VALID, /* some signatures are not valid yet */
+    HM_DNSSEC_EXPIRED        /* some signatures have expired */
 };
 enum hm_dnssec_period hm_dnssec_period(uint32_t time, uint32_t now);
 

@@ -13,7 +13,7 @@
 #define TARGETS_COMPARED 16
 
 /* State of a response under construction. */
-struct answering {
+struct answer_builder {
     struct hm_dns_reply *reply;
     const struct hm_dns_query *query;
     const struct hm_dns_image *zone;
@@ -27,11 +27,11 @@ struct answering {
     struct hm_nsec3_hashes *hashes; /* this thread's cache of NSEC3 hashes */
     /* Set only for compact denial, which signs wildcard expansions and an NSEC record for `name`
      * online. `denial` is the type bitmap of that NSEC record. */
-    const struct hm_dnssec_online *online;
+    const struct hm_dnssec_online_signer *online;
     struct hm_bytes denial;
     bool exhausted; /* online signing failed, usually because of the rate limit */
     /* The last RRset answered. Addresses of its targets go into the additional section. */
-    const struct hm_dns_image_set *leads;
+    const struct hm_dns_image_set *last_rrset;
     const struct hm_dns_image_name *cut; /* the delegation, for a referral; otherwise NULL */
     /* The arrays below are left uninitialized: clearing them would cost more than most answers. */
     /* The names that were looked up so far, to detect loops. */
@@ -45,7 +45,7 @@ struct answering {
 
 /* Appends a record. Every owner name ends in the zone name, so that suffix is a compression
  * pointer into the question. */
-static void append_record(struct answering *answering, struct hm_bytes owner, uint16_t type,
+static void append_record(struct answer_builder *answering, struct hm_bytes owner, uint16_t type,
                           uint32_t ttl, struct hm_bytes rdata, uint16_t *count)
 {
     struct hm_dns_reply *reply = answering->reply;
@@ -70,8 +70,9 @@ static void append_record(struct answering *answering, struct hm_bytes owner, ui
 }
 
 /* Appends the signatures of one type at a name, with the TTL of the records that they cover. */
-static void append_signatures(struct answering *answering, const struct hm_dns_image_name *name,
-                              struct hm_bytes owner, uint16_t type, uint32_t ttl, uint16_t *count)
+static void append_signatures(struct answer_builder *answering,
+                              const struct hm_dns_image_name *name, struct hm_bytes owner,
+                              uint16_t type, uint32_t ttl, uint16_t *count)
 {
     const struct hm_dns_image_set *set = hm_dns_image_find_set(name, HM_DNS_RRSIG);
     for (uint32_t i = 0; set && answering->query->dnssec_ok && i < set->count; i++) {
@@ -83,15 +84,15 @@ static void append_signatures(struct answering *answering, const struct hm_dns_i
 
 /* Signs an RRset online and appends the RRSIG record. Sets `exhausted` instead if the rate limit
  * is reached. */
-static void append_made(struct answering *answering, struct hm_bytes owner,
+static void append_made(struct answer_builder *answering, struct hm_bytes owner,
                         const struct hm_dns_image_set *set, uint16_t *count)
 {
-    const struct hm_dnssec_online *online = answering->online;
+    const struct hm_dnssec_online_signer *online = answering->online;
     const struct hm_dnssec_signer *signer = online->signer;
-    struct hm_dnssec_allowance *allowance = online->allowance;
+    struct hm_dnssec_rate_limit *allowance = online->allowance;
     HM_LOCAL(hm_buf, signature);
     if (allowance->second != online->second) {
-        *allowance = (struct hm_dnssec_allowance){.second = online->second};
+        *allowance = (struct hm_dnssec_rate_limit){.second = online->second};
     }
     if (allowance->count >= HM_DNSSEC_ONLINE_MAX) {
         answering->exhausted = true;
@@ -104,7 +105,7 @@ static void append_made(struct answering *answering, struct hm_bytes owner,
 }
 
 /* Appends an RRset and its signatures. `owner` differs from `name` for a wildcard expansion. */
-static void append_set(struct answering *answering, const struct hm_dns_image_name *name,
+static void append_set(struct answer_builder *answering, const struct hm_dns_image_name *name,
                        struct hm_bytes owner, const struct hm_dns_image_set *set, uint16_t *count)
 {
     uint32_t first = (uint32_t)((uint64_t)answering->rotation * set->count >> 32);
@@ -119,7 +120,7 @@ static void append_set(struct answering *answering, const struct hm_dns_image_na
     }
 }
 
-static void append_soa(struct answering *answering, bool negative, uint16_t *count)
+static void append_soa(struct answer_builder *answering, bool negative, uint16_t *count)
 {
     uint32_t ttl;
     struct hm_bytes soa = hm_dns_image_soa(answering->zone, &ttl);
@@ -146,7 +147,7 @@ static struct hm_bytes types_of(const struct hm_dns_image_name *name)
 }
 
 /* Appends a signed NSEC record for `answering->name`. */
-static void append_denial(struct answering *answering)
+static void append_denial(struct answer_builder *answering)
 {
     uint32_t ttl;
     struct hm_bytes soa = hm_dns_image_soa(answering->zone, &ttl);
@@ -165,7 +166,7 @@ static void append_denial(struct answering *answering)
 }
 
 /* Adds a name whose NSEC or NSEC3 records prove the answer, once. NULL is ignored. */
-static void add_proof(struct answering *answering, const struct hm_dns_image_name *at)
+static void add_proof(struct answer_builder *answering, const struct hm_dns_image_name *at)
 {
     for (size_t i = 0; i < answering->proof_count; i++) {
         if (answering->proofs[i] == at) {
@@ -180,7 +181,7 @@ static void add_proof(struct answering *answering, const struct hm_dns_image_nam
 /* Adds the proof for a name: its own NSEC record, or the previous name's NSEC record, which
  * covers the name. `at` is the name's entry, or NULL if the name has no entry. Secondary zones
  * may lack NSEC records. */
-static void prove_by_nsec(struct answering *answering, struct hm_bytes name,
+static void prove_by_nsec(struct answer_builder *answering, struct hm_bytes name,
                           const struct hm_dns_image_name *at)
 {
     if (!hm_dns_image_find_set(hm_dns_image_top(answering->zone), HM_DNS_NSEC)) {
@@ -205,7 +206,7 @@ static void prove_by_nsec(struct answering *answering, struct hm_bytes name,
 
 /* Returns the owner of the NSEC3 record that matches a name or (`matches` is false) covers it.
  * NULL: there is none, or the answer has hashed HASHES_MAX names. */
-static const struct hm_dns_image_name *find_hashed(struct answering *answering,
+static const struct hm_dns_image_name *find_hashed(struct answer_builder *answering,
                                                    struct hm_bytes parameters, struct hm_bytes name,
                                                    struct hm_nsec3_hashes *hashes, bool *matches)
 {
@@ -219,7 +220,7 @@ static const struct hm_dns_image_name *find_hashed(struct answering *answering,
  * or an empty non-terminal above it may have no NSEC3 record. The proof is then the closest
  * provable encloser (RFC 5155, section 7.2.4) and the record that covers the next closer name.
  * Returns the name whose NSEC3 record was found. */
-static struct hm_bytes prove_existing(struct answering *answering, struct hm_bytes name,
+static struct hm_bytes prove_existing(struct answer_builder *answering, struct hm_bytes name,
                                       const struct hm_dns_image_name *at)
 {
     struct hm_bytes parameters = hm_nsec3_parameters(answering->zone);
@@ -245,7 +246,8 @@ static struct hm_bytes prove_existing(struct answering *answering, struct hm_byt
 
 /* Adds the proof that `name` does not exist. `above` is its closest encloser. With NSEC3, the
  * proof covers the next closer name, which is one label longer than `above`. */
-static void prove_missing(struct answering *answering, struct hm_bytes name, struct hm_bytes above)
+static void prove_missing(struct answer_builder *answering, struct hm_bytes name,
+                          struct hm_bytes above)
 {
     struct hm_bytes parameters = hm_nsec3_parameters(answering->zone);
     bool matches;
@@ -269,7 +271,7 @@ static struct hm_bytes put_wildcard(struct hm_bytes above, uint8_t wire[HM_DNS_N
 
 /* Adds the proof that the wildcard below `above` does not exist or lacks the queried type. Call
  * after prove_missing. `at` is the wildcard's entry, or NULL. */
-static void prove_wildcard(struct answering *answering, struct hm_bytes above,
+static void prove_wildcard(struct answer_builder *answering, struct hm_bytes above,
                            const struct hm_dns_image_name *at)
 {
     struct hm_bytes parameters = hm_nsec3_parameters(answering->zone);
@@ -283,7 +285,7 @@ static void prove_wildcard(struct answering *answering, struct hm_bytes above,
     add_proof(answering, find_hashed(answering, parameters, wildcard, answering->hashes, &matches));
 }
 
-static void append_proofs(struct answering *answering)
+static void append_proofs(struct answer_builder *answering)
 {
     for (size_t i = 0; answering->query->dnssec_ok && i < answering->proof_count; i++) {
         const struct hm_dns_image_name *at = answering->proofs[i];
@@ -296,15 +298,15 @@ static void append_proofs(struct answering *answering)
 /* ---- names ---- */
 
 /* Writes a referral: the NS records, and the DS records or proof of their absence. */
-static void write_referral(struct answering *answering, const struct hm_dns_image_name *cut)
+static void write_referral(struct answer_builder *answering, const struct hm_dns_image_name *cut)
 {
     struct hm_dns_reply *reply = answering->reply;
     const struct hm_dns_image_set *ds =
         answering->query->dnssec_ok ? hm_dns_image_find_set(cut, HM_DNS_DS) : NULL;
     reply->authoritative = reply->answer_count > 0; /* AA refers to a preceding CNAME */
-    answering->leads = hm_dns_image_find_set(cut, HM_DNS_NS);
+    answering->last_rrset = hm_dns_image_find_set(cut, HM_DNS_NS);
     answering->cut = cut;
-    append_set(answering, cut, cut->name, answering->leads, &reply->authority_count);
+    append_set(answering, cut, cut->name, answering->last_rrset, &reply->authority_count);
     if (ds) {
         append_set(answering, cut, cut->name, ds, &reply->authority_count);
     } else {
@@ -321,9 +323,9 @@ static struct hm_bytes target_of(const struct hm_dns_image_set *leads, uint32_t 
 /* Appends the in-zone addresses of the answer's targets to the additional section. In-domain
  * glue is required (RFC 9471) and causes truncation if it does not fit; other addresses are
  * optional. */
-static void append_addresses(struct answering *answering)
+static void append_addresses(struct answer_builder *answering)
 {
-    const struct hm_dns_image_set *leads = answering->leads;
+    const struct hm_dns_image_set *leads = answering->last_rrset;
     uint16_t offset;
     if (!leads || !hm_dns_static_finds_addresses(leads->type, &offset)) {
         return;
@@ -351,11 +353,11 @@ static void append_addresses(struct answering *answering)
 
 /* ---- lookup ---- */
 
-enum next { DONE, MISSING, NO_DATA, FOLLOW };
+enum lookup_result { DONE, MISSING, NO_DATA, FOLLOW };
 
 /* Continues with the target of a CNAME record. Returns DONE if the target is outside the zone,
  * or the chain loops or is too long. */
-static enum next follow_cname(struct answering *answering, struct hm_bytes target)
+static enum lookup_result follow_cname(struct answer_builder *answering, struct hm_bytes target)
 {
     bool ends = answering->reply->truncated || answering->followed_count == HM_DNS_LINKS_MAX ||
                 !hm_dns_name_is_within(target, answering->apex);
@@ -372,7 +374,8 @@ static enum next follow_cname(struct answering *answering, struct hm_bytes targe
 
 /* Answers with the records of `name`, which is the name being resolved or its wildcard. Returns
  * FOLLOW after a CNAME record, with `answering->name` set to the target. */
-static enum next answer_from(struct answering *answering, const struct hm_dns_image_name *name)
+static enum lookup_result answer_from(struct answer_builder *answering,
+                                      const struct hm_dns_image_name *name)
 {
     uint16_t type = answering->query->type;
     uint16_t *count = &answering->reply->answer_count;
@@ -392,14 +395,16 @@ static enum next answer_from(struct answering *answering, const struct hm_dns_im
         return NO_DATA;
     }
     append_set(answering, name, owner, set ? set : cname, count);
-    answering->leads = set;
+    answering->last_rrset = set;
     return set ? DONE : follow_cname(answering, cname->rdata[0]);
 }
 
 /* Appends a DNAME record, unless the chain has already used it, and the synthesized CNAME
  * record, which is unsigned (RFC 6672, section 5.3.1). */
-static enum next answer_dname(struct answering *answering, const struct hm_dns_image_name *above,
-                              const struct hm_dns_image_set *dname, enum hm_dns_rcode *rcode)
+static enum lookup_result answer_dname(struct answer_builder *answering,
+                                       const struct hm_dns_image_name *above,
+                                       const struct hm_dns_image_set *dname,
+                                       enum hm_dns_rcode *rcode)
 {
     struct hm_bytes name = answering->name;
     struct hm_bytes target = dname->rdata[0];
@@ -428,8 +433,8 @@ static enum next answer_dname(struct answering *answering, const struct hm_dns_i
 
 /* Answers for a name without records: it is an empty non-terminal, a wildcard or a DNAME record
  * applies, or it does not exist. `above` is the closest encloser. */
-static enum next answer_missing(struct answering *answering, struct hm_bytes above,
-                                enum hm_dns_rcode *rcode)
+static enum lookup_result answer_missing(struct answer_builder *answering, struct hm_bytes above,
+                                         enum hm_dns_rcode *rcode)
 {
     struct hm_bytes name = answering->name;
     uint8_t wire[HM_DNS_NAME_MAX + 2];
@@ -450,7 +455,7 @@ static enum next answer_missing(struct answering *answering, struct hm_bytes abo
     if (answering->query->dnssec_ok && !answering->online) {
         prove_missing(answering, name, above);
     }
-    enum next next = wildcard.at ? answer_from(answering, wildcard.at) : NO_DATA;
+    enum lookup_result next = wildcard.at ? answer_from(answering, wildcard.at) : NO_DATA;
     if (next == NO_DATA && answering->online) {
         answering->denial = wildcard.at ? types_of(wildcard.at)
                             : found     ? (struct hm_bytes){no_types, sizeof no_types}
@@ -461,8 +466,9 @@ static enum next answer_missing(struct answering *answering, struct hm_bytes abo
     return next == NO_DATA && !found ? MISSING : next;
 }
 
-static enum next answer_name(struct answering *answering, const struct hm_dns_image_match *found,
-                             enum hm_dns_rcode *rcode)
+static enum lookup_result answer_name(struct answer_builder *answering,
+                                      const struct hm_dns_image_match *found,
+                                      enum hm_dns_rcode *rcode)
 {
     struct hm_bytes name = answering->name;
     if (found->cut && (answering->query->type != HM_DNS_DS || found->cut != found->at)) {
@@ -472,7 +478,7 @@ static enum next answer_name(struct answering *answering, const struct hm_dns_im
     if (!found->at) {
         return answer_missing(answering, found->encloser, rcode);
     }
-    enum next next = answer_from(answering, found->at);
+    enum lookup_result next = answer_from(answering, found->at);
     if (next == NO_DATA) {
         (void)prove_existing(answering, name, found->at);
     }
@@ -483,10 +489,10 @@ static enum next answer_name(struct answering *answering, const struct hm_dns_im
 static enum hm_dns_rcode answer_fully(struct hm_dns_reply *reply, const struct hm_dns_query *query,
                                       const struct hm_dns_image *zone, uint32_t rotation,
                                       struct hm_nsec3_hashes *hashes,
-                                      const struct hm_dnssec_online *online,
+                                      const struct hm_dnssec_online_signer *online,
                                       struct hm_dns_image_match *found)
 {
-    struct answering answering;
+    struct answer_builder answering;
     answering.reply = reply;
     answering.query = query;
     answering.zone = zone;
@@ -501,10 +507,10 @@ static enum hm_dns_rcode answer_fully(struct hm_dns_reply *reply, const struct h
     answering.online = query->dnssec_ok ? online : NULL;
     answering.denial = (struct hm_bytes){0};
     answering.exhausted = false;
-    answering.leads = NULL;
+    answering.last_rrset = NULL;
     answering.cut = NULL;
     enum hm_dns_rcode rcode = HM_DNS_NOERROR;
-    enum next next = answer_name(&answering, found, &rcode);
+    enum lookup_result next = answer_name(&answering, found, &rcode);
     while (next == FOLLOW) {
         hm_dns_image_look_up(zone, answering.name, found);
         next = answer_name(&answering, found, &rcode);
@@ -582,7 +588,7 @@ static bool answer_directly(struct hm_dns_reply *reply, const struct hm_dns_quer
 enum hm_dns_rcode hm_dnssec_answer(struct hm_dns_reply *reply, const struct hm_dns_query *query,
                                    const struct hm_dns_image *zone, uint32_t rotation,
                                    struct hm_nsec3_hashes *hashes,
-                                   const struct hm_dnssec_online *online)
+                                   const struct hm_dnssec_online_signer *online)
 {
     struct hm_dns_image_match found;
     if (online && query->type == NXNAME) {

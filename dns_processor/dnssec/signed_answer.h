@@ -13,13 +13,13 @@
  * retry over TCP, which cannot be spoofed and has a separate thread. TCP queries above the limit
  * get SERVFAIL. */
 #define HM_DNSSEC_ONLINE_MAX 1500u
-struct hm_dnssec_allowance { /* rate limit for online signing; one per thread */
-    uint64_t second;         /* second of the last signature */
-    uint32_t count;          /* number of signatures in that second */
+struct hm_dnssec_rate_limit { /* rate limit for online signing; one per thread */
+    uint64_t second;          /* second of the last signature */
+    uint32_t count;           /* number of signatures in that second */
 };
-struct hm_dnssec_online {
+struct hm_dnssec_online_signer {
     const struct hm_dnssec_signer *signer;
-    struct hm_dnssec_allowance *allowance;
+    struct hm_dnssec_rate_limit *allowance;
     uint64_t second; /* current second, by any clock */
     bool tcp;
 };
@@ -31,4 +31,4 @@ struct hm_dnssec_online {
 enum hm_dns_rcode hm_dnssec_answer(struct hm_dns_reply *reply, const struct hm_dns_query *query,
                                    const struct hm_dns_image *zone, uint32_t rotation,
                                    struct hm_nsec3_hashes *hashes,
-                                   const struct hm_dnssec_online *online);
+                                   const struct hm_dnssec_online_signer *online);

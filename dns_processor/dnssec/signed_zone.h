@@ -12,9 +12,9 @@
 /* The keys and parameters with which a zone is signed. */
 struct hm_dnssec_signer {
     struct hm_dnssec_key keys[HM_DNSSEC_KEYS_MAX];
-    uint32_t key_count; /* number of `keys`, at least 1; all keys sign the DNSKEY records */
-    bool lacks_second;  /* this node has no private key for keys[1] */
-    uint32_t active;    /* index of the key that signs all other records */
+    uint32_t key_count;    /* number of `keys`, at least 1; all keys sign the DNSKEY records */
+    bool lacks_second_key; /* this node has no private key for keys[1] */
+    uint32_t active;       /* index of the key that signs all other records */
     /* Index of the key for the parent zone's DS record, which is in CDS and CDNSKEY. */
     uint32_t parent;
     uint32_t time; /* signing time, Unix seconds (signatures.h) */

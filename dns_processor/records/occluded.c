@@ -26,7 +26,7 @@ bool hm_dns_is_occluded(const struct hm_dns_zone_records *records, const struct 
     while (!found && hm_dns_name_labels_before(&at, zone) > 0) {
         bool is_below = at.size < name->size;
         HM_LOCAL(hm_arena, arena);
-        struct hm_dns_static own = {0};
+        struct hm_dns_static_records own = {0};
         (void)records->find(records->context, hm_dns_static_name(&at, zone, text), &arena, &own);
         if (is_below && hm_dns_static_find(&own, HM_DNS_DNAME)) {
             found = "a DNAME record, which redirects all names below it";

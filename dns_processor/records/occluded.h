@@ -10,7 +10,7 @@ struct hm_dns_zone_records {
     void *context;
     /* Loads the records of a name relative to the zone. Returns false if there are none. */
     bool (*find)(void *context, const char *name, struct hm_arena *arena,
-                 struct hm_dns_static *out);
+                 struct hm_dns_static_records *out);
     /* Returns true if `name` is the target of an NS record. If NULL, every address counts as
      * glue. */
     bool (*is_server)(void *context, const struct hm_dns_name *name);

@@ -43,7 +43,7 @@ static void put_record(uint16_t type, struct hm_bytes rdata, struct hm_buf *out)
 void hm_dns_summarize_records(struct hm_bytes value, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_static records;
+    struct hm_dns_static_records records;
     size_t count = 0;
     if (!hm_dns_static_read(value, &arena, &records)) {
         hm_buf_append_text(out, "invalid records");

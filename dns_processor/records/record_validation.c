@@ -497,7 +497,7 @@ static const struct {
     {32769, NULL, is_ds},                            /* DLV */
 };
 
-bool hm_dns_form_fits(uint16_t type, struct hm_bytes rdata)
+bool hm_dns_rdata_is_valid(uint16_t type, struct hm_bytes rdata)
 {
     for (size_t i = 0; i < HM_COUNT(forms); i++) {
         if (forms[i].type == type) {

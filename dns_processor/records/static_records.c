@@ -54,15 +54,16 @@ static size_t scan_string(const uint8_t *at, size_t left)
     return left > 0 && at[0] < left ? (size_t)at[0] + 1 : 0;
 }
 
-#define RESTS "*rxBL" /* field codes that consume the rest of the RDATA */
+#define TRAILING_FIELDS "*rxBL" /* field codes that consume the rest of the RDATA */
 
-/* Returns the size of an RDATA field, or 0 if the field is invalid or is an empty RESTS field. */
+/* Returns the size of an RDATA field, or 0 if the field is invalid or is an empty TRAILING_FIELDS
+ * field. */
 static size_t scan_field(char part, uint8_t *at, size_t left)
 {
-    return part == 'n'           ? normalize_name(at, left)
-           : strchr("tTw", part) ? scan_string(at, left)
-           : strchr(RESTS, part) ? left
-                                 : hm_dns_field_size(part);
+    return part == 'n'                     ? normalize_name(at, left)
+           : strchr("tTw", part)           ? scan_string(at, left)
+           : strchr(TRAILING_FIELDS, part) ? left
+                                           : hm_dns_field_size(part);
 }
 
 bool hm_dns_static_check(uint16_t type, uint8_t *rdata, size_t size)
@@ -80,7 +81,7 @@ bool hm_dns_static_check(uint16_t type, uint8_t *rdata, size_t size)
     for (const char *part = known->parts; *part; part += *part != 'T' || at == size) {
         size_t left = size - at;
         size_t taken = scan_field(*part, rdata + at, left);
-        if ((taken == 0 && !strchr(RESTS, *part)) || taken > left) {
+        if ((taken == 0 && !strchr(TRAILING_FIELDS, *part)) || taken > left) {
             return false;
         }
         at += taken;
@@ -117,7 +118,8 @@ static bool is_valid_rrset(const struct hm_dns_static_set *set, size_t rrset_cou
     return set->type == HM_DNS_DNAME ? set->count == 1 : set->count > 0;
 }
 
-bool hm_dns_static_read(struct hm_bytes value, struct hm_arena *arena, struct hm_dns_static *out)
+bool hm_dns_static_read(struct hm_bytes value, struct hm_arena *arena,
+                        struct hm_dns_static_records *out)
 {
     struct hm_reader in = hm_reader_of(value);
     out->count = hm_wire_get_count(&in, HM_DNS_STATIC_TYPES_MAX);
@@ -136,7 +138,7 @@ bool hm_dns_static_read(struct hm_bytes value, struct hm_arena *arena, struct hm
     return out->count > 0;
 }
 
-void hm_dns_static_write(const struct hm_dns_static *own, struct hm_buf *out)
+void hm_dns_static_write(const struct hm_dns_static_records *own, struct hm_buf *out)
 {
     struct hm_dns_stored_set sets[HM_DNS_STATIC_TYPES_MAX];
     for (uint32_t i = 0; i < own->count; i++) {
@@ -165,12 +167,12 @@ bool hm_dns_static_has(struct hm_bytes value, uint16_t type)
 
 /* ---- changes ---- */
 
-struct hm_dns_static_set *hm_dns_static_find(struct hm_dns_static *own, uint16_t type)
+struct hm_dns_static_set *hm_dns_static_find(struct hm_dns_static_records *own, uint16_t type)
 {
     return HM_FIND(own->sets, own->count, set, set->type == type);
 }
 
-static struct hm_dns_static_set *add_set(struct hm_dns_static *own, uint16_t type)
+static struct hm_dns_static_set *add_set(struct hm_dns_static_records *own, uint16_t type)
 {
     uint32_t at = own->count;
     if (own->count == HM_DNS_STATIC_TYPES_MAX) {
@@ -184,7 +186,8 @@ static struct hm_dns_static_set *add_set(struct hm_dns_static *own, uint16_t typ
     return &own->sets[at];
 }
 
-void hm_dns_static_merge(struct hm_dns_static *own, const struct hm_dns_static *later)
+void hm_dns_static_merge(struct hm_dns_static_records *own,
+                         const struct hm_dns_static_records *later)
 {
     bool alone = hm_dns_static_find(own, HM_DNS_CNAME);
     for (uint32_t i = 0; i < later->count && !alone; i++) {
@@ -200,7 +203,7 @@ void hm_dns_static_merge(struct hm_dns_static *own, const struct hm_dns_static *
     }
 }
 
-bool hm_dns_static_add(struct hm_dns_static *own, struct hm_arena *arena, uint16_t type,
+bool hm_dns_static_add(struct hm_dns_static_records *own, struct hm_arena *arena, uint16_t type,
                        uint32_t ttl, struct hm_bytes rdata)
 {
     struct hm_dns_static_set *set = hm_dns_static_find(own, type);
@@ -227,7 +230,7 @@ bool hm_dns_static_add(struct hm_dns_static *own, struct hm_arena *arena, uint16
     return true;
 }
 
-bool hm_dns_static_remove(struct hm_dns_static *own, uint16_t type, struct hm_bytes rdata)
+bool hm_dns_static_remove(struct hm_dns_static_records *own, uint16_t type, struct hm_bytes rdata)
 {
     struct hm_dns_static_set *set = hm_dns_static_find(own, type);
     if (type == 0) {

@@ -25,7 +25,7 @@ struct hm_dns_static_set {
 };
 
 /* All records at one name. A CNAME record excludes all others. */
-struct hm_dns_static {
+struct hm_dns_static_records {
     struct hm_dns_static_set sets[HM_DNS_STATIC_TYPES_MAX]; /* ordered by type */
     uint32_t count;
     bool has_role_addresses; /* the addresses come from a role, and override all others */
@@ -52,23 +52,25 @@ bool hm_dns_static_finds_addresses(uint16_t type, uint16_t *offset);
 
 /* Parses an untrusted committed value into `arena`. If it is invalid, returns false and leaves
  * `out` empty. */
-bool hm_dns_static_read(struct hm_bytes value, struct hm_arena *arena, struct hm_dns_static *out);
-void hm_dns_static_write(const struct hm_dns_static *own, struct hm_buf *out);
+bool hm_dns_static_read(struct hm_bytes value, struct hm_arena *arena,
+                        struct hm_dns_static_records *out);
+void hm_dns_static_write(const struct hm_dns_static_records *own, struct hm_buf *out);
 /* Returns true if a value contains records of this type. Faster than hm_dns_static_read. */
 bool hm_dns_static_has(struct hm_bytes value, uint16_t type);
 
 /* Adds the records of a source with lower precedence: only types that are not there yet, and
  * nothing beside a CNAME record. */
-void hm_dns_static_merge(struct hm_dns_static *own, const struct hm_dns_static *later);
+void hm_dns_static_merge(struct hm_dns_static_records *own,
+                         const struct hm_dns_static_records *later);
 
-struct hm_dns_static_set *hm_dns_static_find(struct hm_dns_static *own, uint16_t type);
+struct hm_dns_static_set *hm_dns_static_find(struct hm_dns_static_records *own, uint16_t type);
 /* Adds a valid record, and sets the TTL of all records of its type. Returns false if there are
  * too many types. */
-bool hm_dns_static_add(struct hm_dns_static *own, struct hm_arena *arena, uint16_t type,
+bool hm_dns_static_add(struct hm_dns_static_records *own, struct hm_arena *arena, uint16_t type,
                        uint32_t ttl, struct hm_bytes rdata);
 /* Removes one record. Empty `rdata` removes all records of the type, and type 0 removes all
  * records. Returns false if nothing matched. */
-bool hm_dns_static_remove(struct hm_dns_static *own, uint16_t type, struct hm_bytes rdata);
+bool hm_dns_static_remove(struct hm_dns_static_records *own, uint16_t type, struct hm_bytes rdata);
 
 /* Strips HM_DNS_STATIC_FILE from the end of a key, and sets `file` if it was present. Commands and
  * DNS UPDATE cannot modify such records. */

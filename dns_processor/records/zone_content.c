@@ -75,7 +75,7 @@ void hm_dns_content_add_record(void *context, const struct hm_dns_file_record *r
     char text[HM_DNS_NAME_TEXT_BYTES];
     char type[HM_DNS_TYPE_TEXT_BYTES];
     if (hm_dns_name_labels_before(&record->name, &content->zone) < 0) {
-        content->outside++;
+        content->out_of_zone_count++;
         return;
     }
     if (!content->accepts_all && skip_generated_record(content, record, is_apex)) {
@@ -88,8 +88,8 @@ void hm_dns_content_add_record(void *context, const struct hm_dns_file_record *r
                       hm_dns_type_text(record->type, type));
         return;
     }
-    if (!hm_dns_form_fits(record->type, record->rdata)) {
-        hm_conf_error(errors, &record->at, "%s: the %s " HM_DNS_FORM_WHY,
+    if (!hm_dns_rdata_is_valid(record->type, record->rdata)) {
+        hm_conf_error(errors, &record->at, "%s: the %s " HM_DNS_INVALID_RDATA_TEXT,
                       hm_dns_name_format(&record->name, text),
                       hm_dns_type_text(record->type, type));
         return;
@@ -114,7 +114,7 @@ void hm_dns_content_add_record(void *context, const struct hm_dns_file_record *r
     content->has_dname = content->has_dname || record->type == HM_DNS_DNAME;
     content->is_alias = content->is_alias || (is_apex && record->type == HM_DNS_DNAME);
     content->addresses += is_address;
-    content->leaving +=
+    content->external_target_count +=
         hm_dns_static_leaves_zone(&content->zone, &record->name, record->type, record->rdata);
     content->shortened += record->ttl > HM_DNS_STATIC_TTL_MAX;
     content->records[content->record_count++] = (struct hm_dns_content_record){
@@ -139,7 +139,7 @@ static int compare_records(const void *left, const void *right)
 
 /* Adds an RRset from the run of same-type records that starts at `from`. Returns the first
  * record after the run. */
-static const struct hm_dns_content_record *add_set(struct hm_dns_static *own,
+static const struct hm_dns_content_record *add_set(struct hm_dns_static_records *own,
                                                    const struct hm_dns_content_record *from,
                                                    const struct hm_dns_content_record *end,
                                                    struct hm_arena *arena)
@@ -164,7 +164,7 @@ static const struct hm_dns_content_record *add_set(struct hm_dns_static *own,
 static void add_name(struct hm_dns_content *content, const struct hm_dns_content_record *first,
                      const struct hm_dns_content_record *end, struct hm_conf_errors *errors)
 {
-    struct hm_dns_static own = {0};
+    struct hm_dns_static_records own = {0};
     HM_LOCAL(hm_buf, value);
     HM_LOCAL(hm_arena, arena);
     const struct hm_dns_content_record *at = first;

@@ -33,13 +33,13 @@ struct hm_dns_content {
     struct hm_dns_content_record *records;
     size_t record_count;
     bool has_serial;
-    uint32_t serial;   /* serial of the SOA record */
-    size_t apex_ns;    /* number of skipped apex NS records */
-    size_t signatures; /* number of skipped DNSSEC records */
-    size_t outside;    /* number of records outside the zone, skipped as in BIND */
-    size_t addresses;  /* number of records whose target is an IP address */
-    size_t leaving;    /* number of aliases and delegations that leave the zone */
-    size_t shortened;  /* number of records whose TTL was reduced to a week */
+    uint32_t serial;              /* serial of the SOA record */
+    size_t apex_ns;               /* number of skipped apex NS records */
+    size_t signatures;            /* number of skipped DNSSEC records */
+    size_t out_of_zone_count;     /* number of records outside the zone, skipped as in BIND */
+    size_t addresses;             /* number of records whose target is an IP address */
+    size_t external_target_count; /* number of aliases and delegations that leave the zone */
+    size_t shortened;             /* number of records whose TTL was reduced to a week */
     bool has_dname;
     bool is_alias;                  /* the apex has a DNAME record */
     size_t below_dname;             /* number of skipped names below a DNAME */

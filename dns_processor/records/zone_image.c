@@ -11,14 +11,15 @@
  * name. */
 struct hm_dns_image_node {
     atomic_uint refs;
-    uint16_t offset; /* key offset at which the children differ; LEAF for an entry */
-    uint16_t twigs;  /* a bit for each symbol that has a child; 0: the node is an entry */
+    uint16_t offset;       /* key offset at which the children differ; LEAF for an entry */
+    uint16_t child_bitmap; /* a bit for each symbol that has a child; 0: the node is an entry */
 };
 #define LEAF UINT16_MAX
 
 struct branch {
     struct hm_dns_image_node node;
-    struct hm_dns_image_node *child[]; /* one for each bit in `twigs`, in order of the symbols */
+    /* One for each bit in `child_bitmap`, in order of the symbols. */
+    struct hm_dns_image_node *child[];
 };
 
 /* A name with its records, in one allocation, which images and versions of the tree share. */
@@ -147,12 +148,12 @@ static inline unsigned count_bits(unsigned bits)
 /* Returns the child index for a symbol, or the index at which that child would be inserted. */
 static inline unsigned child_index(const struct hm_dns_image_node *node, unsigned symbol)
 {
-    return count_bits(node->twigs & ((1u << symbol) - 1));
+    return count_bits(node->child_bitmap & ((1u << symbol) - 1));
 }
 
-static inline unsigned count_children(unsigned twigs)
+static inline unsigned count_children(unsigned child_bitmap)
 {
-    return count_bits(twigs & 0x7fff) + (twigs >> 15);
+    return count_bits(child_bitmap & 0x7fff) + (child_bitmap >> 15);
 }
 
 static struct hm_dns_image_node *hold_node(struct hm_dns_image_node *node)
@@ -166,30 +167,30 @@ static struct hm_dns_image_node *hold_node(struct hm_dns_image_node *node)
 static void release_node(struct hm_dns_image_node *node)
 {
     if (node && drop_reference(&node->refs)) {
-        for (unsigned i = 0; i < count_children(node->twigs); i++) {
+        for (unsigned i = 0; i < count_children(node->child_bitmap); i++) {
             release_node(child_array(node)[i]);
         }
         hm_free(node);
     }
 }
 
-static struct branch *new_branch(unsigned offset, unsigned twigs)
+static struct branch *new_branch(unsigned offset, unsigned child_bitmap)
 {
-    struct branch *branch =
-        hm_alloc(1, sizeof *branch + count_children(twigs) * sizeof(struct hm_dns_image_node *));
+    struct branch *branch = hm_alloc(1, sizeof *branch + count_children(child_bitmap) *
+                                                             sizeof(struct hm_dns_image_node *));
     atomic_init(&branch->node.refs, 1);
     branch->node.offset = (uint16_t)offset;
-    branch->node.twigs = (uint16_t)twigs;
+    branch->node.child_bitmap = (uint16_t)child_bitmap;
     return branch;
 }
 
-/* Returns a copy of `node` with other `twigs`, and releases `node`. Children that only the copy has
- * are NULL. */
-static struct branch *copy_branch(struct hm_dns_image_node *node, unsigned twigs)
+/* Returns a copy of `node` with other `child_bitmap`, and releases `node`. Children that only the
+ * copy has are NULL. */
+static struct branch *copy_branch(struct hm_dns_image_node *node, unsigned child_bitmap)
 {
-    struct branch *copy = new_branch(node->offset, twigs);
+    struct branch *copy = new_branch(node->offset, child_bitmap);
     for (unsigned symbol = 0; symbol < 16; symbol++) {
-        if (node->twigs & twigs & 1u << symbol) {
+        if (node->child_bitmap & child_bitmap & 1u << symbol) {
             copy->child[child_index(&copy->node, symbol)] =
                 hold_node(child_array(node)[child_index(node, symbol)]);
         }
@@ -203,7 +204,7 @@ static struct branch *writable_branch(struct hm_dns_image_node *node)
 {
     return atomic_load_explicit(&node->refs, memory_order_acquire) == 1
                ? (struct branch *)node
-               : copy_branch(node, node->twigs);
+               : copy_branch(node, node->child_bitmap);
 }
 
 /* --- Names with their records ----------------------------------------------------------------- */
@@ -289,8 +290,8 @@ static bool is_same(const struct hm_dns_image_name *a, const struct hm_dns_image
 /* Returns the first name below a node or (`side` is 1) the last one. */
 static const struct entry *find_edge(const struct hm_dns_image_node *node, int side)
 {
-    while (node->twigs) {
-        node = child_array(node)[side ? count_children(node->twigs) - 1 : 0];
+    while (node->child_bitmap) {
+        node = child_array(node)[side ? count_children(node->child_bitmap) - 1 : 0];
     }
     return entry_of(node);
 }
@@ -298,9 +299,9 @@ static const struct entry *find_edge(const struct hm_dns_image_node *node, int s
 /* Returns the name whose key has the longest prefix in common with `key`. */
 static const struct entry *find_nearest(const struct hm_dns_image_node *node, const struct key *key)
 {
-    while (node->twigs) {
+    while (node->child_bitmap) {
         unsigned symbol = symbol_at(key, node->offset);
-        node = child_array(node)[node->twigs >> symbol & 1 ? child_index(node, symbol) : 0];
+        node = child_array(node)[node->child_bitmap >> symbol & 1 ? child_index(node, symbol) : 0];
     }
     return entry_of(node);
 }
@@ -332,11 +333,11 @@ static const struct hm_dns_image_name *find_adjacent(const struct hm_dns_image_n
     unsigned difference = first_difference(&key, &other);
     const struct hm_dns_image_node *adjacent = NULL;
     const struct hm_dns_image_node *node = root;
-    while (node->offset <= difference && node->twigs) {
+    while (node->offset <= difference && node->child_bitmap) {
         unsigned symbol = symbol_at(&key, node->offset);
         unsigned before = child_index(node, symbol);
-        unsigned behind = before + (node->twigs >> symbol & 1);
-        if (side ? behind < count_children(node->twigs) : before > 0) {
+        unsigned behind = before + (node->child_bitmap >> symbol & 1);
+        if (side ? behind < count_children(node->child_bitmap) : before > 0) {
             adjacent = child_array(node)[side ? behind : before - 1];
         }
         if (node->offset == difference) {
@@ -352,7 +353,7 @@ static const struct hm_dns_image_name *find_adjacent(const struct hm_dns_image_n
 }
 
 /* An entry to insert into a trie, and its position. */
-struct putting {
+struct insertion {
     struct hm_dns_image_node *entry;
     const struct key *key;
     unsigned difference;   /* offset of the first difference from the nearest key */
@@ -362,7 +363,7 @@ struct putting {
 /* Adds or replaces an entry. Takes over the references to `node` and to the entry; the caller owns
  * the returned node, as with all functions here. */
 static struct hm_dns_image_node *put_entry(struct hm_dns_image_node *node,
-                                           const struct putting *putting)
+                                           const struct insertion *putting)
 {
     if (node->offset < putting->difference) {
         struct branch *branch = writable_branch(node);
@@ -377,7 +378,7 @@ static struct hm_dns_image_node *put_entry(struct hm_dns_image_node *node,
     unsigned symbol = symbol_at(putting->key, putting->difference);
     struct branch *branch;
     if (node->offset == putting->difference) {
-        branch = copy_branch(node, node->twigs | 1u << symbol);
+        branch = copy_branch(node, node->child_bitmap | 1u << symbol);
     } else {
         branch = new_branch(putting->difference, 1u << symbol | 1u << putting->other_symbol);
         branch->child[putting->other_symbol > symbol] = node;
@@ -389,7 +390,7 @@ static struct hm_dns_image_node *put_entry(struct hm_dns_image_node *node,
 /* Removes a name, which must exist. Returns the new subtree, or NULL if it is empty. */
 static struct hm_dns_image_node *remove_entry(struct hm_dns_image_node *node, const struct key *key)
 {
-    if (!node->twigs) {
+    if (!node->child_bitmap) {
         release_node(node);
         return NULL;
     }
@@ -400,8 +401,8 @@ static struct hm_dns_image_node *remove_entry(struct hm_dns_image_node *node, co
     if (*child) {
         return &branch->node;
     }
-    branch = copy_branch(&branch->node, branch->node.twigs & ~(1u << symbol));
-    if (count_children(branch->node.twigs) > 1) {
+    branch = copy_branch(&branch->node, branch->node.child_bitmap & ~(1u << symbol));
+    if (count_children(branch->node.child_bitmap) > 1) {
         return &branch->node;
     }
     struct hm_dns_image_node *only = hold_node(branch->child[0]);
@@ -428,7 +429,7 @@ static void change_name(struct hm_dns_image *image, struct hm_dns_image_node **r
         *root = remove_entry(*root, &key);
         return;
     }
-    struct putting putting = {
+    struct insertion putting = {
         .entry = new_entry(change, apex_size), .key = &key, .difference = LEAF};
     if (nearest && !old) {
         make_key(nearest->content.name, apex_size, &other);
@@ -614,7 +615,7 @@ void hm_dns_image_look_up(const struct hm_dns_image *image, struct hm_bytes name
         return;
     }
     make_key(name, apex_size, &key);
-    while (node->twigs) {
+    while (node->child_bitmap) {
         size_t offset = node->offset;
         unsigned symbol = symbol_at(&key, offset);
         /* At a label boundary, an ancestor is the first name in the subtree. */
@@ -625,7 +626,7 @@ void hm_dns_image_look_up(const struct hm_dns_image *image, struct hm_bytes name
                              ? &above->content
                              : NULL;
         }
-        node = child_array(node)[node->twigs >> symbol & 1 ? child_index(node, symbol) : 0];
+        node = child_array(node)[node->child_bitmap >> symbol & 1 ? child_index(node, symbol) : 0];
     }
     const struct entry *nearest = entry_of(node);
     if (hm_bytes_equal(nearest->content.name, name)) {
@@ -720,9 +721,9 @@ bool hm_dns_image_walk_next(struct hm_dns_image_walk *walk, const struct hm_dns_
         }
         /* Expand the node closer to the root, so that shared subtrees below it are detected. */
         int which = !next[0] || (next[1] && next[1]->offset < next[0]->offset);
-        if (next[which]->twigs) {
+        if (next[which]->child_bitmap) {
             const struct hm_dns_image_node *node = pop_node(walk, which);
-            push_siblings(walk, which, child_array(node), count_children(node->twigs));
+            push_siblings(walk, which, child_array(node), count_children(node->child_bitmap));
             continue;
         }
         int order =

@@ -322,7 +322,7 @@ static const char *find_role_source(struct hm_module_ctx *ctx, const struct hm_d
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_view view = hm_dns_cluster_view(ctx);
-    struct hm_dns_static own;
+    struct hm_dns_static_records own;
     struct hm_dns_role_record record;
     char within[HM_DNS_NAME_TEXT_BYTES];
     const char *apex = HM_DNS_NAME_TEXT(hm_dns_zone_name(zone));

@@ -27,15 +27,17 @@ static void on_check(const struct hm_conf_node *section, const struct hm_conf_no
 
 /* ---- batching of settings changes ---- */
 
-#define FEW_ZONES  64u /* setting changes are batched only if the node has more zones than this */
-#define ZONES_A_MS 10u /* zones per millisecond of batching delay */
-#define PAUSES     10u /* maximum duration of a batch, in multiples of the batching delay */
+/* Setting changes are batched only if the node has more zones than this. */
+#define UNBATCHED_ZONES_MAX 64u
+#define ZONES_PER_MS        10u /* zones per millisecond of batching delay */
+/* Maximum duration of a batch, in multiples of the batching delay. */
+#define BATCH_DELAYS_MAX 10u
 
 /* A batch of changes to zone settings, which is dispatched as a single change. */
-struct hm_dns_gathered {
+struct hm_dns_settings_batch {
     hm_ms until;
-    hm_ms latest;                      /* upper bound for `until` */
-    bool signs;                        /* the batch affects DNSSEC */
+    hm_ms until_max;                   /* upper bound for `until` */
+    bool affects_dnssec;               /* the batch affects DNSSEC */
     char zone[HM_DNS_NAME_TEXT_BYTES]; /* the only affected zone; "" for any */
 };
 
@@ -44,26 +46,26 @@ struct hm_dns_gathered {
  * stall the node. Returns true if the note was deferred. */
 static bool batch_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
-    struct hm_dns_gathered *gathered = dns->gathered;
+    struct hm_dns_settings_batch *gathered = dns->settings_batch;
     hm_ms now = hm_module_now(dns->ctx);
-    hm_ms pause = dns->zones.count / ZONES_A_MS;
-    if (dns->zones.count <= FEW_ZONES || !hm_dns_is_setting(&note->scope)) {
+    hm_ms pause = dns->zones.count / ZONES_PER_MS;
+    if (dns->zones.count <= UNBATCHED_ZONES_MAX || !hm_dns_is_setting(&note->scope)) {
         return false;
     }
     /* The first change after a quiet period is dispatched at the end of this event loop
      * iteration, together with the other changes of the same write. */
     bool is_first = now >= gathered->until;
-    gathered->latest = is_first && !dns->changes_wait ? now : gathered->latest;
-    gathered->until = hm_min(now + pause, gathered->latest);
+    gathered->until_max = is_first && !dns->changes_wait ? now : gathered->until_max;
+    gathered->until = hm_min(now + pause, gathered->until_max);
     struct hm_bytes zone = hm_dns_key_zone(note->key);
     bool is_one = !hm_name_is(&note->scope, HM_DNS_SCOPE_ZONES) &&
                   (!dns->changes_wait || hm_bytes_equal(zone, hm_bytes_of_text(gathered->zone)));
     snprintf(gathered->zone, sizeof gathered->zone, "%.*s", is_one ? (int)zone.size : 0, zone.data);
     dns->changes_wait = true;
     struct hm_bytes option = hm_dns_key_tail(note->key);
-    gathered->signs = gathered->signs ||
-                      hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_DNSSEC)) ||
-                      hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_SIGNING));
+    gathered->affects_dnssec = gathered->affects_dnssec ||
+                               hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_DNSSEC)) ||
+                               hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_SIGNING));
     return true;
 }
 
@@ -71,15 +73,17 @@ static bool batch_change(struct hm_dns *dns, const struct hm_change_note *note)
  * zones. */
 static void dispatch_batch(struct hm_dns *dns, hm_ms now)
 {
-    struct hm_dns_gathered *gathered = dns->gathered;
+    struct hm_dns_settings_batch *gathered = dns->settings_batch;
     HM_LOCAL(hm_buf, key);
-    hm_buf_printf(&key, "%s %s", gathered->zone, gathered->signs ? HM_DNS_OPTION_DNSSEC : "");
+    hm_buf_printf(&key, "%s %s", gathered->zone,
+                  gathered->affects_dnssec ? HM_DNS_OPTION_DNSSEC : "");
     const struct hm_change_note note = {HM_CHANGE_RECORD, .scope = hm_name_of(HM_DNS_SCOPE_OPTIONS),
                                         .key = hm_buf_view(&key)};
     if (dns->changes_wait && now >= gathered->until) {
         /* Keep deferring changes until there is a quiet period. */
-        hm_ms pause = dns->zones.count / ZONES_A_MS;
-        *gathered = (struct hm_dns_gathered){.until = now + pause, .latest = now + PAUSES * pause};
+        hm_ms pause = dns->zones.count / ZONES_PER_MS;
+        *gathered = (struct hm_dns_settings_batch){.until = now + pause,
+                                                   .until_max = now + BATCH_DELAYS_MAX * pause};
         dns->changes_wait = false;
         HM_DNS_CALL_SUBSYSTEMS(changed, dns, &note)
     }
@@ -91,7 +95,7 @@ static void dispatch_batch(struct hm_dns *dns, hm_ms now)
 static void tick_subsystems(struct hm_dns *dns, hm_ms now)
 {
     dispatch_batch(dns, now);
-    hm_ms next = dns->changes_wait ? dns->gathered->until : HM_NEVER;
+    hm_ms next = dns->changes_wait ? dns->settings_batch->until : HM_NEVER;
     for (size_t i = 0; hm_dns_subsystems[i]; i++) {
         const struct hm_dns_subsystem *part = hm_dns_subsystems[i];
         if (part->tick && part->deadline(dns) <= now) {
@@ -134,7 +138,7 @@ static void apply_settings(struct hm_dns *dns, const struct hm_conf_node *sectio
      * reconfiguration is slow with thousands of zones. */
     if (dns->section && hm_conf_same(dns->section, section)) {
         dns->section = section;
-        hm_dns_zones_try_again(&dns->zones);
+        hm_dns_zones_retry_writes(&dns->zones);
         HM_DNS_CALL_SUBSYSTEMS(configure, dns, section, errors)
         return;
     }
@@ -160,7 +164,7 @@ static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_no
     HM_LOCAL(hm_conf_errors, errors);
     dns->ctx = ctx;
     dns->self.name = hm_module_name(ctx);
-    dns->gathered = hm_alloc(1, sizeof *dns->gathered);
+    dns->settings_batch = hm_alloc(1, sizeof *dns->settings_batch);
     hm_dns_thread_enter();
     for (size_t i = 0; hm_dns_subsystems[i]; i++) {
         set_state(dns, hm_dns_subsystems[i], true);
@@ -270,7 +274,7 @@ static void on_fini(struct hm_module_ctx *ctx)
     for (size_t i = 0; hm_dns_subsystems[i]; i++) {
         set_state(dns, hm_dns_subsystems[i], false);
     }
-    hm_free(dns->gathered);
+    hm_free(dns->settings_batch);
     hm_dns_zones_fini(&dns->zones);
     hm_dns_settings_fini(&dns->settings);
     hm_dns_thread_leave();

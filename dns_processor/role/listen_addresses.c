@@ -10,8 +10,9 @@
 
 #include <string.h>
 
-#define POLL_INTERVAL_MS 1000u  /* interval for polling local addresses, such as new VIPs */
-#define FEWER_MS         60000u /* a missing address is removed from the records after this time */
+#define POLL_INTERVAL_MS 1000u /* interval for polling local addresses, such as new VIPs */
+/* A missing address is removed from the records after this time. */
+#define ADDRESS_GRACE_MS 60000u
 /* Maximum time to hold queries at startup while the zones load. After that, queries get SERVFAIL
  * so that resolvers try another server, which they would do anyway after 5 s. */
 #define HOLD_MS 3000u
@@ -22,7 +23,7 @@
 /* Closing an address waits for systemd. After this time, the next poll closes the others. */
 #define CLOSE_MS 50u
 
-struct refused {
+struct refused_address {
     struct hm_addr addr;
     hm_ms taken_at; /* last time another process had the address; 0: never */
 };
@@ -31,8 +32,8 @@ struct hm_dns_listen_addresses {
     /* Set if the configuration lists the addresses. Otherwise the machine's addresses are used. */
     bool configured;
     struct hm_address_cache *machine;
-    bool was_at_limit;       /* the last result of is_at_address_limit */
-    struct refused *refused; /* addresses that could not be opened */
+    bool was_at_limit;               /* the last result of is_at_address_limit */
+    struct refused_address *refused; /* addresses that could not be opened */
     size_t refused_count;
     hm_ms fewer_since; /* since when an address of `dns->self` is missing, or HM_NEVER */
     /* Deadline for answering the queries held during startup; HM_NEVER once they are released. */
@@ -54,10 +55,10 @@ static enum hm_status start_server(struct hm_dns *dns, struct hm_buf *error)
         .tcp_connections = settings->tcp_connections,
         .tcp_idle_ms = settings->tcp_idle_ms,
         .io = hm_module_io(dns->ctx),
-        .transferrer = dns->transferrer,
+        .transfer_handler = dns->transfer_handler,
         .updater = dns->updater,
-        .notified = dns->notified,
-        .holds = true,
+        .notify_handler = dns->notify_handler,
+        .starts_paused = true,
     };
     return hm_dns_server_start(&config, error, &dns->server);
 }
@@ -127,12 +128,13 @@ static bool listens_at(const struct hm_dns_server *server, const struct hm_addr 
 }
 
 /* Opens an address. A failure is logged once, and tried again at every check. */
-static enum hm_status open_address(struct hm_dns *dns, struct refused *one, struct hm_buf *error)
+static enum hm_status open_address(struct hm_dns *dns, struct refused_address *one,
+                                   struct hm_buf *error)
 {
     const struct hm_dns_listen_addresses *listening = dns->listen_addresses;
     const struct hm_addr *addr = &one->addr;
-    const struct refused *reported = HM_FIND(listening->refused, listening->refused_count, before,
-                                             hm_addr_equal(&before->addr, addr));
+    const struct refused_address *reported = HM_FIND(listening->refused, listening->refused_count,
+                                                     before, hm_addr_equal(&before->addr, addr));
     hm_ms now = hm_module_now(dns->ctx);
     one->taken_at = reported ? reported->taken_at : 0;
     if (one->taken_at && now < one->taken_at + RESTART_MS) {
@@ -180,7 +182,7 @@ static enum hm_status follow_addresses(struct hm_dns *dns, struct hm_buf *error)
     struct hm_dns_listen_addresses *listening = dns->listen_addresses;
     struct hm_addr *addresses = NULL;
     size_t count = wanted_addresses(dns, &addresses);
-    struct refused *refused = hm_alloc(count, sizeof *refused);
+    struct refused_address *refused = hm_alloc(count, sizeof *refused);
     size_t refused_count = 0;
     enum hm_status status = HM_OK;
     warn_of_address_limit(dns);
@@ -188,7 +190,7 @@ static enum hm_status follow_addresses(struct hm_dns *dns, struct hm_buf *error)
         close_gone(dns->server, addresses, count);
     }
     for (size_t i = 0; i < count; i++) {
-        struct refused *one = &refused[refused_count];
+        struct refused_address *one = &refused[refused_count];
         one->addr = addresses[i];
         enum hm_status opened =
             listens_at(dns->server, &one->addr) ? HM_OK : open_address(dns, one, error);
@@ -254,7 +256,7 @@ static bool is_within(const struct hm_addr *list, size_t count, const struct hm_
 }
 
 /* Updates the published addresses. A new address is added immediately. A missing address is
- * removed after FEWER_MS, so that a brief link failure does not change every zone. */
+ * removed after ADDRESS_GRACE_MS, so that a brief link failure does not change every zone. */
 static bool update_reached(struct hm_dns *dns)
 {
     struct hm_dns_listen_addresses *listening = dns->listen_addresses;
@@ -263,8 +265,8 @@ static bool update_reached(struct hm_dns *dns)
     struct hm_addr *fresh;
     size_t count;
     struct hm_addr *listen = list_addresses(dns->server, &count);
-    count = hm_dns_reached(hm_address_cache_list(listening->machine), listen, count,
-                           listening->configured, hm_module_address(dns->ctx), &fresh);
+    count = hm_dns_reachable_addresses(hm_address_cache_list(listening->machine), listen, count,
+                                       listening->configured, hm_module_address(dns->ctx), &fresh);
     hm_free(listen);
     bool lost = !is_within(self->addresses, self->address_count, fresh, count);
     bool found = !is_within(fresh, count, self->addresses, self->address_count);
@@ -273,7 +275,7 @@ static bool update_reached(struct hm_dns *dns)
     } else if (listening->fewer_since == HM_NEVER) {
         listening->fewer_since = now;
     }
-    bool stays_away = lost && count > 0 && now - listening->fewer_since >= FEWER_MS;
+    bool stays_away = lost && count > 0 && now - listening->fewer_since >= ADDRESS_GRACE_MS;
     if (!found && !stays_away) {
         hm_free(fresh);
         return false;

@@ -55,12 +55,12 @@ static bool is_local_guest_bridge(const struct hm_link_list *machine,
                                            hm_addr_same_ip(&one->addr, own));
 }
 
-struct reached {
+struct address_list {
     struct hm_addr *list;
     size_t count;
 };
 
-static void add_reached(struct reached *reached, const struct hm_addr *addr,
+static void add_reached(struct address_list *reached, const struct hm_addr *addr,
                         const struct hm_addr *own)
 {
     if (hm_addr_reach(addr) >= hm_addr_reach(own) && hm_addr_reach(addr) != HM_REACH_NONE) {
@@ -70,7 +70,7 @@ static void add_reached(struct reached *reached, const struct hm_addr *addr,
 
 /* Adds the machine's addresses that `at` stands for: for a wildcard all of its family, otherwise
  * the address itself. */
-static void add_machine(struct reached *reached, const struct hm_link_list *machine,
+static void add_machine(struct address_list *reached, const struct hm_link_list *machine,
                         const struct hm_addr *at, const struct hm_addr *own)
 {
     bool wildcard = hm_addr_reach(at) == HM_REACH_NONE;
@@ -86,11 +86,11 @@ static void add_machine(struct reached *reached, const struct hm_link_list *mach
     }
 }
 
-size_t hm_dns_reached(const struct hm_link_list *machine, const struct hm_addr *listen,
-                      size_t count, bool configured, const struct hm_addr *own,
-                      struct hm_addr **out)
+size_t hm_dns_reachable_addresses(const struct hm_link_list *machine, const struct hm_addr *listen,
+                                  size_t count, bool configured, const struct hm_addr *own,
+                                  struct hm_addr **out)
 {
-    struct reached reached = {0};
+    struct address_list reached = {0};
     size_t retained_count = 0;
     for (size_t i = 0; i < count; i++) {
         bool wildcard = hm_addr_reach(&listen[i]) == HM_REACH_NONE;

@@ -19,9 +19,9 @@ size_t hm_dns_machine_addresses(const struct hm_link_list *machine, uint16_t por
  *  even if currently unassigned (DHCP, VRRP). Otherwise they are filtered as for a wildcard.
  * - 127.0.0.1 is included only if `own` is also a loopback address.
  * - Resolvers use port 53, so if the server listens there, other ports are omitted. */
-size_t hm_dns_reached(const struct hm_link_list *machine, const struct hm_addr *listen,
-                      size_t count, bool configured, const struct hm_addr *own,
-                      struct hm_addr **out);
+size_t hm_dns_reachable_addresses(const struct hm_link_list *machine, const struct hm_addr *listen,
+                                  size_t count, bool configured, const struct hm_addr *own,
+                                  struct hm_addr **out);
 /* Returns true if the machine has this address now, on any interface: anycast addresses are
  * usually on `lo`. Always true for loopback addresses and the wildcard. */
 bool hm_dns_machine_has(const struct hm_addr *addr);

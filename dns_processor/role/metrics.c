@@ -48,8 +48,8 @@ static void report_metrics(struct hm_dns *dns)
         return;
     }
     struct hm_dns_counters counters = hm_dns_server_counters(dns->server);
-    for (size_t zone = 0; zone < dns->counted.count; zone++) {
-        report_zone(dns->ctx, zone_text(&dns->counted, zone, text), counters.answers[zone]);
+    for (size_t zone = 0; zone < dns->zone_numbers.count; zone++) {
+        report_zone(dns->ctx, zone_text(&dns->zone_numbers, zone, text), counters.answers[zone]);
     }
     hm_module_metric(dns->ctx, &over_tcp, NULL, 0, counters.over_tcp);
     hm_module_metric(dns->ctx, &truncated, NULL, 0, counters.truncated);

@@ -55,7 +55,8 @@ bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_role_request 
     return requester && is_peer(dns, requester);
 }
 
-size_t hm_dns_room_for(const struct hm_dns *dns, const struct hm_role_request *request, size_t all)
+size_t hm_dns_slots_for_sender(const struct hm_dns *dns, const struct hm_role_request *request,
+                               size_t all)
 {
     const struct hm_module_member *requester = hm_module_find_member(dns->ctx, &request->from);
     bool has_all = hm_id_is_none(&request->from) ||
@@ -101,7 +102,7 @@ void hm_dns_query_peers(struct hm_dns *dns, const struct hm_role_request *reques
         .number = request->number, .body = request->body, .timeout_ms = ANSWER_WAIT_MS};
     const struct hm_module_member *member;
     uint64_t number;
-    if (peers->count >= hm_dns_room_for(dns, request, PEER_QUERIES_MAX)) {
+    if (peers->count >= hm_dns_slots_for_sender(dns, request, PEER_QUERIES_MAX)) {
         hm_dns_reply(dns, request->token, HM_BUSY,
                      "too many commands are waiting for the DNS nodes: try again");
         json_decref(found);

@@ -11,7 +11,8 @@ bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_role_request 
 
 /* Returns how many of `all` slots for pending requests the sender may fill. Any host can send
  * requests, so most slots are reserved for the senders that change zones. */
-size_t hm_dns_room_for(const struct hm_dns *dns, const struct hm_role_request *request, size_t all);
+size_t hm_dns_slots_for_sender(const struct hm_dns *dns, const struct hm_role_request *request,
+                               size_t all);
 /* Forwards a request to all peers and ignores their replies. Does nothing if a peer sent it. */
 void hm_dns_notify_peers(struct hm_dns *dns, const struct hm_role_request *request);
 

@@ -14,7 +14,7 @@
  * request. */
 #define WAIT_MAX_MS 50000u
 /* Less than the time that a node waits for the answer to a forwarded request. */
-#define WAIT_PASSED_ON_MS 4000u
+#define WAIT_FORWARDED_MS 4000u
 #define COMMANDS_MAX      128u
 #define RETRY_INTERVAL_MS 5u /* retry interval for pending replies */
 
@@ -22,11 +22,11 @@
 struct command {
     struct hm_role_request question; /* the request; owns its body, which is wiped on release */
     hm_ms until;
-    hm_dns_try *answer;
-    uint64_t write;             /* id of the pending write; if 0, `answer` is called */
-    bool needs_change;          /* delays `answer` until the next change */
-    uint64_t index;             /* delays `answer` until this index is applied */
-    struct hm_dns_written then; /* how to reply after the write; owns `found.reason` */
+    hm_dns_reply_handler *answer;
+    uint64_t write;                        /* id of the pending write; if 0, `answer` is called */
+    bool needs_change;                     /* delays `answer` until the next change */
+    uint64_t index;                        /* delays `answer` until this index is applied */
+    struct hm_dns_write_reply write_reply; /* how to reply after the write; owns `found.reason` */
 };
 
 struct hm_dns_replies {
@@ -59,15 +59,15 @@ void hm_dns_reply_json(struct hm_dns *dns, uint64_t token, json_t *json)
 hm_ms hm_dns_reply_until(const struct hm_dns *dns, const struct hm_role_request *request,
                          uint32_t wait_ms)
 {
-    uint32_t timeout_ms = hm_id_is_none(&request->from) ? WAIT_MAX_MS : WAIT_PASSED_ON_MS;
+    uint32_t timeout_ms = hm_id_is_none(&request->from) ? WAIT_MAX_MS : WAIT_FORWARDED_MS;
     return hm_module_now(dns->ctx) + hm_min(wait_ms ? wait_ms : WAIT_DEFAULT_MS, timeout_ms);
 }
 
 static struct command *add_command(struct hm_dns *dns, const struct hm_role_request *request,
-                                   hm_ms until, hm_dns_try *answer)
+                                   hm_ms until, hm_dns_reply_handler *answer)
 {
     struct hm_dns_replies *replies = dns->replies;
-    if (replies->count >= hm_dns_room_for(dns, request, COMMANDS_MAX)) {
+    if (replies->count >= hm_dns_slots_for_sender(dns, request, COMMANDS_MAX)) {
         hm_dns_reply(dns, request->token, HM_BUSY,
                      "too many commands are waiting for this node: try again");
         return NULL;
@@ -79,8 +79,8 @@ static struct command *add_command(struct hm_dns *dns, const struct hm_role_requ
     return command;
 }
 
-void hm_dns_reply_when_able(struct hm_dns *dns, const struct hm_role_request *request, hm_ms until,
-                            hm_dns_try *answer)
+void hm_dns_defer_reply(struct hm_dns *dns, const struct hm_role_request *request, hm_ms until,
+                        hm_dns_reply_handler *answer)
 {
     (void)add_command(dns, request, until, answer);
     dns->replies->next_check_at = 0;
@@ -88,14 +88,14 @@ void hm_dns_reply_when_able(struct hm_dns *dns, const struct hm_role_request *re
 
 void hm_dns_reply_when_written(struct hm_dns *dns, const struct hm_role_request *request,
                                const struct hm_module_write *write, hm_ms until,
-                               const struct hm_dns_written *then)
+                               const struct hm_dns_write_reply *then)
 {
-    struct command *command = add_command(dns, request, until, then->again);
+    struct command *command = add_command(dns, request, until, then->retry);
     if (command) {
         command->write = hm_module_write(dns->ctx, write, until);
         command->needs_change = true;
-        command->then = *then;
-        command->then.found.reason = hm_bytes_copy(then->found.reason);
+        command->write_reply = *then;
+        command->write_reply.found.reason = hm_bytes_copy(then->found.reason);
     }
 }
 
@@ -104,7 +104,7 @@ static void end_command(struct hm_dns_replies *replies, struct command *command)
     struct hm_bytes body = command->question.body;
     sodium_memzero((void *)(uintptr_t)body.data, body.size);
     hm_bytes_free(body);
-    hm_bytes_free(command->then.found.reason);
+    hm_bytes_free(command->write_reply.found.reason);
     *command = replies->items[--replies->count];
 }
 
@@ -124,12 +124,12 @@ static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply
     if (!command) {
         return false;
     }
-    const struct hm_dns_written *then = &command->then;
+    const struct hm_dns_write_reply *then = &command->write_reply;
     uint64_t token = command->question.token;
-    bool tries_again = then->again && result->status == then->again_after;
+    bool tries_again = then->retry && result->status == then->retry_status;
     if (tries_again || (result->status == HM_OK && result->index > hm_module_index(dns->ctx))) {
         if (!tries_again) { /* delay the reply so that clients can read their writes */
-            command->then.again = NULL;
+            command->write_reply.retry = NULL;
             command->answer = reply_written;
         }
         command->write = 0;
@@ -174,9 +174,10 @@ static void send_due_replies(struct hm_dns *dns, hm_ms now)
         if (due_at(dns, command) > now) {
             continue;
         }
-        bool is_late = command->then.again && now >= command->until;
+        bool is_late = command->write_reply.retry && now >= command->until;
         if (is_late) {
-            hm_dns_reply(dns, command->question.token, HM_CONFLICT, "%s", command->then.conflict);
+            hm_dns_reply(dns, command->question.token, HM_CONFLICT, "%s",
+                         command->write_reply.conflict);
         }
         if (is_late || command->answer(dns, &command->question, command->until)) {
             end_command(replies, command);

@@ -31,7 +31,7 @@ struct hm_dns {
     /* ---- live answers, maintained by catalog_sync.c ---- */
     struct hm_dns_map *map;            /* the active map */
     struct hm_dns_synthesis synthesis; /* builds the newest map */
-    struct hm_dns_zone_numbers counted;
+    struct hm_dns_zone_numbers zone_numbers;
     struct hm_dns_pairs vhosts; /* virtual host to service; valid while `complete` */
     /* Addresses of the nginx members; without any, virtual hosts have the addresses of the
      * instances. */
@@ -39,9 +39,9 @@ struct hm_dns {
 
     /* ---- the server, and its handlers for transfers, updates and NOTIFY (may be NULL) ---- */
     struct hm_dns_server *server; /* sockets and threads; NULL in the simulator */
-    struct hm_dns_transferrer *transferrer;
+    struct hm_dns_transfer_handler *transfer_handler;
     struct hm_dns_updater *updater;
-    struct hm_dns_notified *notified;
+    struct hm_dns_notify_handler *notify_handler;
 
     /* Changes of settings are batched (dns_role.c), so `zones` lags behind the committed records.
      */
@@ -50,7 +50,7 @@ struct hm_dns {
     bool is_in_event;
 
     /* ---- private state: one field per subsystem, named after the subsystem ---- */
-    struct hm_dns_gathered *gathered; /* pending batch of zone setting changes */
+    struct hm_dns_settings_batch *settings_batch; /* pending batch of zone setting changes */
 #define SUBSYSTEM(name) struct hm_dns_##name *name;
 #include "dns_processor/role/subsystems.def"
 #undef SUBSYSTEM

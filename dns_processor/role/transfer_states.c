@@ -77,7 +77,7 @@ void hm_dns_transfer_time(json_t *entry, const char *key, uint64_t time_ms)
     json_object_set_new(entry, key, json_string(HM_TIME_TEXT(time_ms)));
 }
 
-const char *hm_dns_span(uint64_t seconds, char text[HM_DNS_SPAN_BYTES])
+const char *hm_dns_format_duration(uint64_t seconds, char text[HM_DNS_DURATION_BYTES])
 {
     static const struct {
         uint64_t seconds;
@@ -87,8 +87,8 @@ const char *hm_dns_span(uint64_t seconds, char text[HM_DNS_SPAN_BYTES])
     while (i < 3 && seconds < 2 * units[i].seconds) { /* "90 min", not "1 h" */
         i++;
     }
-    snprintf(text, HM_DNS_SPAN_BYTES, "%llu %s", (unsigned long long)(seconds / units[i].seconds),
-             units[i].name);
+    snprintf(text, HM_DNS_DURATION_BYTES, "%llu %s",
+             (unsigned long long)(seconds / units[i].seconds), units[i].name);
     return text;
 }
 

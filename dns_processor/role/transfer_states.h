@@ -19,7 +19,7 @@
 
 #include <jansson.h>
 
-#define HM_DNS_SPAN_BYTES 24u
+#define HM_DNS_DURATION_BYTES 24u
 
 /* Finds or adds the entry of a zone and a secondary. An entry without a port matches every port. */
 json_t *hm_dns_transfer_to(json_t *states, const char *of, const struct hm_dns_name *zone,
@@ -38,7 +38,7 @@ void hm_dns_transfer_time(json_t *entry, const char *key, uint64_t time_ms);
 void hm_dns_transfer_find_problems(json_t *states);
 
 /* Formats a duration in its largest suitable unit: "5 min", "6 d". */
-const char *hm_dns_span(uint64_t seconds, char text[HM_DNS_SPAN_BYTES]);
-/* Calls hm_dns_span with a temporary buffer, which is valid until the end of the enclosing
- * block. */
-#define HM_DNS_SPAN_TEXT(span) hm_dns_span(span, (char[HM_DNS_SPAN_BYTES]){0})
+const char *hm_dns_format_duration(uint64_t seconds, char text[HM_DNS_DURATION_BYTES]);
+/* Calls hm_dns_format_duration with a temporary buffer, which is valid until the end of the
+ * enclosing block. */
+#define HM_DNS_DURATION_TEXT(span) hm_dns_format_duration(span, (char[HM_DNS_DURATION_BYTES]){0})

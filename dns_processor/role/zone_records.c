@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-const char *hm_dns_text(struct hm_arena *arena, struct hm_bytes text)
+const char *hm_dns_copy_text(struct hm_arena *arena, struct hm_bytes text)
 {
     return (const char *)hm_arena_copy(arena, text).data;
 }

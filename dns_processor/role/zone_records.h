@@ -7,7 +7,7 @@
 #include <hivemind/module.h>
 
 /* Returns a NUL-terminated copy of `text`, allocated in `arena`. */
-const char *hm_dns_text(struct hm_arena *arena, struct hm_bytes text);
+const char *hm_dns_copy_text(struct hm_arena *arena, struct hm_bytes text);
 
 /* ---- keys ---- */
 
@@ -22,7 +22,7 @@ bool hm_dns_zone_tail(struct hm_bytes key, const char *zone, struct hm_bytes *ta
 /* ---- records ---- */
 
 /* Returns true if the note reports a change in this scope, or HM_CHANGE_ALL. */
-static inline bool hm_dns_is_about(const struct hm_change_note *note, const char *scope)
+static inline bool hm_dns_change_in_scope(const struct hm_change_note *note, const char *scope)
 {
     return note->kind == HM_CHANGE_ALL || hm_name_is(&note->scope, scope);
 }

@@ -88,7 +88,7 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
         const struct hm_conf_node *settings = NULL;
         struct hm_dns_filter_environment environment = {
             .threads = threads, .node = node, .wait_for_readers = urcu_qsbr_synchronize_rcu};
-        instance->filter = find_filter(item, &instance->outside, &settings, errors);
+        instance->filter = find_filter(item, &instance->loader, &settings, errors);
         if (!instance->filter) {
             continue;
         }
@@ -97,8 +97,8 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
         if (instance->filter->init) {
             struct hm_conf_errors findings = {0};
             instance->filter->init(instance->state, settings, &environment,
-                                   instance->outside ? &findings : errors);
-            hm_dns_filter_loader_report(instance->outside, &findings, errors);
+                                   instance->loader ? &findings : errors);
+            hm_dns_filter_loader_report(instance->loader, &findings, errors);
         }
         hm_wipe(environment.secret, sizeof environment.secret);
         filters->ticks = filters->ticks || instance->filter->tick || instance->filter->lookup;
@@ -118,7 +118,7 @@ void hm_dns_filters_free(struct hm_dns_filters *filters)
             instance->filter->fini(instance->state);
         }
         hm_free(instance->state);
-        hm_dns_filter_loader_free(instance->outside);
+        hm_dns_filter_loader_free(instance->loader);
     }
     hm_free(filters);
 }
@@ -146,7 +146,7 @@ const char *hm_dns_filters_preload(struct hm_dns_filters *filters, struct hm_mod
     const char *loading = NULL;
     for (size_t i = 0; filters && i < filters->count; i++) {
         const struct hm_dns_filter_instance *item = &filters->items[i];
-        if (item->outside && item->filter->tick) { /* built-in filters load no data */
+        if (item->loader && item->filter->tick) { /* built-in filters load no data */
             item->filter->tick(item->state, ctx);
         }
         if (item->filter->is_ready && !item->filter->is_ready(item->state)) {

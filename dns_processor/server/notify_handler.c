@@ -16,8 +16,8 @@ size_t hm_dns_answer_notification(const struct hm_dns_answerer *answerer,
         packet.size - end < 4 || hm_dns_get16(packet.data + 4) != 1) {
         return 0;
     }
-    bool taken = answerer->notified->deliver(answerer->notified, &zone, &client->addr,
-                                             hm_dns_client_key(client));
+    bool taken = answerer->notify_handler->deliver(answerer->notify_handler, &zone, &client->addr,
+                                                   hm_dns_client_key(client));
     size_t size = end + 4;
     memcpy(out, packet.data, size);
     hm_dns_put16(out + 2, (uint16_t)(FLAGS_ANSWER | (taken ? HM_DNS_NOERROR : HM_DNS_REFUSED)));

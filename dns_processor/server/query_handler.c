@@ -15,7 +15,7 @@
 
 /* 2^32 divided by the golden ratio. Its multiples modulo 2^32 are spread evenly, even if only every
  * second or third value is used (Weyl's equidistribution). */
-#define TURN 0x9e3779b9u
+#define ROTATION_STEP 0x9e3779b9u
 
 /* Returns the index of the record at position `nth` of an answer. Preferred records come first.
  * Each group is rotated by the fraction `rotation` / 2^32 of its length. */
@@ -246,7 +246,7 @@ static enum hm_dns_rcode write_referral(struct hm_dns_answerer *answerer,
     reply->authority_count = (uint16_t)(reply->answer_count - before);
     set_owner_names(reply, start, reply->authority_count, owner_offset);
     reply->answer_count = before;
-    answerer->rotation += TURN;
+    answerer->rotation += ROTATION_STEP;
     return HM_DNS_NOERROR;
 }
 
@@ -379,7 +379,7 @@ static struct step search_zones(struct hm_dns_answerer *answerer, struct hm_dns_
         return (struct step){node ? HM_DNS_NOERROR : HM_DNS_NXDOMAIN, 0};
     }
     (void)append_set(reply, at, map, set ? set : cname, answerer->rotation, tcp);
-    answerer->rotation += TURN;
+    answerer->rotation += ROTATION_STEP;
     if (set || reply->truncated) {
         return (struct step){HM_DNS_NOERROR, 0};
     }
@@ -525,11 +525,11 @@ static bool answer_from_image(struct hm_dns_answerer *answerer, struct hm_dns_re
         return false;
     }
     const struct hm_dnssec_signer *signer = hm_dns_zone_online(zone);
-    struct hm_dnssec_online online = {signer, &answerer->allowance,
-                                      signer ? hm_dns_time_ms() / 1000 : 0, tcp};
+    struct hm_dnssec_online_signer online = {signer, &answerer->allowance,
+                                             signer ? hm_dns_time_ms() / 1000 : 0, tcp};
     *rcode = hm_dnssec_answer(reply, query, image, answerer->rotation, &answerer->hashes,
                               signer ? &online : NULL);
-    answerer->rotation += TURN;
+    answerer->rotation += ROTATION_STEP;
     return true;
 }
 
@@ -591,13 +591,13 @@ ALWAYS_INLINE enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer,
                           (query->type == HM_DNS_DS || hm_dns_zone_signed(zone));
     if (set && !is_apex_dnssec) {
         (void)append_set(reply, query, map, set, answerer->rotation, tcp);
-        answerer->rotation += TURN;
+        answerer->rotation += ROTATION_STEP;
         return HM_DNS_NOERROR;
     }
     if (apex && query->type >= HM_DNS_DS && query->type <= HM_DNS_CDNSKEY) {
         return answer_apex_dnssec(answerer, reply, query, map, zone, tcp);
     }
-    if (__atomic_load_n(&above->leads_on, __ATOMIC_ACQUIRE)) {
+    if (__atomic_load_n(&above->has_indirection, __ATOMIC_ACQUIRE)) {
         return answer_wildcard_or_alias(answerer, backends, reply, query, map, tcp);
     }
     append_soa(reply, query, soa, true);
@@ -628,13 +628,13 @@ answer_shorter(struct hm_dns_answerer *answerer, const struct backends *backends
     return found;
 }
 
-static struct hm_dns_answered describe_answer(size_t size)
+static struct hm_dns_answer_result describe_answer(size_t size)
 {
-    return (struct hm_dns_answered){size ? HM_DNS_ANSWERED : HM_DNS_SILENCE, size};
+    return (struct hm_dns_answer_result){size ? HM_DNS_ANSWERED : HM_DNS_NO_RESPONSE, size};
 }
 
-struct hm_dns_answered hm_dns_answer(struct hm_dns_answerer *answerer, struct hm_bytes packet,
-                                     bool tcp, uint8_t *out)
+struct hm_dns_answer_result hm_dns_answer(struct hm_dns_answerer *answerer, struct hm_bytes packet,
+                                          bool tcp, uint8_t *out)
 {
     struct hm_dns_counters *counters = &answerer->counters;
     struct hm_dns_query query;
@@ -651,10 +651,10 @@ struct hm_dns_answered hm_dns_answer(struct hm_dns_answerer *answerer, struct hm
     } else if (rcode == HM_DNS_NOTAUTH) {
         return hm_dns_answer_with_tsig(answerer, NULL, NULL, packet, tcp, out);
     } else if (answerer->updater && hm_dns_is_update(packet)) {
-        return (struct hm_dns_answered){.outcome = HM_DNS_UPDATE};
-    } else if ((answerer->transferrer && hm_dns_query_is_transfer(&query)) ||
-               (answerer->notified && hm_dns_is_notification(packet))) {
-        return (struct hm_dns_answered){.outcome = HM_DNS_OF_PEER};
+        return (struct hm_dns_answer_result){.outcome = HM_DNS_UPDATE};
+    } else if ((answerer->transfer_handler && hm_dns_query_is_transfer(&query)) ||
+               (answerer->notify_handler && hm_dns_is_notification(packet))) {
+        return (struct hm_dns_answer_result){.outcome = HM_DNS_NEEDS_CLIENT};
     }
     if (reply.truncated) {
         rcode = tcp ? rcode : answer_shorter(answerer, NULL, &reply, &query, &query, packet, rcode);
@@ -690,11 +690,11 @@ static void show_query(struct hm_dns_exchange *exchange, const struct hm_dns_ans
     exchange->record = (struct hm_bytes){0};
     exchange->reply_options_size = 0;
     exchange->rewritten_name[0] = 0;
-    struct hm_dns_transferrer *transferrer = answerer->transferrer;
+    struct hm_dns_transfer_handler *transfer_handler = answerer->transfer_handler;
     exchange->secondary =
         (query->type == HM_DNS_SOA || query->type == HM_DNS_IXFR || query->type == HM_DNS_AXFR) &&
-        has_question && transferrer && transferrer->is_secondary &&
-        transferrer->is_secondary(transferrer, client, query);
+        has_question && transfer_handler && transfer_handler->is_secondary &&
+        transfer_handler->is_secondary(transfer_handler, client, query);
 }
 
 /* Appends the record that a filter has provided for its answer, if any. */
@@ -758,10 +758,10 @@ look_up_with_backends(struct hm_dns_answerer *answerer, const struct hm_dns_filt
     return follow_aliases(answerer, &backends, reply, query, map, exchange->tcp, &chain, step);
 }
 
-struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
-                                              const struct hm_dns_filters *filters,
-                                              const struct hm_dns_client *client,
-                                              struct hm_bytes packet, uint8_t *out)
+struct hm_dns_answer_result hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
+                                                   const struct hm_dns_filters *filters,
+                                                   const struct hm_dns_client *client,
+                                                   struct hm_bytes packet, uint8_t *out)
 {
     struct hm_dns_counters *counters = &answerer->counters;
     struct hm_dns_query query;
@@ -769,14 +769,14 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
         hm_dns_count(&counters->dropped);
         return describe_answer(0);
     }
-    bool is_transfer = answerer->transferrer && hm_dns_query_is_transfer(&query);
-    bool is_notification = answerer->notified && hm_dns_is_notification(packet);
+    bool is_transfer = answerer->transfer_handler && hm_dns_query_is_transfer(&query);
+    bool is_notification = answerer->notify_handler && hm_dns_is_notification(packet);
     if (query.rcode == HM_DNS_NOTAUTH ||
         ((is_transfer || is_notification) && !client->is_verified)) {
         return hm_dns_answer_with_tsig(answerer, filters, client, packet, client->tcp, out);
     }
     if (query.rcode == HM_DNS_NOTIMP && answerer->updater && hm_dns_is_update(packet)) {
-        return (struct hm_dns_answered){.outcome = HM_DNS_UPDATE};
+        return (struct hm_dns_answer_result){.outcome = HM_DNS_UPDATE};
     }
     if (is_notification) {
         return describe_answer(hm_dns_answer_notification(answerer, client, packet, out));
@@ -787,8 +787,8 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
     enum hm_dns_filter_action next = hm_dns_filters_query(filters, &exchange);
     if (next == HM_DNS_CONTINUE && is_transfer && query.rcode == HM_DNS_NOERROR) {
         enum hm_dns_rcode rcode = HM_DNS_NOERROR;
-        size_t size = answerer->transferrer->answer(answerer->transferrer, answerer, client, packet,
-                                                    &query, out, &rcode);
+        size_t size = answerer->transfer_handler->answer(answerer->transfer_handler, answerer,
+                                                         client, packet, &query, out, &rcode);
         exchange.rcode = (uint16_t)rcode;
         exchange.records = size ? hm_dns_get16(out + 6) : 0;
         exchange.size = (uint32_t)size;

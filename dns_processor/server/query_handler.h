@@ -46,23 +46,24 @@ static inline const struct hm_dns_name *hm_dns_client_key(const struct hm_dns_cl
 struct hm_dns_answerer;
 
 /* Answers queries for zone transfers (AXFR, IXFR). Its functions are called in any thread. */
-struct hm_dns_transferrer {
+struct hm_dns_transfer_handler {
     /* Writes the response, or its first message, to `out` and returns its size. Sets
      * `answerer->stream` if more messages follow. Returns 0 if the response has only `rcode`. */
-    size_t (*answer)(struct hm_dns_transferrer *transferrer, struct hm_dns_answerer *answerer,
-                     const struct hm_dns_client *client, struct hm_bytes packet,
-                     const struct hm_dns_query *query, uint8_t *out, enum hm_dns_rcode *rcode);
+    size_t (*answer)(struct hm_dns_transfer_handler *transfer_handler,
+                     struct hm_dns_answerer *answerer, const struct hm_dns_client *client,
+                     struct hm_bytes packet, const struct hm_dns_query *query, uint8_t *out,
+                     enum hm_dns_rcode *rcode);
     /* Returns true if the client may transfer the zone and is querying for a transfer or the SOA
      * record. May be NULL. */
-    bool (*is_secondary)(struct hm_dns_transferrer *transferrer, const struct hm_dns_client *client,
-                         const struct hm_dns_query *query);
+    bool (*is_secondary)(struct hm_dns_transfer_handler *transfer_handler,
+                         const struct hm_dns_client *client, const struct hm_dns_query *query);
 };
 
 /* Receives notifications (NOTIFY) that zones of other servers have changed, in any thread. */
-struct hm_dns_notified {
+struct hm_dns_notify_handler {
     /* `key` is the TSIG key that signed the message, or NULL. Returns false if the sender may
      * not send NOTIFY for this zone. */
-    bool (*deliver)(struct hm_dns_notified *notified, const struct hm_dns_name *zone,
+    bool (*deliver)(struct hm_dns_notify_handler *notified, const struct hm_dns_name *zone,
                     const struct hm_addr *from, const struct hm_dns_name *key);
 };
 
@@ -77,35 +78,35 @@ struct hm_dns_answerer {
     const struct hm_dns_filters *filters; /* NULL: no filters; the pointer is replaced with RCU */
     const struct hm_dns_tsig_keys *keys;  /* NULL: no TSIG keys; the pointer is replaced with RCU */
     uint16_t thread;                      /* number of the thread, for filters */
-    struct hm_dns_transferrer *transferrer; /* NULL: queries for transfers are refused */
+    struct hm_dns_transfer_handler *transfer_handler; /* NULL: queries for transfers are refused */
     /* Further messages of the last answer, which the caller sends; NULL: none. */
     struct hm_dns_stream *stream;
-    struct hm_dns_updater *updater;   /* NULL: updates are refused */
-    struct hm_dns_notified *notified; /* NULL: NOTIFY is not handled */
-    struct hm_dnssec_allowance allowance;
+    struct hm_dns_updater *updater;               /* NULL: updates are refused */
+    struct hm_dns_notify_handler *notify_handler; /* NULL: NOTIFY is not handled */
+    struct hm_dnssec_rate_limit allowance;
     struct hm_nsec3_hashes hashes;
 };
 
 /* What the caller has to do with a message. */
 enum hm_dns_outcome {
-    HM_DNS_SILENCE,  /* send no response */
-    HM_DNS_ANSWERED, /* send the answer */
+    HM_DNS_NO_RESPONSE, /* send no response */
+    HM_DNS_ANSWERED,    /* send the answer */
     /* Pass the query to hm_dns_answer_peer, because the answer depends on the client. */
-    HM_DNS_OF_PEER,
+    HM_DNS_NEEDS_CLIENT,
     HM_DNS_UPDATE, /* pass the message to `updater` */
 };
 
-struct hm_dns_answered {
+struct hm_dns_answer_result {
     enum hm_dns_outcome outcome;
     size_t size; /* size of the answer in bytes; 0: no answer */
 };
 
 /* Answers a query without filters. `out` must hold HM_DNS_TCP_MAX bytes for `tcp`, otherwise
  * `udp_payload` bytes. The calling thread must be registered with urcu_qsbr and online. */
-struct hm_dns_answered hm_dns_answer(struct hm_dns_answerer *answerer, struct hm_bytes packet,
-                                     bool tcp, uint8_t *out);
+struct hm_dns_answer_result hm_dns_answer(struct hm_dns_answerer *answerer, struct hm_bytes packet,
+                                          bool tcp, uint8_t *out);
 
-/* Answers messages of other DNS servers (HM_DNS_OF_PEER): queries for transfers, and
+/* Answers messages of other DNS servers (HM_DNS_NEEDS_CLIENT): queries for transfers, and
  * notifications. Returns the size; 0: send no answer. */
 size_t hm_dns_answer_peer(struct hm_dns_answerer *answerer, const struct hm_dns_client *client,
                           struct hm_bytes packet, uint8_t *out);
@@ -116,18 +117,18 @@ size_t hm_dns_answer_notification(const struct hm_dns_answerer *answerer,
                                   uint8_t *out);
 
 /* Answers a query, and calls the filters. A separate function, so that a server without filters
- * does not pay for them. Never returns HM_DNS_OF_PEER. */
-struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
-                                              const struct hm_dns_filters *filters,
-                                              const struct hm_dns_client *client,
-                                              struct hm_bytes packet, uint8_t *out);
+ * does not pay for them. Never returns HM_DNS_NEEDS_CLIENT. */
+struct hm_dns_answer_result hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
+                                                   const struct hm_dns_filters *filters,
+                                                   const struct hm_dns_client *client,
+                                                   struct hm_bytes packet, uint8_t *out);
 
 /* Verifies a message's TSIG signature, if any, answers the message and signs the response.
  * Called by hm_dns_answer and hm_dns_answer_filtered. `client` is NULL without filters. */
-struct hm_dns_answered hm_dns_answer_with_tsig(struct hm_dns_answerer *answerer,
-                                               const struct hm_dns_filters *filters,
-                                               const struct hm_dns_client *client,
-                                               struct hm_bytes packet, bool tcp, uint8_t *out);
+struct hm_dns_answer_result hm_dns_answer_with_tsig(struct hm_dns_answerer *answerer,
+                                                    const struct hm_dns_filters *filters,
+                                                    const struct hm_dns_client *client,
+                                                    struct hm_bytes packet, bool tcp, uint8_t *out);
 
 /* Returns the maximum response size for this query. */
 static inline size_t hm_dns_answer_limit(const struct hm_dns_answerer *answerer,

@@ -33,8 +33,8 @@ struct hm_dns_server {
     size_t listener_count;
     bool known; /* the threads are running with the current listeners */
     const struct hm_module_io *io;
-    bool holds;    /* paused: the threads must not start yet */
-    bool released; /* hm_dns_server_release was called */
+    bool is_paused; /* paused: the threads must not start yet */
+    bool released;  /* hm_dns_server_release was called */
     struct hm_dns_udp *udp;
     unsigned udp_count;
     unsigned udp_started;
@@ -83,7 +83,7 @@ static bool open_once(struct hm_dns_server *server, struct listener *listener, s
         fresh[fresh_count++] = listener->tcp;
     }
     hm_dns_handover_add(server->io, addr, fresh, fresh_count);
-    server->holds = server->holds || (taken > 0 && !server->released);
+    server->is_paused = server->is_paused || (taken > 0 && !server->released);
     return true;
 }
 
@@ -122,23 +122,23 @@ static struct hm_dns_server *server_new(const struct hm_dns_server_config *confi
     struct hm_dns_answerer answerer = {
         .map = config->map,
         .udp_payload = config->udp_payload,
-        .transferrer = config->transferrer,
+        .transfer_handler = config->transfer_handler,
         .updater = config->updater,
-        .notified = config->notified,
+        .notify_handler = config->notify_handler,
     };
     server->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     server->udp = hm_alloc(config->threads, sizeof *server->udp);
     server->udp_count = config->threads;
     server->io = config->io;
-    server->holds = config->holds;
+    server->is_paused = config->starts_paused;
     server->tcp = (struct hm_dns_tcp){
         .answerer = answerer,
         .stop_fd = server->stop_fd,
         .connections_max = config->tcp_connections,
         .idle_ms = config->tcp_idle_ms,
-        .late_fd = config->updater ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1,
+        .delayed_fd = config->updater ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1,
     };
-    pthread_mutex_init(&server->tcp.late_lock, NULL);
+    pthread_mutex_init(&server->tcp.delayed_lock, NULL);
     server->tcp.answerer.thread = (uint16_t)config->threads;
     for (unsigned t = 0; t < config->threads; t++) {
         server->udp[t] = (struct hm_dns_udp){
@@ -214,7 +214,7 @@ static void end_threads(struct hm_dns_server *server)
 
 enum hm_status hm_dns_server_run(struct hm_dns_server *server, struct hm_buf *error)
 {
-    if (server->holds) {
+    if (server->is_paused) {
         return HM_OK;
     }
     if (!server->known) {
@@ -232,12 +232,12 @@ enum hm_status hm_dns_server_run(struct hm_dns_server *server, struct hm_buf *er
 
 bool hm_dns_server_holds(const struct hm_dns_server *server)
 {
-    return server->holds;
+    return server->is_paused;
 }
 
 enum hm_status hm_dns_server_release(struct hm_dns_server *server, struct hm_buf *error)
 {
-    server->holds = false;
+    server->is_paused = false;
     server->released = true;
     return hm_dns_server_run(server, error);
 }
@@ -265,7 +265,7 @@ enum hm_status hm_dns_server_start(const struct hm_dns_server_config *config, st
     HM_ASSERT(config->tcp_connections > 0);
     struct hm_dns_server *server = server_new(config);
     enum hm_status status = HM_OK;
-    if (server->stop_fd < 0 || (config->updater && server->tcp.late_fd < 0)) {
+    if (server->stop_fd < 0 || (config->updater && server->tcp.delayed_fd < 0)) {
         hm_buf_printf(error, "cannot create an event descriptor: %s", strerror(errno));
         status = HM_IO;
     }
@@ -300,7 +300,8 @@ static void forget_socket(struct hm_dns_server *server, int fd)
 static void stop_permanently(struct hm_dns_server *server)
 {
     unsigned started = server->udp_started;
-    for (size_t i = 0; i < server->listener_count && !hm_dns_handover_any(server->io); i++) {
+    for (size_t i = 0; i < server->listener_count && !hm_dns_handover_has_sockets(server->io);
+         i++) {
         for (unsigned s = 0; s < HM_DNS_THREADS_MAX && server->listeners[i].udp[s] >= 0; s++) {
             hm_dns_socket_refuse(server->listeners[i].udp[s]);
         }
@@ -324,9 +325,9 @@ void hm_dns_server_stop(struct hm_dns_server *server)
         hm_free(server->udp[t].fds);
     }
     close_fd(&server->stop_fd);
-    close_fd(&server->tcp.late_fd);
-    hm_dns_tcp_drop_late(&server->tcp);
-    pthread_mutex_destroy(&server->tcp.late_lock);
+    close_fd(&server->tcp.delayed_fd);
+    hm_dns_tcp_drop_delayed(&server->tcp);
+    pthread_mutex_destroy(&server->tcp.delayed_lock);
     hm_free(server->tcp.fds);
     hm_free(server->udp);
     hm_free(server->listeners);
@@ -383,7 +384,7 @@ static bool has_socket(const struct hm_dns_server *server, int fd)
     return found;
 }
 
-void hm_dns_server_answer(struct hm_dns_server *server, const struct hm_dns_later *to,
+void hm_dns_server_answer(struct hm_dns_server *server, const struct hm_dns_return_path *to,
                           struct hm_bytes message)
 {
     if (to->tcp) {

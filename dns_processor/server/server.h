@@ -22,10 +22,11 @@ struct hm_dns_server_config {
     /* Used for socket handover across restarts; NULL disables it. */
     const struct hm_module_io *io;
     /* Must outlive the server; NULL: transfers are refused. */
-    struct hm_dns_transferrer *transferrer;
-    struct hm_dns_updater *updater;   /* must outlive the server; NULL: updates are refused */
-    struct hm_dns_notified *notified; /* must outlive the server; NULL: notifications are refused */
-    bool holds;                       /* queries wait until hm_dns_server_release */
+    struct hm_dns_transfer_handler *transfer_handler;
+    struct hm_dns_updater *updater; /* must outlive the server; NULL: updates are refused */
+    /* Must outlive the server; NULL: notifications are refused. */
+    struct hm_dns_notify_handler *notify_handler;
+    bool starts_paused; /* queries wait until hm_dns_server_release */
 };
 
 struct hm_dns_server;
@@ -80,7 +81,7 @@ bool hm_dns_server_find_key(const struct hm_dns_server *server, const struct hm_
 
 /* Sends a delayed answer, if the client is still connected. Only for the thread that owns the
  * server. */
-void hm_dns_server_answer(struct hm_dns_server *server, const struct hm_dns_later *to,
+void hm_dns_server_answer(struct hm_dns_server *server, const struct hm_dns_return_path *to,
                           struct hm_bytes message);
 
 size_t hm_dns_server_address_count(const struct hm_dns_server *server);

@@ -116,7 +116,7 @@ int hm_dns_socket_tcp(struct hm_addr *addr, struct hm_buf *error)
     return -1;
 }
 
-int hm_dns_socket_between(const struct hm_addr *from, const struct hm_addr *to)
+int hm_dns_socket_connect_udp(const struct hm_addr *from, const struct hm_addr *to)
 {
     struct hm_addr own = *from;
     struct sockaddr_storage name;
@@ -136,7 +136,7 @@ bool hm_dns_socket_source(const struct hm_addr *own, size_t count, const struct 
     struct sockaddr_storage name;
     socklen_t size = sizeof name;
     struct hm_addr usual = {.family = to->family};
-    int fd = hm_dns_socket_between(&usual, to);
+    int fd = hm_dns_socket_connect_udp(&usual, to);
     if (fd < 0) {
         return false;
     }
@@ -153,7 +153,7 @@ bool hm_dns_socket_source(const struct hm_addr *own, size_t count, const struct 
         }
     }
     for (size_t i = 0; i < count && fd < 0; i++) {
-        if (own[i].family == to->family && (fd = hm_dns_socket_between(&own[i], to)) >= 0) {
+        if (own[i].family == to->family && (fd = hm_dns_socket_connect_udp(&own[i], to)) >= 0) {
             *out = own[i];
             (void)close(fd);
         }

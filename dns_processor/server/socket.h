@@ -18,7 +18,7 @@ void hm_dns_socket_refuse(int fd);
 int hm_dns_socket_tcp(struct hm_addr *addr, struct hm_buf *error);
 /* Opens a UDP socket that is bound to the address of `from` and connected to `to`. Returns -1 if
  * there is no route. */
-int hm_dns_socket_between(const struct hm_addr *from, const struct hm_addr *to);
+int hm_dns_socket_connect_udp(const struct hm_addr *from, const struct hm_addr *to);
 /* Selects a source address for `to` among the listen addresses `own`, ignoring ports: the
  * kernel's default source address if `own` includes it or has a wildcard, otherwise the first
  * address with a route. Returns false if there is none. */

@@ -61,7 +61,7 @@ void hm_dns_handover_drop(const struct hm_module_io *io, const struct hm_addr *a
     }
 }
 
-bool hm_dns_handover_any(const struct hm_module_io *io)
+bool hm_dns_handover_has_sockets(const struct hm_module_io *io)
 {
     return io && io->saved_name && io->saved_name(io->context, 0) != NULL;
 }

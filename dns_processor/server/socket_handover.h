@@ -13,7 +13,7 @@ void hm_dns_handover_add(const struct hm_module_io *io, const struct hm_addr *ad
                          size_t count);
 void hm_dns_handover_drop(const struct hm_module_io *io, const struct hm_addr *addr);
 /* Returns true if any sockets are stored for the next server. */
-bool hm_dns_handover_any(const struct hm_module_io *io);
+bool hm_dns_handover_has_sockets(const struct hm_module_io *io);
 /* Closes the stored sockets of all addresses not in `addresses`. Call this before opening
  * sockets, because a socket bound to 0.0.0.0 prevents binding to 10.0.0.1. */
 void hm_dns_handover_drop_others(const struct hm_module_io *io, const struct hm_addr *addresses,

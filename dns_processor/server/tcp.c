@@ -23,7 +23,7 @@
 #define SWEEP_MAX_MS 1000
 
 /* The source of an event. */
-enum source_kind { SOURCE_STOP, SOURCE_LATE, SOURCE_LISTENER, SOURCE_CONNECTION };
+enum source_kind { SOURCE_STOP, SOURCE_DELAYED, SOURCE_LISTENER, SOURCE_CONNECTION };
 struct source {
     enum source_kind kind;
     int fd; /* the socket; -1: the slot is free */
@@ -50,7 +50,7 @@ struct service {
     struct hm_dns_tcp *tcp;
     int epoll_fd;
     struct source stop;
-    struct source late;
+    struct source delayed_source;
     struct source *listeners;
     struct connection *connections;
     unsigned open_count;
@@ -124,10 +124,10 @@ static size_t submit_update(struct service *service, struct connection *connecti
                             struct hm_bytes packet)
 {
     struct hm_dns_answerer *answerer = &service->tcp->answerer;
-    struct hm_dns_later later = {.client = connection->client,
-                                 .tcp = true,
-                                 .slot = (uint32_t)(connection - service->connections),
-                                 .connection = connection->number};
+    struct hm_dns_return_path later = {.client = connection->client,
+                                       .tcp = true,
+                                       .slot = (uint32_t)(connection - service->connections),
+                                       .connection = connection->number};
     const struct hm_dns_tsig_keys *keys = __atomic_load_n(&answerer->keys, __ATOMIC_ACQUIRE);
     size_t size = answerer->updater->deliver(answerer->updater, keys, &later, packet,
                                              service->out + LENGTH_SIZE);
@@ -136,8 +136,8 @@ static size_t submit_update(struct service *service, struct connection *connecti
 }
 
 /* Answers a message into service->out, after the length. */
-static struct hm_dns_answered answer_message(struct service *service, struct connection *connection,
-                                             struct hm_bytes message)
+static struct hm_dns_answer_result
+answer_message(struct service *service, struct connection *connection, struct hm_bytes message)
 {
     struct hm_dns_answerer *answerer = &service->tcp->answerer;
     const struct hm_dns_filters *filters = hm_dns_filters_of(answerer);
@@ -145,10 +145,10 @@ static struct hm_dns_answered answer_message(struct service *service, struct con
     struct hm_dns_client client = {
         .addr = connection->client, .time_ms = hm_dns_time_ms(), .tcp = true};
     hm_dns_count(&answerer->counters.over_tcp);
-    struct hm_dns_answered answered =
+    struct hm_dns_answer_result answered =
         filters ? hm_dns_answer_filtered(answerer, filters, &client, message, out)
                 : hm_dns_answer(answerer, message, true, out);
-    if (answered.outcome == HM_DNS_OF_PEER) {
+    if (answered.outcome == HM_DNS_NEEDS_CLIENT) {
         answered.size = hm_dns_answer_peer(answerer, &client, message, out);
     } else if (answered.outcome == HM_DNS_UPDATE) {
         answered.size = submit_update(service, connection, message);
@@ -199,7 +199,7 @@ static bool answer_buffered(struct service *service, struct connection *connecti
             break;
         }
         struct hm_bytes query = {connection->in + at + LENGTH_SIZE, size};
-        struct hm_dns_answered answered = answer_message(service, connection, query);
+        struct hm_dns_answer_result answered = answer_message(service, connection, query);
         bool later = answered.outcome == HM_DNS_UPDATE && answered.size == 0;
         hm_dns_put16(service->out, (uint16_t)answered.size);
         if (!later && (answered.size == 0 ||
@@ -280,13 +280,13 @@ static void send_all_late(struct service *service)
 {
     struct hm_dns_tcp *tcp = service->tcp;
     uint64_t posted;
-    (void)!read(tcp->late_fd, &posted, sizeof posted);
-    pthread_mutex_lock(&tcp->late_lock);
-    struct hm_dns_tcp_late *late = tcp->late;
-    size_t count = tcp->late_count;
-    tcp->late = NULL;
-    tcp->late_count = 0;
-    pthread_mutex_unlock(&tcp->late_lock);
+    (void)!read(tcp->delayed_fd, &posted, sizeof posted);
+    pthread_mutex_lock(&tcp->delayed_lock);
+    struct hm_dns_tcp_delayed_answer *late = tcp->delayed_answers;
+    size_t count = tcp->delayed_count;
+    tcp->delayed_answers = NULL;
+    tcp->delayed_count = 0;
+    pthread_mutex_unlock(&tcp->delayed_lock);
     for (size_t i = 0; i < count; i++) {
         struct connection *connection = &service->connections[late[i].slot];
         if (connection->source.fd >= 0 && connection->number == late[i].connection &&
@@ -298,28 +298,30 @@ static void send_all_late(struct service *service)
     hm_free(late);
 }
 
-void hm_dns_tcp_send(struct hm_dns_tcp *tcp, const struct hm_dns_later *to, struct hm_bytes message)
+void hm_dns_tcp_send(struct hm_dns_tcp *tcp, const struct hm_dns_return_path *to,
+                     struct hm_bytes message)
 {
     uint8_t length[LENGTH_SIZE];
     uint64_t one = 1;
     hm_dns_put16(length, (uint16_t)message.size);
-    pthread_mutex_lock(&tcp->late_lock);
-    tcp->late = hm_grow(tcp->late, tcp->late_count, sizeof *tcp->late);
-    struct hm_dns_tcp_late *late = &tcp->late[tcp->late_count++];
-    *late = (struct hm_dns_tcp_late){.slot = to->slot, .connection = to->connection};
+    pthread_mutex_lock(&tcp->delayed_lock);
+    tcp->delayed_answers =
+        hm_grow(tcp->delayed_answers, tcp->delayed_count, sizeof *tcp->delayed_answers);
+    struct hm_dns_tcp_delayed_answer *late = &tcp->delayed_answers[tcp->delayed_count++];
+    *late = (struct hm_dns_tcp_delayed_answer){.slot = to->slot, .connection = to->connection};
     hm_buf_append(&late->message, length, sizeof length);
     hm_buf_append(&late->message, message.data, message.size);
-    pthread_mutex_unlock(&tcp->late_lock);
-    (void)!write(tcp->late_fd, &one, sizeof one);
+    pthread_mutex_unlock(&tcp->delayed_lock);
+    (void)!write(tcp->delayed_fd, &one, sizeof one);
 }
 
-void hm_dns_tcp_drop_late(struct hm_dns_tcp *tcp)
+void hm_dns_tcp_drop_delayed(struct hm_dns_tcp *tcp)
 {
-    while (tcp->late_count) {
-        hm_buf_fini(&tcp->late[--tcp->late_count].message);
+    while (tcp->delayed_count) {
+        hm_buf_fini(&tcp->delayed_answers[--tcp->delayed_count].message);
     }
-    hm_free(tcp->late);
-    tcp->late = NULL;
+    hm_free(tcp->delayed_answers);
+    tcp->delayed_answers = NULL;
 }
 
 /* Finds a free slot; if there is none, closes the connection that was idle longest. */
@@ -427,9 +429,9 @@ static struct service *service_new(struct hm_dns_tcp *tcp)
     HM_ASSERT(service->epoll_fd >= 0);
     service->stop = (struct source){SOURCE_STOP, tcp->stop_fd};
     watch_source(service, &service->stop, EPOLL_CTL_ADD, EPOLLIN);
-    service->late = (struct source){SOURCE_LATE, tcp->late_fd};
-    if (tcp->late_fd >= 0) {
-        watch_source(service, &service->late, EPOLL_CTL_ADD, EPOLLIN);
+    service->delayed_source = (struct source){SOURCE_DELAYED, tcp->delayed_fd};
+    if (tcp->delayed_fd >= 0) {
+        watch_source(service, &service->delayed_source, EPOLL_CTL_ADD, EPOLLIN);
     }
     service->listeners = hm_alloc(tcp->fd_count, sizeof *service->listeners);
     for (size_t i = 0; i < tcp->fd_count; i++) {
@@ -468,7 +470,7 @@ void *hm_dns_tcp_run(void *argument)
             struct source *source = events[i].data.ptr;
             if (source->kind == SOURCE_STOP) {
                 stopping = true;
-            } else if (source->kind == SOURCE_LATE) {
+            } else if (source->kind == SOURCE_DELAYED) {
                 send_all_late(service);
             } else if (source->kind == SOURCE_LISTENER) {
                 accept_one(service, source->fd, now);

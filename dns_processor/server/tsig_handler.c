@@ -17,10 +17,10 @@ static size_t answer_briefly(const struct hm_dns_answerer *answerer, struct hm_b
     return hm_dns_reply_end(&reply, packet, query, rcode, answerer->udp_payload);
 }
 
-struct hm_dns_answered hm_dns_answer_with_tsig(struct hm_dns_answerer *answerer,
-                                               const struct hm_dns_filters *filters,
-                                               const struct hm_dns_client *client,
-                                               struct hm_bytes packet, bool tcp, uint8_t *out)
+struct hm_dns_answer_result hm_dns_answer_with_tsig(struct hm_dns_answerer *answerer,
+                                                    const struct hm_dns_filters *filters,
+                                                    const struct hm_dns_client *client,
+                                                    struct hm_bytes packet, bool tcp, uint8_t *out)
 {
     const struct hm_dns_tsig_keys *keys = __atomic_load_n(&answerer->keys, __ATOMIC_ACQUIRE);
     uint8_t message[HM_DNS_UDP_MAX]; /* largest size of a query without its signature */
@@ -33,8 +33,9 @@ struct hm_dns_answered hm_dns_answer_with_tsig(struct hm_dns_answerer *answerer,
         hm_dns_tsig_verify_request(message, &plain.size, now, hm_dns_tsig_keys_find, &keys, &tsig);
     bool read = hm_dns_query_read(plain, &query);
     size_t limit = hm_dns_answer_limit(answerer, &query, tcp);
-    struct hm_dns_answered answered;
-    /* Transfer requests with a bad signature go to the transferrer, which logs and refuses them. */
+    struct hm_dns_answer_result answered;
+    /* Transfer requests with a bad signature go to the transfer_handler, which logs and refuses
+     * them. */
     if (result == HM_DNS_TSIG_NONE || result == HM_DNS_TSIG_VALID ||
         (result == HM_DNS_TSIG_BAD && hm_dns_query_is_transfer(&query))) {
         struct hm_dns_client signer = client ? *client : (struct hm_dns_client){.tcp = tcp};
@@ -59,5 +60,5 @@ struct hm_dns_answered hm_dns_answer_with_tsig(struct hm_dns_answerer *answerer,
     }
     size = size + more > limit ? 0 : hm_dns_tsig_sign(&tsig, out, size, now);
     hm_dns_tsig_end(&tsig);
-    return (struct hm_dns_answered){size ? HM_DNS_ANSWERED : HM_DNS_SILENCE, size};
+    return (struct hm_dns_answer_result){size ? HM_DNS_ANSWERED : HM_DNS_NO_RESPONSE, size};
 }

@@ -74,10 +74,10 @@ static void send_all(int fd, struct mmsghdr *messages, unsigned count)
 }
 
 /* Answers a query with filters. `time_ms`: arrival of the batch. */
-static struct hm_dns_answered answer_filtered(struct hm_dns_udp *udp,
-                                              const struct hm_dns_filters *filters,
-                                              struct batch *batch, int i, struct hm_bytes query,
-                                              uint64_t time_ms)
+static struct hm_dns_answer_result answer_filtered(struct hm_dns_udp *udp,
+                                                   const struct hm_dns_filters *filters,
+                                                   struct batch *batch, int i,
+                                                   struct hm_bytes query, uint64_t time_ms)
 {
     struct hm_dns_client client = {.addr = hm_socket_addr(&batch->from[i]), .time_ms = time_ms};
     return hm_dns_answer_filtered(&udp->answerer, filters, &client, query, batch->answer[i]);
@@ -96,10 +96,10 @@ static size_t submit_update(struct hm_dns_udp *udp, int fd, struct msghdr *heade
                             struct hm_bytes packet, uint8_t *out)
 {
     struct hm_dns_answerer *answerer = &udp->answerer;
-    struct hm_dns_later later = {.client = hm_socket_addr(header->msg_name),
-                                 .fd = fd,
-                                 .to_size = header->msg_namelen,
-                                 .control_size = header->msg_controllen};
+    struct hm_dns_return_path later = {.client = hm_socket_addr(header->msg_name),
+                                       .fd = fd,
+                                       .to_size = header->msg_namelen,
+                                       .control_size = header->msg_controllen};
     set_response_source(header);
     memcpy(&later.to, header->msg_name, header->msg_namelen);
     memcpy(later.control, header->msg_control, header->msg_controllen);
@@ -107,9 +107,9 @@ static size_t submit_update(struct hm_dns_udp *udp, int fd, struct msghdr *heade
     return answerer->updater->deliver(answerer->updater, keys, &later, packet, out);
 }
 
-void hm_dns_udp_send(const struct hm_dns_later *to, struct hm_bytes message)
+void hm_dns_udp_send(const struct hm_dns_return_path *to, struct hm_bytes message)
 {
-    struct hm_dns_later copy = *to;
+    struct hm_dns_return_path copy = *to;
     struct iovec part = {(void *)message.data, message.size};
     struct msghdr header = {.msg_name = &copy.to,
                             .msg_namelen = copy.to_size,
@@ -142,11 +142,11 @@ static bool serve_batch(struct hm_dns_udp *udp, struct batch *batch, int fd)
     uint64_t time_ms = filters ? hm_dns_time_ms() : 0;
     for (int i = 0; i < received; i++) {
         struct msghdr *header = &batch->in[i].msg_hdr;
-        struct hm_dns_answered answered =
+        struct hm_dns_answer_result answered =
             filters ? answer_filtered(udp, filters, batch, i, queries[i], time_ms)
                     : hm_dns_answer(&udp->answerer, queries[i], false, batch->answer[i]);
         size_t size = answered.size;
-        if (answered.outcome == HM_DNS_OF_PEER) {
+        if (answered.outcome == HM_DNS_NEEDS_CLIENT) {
             size = answer_peer(udp, batch, i, queries[i]);
         } else if (answered.outcome == HM_DNS_UPDATE) {
             size = submit_update(udp, fd, header, queries[i], batch->answer[i]);

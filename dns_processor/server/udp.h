@@ -18,7 +18,7 @@ struct hm_dns_udp {
 };
 
 /* Sends an answer from another thread. The socket must still be open. */
-void hm_dns_udp_send(const struct hm_dns_later *to, struct hm_bytes message);
+void hm_dns_udp_send(const struct hm_dns_return_path *to, struct hm_bytes message);
 
 /* Thread entry point. `argument` is a struct hm_dns_udp. */
 void *hm_dns_udp_run(void *argument);

@@ -57,11 +57,12 @@ static void check_twice(const struct hm_conf_node *list, const struct hm_dns_set
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_zone_config *configs =
         hm_arena_alloc(&arena, settings->zone_count, sizeof *configs);
-    struct hm_dns_twice twice[HM_CONF_ERRORS_MAX];
+    struct hm_dns_duplicate_zone twice[HM_CONF_ERRORS_MAX];
     for (size_t i = 0; i < settings->zone_count; i++) {
         configs[i] = hm_dns_zone_settings_for_builder(&settings->zones[i]);
     }
-    size_t count = hm_dns_build_twice(configs, settings->zone_count, twice, HM_CONF_ERRORS_MAX);
+    size_t count =
+        hm_dns_find_duplicate_zones(configs, settings->zone_count, twice, HM_CONF_ERRORS_MAX);
     for (size_t i = 0; i < count; i++) {
         const struct hm_conf_node *zone = list->first;
         for (size_t at = 0; at < twice[i].owner; at++) {

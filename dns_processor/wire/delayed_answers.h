@@ -11,7 +11,7 @@
          */
 
 /* The destination of a delayed answer. */
-struct hm_dns_later {
+struct hm_dns_return_path {
     struct hm_addr client;
     bool tcp;
     /* UDP: the socket that received the query, and the control data that sets the source address of
@@ -33,5 +33,5 @@ struct hm_dns_updater {
     /* Writes a response to `out` (HM_DNS_UDP_MAX bytes) and returns its size. Returns 0 if the
      * message was copied for a delayed response. */
     size_t (*deliver)(struct hm_dns_updater *updater, const struct hm_dns_tsig_keys *keys,
-                      const struct hm_dns_later *later, struct hm_bytes packet, uint8_t *out);
+                      const struct hm_dns_return_path *later, struct hm_bytes packet, uint8_t *out);
 };

@@ -7,13 +7,13 @@
 
 #define FUDGE 300 /* allowed clock skew in seconds (RFC 8945, section 10) */
 /* Maximum unsigned messages between two signed messages (RFC 8945, section 5.3.1). */
-#define UNSIGNED_MAX 99
-#define MAC_LEAST    10 /* minimum size of a truncated MAC (RFC 8945, section 5.2.2.1) */
-#define SHA512_BLOCK 128
-#define SHA384_BYTES 48
-#define FLAG_QR      0x80 /* the response flag, in the third byte of the header */
-#define TIME_BYTES   6
-#define RDATA_FIXED  16 /* size of the fixed fields: time, fudge, two lengths, id, error */
+#define UNSIGNED_MAX  99
+#define MAC_BYTES_MIN 10 /* minimum size of a truncated MAC (RFC 8945, section 5.2.2.1) */
+#define SHA512_BLOCK  128
+#define SHA384_BYTES  48
+#define FLAG_QR       0x80 /* the response flag, in the third byte of the header */
+#define TIME_BYTES    6
+#define RDATA_FIXED   16 /* size of the fixed fields: time, fudge, two lengths, id, error */
 
 _Static_assert(HM_DNS_TSIG_SECRET_MAX <= SHA512_BLOCK, "hmac384_begin hashes no long secret");
 
@@ -262,7 +262,7 @@ static enum hm_dns_tsig_result verify_signature(struct hm_dns_tsig *tsig, const 
 {
     size_t full = hm_dns_tsig_mac_size(tsig->key.algorithm);
     size_t size = signature->mac.size;
-    if (size > full || size < hm_max(MAC_LEAST, full / 2)) {
+    if (size > full || size < hm_max(MAC_BYTES_MIN, full / 2)) {
         return HM_DNS_TSIG_MALFORMED;
     }
     uint8_t header[HM_DNS_HEADER_SIZE];

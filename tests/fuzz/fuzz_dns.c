@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static struct hm_dns_map *map;
 static struct hm_dns_filters *filters;
 static struct hm_dns_tsig_keys *keys;
-static struct hm_dnssec_served served; /* queries with the DO bit get signatures */
+static struct hm_dnssec_zones served; /* queries with the DO bit get signatures */
 
 static struct hm_dns_name name_of(const char *text)
 {
@@ -30,7 +30,7 @@ static struct hm_dns_name name_of(const char *text)
 static void put(struct hm_dns_zone *zone, const char *text, struct hm_dns_set *sets, size_t count)
 {
     struct hm_dns_name name = name_of(text);
-    hm_dnssec_served_put(&served, zone, &name, sets, count);
+    hm_dnssec_zones_put(&served, zone, &name, sets, count);
     enum hm_status status = hm_dns_map_put(map, zone, &name, sets, count);
     HM_ASSERT(status == HM_OK);
     for (size_t i = 0; i < count; i++) {
@@ -145,13 +145,14 @@ static void install_filters(void)
 }
 
 /* Sends one message of a zone transfer, without access control. */
-static size_t transfer(struct hm_dns_transferrer *transferrer, struct hm_dns_answerer *answerer,
-                       const struct hm_dns_client *client, struct hm_bytes packet,
-                       const struct hm_dns_query *query, uint8_t *out, enum hm_dns_rcode *rcode)
+static size_t transfer(struct hm_dns_transfer_handler *transfer_handler,
+                       struct hm_dns_answerer *answerer, const struct hm_dns_client *client,
+                       struct hm_bytes packet, const struct hm_dns_query *query, uint8_t *out,
+                       enum hm_dns_rcode *rcode)
 {
     static struct hm_dns_image *image;
     struct hm_dns_name apex = name_of("z");
-    (void)transferrer;
+    (void)transfer_handler;
     (void)rcode;
     if (!image) {
         static const uint8_t soa[2 + HM_DNS_SOA_NUMBERS_SIZE]; /* starts with two root names */
@@ -181,7 +182,7 @@ static void found(bool compact)
     struct hm_dnssec_signer signer = {.key_count = 1, .time = 1780000000, .compact = compact};
     bool read = hm_dnssec_key_read((struct hm_bytes){seed, sizeof seed}, &signer.keys[0]);
     HM_ASSERT(read);
-    hm_dnssec_served_add(&served, map, zone, &signer);
+    hm_dnssec_zones_add(&served, map, zone, &signer);
     delegate("d.z", 25);
     put_service(zone, "w.z", "_w._tcp.z", 5);
     put_service(zone, "b.z", "_b._tcp.z", 2000);
@@ -189,7 +190,7 @@ static void found(bool compact)
     hm_dns_set_add(&set, hm_bytes_of_text("\003tag"), true, (struct hm_bytes){0});
     put(zone, "t.z", &set, 1);
     put_own_records(zone);
-    hm_dnssec_served_sign(&served);
+    hm_dnssec_zones_sign(&served);
 }
 
 static void install_keys(void)
@@ -202,8 +203,8 @@ static void install_keys(void)
 }
 
 /* Advances the clock by 150 ms per query, so that `rrl` takes all its paths. */
-static struct hm_dns_answered answer_filtered(struct hm_dns_answerer *answerer,
-                                              struct hm_bytes query, bool tcp, uint8_t *out)
+static struct hm_dns_answer_result answer_filtered(struct hm_dns_answerer *answerer,
+                                                   struct hm_bytes query, bool tcp, uint8_t *out)
 {
     static struct hm_dns_client client = {.addr = {4, {10, 0, 0, 1}, 4242}};
     client.time_ms += 150;
@@ -212,7 +213,7 @@ static struct hm_dns_answered answer_filtered(struct hm_dns_answerer *answerer,
 }
 
 /* Accepts NOTIFY messages for half of the zones. */
-static bool hear(struct hm_dns_notified *notified, const struct hm_dns_name *zone,
+static bool hear(struct hm_dns_notify_handler *notified, const struct hm_dns_name *zone,
                  const struct hm_addr *from, const struct hm_dns_name *key)
 {
     (void)notified;
@@ -224,19 +225,19 @@ static bool hear(struct hm_dns_notified *notified, const struct hm_dns_name *zon
 static void send_query(struct hm_bytes query, bool tcp, uint16_t udp_payload, bool filtered)
 {
     static uint8_t out[HM_DNS_TCP_MAX];
-    struct hm_dns_transferrer transferrer = {.answer = transfer};
-    struct hm_dns_notified notified = {.deliver = hear};
+    struct hm_dns_transfer_handler transfer_handler = {.answer = transfer};
+    struct hm_dns_notify_handler notified = {.deliver = hear};
     struct hm_dns_client client = {.tcp = tcp};
     struct hm_dns_answerer answerer = {.map = map,
                                        .udp_payload = udp_payload,
                                        .keys = keys,
-                                       .transferrer = &transferrer,
-                                       .notified = &notified};
+                                       .transfer_handler = &transfer_handler,
+                                       .notify_handler = &notified};
     hm_dns_map_prefetch(map, &query, 1);
-    struct hm_dns_answered answered = filtered ? answer_filtered(&answerer, query, tcp, out)
-                                               : hm_dns_answer(&answerer, query, tcp, out);
-    HM_ASSERT(!filtered || answered.outcome != HM_DNS_OF_PEER);
-    size_t size = answered.outcome == HM_DNS_OF_PEER
+    struct hm_dns_answer_result answered = filtered ? answer_filtered(&answerer, query, tcp, out)
+                                                    : hm_dns_answer(&answerer, query, tcp, out);
+    HM_ASSERT(!filtered || answered.outcome != HM_DNS_NEEDS_CLIENT);
+    size_t size = answered.outcome == HM_DNS_NEEDS_CLIENT
                       ? hm_dns_answer_peer(&answerer, &client, query, out)
                       : answered.size;
     HM_ASSERT(size <= (tcp ? HM_DNS_TCP_MAX : udp_payload));

@@ -141,10 +141,10 @@ static void update(struct running *running, struct hm_reader *in)
     struct hm_dns_grant grant = {.key = dns_name("k")};
     struct hm_dns_update_zone zone = {
         .name = ZONE, .apex = dns_name(ZONE), .grants = {.items = &grant, .count = 1}};
-    struct hm_dns_contested contested = {0};
+    struct hm_dns_contested_names contested = {0};
     struct hm_dns_update_batch batch = {.contested = &contested};
     take(in, &message);
-    enum hm_status status = hm_dns_committed_now(dns, &zone.apex, &zone.image);
+    enum hm_status status = hm_dns_committed_image(dns, &zone.apex, &zone.image);
     enum hm_dns_rcode rcode = message.size < HM_DNS_HEADER_SIZE || status != HM_OK
                                   ? HM_DNS_FORMERR
                                   : hm_dns_update_read(hm_buf_view(&message), &arena, &read);

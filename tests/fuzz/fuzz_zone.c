@@ -55,12 +55,12 @@ static void build_zone(const struct hm_dns_zone_settings *record, struct hm_aren
     struct hm_dns_zone_config zones[2] = {hm_dns_zone_settings_for_builder(record),
                                           hm_dns_zone_settings_for_builder(record)};
     struct hm_dns_view view = {NULL, see_nothing, see_nothing, see_no_vhost};
-    struct hm_dns_twice twice;
+    struct hm_dns_duplicate_zone twice;
     zones[1].name = "b.internal";
-    HM_ASSERT((hm_dns_build_twice(zones, 2, &twice, 1) == 0) ==
+    HM_ASSERT((hm_dns_find_duplicate_zones(zones, 2, &twice, 1) == 0) ==
               (zones[0].settings.reverse_count == 0));
     struct hm_dns_map *map = hm_dns_map_new();
-    if (hm_dns_build_twice(zones, 1, &twice, 1) == 0) {
+    if (hm_dns_find_duplicate_zones(zones, 1, &twice, 1) == 0) {
         struct hm_dns_writer *writer = hm_dns_writer_new();
         struct hm_dns_build *build = hm_dns_build_new(map, writer, &view, zones, 1);
         put_nameservers(build, &record->settings, arena);
@@ -76,7 +76,7 @@ static void read_own(struct hm_bytes bytes)
 {
     struct hm_arena arena = {0};
     struct hm_buf again = {0};
-    struct hm_dns_static own;
+    struct hm_dns_static_records own;
     if (hm_dns_static_read(bytes, &arena, &own)) {
         HM_ASSERT(hm_dns_static_has(bytes, own.sets[own.count - 1].type));
         hm_dns_static_write(&own, &again);

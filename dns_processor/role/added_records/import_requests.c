@@ -23,12 +23,12 @@ struct plan {
 
 /* Returns true if the records are valid for their type and sorted as by hm_dns_static_add, so that
  * equal record sets have equal encodings. */
-static bool are_well_formed(const struct hm_dns_static *own)
+static bool are_well_formed(const struct hm_dns_static_records *own)
 {
     HM_EACH(own->sets, own->count, set) {
         for (uint32_t i = 0; i < set->count; i++) {
             bool in_order = i == 0 || hm_bytes_compare(set->rdata[i - 1], set->rdata[i]) < 0;
-            if (!in_order || !hm_dns_form_fits(set->type, set->rdata[i])) {
+            if (!in_order || !hm_dns_rdata_is_valid(set->type, set->rdata[i])) {
                 return false;
             }
         }
@@ -38,11 +38,11 @@ static bool are_well_formed(const struct hm_dns_static *own)
 
 /* Validates a name and its records. The name must be in the canonical form used in record keys. */
 static bool is_valid_import(struct plan *plan, const struct hm_dns_list_name *name,
-                            struct hm_dns_static *own)
+                            struct hm_dns_static_records *own)
 {
     struct hm_dns_name parsed;
     char again[HM_DNS_NAME_TEXT_BYTES];
-    const char *text = hm_dns_text(&plan->arena, name->name);
+    const char *text = hm_dns_copy_text(&plan->arena, name->name);
     if (hm_dns_name_parse_below(text, &plan->zone_name, &parsed) != HM_OK ||
         hm_dns_name_labels_before(&parsed, &plan->zone_name) < 0 ||
         strcmp(hm_dns_static_name(&parsed, &plan->zone_name, again), text) != 0) {
@@ -59,7 +59,7 @@ static bool is_valid_import(struct plan *plan, const struct hm_dns_list_name *na
 }
 
 static void report_shadowed(struct plan *plan, struct hm_bytes name,
-                            const struct hm_dns_static *own)
+                            const struct hm_dns_static_records *own)
 {
     for (uint32_t i = 0; i < own->count; i++) {
         if (hm_dns_name_change_hidden(plan->dns, plan->request.zone, name, own->sets[i].type, false,
@@ -71,7 +71,7 @@ static void report_shadowed(struct plan *plan, struct hm_bytes name,
 
 static enum hm_status add_name(struct plan *plan, const struct hm_dns_list_name *name)
 {
-    struct hm_dns_static own;
+    struct hm_dns_static_records own;
     struct hm_bytes key = hm_dns_zone_key(&plan->arena, plan->zone, name->name);
     const struct hm_module_record *existing =
         hm_dns_record_find(plan->records, HM_DNS_SCOPE_RECORDS, key);
@@ -121,7 +121,7 @@ static enum hm_status check_import(struct plan *plan, const struct hm_role_reque
     }
     /* The sender of this request type may lack the permission to write. */
     plan->request.checks = plan->request.checks || request->number == HM_DNS_REQUEST_CHECK_IMPORT;
-    plan->zone = hm_dns_text(&plan->arena, plan->request.zone);
+    plan->zone = hm_dns_copy_text(&plan->arena, plan->request.zone);
     if (hm_dns_name_parse(plan->zone, &plan->zone_name) != HM_OK ||
         !hm_dns_accepts_records(plan->dns->ctx, plan->zone)) {
         hm_buf_printf(&plan->why,
@@ -153,7 +153,7 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
     }
     enum hm_status status = check_import(&plan, request);
     if (status == HM_OK && !plan.request.checks) {
-        static const struct hm_dns_written then = {
+        static const struct hm_dns_write_reply then = {
             .conflict = "one of the names was changed concurrently. Repeat the import; the records "
                         "committed so far are kept",
             .check = "repeat the import later"};

@@ -63,11 +63,11 @@ static enum hm_status (*const edits[HM_DNS_EDIT_KINDS])(struct hm_dns_name_chang
 static bool write_edit(struct hm_dns *dns, const struct hm_role_request *request, hm_ms until)
 {
     HM_LOCAL(hm_buf, value);
-    struct hm_dns_written then = {
+    struct hm_dns_write_reply then = {
         .conflict = "the name was changed concurrently: try again",
         .check = "check the result with `hivemind dns list`",
-        .again = write_edit,
-        .again_after = HM_CONFLICT,
+        .retry = write_edit,
+        .retry_status = HM_CONFLICT,
     };
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_edit_request parameters;
@@ -130,7 +130,7 @@ static bool next_role_item(struct hm_dns_role_walk *walk, struct hm_bytes after,
     while (hm_dns_role_walk_next(walk, &record)) {
         HM_LOCAL(hm_buf, name);
         HM_LOCAL(hm_buf, value);
-        struct hm_dns_static sets;
+        struct hm_dns_static_records sets;
         hm_buf_printf(&name, "%.*s" HM_DNS_LIST_ROLE "%s", HM_TEXT(record.name), record.role.text);
         if (hm_bytes_compare(hm_buf_view(&name), after) > 0) {
             hm_dns_role_record_sets(&record.addresses, arena, &sets);
@@ -160,7 +160,7 @@ static void reply_with_names(struct hm_module_ctx *ctx, const struct hm_role_req
     const struct hm_records *records = hm_module_records(ctx);
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, body);
-    const char *text = hm_dns_text(&arena, parameters->zone);
+    const char *text = hm_dns_copy_text(&arena, parameters->zone);
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_RECORDS, text);
     struct hm_dns_names names = {
         .items = hm_arena_alloc(&arena, HM_DNS_LIST_NAMES_MAX, sizeof *names.items)};
@@ -198,7 +198,7 @@ static void handle_names_request(struct hm_dns *dns, const struct hm_role_reques
     HM_LOCAL(hm_arena, arena);
     if (!hm_dns_names_request_read(request->body, NULL, &parameters)) {
         hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed zone request");
-    } else if (!hm_dns_accepts_records(ctx, hm_dns_text(&arena, parameters.zone))) {
+    } else if (!hm_dns_accepts_records(ctx, hm_dns_copy_text(&arena, parameters.zone))) {
         hm_dns_reply(dns, request->token, HM_NOT_FOUND,
                      "zone does not exist. Run `hivemind dns zones` to list the zones");
     } else {
@@ -293,7 +293,7 @@ static bool reply_when_served(struct hm_dns *dns, const struct hm_role_request *
 {
     static const struct hm_dns_survey survey = {add_late, report_late};
     HM_LOCAL(hm_arena, arena);
-    uint64_t index = strtoull(hm_dns_text(&arena, request->body), NULL, 10);
+    uint64_t index = strtoull(hm_dns_copy_text(&arena, request->body), NULL, 10);
     bool is_served = hm_module_index(dns->ctx) >= index && hm_dns_catalog_sync_serves(dns);
     if (!is_served && hm_module_now(dns->ctx) < until) {
         return false;
@@ -319,8 +319,7 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
     } else if (request->number == HM_DNS_REQUEST_CHALLENGE) {
         handle_challenge(dns, request);
     } else if (request->number == HM_DNS_REQUEST_SERVED) {
-        hm_dns_reply_when_able(dns, request, hm_module_now(dns->ctx) + SERVED_MS,
-                               reply_when_served);
+        hm_dns_defer_reply(dns, request, hm_module_now(dns->ctx) + SERVED_MS, reply_when_served);
     } else if (request->number == HM_DNS_REQUEST_RECORDS) {
         handle_names_request(dns, request);
     } else {

@@ -37,8 +37,8 @@ bool hm_dns_accepts_records(const struct hm_module_ctx *ctx, const char *zone)
 enum hm_status hm_dns_name_change_read(struct hm_dns_name_change *change, struct hm_bytes zone,
                                        struct hm_bytes name)
 {
-    const char *text = hm_dns_text(change->arena, name);
-    change->zone = hm_dns_text(change->arena, zone);
+    const char *text = hm_dns_copy_text(change->arena, name);
+    change->zone = hm_dns_copy_text(change->arena, zone);
     if (hm_dns_name_parse(change->zone, &change->zone_name) != HM_OK ||
         !hm_dns_accepts_records(change->dns->ctx, change->zone)) {
         hm_buf_printf(&change->why,
@@ -72,7 +72,7 @@ enum hm_status hm_dns_name_change_read(struct hm_dns_name_change *change, struct
 static void add_zone_file(struct hm_dns_name_change *change, struct hm_bytes within)
 {
     struct hm_bytes value;
-    struct hm_dns_static own;
+    struct hm_dns_static_records own;
     if (hm_dns_file_option_of(change->records, change->zone).order == HM_DNS_FILE_FIRST &&
         hm_dns_blocks_find(change->records, change->zone, within, &value) &&
         hm_dns_static_read(value, change->arena, &own)) {
@@ -236,7 +236,7 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
 
 /* Finds the static records at a name, except NS records that the cluster's names override. */
 static bool find_records(void *context, const char *name, struct hm_arena *arena,
-                         struct hm_dns_static *out)
+                         struct hm_dns_static_records *out)
 {
     const struct hm_dns_name_change *change = context;
     struct hm_dns_view view = hm_dns_cluster_view(change->dns->ctx);
@@ -343,7 +343,7 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
  * CNAME or DNAME. */
 static enum hm_status check_alias_conflict(struct hm_dns_name_change *change)
 {
-    struct hm_dns_static *own = &change->own;
+    struct hm_dns_static_records *own = &change->own;
     bool is_cname = change->type == HM_DNS_CNAME;
     bool adds_up =
         change->type == HM_DNS_NS && hm_dns_name_equal(&change->name, &change->zone_name);
@@ -382,10 +382,11 @@ static enum hm_status check_form(struct hm_dns_name_change *change)
                       change->text);
         return HM_BAD_ARGUMENT;
     }
-    if (hm_dns_form_fits(change->type, change->rdata)) {
+    if (hm_dns_rdata_is_valid(change->type, change->rdata)) {
         return HM_OK;
     }
-    hm_buf_printf(&change->why, "the %s " HM_DNS_FORM_WHY, HM_DNS_TYPE_TEXT(change->type));
+    hm_buf_printf(&change->why, "the %s " HM_DNS_INVALID_RDATA_TEXT,
+                  HM_DNS_TYPE_TEXT(change->type));
     return HM_BAD_ARGUMENT;
 }
 

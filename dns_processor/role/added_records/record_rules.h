@@ -16,8 +16,8 @@ struct hm_dns_name_change {
     char text[HM_DNS_NAME_TEXT_BYTES];     /* the full name */
     struct hm_bytes key;                   /* key of the name's record */
     const struct hm_module_record *record; /* the name's committed record; NULL: none */
-    struct hm_dns_static own;              /* static records being edited */
-    struct hm_dns_static file;             /* records from the zone's configuration */
+    struct hm_dns_static_records own;      /* static records being edited */
+    struct hm_dns_static_records file;     /* records from the zone's configuration */
     /* Set if the caller knows that the cluster does not use the name. Skips that check. */
     bool is_free;
 

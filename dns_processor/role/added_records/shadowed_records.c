@@ -32,8 +32,8 @@ static bool list_hidden(struct hm_dns *dns, const char *zone, struct hm_bytes wi
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_view view = hm_dns_cluster_view(dns->ctx);
-    struct hm_dns_static own;
-    bool seen = view.own(view.context, zone, hm_dns_text(&arena, within), &arena, &own);
+    struct hm_dns_static_records own;
+    bool seen = view.own(view.context, zone, hm_dns_copy_text(&arena, within), &arena, &own);
     for (uint32_t i = 0; seen && i < own.count; i++) {
         HM_LOCAL(hm_buf, reason);
         bool is_from_role = own.has_role_addresses &&
@@ -85,18 +85,19 @@ static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     struct hm_dns_rebuild_queue *unchecked = &dns->shadowed_records->unchecked;
     if (dns->complete && note->kind == HM_CHANGE_SERVICE) {
-        hm_dns_rebuild_queue_add(unchecked, &(struct hm_dns_queued){HM_DNS_SUBJECT_SERVICE, false,
-                                                                    hm_name_bytes(&note->name)});
-    } else if (dns->complete && note->kind == HM_CHANGE_VHOST) {
         hm_dns_rebuild_queue_add(unchecked,
-                                 &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, false, note->key});
+                                 &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_SERVICE, false,
+                                                               hm_name_bytes(&note->name)});
+    } else if (dns->complete && note->kind == HM_CHANGE_VHOST) {
+        hm_dns_rebuild_queue_add(
+            unchecked, &(struct hm_dns_rebuild_item){HM_DNS_SUBJECT_NAME, false, note->key});
     }
 }
 
 static void check_changed_names(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_shadowed_records *shadowed = dns->shadowed_records;
-    struct hm_dns_queued item;
+    struct hm_dns_rebuild_item item;
     while (hm_dns_slice_is_open(&shadowed->slice, now) &&
            hm_dns_rebuild_queue_take(&shadowed->unchecked, &item)) {
         for (size_t i = 0; i < dns->zones.count && dns->complete; i++) {
@@ -181,7 +182,7 @@ static void warn_of_copy(const struct hm_dns *dns, const struct hm_dns_configure
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_name name;
     if (zone->sources == HM_DNS_SOURCES_SECONDARY &&
-        hm_dns_name_parse(hm_dns_text(&arena, vhost), &name) == HM_OK) {
+        hm_dns_name_parse(hm_dns_copy_text(&arena, vhost), &name) == HM_OK) {
         urcu_qsbr_thread_online();
         const struct hm_dns_zone *served = hm_dns_map_zone_of(dns->synthesis.build->map, &name);
         const struct hm_dns_image *image = served ? hm_dns_zone_signed(served) : NULL;

@@ -65,7 +65,7 @@ static bool collect_vhost(void *context, const char *name, struct hm_name *servi
 }
 
 static bool collect_static(void *context, const char *zone, const char *name,
-                           struct hm_arena *arena, struct hm_dns_static *out)
+                           struct hm_arena *arena, struct hm_dns_static_records *out)
 {
     struct hm_dns_view served =
         hm_dns_cluster_view(((struct hm_dns_committed_hosts *)context)->ctx);

@@ -24,7 +24,7 @@
 #define CATCH_UP_SLICES 3
 
 /* A zone that is published for other threads. */
-struct published {
+struct published_zone {
     struct hm_dns_name apex;
     char *zone; /* the configured zone; for a reverse zone, its owner */
     /* The last job submitted to the publisher: */
@@ -54,7 +54,7 @@ struct hm_dns_committed_zones {
 
     pthread_mutex_t
         lock; /* protects the fields below; only the node's thread adds and removes zones */
-    struct published **published;
+    struct published_zone **published;
     size_t published_count;
     struct hm_index by_apex;
     bool has_changed; /* a zone has changed, and notify_subsystems is posted */
@@ -63,8 +63,8 @@ struct hm_dns_committed_zones {
 /* --- For other threads ------------------------------------------------------------------------ */
 
 /* Returns the published zone with this apex, or NULL. */
-static struct published *find_published(const struct hm_dns_committed_zones *committed,
-                                        const struct hm_dns_name *apex)
+static struct published_zone *find_published(const struct hm_dns_committed_zones *committed,
+                                             const struct hm_dns_name *apex)
 {
     uint32_t at = HM_INDEX_FIND(&committed->by_apex, hm_dns_apex_hash(apex), slot,
                                 hm_dns_name_equal(&committed->published[slot]->apex, apex));
@@ -75,13 +75,13 @@ struct hm_dns_image *hm_dns_committed_get(struct hm_dns_committed_zones *committ
                                           const struct hm_dns_name *apex)
 {
     HM_SCOPED_LOCK(&committed->lock);
-    const struct published *published = find_published(committed, apex);
+    const struct published_zone *published = find_published(committed, apex);
     return published && published->image ? hm_dns_image_hold(published->image) : NULL;
 }
 
 /* Returns true if the history can represent `serial`. For a secondary zone, this node must have
  * received that exact serial, because other DNS servers may have received intermediate versions. */
-static bool can_represent_serial(const struct published *published, uint32_t serial)
+static bool can_represent_serial(const struct published_zone *published, uint32_t serial)
 {
     const struct hm_dns_history *history = &published->history;
     return !published->received || serial == hm_dns_image_serial(published->image) ||
@@ -89,12 +89,12 @@ static bool can_represent_serial(const struct published *published, uint32_t ser
                    hm_dns_image_serial(step->image) == serial);
 }
 
-bool hm_dns_committed_since(struct hm_dns_committed_zones *committed,
-                            const struct hm_dns_name *apex, uint32_t serial,
-                            struct hm_dns_versions *out)
+bool hm_dns_committed_versions(struct hm_dns_committed_zones *committed,
+                               const struct hm_dns_name *apex, uint32_t serial,
+                               struct hm_dns_versions *out)
 {
     HM_SCOPED_LOCK(&committed->lock);
-    const struct published *published = find_published(committed, apex);
+    const struct published_zone *published = find_published(committed, apex);
     return published && published->image && can_represent_serial(published, serial) &&
            hm_dns_history_since(&published->history, published->image, serial, out);
 }
@@ -129,7 +129,7 @@ static void notify_subsystems(struct hm_module_ctx *ctx, void *)
     pthread_mutex_lock(&committed->lock);
     committed->has_changed = false;
     for (size_t i = 0; i < committed->published_count; i++) {
-        struct published *published = committed->published[i];
+        struct published_zone *published = committed->published[i];
         if (!published->has_changed) {
             continue;
         }
@@ -147,7 +147,7 @@ static void notify_subsystems(struct hm_module_ctx *ctx, void *)
 /* A job for the publisher thread. */
 struct publication {
     struct hm_dns_committed_zones *committed;
-    struct published *published;
+    struct published_zone *published;
     struct hm_dns_image *plain;
     struct hm_dns_image *answered;  /* the signed image being served, or NULL */
     struct hm_dnssec_signer signer; /* valid only if `signer_hash` is not 0 */
@@ -161,7 +161,7 @@ static void publish_image(void *argument)
 {
     struct publication *order = argument;
     struct hm_dns_committed_zones *committed = order->committed;
-    struct published *published = order->published;
+    struct published_zone *published = order->published;
     struct hm_dns_image *old = published->image;
     struct hm_dns_image *old_plain = published->image_of;
     urcu_qsbr_thread_offline(); /* do not delay RCU grace periods while signing */
@@ -197,10 +197,10 @@ static void publish_image(void *argument)
     hm_free(order);
 }
 
-static struct published *add_published(struct hm_dns_committed_zones *committed, const char *zone,
-                                       const struct hm_dns_name *apex)
+static struct published_zone *add_published(struct hm_dns_committed_zones *committed,
+                                            const char *zone, const struct hm_dns_name *apex)
 {
-    struct published *published = hm_alloc(1, sizeof *published);
+    struct published_zone *published = hm_alloc(1, sizeof *published);
     published->apex = *apex;
     published->zone = hm_copy_text(zone);
     HM_SCOPED_LOCK(&committed->lock);
@@ -234,7 +234,7 @@ static void hand_over(struct hm_dns *dns, const char *zone, const struct hm_dns_
 {
     struct hm_dns_committed_zones *committed = dns->committed_zones;
     const struct hm_dns_name *apex = hm_dns_image_apex(plain);
-    struct published *published = find_published(committed, apex);
+    struct published_zone *published = find_published(committed, apex);
     uint64_t signer_hash = signer ? hm_dnssec_signer_hash(signer) : 0;
     published = published ? published : add_published(committed, zone, apex);
     struct hm_dns_image *old = published->plain;
@@ -273,10 +273,10 @@ static void hand_over(struct hm_dns *dns, const char *zone, const struct hm_dns_
 static bool waits_for_answers(const struct hm_dns *dns, const struct hm_dns_committed_zone *zone,
                               const struct hm_dnssec_signer *signer)
 {
-    const struct published *published =
+    const struct published_zone *published =
         find_published(dns->committed_zones, &zone->composed[0].apex);
     return signer && zone->is_needed && !(published && published->signer_hash) &&
-           hm_dns_catalog_sync_fills(dns);
+           hm_dns_catalog_sync_is_rebuilding(dns);
 }
 
 static void publish_zone(struct hm_dns *dns, struct hm_dns_committed_zone *zone,
@@ -318,28 +318,28 @@ static void publish_zones(struct hm_dns *dns)
         struct hm_dns_committed_zone *zone = committed->zones[i];
         const struct hm_dnssec_signer *signer;
         bool has_keys = find_signer(dns, zone->name, &signer);
-        zone->waits =
+        zone->awaits_publication =
             has_keys && (!zone->is_complete || !has_room || waits_for_answers(dns, zone, signer));
-        if (has_keys && !zone->waits) {
+        if (has_keys && !zone->awaits_publication) {
             publish_zone(dns, zone, signer);
             continue;
         }
         zone->late_since = zone->is_late ? zone->late_since : committed->serial;
         zone->is_late = true;
-        if (zone->waits && zone->is_complete) {
+        if (zone->awaits_publication && zone->is_complete) {
             committed->publish_at = hm_module_now(dns->ctx) + PUBLISH_AGAIN_MS;
         }
     }
 }
 
-bool hm_dns_committed_shows(struct hm_dns *dns)
+bool hm_dns_committed_is_current(struct hm_dns *dns)
 {
     struct hm_dns_committed_zones *committed = dns->committed_zones;
     if (committed->publish_at != HM_NEVER) {
         publish_zones(dns);
     }
     return !HM_FIND(committed->zones, committed->zone_count, zone,
-                    (*zone)->waits && (*zone)->is_needed) &&
+                    (*zone)->awaits_publication && (*zone)->is_needed) &&
            hm_dns_writer_is_done(committed->publisher);
 }
 
@@ -398,7 +398,7 @@ static void remove_zone(struct hm_dns_committed_zones *committed, size_t index)
 /* Runs in the publisher thread after its last job for the zone. */
 static void free_published(void *argument)
 {
-    struct published *published = argument;
+    struct published_zone *published = argument;
     hm_dns_history_fini(&published->history);
     hm_dns_image_release(published->plain);
     hm_dns_image_release(published->image);
@@ -429,7 +429,7 @@ static void prune_published_images(struct hm_dns_committed_zones *committed)
     HM_SCOPED_LOCK(&committed->lock);
     hm_index_fini(&committed->by_apex);
     for (size_t i = 0; i < committed->published_count; i++) {
-        struct published *published = committed->published[i];
+        struct published_zone *published = committed->published[i];
         size_t index;
         const struct hm_dns_committed_zone *zone =
             find_composed(committed, &published->apex, &index);
@@ -489,7 +489,7 @@ void hm_dns_committed_receive(struct hm_dns *dns, const char *zone, const struct
     if (image) {
         hand_over(dns, zone, image, NULL, 0, false);
     }
-    struct published *published = find_published(committed, apex);
+    struct published_zone *published = find_published(committed, apex);
     if (published) {
         pthread_mutex_lock(&committed->lock);
         published->received = image != NULL;
@@ -565,8 +565,8 @@ static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 
 /* --- For updates and exports ------------------------------------------------------------------ */
 
-enum hm_status hm_dns_committed_now(struct hm_dns *dns, const struct hm_dns_name *apex,
-                                    struct hm_dns_image **out)
+enum hm_status hm_dns_committed_image(struct hm_dns *dns, const struct hm_dns_name *apex,
+                                      struct hm_dns_image **out)
 {
     struct hm_dns_committed_zones *committed = dns->committed_zones;
     hm_ms now = hm_module_now(dns->ctx);
@@ -576,7 +576,7 @@ enum hm_status hm_dns_committed_now(struct hm_dns *dns, const struct hm_dns_name
     if (committed->publish_at != HM_NEVER) {
         publish_zones(dns);
     }
-    const struct published *published = find_published(committed, apex);
+    const struct published_zone *published = find_published(committed, apex);
     if (published && published->received) {
         *out = hm_dns_image_hold(published->plain);
         return HM_OK;

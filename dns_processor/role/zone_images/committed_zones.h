@@ -18,12 +18,13 @@ struct hm_dns_committed_zones;
  * reference. Returns HM_BUSY if the zone is still being built (retry soon), or HM_NOT_FOUND if
  * this node does not serve the zone or has not loaded the catalog yet. Must not be called from
  * the `changed` hook, which may see a partially applied event. */
-HM_MUST_USE enum hm_status hm_dns_committed_now(struct hm_dns *dns, const struct hm_dns_name *apex,
-                                                struct hm_dns_image **out);
+HM_MUST_USE enum hm_status hm_dns_committed_image(struct hm_dns *dns,
+                                                  const struct hm_dns_name *apex,
+                                                  struct hm_dns_image **out);
 
 /* Returns true if the thread-safe functions below reflect all events so far. May block for a few
  * milliseconds. Must not be called from the `changed` hook. */
-bool hm_dns_committed_shows(struct hm_dns *dns);
+bool hm_dns_committed_is_current(struct hm_dns *dns);
 
 /* Returns true if a part of the role needs images of this zone. */
 bool hm_dns_committed_is_needed(const struct hm_dns *dns,
@@ -50,7 +51,7 @@ struct hm_dns_versions {
  * the differences between adjacent images (hm_dns_image_walk_begin). All nodes produce the same
  * differences for the same two serials. Returns false, with nothing to release, if the zone or
  * the versions are unknown; the caller then sends the full zone. */
-bool hm_dns_committed_since(struct hm_dns_committed_zones *committed,
-                            const struct hm_dns_name *apex, uint32_t serial,
-                            struct hm_dns_versions *out);
+bool hm_dns_committed_versions(struct hm_dns_committed_zones *committed,
+                               const struct hm_dns_name *apex, uint32_t serial,
+                               struct hm_dns_versions *out);
 void hm_dns_versions_release(struct hm_dns_versions *versions);

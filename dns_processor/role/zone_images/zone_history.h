@@ -20,7 +20,7 @@ struct hm_dns_history {
 
 /* Adds the image after an event, and takes a reference to it. */
 void hm_dns_history_add(struct hm_dns_history *history, const struct hm_dns_image *image);
-/* Implements hm_dns_committed_since: gets the versions from `serial` to `present`, which must
+/* Implements hm_dns_committed_versions: gets the versions from `serial` to `present`, which must
  * have the same records as the last step. */
 bool hm_dns_history_since(const struct hm_dns_history *history, struct hm_dns_image *present,
                           uint32_t serial, struct hm_dns_versions *out);

@@ -4,13 +4,13 @@
 #include "core/base/memory.h"
 #include "dns_processor/adapter/catalog_sync.h"
 
-#define SHARED_AT_ONCE 250u
+#define MERGE_BATCH_NAMES 250u
 
 /* --- Images ----------------------------------------------------------------------------------- */
 
 /* Finds the image for a name. */
-static struct hm_dns_composed *find_composed(struct hm_dns_committed_zone *zone,
-                                             const struct hm_dns_zone *of)
+static struct hm_dns_built_image *find_composed(struct hm_dns_committed_zone *zone,
+                                                const struct hm_dns_zone *of)
 {
     size_t i = zone->composed_count - 1;
     while (i > 0 && zone->composed[i].zone != of) {
@@ -31,20 +31,20 @@ static void store_name(void *context, const struct hm_dns_zone *of, const struct
 
 /* After a full rebuild, most names are usually unchanged. To share their memory with the
  * previous image, the differences from the fresh image are applied to the previous image. */
-struct hm_dns_sharing {
+struct hm_dns_image_merge {
     struct hm_dns_image_walk walk;
     struct hm_dns_image *shared; /* the previous image, with the differences found so far applied */
 };
 
 /* Applies the names that were composed since `*image` to it. */
-static void add_names(struct hm_dns_composed *composed, struct hm_dns_image **image)
+static void add_names(struct hm_dns_built_image *composed, struct hm_dns_image **image)
 {
     struct hm_dns_image *before = *image;
     *image = hm_dns_image_changes_apply(&composed->changes, before, composed->zone);
     hm_dns_image_release(before);
 }
 
-static void drop_fresh(struct hm_dns_composed *composed)
+static void drop_fresh(struct hm_dns_built_image *composed)
 {
     if (composed->sharing) {
         hm_dns_image_release(composed->sharing->shared);
@@ -56,9 +56,9 @@ static void drop_fresh(struct hm_dns_composed *composed)
 }
 
 /* Applies some of the differences. */
-static void apply_some_differences(struct hm_dns_composed *composed, struct hm_dns_slice *slice)
+static void apply_some_differences(struct hm_dns_built_image *composed, struct hm_dns_slice *slice)
 {
-    struct hm_dns_image_name names[SHARED_AT_ONCE];
+    struct hm_dns_image_name names[MERGE_BATCH_NAMES];
     size_t count = 0;
     const struct hm_dns_image_name *old, *now;
     if (!composed->image) {
@@ -71,8 +71,8 @@ static void apply_some_differences(struct hm_dns_composed *composed, struct hm_d
         composed->sharing->shared = hm_dns_image_hold(composed->image);
         hm_dns_image_walk_begin(&composed->sharing->walk, composed->image, composed->fresh);
     }
-    struct hm_dns_sharing *sharing = composed->sharing;
-    while (count < SHARED_AT_ONCE && hm_dns_image_walk_next(&sharing->walk, &old, &now)) {
+    struct hm_dns_image_merge *sharing = composed->sharing;
+    while (count < MERGE_BATCH_NAMES && hm_dns_image_walk_next(&sharing->walk, &old, &now)) {
         names[count++] = now ? *now : (struct hm_dns_image_name){.name = old->name};
     }
     slice->done += count * HM_DNS_NAME_WORK;
@@ -81,7 +81,7 @@ static void apply_some_differences(struct hm_dns_composed *composed, struct hm_d
     struct hm_dns_image *shared = hm_dns_image_change(sharing->shared, soa, ttl, names, count);
     hm_dns_image_release(sharing->shared);
     sharing->shared = shared;
-    if (count < SHARED_AT_ONCE) {
+    if (count < MERGE_BATCH_NAMES) {
         hm_dns_image_release(composed->image);
         composed->image = hm_dns_image_hold(shared);
         drop_fresh(composed);
@@ -91,7 +91,7 @@ static void apply_some_differences(struct hm_dns_composed *composed, struct hm_d
 const struct hm_dns_image *hm_dns_committed_zone_image(struct hm_dns_committed_zone *zone,
                                                        size_t index)
 {
-    struct hm_dns_composed *composed = &zone->composed[index];
+    struct hm_dns_built_image *composed = &zone->composed[index];
     HM_ASSERT(composed->image && !composed->fresh);
     add_names(composed, &composed->image);
     return composed->image;
@@ -118,7 +118,7 @@ void hm_dns_committed_zone_compose(struct hm_dns_committed_zone *zone, struct hm
     zone->is_complete = is_complete;
 }
 
-static void free_composed(struct hm_dns_composed *composed, size_t count)
+static void free_composed(struct hm_dns_built_image *composed, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         drop_fresh(&composed[i]);
@@ -132,12 +132,12 @@ static void free_composed(struct hm_dns_composed *composed, size_t count)
 static void add_composed(struct hm_dns_committed_zone *zone)
 {
     const struct hm_dns_build *build = zone->synthesis.build;
-    struct hm_dns_composed *before = zone->composed;
+    struct hm_dns_built_image *before = zone->composed;
     size_t before_count = zone->composed_count;
     zone->composed_count = 1 + build->reverse_count;
     zone->composed = hm_alloc(zone->composed_count, sizeof *zone->composed);
     for (size_t i = 0; i < zone->composed_count; i++) {
-        zone->composed[i] = (struct hm_dns_composed){
+        zone->composed[i] = (struct hm_dns_built_image){
             .apex = i ? build->reverse[i - 1].name : build->forward[0].name,
             .zone = i ? build->reverse[i - 1].zone : build->forward[0].zone,
         };
@@ -185,7 +185,7 @@ void hm_dns_committed_zone_rebuild(struct hm_dns_committed_zone *zone)
     (void)hm_dns_synthesis_delegates(synthesis);
     hm_dns_synthesis_begin(synthesis, &config, 1);
     synthesis->build->deliver = store_name;
-    synthesis->build->taker = zone;
+    synthesis->build->deliver_context = zone;
     add_composed(zone);
     queue_all(zone);
     hm_dns_build_serial(synthesis->build, synthesis->dns->serial);
@@ -205,7 +205,7 @@ struct hm_dns_committed_zone *hm_dns_committed_zone_new(struct hm_dns *dns,
     zone->slice = slice;
     zone->name = hm_copy_text(name);
     zone->synthesis = (struct hm_dns_synthesis){.dns = dns,
-                                                .alone = zone->name,
+                                                .only_zone = zone->name,
                                                 .view = hm_dns_committed_view(hosts),
                                                 .writer = hm_dns_writer_new()};
     hm_dns_committed_zone_rebuild(zone);

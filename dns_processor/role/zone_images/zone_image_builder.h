@@ -7,25 +7,25 @@
 #include "dns_processor/role/zone_images/committed_hosts.h"
 
 /* An image: of the zone, or of one of its reverse zones. */
-struct hm_dns_composed {
+struct hm_dns_built_image {
     struct hm_dns_name apex;
     const struct hm_dns_zone *zone;      /* the zone in the builder's map */
     struct hm_dns_image *image;          /* last complete image, or NULL */
     struct hm_dns_image_changes changes; /* names rebuilt since `image` was completed */
     struct hm_dns_image *fresh;          /* the partial new image during a full rebuild, or NULL */
-    struct hm_dns_sharing *sharing;
+    struct hm_dns_image_merge *sharing;
 };
 
 struct hm_dns_committed_zone {
     struct hm_dns_committed_hosts *hosts;
     char *name;
     struct hm_dns_synthesis synthesis;
-    struct hm_dns_composed *composed; /* the zone first, then its reverse zones */
+    struct hm_dns_built_image *composed; /* the zone first, then its reverse zones */
     size_t composed_count;
     struct hm_dns_slice *slice;
-    bool is_complete; /* all names are built, so images are available */
-    bool is_needed;   /* its images are published; false: they are kept for an export only */
-    bool waits;       /* its images will be published soon */
+    bool is_complete;        /* all names are built, so images are available */
+    bool is_needed;          /* its images are published; false: they are kept for an export only */
+    bool awaits_publication; /* its images will be published soon */
     /* Its images were not published at the end of an event; `late_since` is the serial of the first
      * such event. */
     bool is_late;

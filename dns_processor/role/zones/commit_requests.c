@@ -75,8 +75,8 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
         zone->write_at = 0;
         dns->zones.write_at = 0;
         HM_DNS_CALL_SUBSYSTEMS(commit_zone, dns, zone->name)
-        hm_dns_reply_when_able(dns, request, hm_dns_reply_until(dns, request, operation.timeout_ms),
-                               reply_when_committed);
+        hm_dns_defer_reply(dns, request, hm_dns_reply_until(dns, request, operation.timeout_ms),
+                           reply_when_committed);
     }
     return true;
 }

@@ -134,7 +134,7 @@ static void restart_writes(struct hm_dns_configured_zone *zone, bool reload, boo
     zone->write_at = 0;
 }
 
-void hm_dns_zones_try_again(struct hm_dns_zones *zones)
+void hm_dns_zones_retry_writes(struct hm_dns_zones *zones)
 {
     HM_EACH(zones->items, zones->count, zone) {
         if (!zone->commits) {
@@ -410,7 +410,7 @@ bool hm_dns_zones_reload_settings(struct hm_dns_zones *zones, const struct hm_re
 
 /* ---- the served settings ---- */
 
-bool hm_dns_zones_show_some(const struct hm_dns_zones *zones)
+bool hm_dns_zones_have_tag_filter(const struct hm_dns_zones *zones)
 {
     return HM_FIND(zones->items, zones->count, zone, zone->tag_filter.limited) != NULL;
 }
@@ -431,19 +431,19 @@ bool hm_dns_zone_is_served(const struct hm_dns_configured_zone *zone)
  * Uncommitted zones lose their reverse zones first. */
 static void resolve_name_conflicts(struct hm_dns_zones *zones, struct hm_dns_zone_config *configs)
 {
-    struct hm_dns_twice twice;
+    struct hm_dns_duplicate_zone twice;
     size_t reverse = HM_SUM(configs, zones->count, one, one->settings.reverse_count);
-    if (!reverse || hm_dns_build_twice(configs, zones->count, &twice, 1) == 0) {
+    if (!reverse || hm_dns_find_duplicate_zones(configs, zones->count, &twice, 1) == 0) {
         return;
     }
     for (size_t i = 0; i < zones->count; i++) {
         configs[i].settings.reverse_count =
             configs[i].pending ? 0 : configs[i].settings.reverse_count;
     }
-    while (hm_dns_build_twice(configs, zones->count, &twice, 1)) {
+    while (hm_dns_find_duplicate_zones(configs, zones->count, &twice, 1)) {
         HM_ASSERT(twice.reverse); /* a configuration cannot have a zone twice */
         configs[twice.owner].settings.reverse_count = 0;
-        zones->items[twice.owner].crowded = true;
+        zones->items[twice.owner].has_reverse_conflict = true;
     }
 }
 
@@ -468,7 +468,7 @@ struct hm_dns_configured_zone *hm_dns_zones_owner(const struct hm_dns_zones *zon
     bool may_be = name.size > 5 && strcmp(text + name.size - 5, ".arpa") == 0;
     for (size_t i = 0; !owner && may_be && i < zones->count; i++) {
         struct hm_dns_configured_zone *zone = &zones->items[i];
-        owner = hm_dns_zone_is_served(zone) && !zone->crowded &&
+        owner = hm_dns_zone_is_served(zone) && !zone->has_reverse_conflict &&
                         hm_dns_zone_has_reverse(&zone->committed.settings, apex)
                     ? zone
                     : NULL;
@@ -481,7 +481,7 @@ struct hm_dns_zone_config hm_dns_zone_config_of(const struct hm_dns_configured_z
     bool known = hm_dns_zone_is_served(zone);
     struct hm_dns_zone_config config =
         hm_dns_zone_settings_for_builder(known ? &zone->committed : &zone->file);
-    config.settings.reverse_count = zone->crowded ? 0 : config.settings.reverse_count;
+    config.settings.reverse_count = zone->has_reverse_conflict ? 0 : config.settings.reverse_count;
     config.pending = !known;
     config.sources = zone->sources;
     config.tag_filter = zone->tag_filter;
@@ -496,7 +496,7 @@ struct hm_dns_zone_config *hm_dns_zones_configs(struct hm_dns_zones *zones, stru
 {
     struct hm_dns_zone_config *configs = hm_arena_alloc(arena, zones->count, sizeof *configs);
     for (size_t i = 0; i < zones->count; i++) {
-        zones->items[i].crowded = false;
+        zones->items[i].has_reverse_conflict = false;
         configs[i] = hm_dns_zone_config_of(&zones->items[i]);
     }
     resolve_name_conflicts(zones, configs);
@@ -513,7 +513,7 @@ void hm_dns_zone_config_set_secondary(struct hm_dns_zone_config *config,
 {
     config->sources = HM_DNS_SOURCES_RECORDS;
     config->pending = true;
-    config->copied = true;
+    config->is_secondary = true;
     config->signer = NULL;
     config->image = image;
 }
@@ -705,7 +705,7 @@ void hm_dns_zones_describe(const struct hm_dns_configured_zone *zone,
                                                   : "not served");
         break;
     }
-    if (zone->crowded) {
+    if (zone->has_reverse_conflict) {
         hm_buf_append_text(
             out, "; its reverse zones are not served, because they belong to another zone");
     }

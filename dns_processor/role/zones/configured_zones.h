@@ -50,7 +50,8 @@ struct hm_dns_configured_zone {
     struct hm_dns_zone_settings committed;
     /* Names of the options and records that differ from the file: "sources; records". */
     struct hm_buf differing;
-    bool crowded; /* another zone of the cluster has the name of one of its reverse zones */
+    /* Another zone of the cluster has the name of one of its reverse zones. */
+    bool has_reverse_conflict;
     bool commits; /* the file was changed and reloaded: commit `edits` */
     struct hm_dns_file_edits edits;
     bool in_write;     /* the settings are in the pending write */
@@ -76,14 +77,14 @@ struct hm_dns_zones {
 void hm_dns_zones_set(struct hm_dns_zones *zones, const struct hm_dns_settings *settings,
                       bool reload);
 /* Handles a reload that changed no zone: retries writes that were rejected. */
-void hm_dns_zones_try_again(struct hm_dns_zones *zones);
+void hm_dns_zones_retry_writes(struct hm_dns_zones *zones);
 /* Rereads the committed settings of zone `name`, or of all zones if `name` is empty. Returns
  * true if DNS answers change. */
 bool hm_dns_zones_reload_settings(struct hm_dns_zones *zones, const struct hm_records *records,
                                   struct hm_bytes name);
 /* Returns true if any zone publishes only selected services (`show`). Its virtual hosts then
  * depend on their services. */
-bool hm_dns_zones_show_some(const struct hm_dns_zones *zones);
+bool hm_dns_zones_have_tag_filter(const struct hm_dns_zones *zones);
 /* Finds a zone by its name in lower case. Returns NULL if it is not in the configuration. */
 struct hm_dns_configured_zone *hm_dns_zones_find(const struct hm_dns_zones *zones,
                                                  struct hm_bytes name);
@@ -103,7 +104,7 @@ bool hm_dns_zone_is_served(const struct hm_dns_configured_zone *zone);
 /* Returns true if `apex` is one of the reverse zones in `settings`. */
 bool hm_dns_zone_has_reverse(const struct hm_zone_settings *settings,
                              const struct hm_dns_name *apex);
-/* Makes the configs of all zones for the builder, in `arena`. Sets `crowded`. */
+/* Makes the configs of all zones for the builder, in `arena`. Sets `has_reverse_conflict`. */
 struct hm_dns_zone_config *hm_dns_zones_configs(struct hm_dns_zones *zones, struct hm_arena *arena);
 /* Returns the builder config of one zone. Call after hm_dns_zones_configs. */
 struct hm_dns_zone_config hm_dns_zone_config_of(const struct hm_dns_configured_zone *zone);

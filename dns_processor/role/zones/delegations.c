@@ -62,7 +62,8 @@ static bool is_same(const struct hm_dns_delegations *a, const struct hm_dns_dele
 {
     bool same = a->count == b->count;
     for (size_t i = 0; i < a->count && same; i++) {
-        same = a->items[i].index == b->items[i].index && a->items[i].copied == b->items[i].copied &&
+        same = a->items[i].index == b->items[i].index &&
+               a->items[i].is_secondary == b->items[i].is_secondary &&
                strcmp(a->items[i].name, b->items[i].name) == 0;
     }
     return same;
@@ -118,7 +119,7 @@ static bool has_cut(struct hm_dns_delegations *delegations,
     delegations->has_ns_records = true;
     return zone->sources != HM_DNS_SOURCES_CLUSTER_RECORDS ||
            !hm_dns_cluster_has(ctx, delegations->view, &zone->tag_filter, zone->name,
-                               hm_dns_text(&arena, within));
+                               hm_dns_copy_text(&arena, within));
 }
 
 bool hm_dns_delegations_differ(const struct hm_dns_delegations *delegations,
@@ -152,7 +153,7 @@ static bool is_near_cut(struct hm_module_ctx *ctx, const char *zone, struct hm_d
     while (may_be && !found && hm_dns_name_labels_before(&name, &apex) > 0) {
         HM_LOCAL(hm_arena, arena);
         char within[HM_DNS_NAME_TEXT_BYTES];
-        struct hm_dns_static own;
+        struct hm_dns_static_records own;
         found = view.own(ctx, zone, hm_dns_static_name(&name, &apex, within), &arena, &own) &&
                 hm_dns_static_find(&own, HM_DNS_NS);
         hm_dns_name_strip(&name);
@@ -166,7 +167,7 @@ bool hm_dns_delegations_differ_by_service(const struct hm_dns_zones *own, struct
 {
     bool differs = false;
     struct hm_bytes vhost;
-    for (uint32_t cursor = 0; !differs && hm_dns_zones_show_some(own) &&
+    for (uint32_t cursor = 0; !differs && hm_dns_zones_have_tag_filter(own) &&
                               hm_dns_pairs_next(vhosts, service, &cursor, &vhost);) {
         differs = hm_dns_delegations_differ_by_vhost(own, ctx, vhost);
     }
@@ -185,7 +186,7 @@ bool hm_dns_delegations_differ_by_vhost(const struct hm_dns_zones *own, struct h
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_name name;
-    return hm_dns_name_parse(hm_dns_text(&arena, vhost), &name) == HM_OK &&
+    return hm_dns_name_parse(hm_dns_copy_text(&arena, vhost), &name) == HM_OK &&
            HM_FIND(own->items, own->count, zone, is_near_cut(ctx, zone->name, name));
 }
 
@@ -241,7 +242,7 @@ static void add_reverse(const struct hm_dns_zones *own, struct hm_dns_delegation
     struct hm_dns_reverse_cursor at = {0};
     struct hm_dns_name name;
     while (hm_dns_reverse_next(&item.zone.settings, &at, &name)) {
-        item.name = hm_dns_text(&out->arena, hm_bytes_of_text(HM_DNS_NAME_TEXT(&name)));
+        item.name = hm_dns_copy_text(&out->arena, hm_bytes_of_text(HM_DNS_NAME_TEXT(&name)));
         if (is_candidate(own, hm_bytes_of_text(item.name), true) && !has_name(out, item.name)) {
             add_delegation(out, &item);
         }
@@ -263,13 +264,14 @@ bool hm_dns_delegations_reload(struct hm_dns_delegations *delegations,
         if (!is_below && !has_reverse) {
             continue;
         }
-        item.name = hm_dns_text(&fresh.arena, record->key);
+        item.name = hm_dns_copy_text(&fresh.arena, record->key);
         if (hm_dns_zone_settings_decode(item.name, hm_arena_copy(&fresh.arena, record->value),
                                         &fresh.arena, &item.zone) != HM_OK ||
             !has_servers(records, &item.zone)) {
             continue;
         }
-        item.copied = hm_dns_zone_option(records, item.name, HM_DNS_OPTION_SECONDARY, &primaries);
+        item.is_secondary =
+            hm_dns_zone_option(records, item.name, HM_DNS_OPTION_SECONDARY, &primaries);
         if (is_below) {
             add_delegation(&fresh, &item);
         }
@@ -303,9 +305,9 @@ struct hm_dns_zone_config *hm_dns_delegations_configs(const struct hm_dns_delega
         all[count + i] = hm_dns_zone_settings_for_builder(&delegations->items[i].zone);
         all[count + i].owner = all[count + i].name;
         all[count + i].name = delegations->items[i].name;
-        all[count + i].copied = delegations->items[i].copied;
+        all[count + i].is_secondary = delegations->items[i].is_secondary;
         all[count + i].settings.reverse_count = 0;
-        all[count + i].elsewhere = true;
+        all[count + i].is_remote = true;
     }
     return all;
 }

@@ -16,7 +16,7 @@ struct hm_dns_delegation {
     struct hm_dns_zone_settings
         zone;       /* settings of the zone; for a reverse zone, of its forward zone */
     uint64_t index; /* log index of the committed zone; 0: the delegation comes from NS records */
-    bool copied;    /* it is a secondary zone */
+    bool is_secondary; /* it is a secondary zone */
 };
 
 /* A zeroed struct is valid and empty. */

@@ -30,7 +30,7 @@ static void write_serial(struct hm_dns *dns, const char *zone, uint32_t serial,
     hm_dns_write_if_same(&write, records, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone));
     hm_dns_write_change(&write, HM_DNS_SCOPE_OPTIONS, key, true, hm_buf_view(&value));
     if (request) {
-        static const struct hm_dns_written then = {
+        static const struct hm_dns_write_reply then = {
             .conflict = "the zone was changed concurrently: try again",
             .check = "check the serial with `hivemind dns query ZONE SOA`"};
         hm_dns_reply_when_written(dns, request, &write, until, &then);
@@ -70,7 +70,8 @@ static hm_ms check_deadline(const struct hm_dns *dns)
 
 static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
-    if (hm_dns_is_about(note, HM_DNS_SCOPE_ZONES) || hm_dns_is_about(note, HM_DNS_SCOPE_OPTIONS)) {
+    if (hm_dns_change_in_scope(note, HM_DNS_SCOPE_ZONES) ||
+        hm_dns_change_in_scope(note, HM_DNS_SCOPE_OPTIONS)) {
         dns->serials->next_check_at = 0;
     }
 }
@@ -82,7 +83,7 @@ static void raise_serial(struct hm_dns *dns, const struct hm_role_request *reque
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
     HM_LOCAL(hm_arena, arena);
-    const char *name = hm_dns_text(&arena, parameters->zone);
+    const char *name = hm_dns_copy_text(&arena, parameters->zone);
     struct hm_bytes base, words;
     enum hm_dns_sources sources;
     bool has_base = hm_dns_zone_option(records, name, HM_DNS_OPTION_SERIAL, &base);

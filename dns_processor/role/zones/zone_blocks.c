@@ -25,7 +25,7 @@ static const char *const order_keywords[] = {
 
 /* A block under construction. Layout: the names with their records, then the offset of each
  * name, then the number of names. Offsets and the count are 16-bit little-endian values. */
-struct packing {
+struct block_builder {
     struct hm_dns_blocks *blocks;
     struct hm_buf names;
     struct hm_buf offsets;
@@ -38,7 +38,7 @@ static void put_u16(struct hm_buf *out, size_t value)
     hm_put_u8(out, (uint8_t)(value >> 8));
 }
 
-static void end_block(struct packing *packing)
+static void end_block(struct block_builder *packing)
 {
     struct hm_dns_blocks *blocks = packing->blocks;
     if (packing->names.size == 0) {
@@ -56,7 +56,7 @@ static void end_block(struct packing *packing)
 
 void hm_dns_blocks_pack(const struct hm_dns_content *content, struct hm_dns_blocks *out)
 {
-    struct packing packing = {.blocks = out};
+    struct block_builder packing = {.blocks = out};
     uint64_t hash = 0;
     *out = (struct hm_dns_blocks){0};
     out->items = hm_arena_alloc(&out->arena, content->name_count, sizeof *out->items);

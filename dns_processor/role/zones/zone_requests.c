@@ -10,7 +10,7 @@
 
 #include <jansson.h>
 
-#define ZONES_A_PAGE       128u
+#define ZONES_PER_PAGE     128u
 #define NAMES_IN_TEXT_MAX  8u
 #define ZONE_DISPLAY_BYTES 256u /* maximum bytes of a zone name shown in a reply */
 
@@ -58,18 +58,18 @@ static void reply_with_zones(struct hm_module_ctx *ctx, const struct hm_role_req
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_ZONES, NULL);
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, body);
-    struct hm_dns_list list = {.zones = hm_arena_alloc(&arena, ZONES_A_PAGE, sizeof *list.zones)};
+    struct hm_dns_list list = {.zones = hm_arena_alloc(&arena, ZONES_PER_PAGE, sizeof *list.zones)};
     const struct hm_module_record *at;
     walk.next_index = hm_module_records_after(records, &walk.scope, after);
     while ((at = hm_dns_walk_next(&walk, NULL))) {
-        if (list.zones_count == ZONES_A_PAGE) {
+        if (list.zones_count == ZONES_PER_PAGE) {
             list.more = true;
             break;
         }
         struct hm_dns_list_zone *zone = &list.zones[list.zones_count++];
         zone->zone = truncate_text(at->key);
         zone->index = at->index;
-        list_zone_servers(records, hm_dns_text(&arena, zone->zone), &arena, zone);
+        list_zone_servers(records, hm_dns_copy_text(&arena, zone->zone), &arena, zone);
     }
     hm_dns_list_write(&list, &body);
     hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
@@ -92,7 +92,7 @@ static void add_content(struct hm_dns *dns, const char *name, json_t *zones)
         return;
     }
     if (configured->sources == HM_DNS_SOURCES_SECONDARY) {
-        if (hm_dns_committed_now(dns, &apex, &image) != HM_OK) {
+        if (hm_dns_committed_image(dns, &apex, &image) != HM_OK) {
             return;
         }
         serial = hm_dns_image_serial(image);
@@ -112,9 +112,9 @@ static void reply_with_content(struct hm_dns *dns, const struct hm_role_request 
     json_t *zones = json_object();
     const struct hm_module_record *at;
     walk.next_index = hm_module_records_after(records, &walk.scope, after);
-    for (size_t i = 0; i < ZONES_A_PAGE && (at = hm_dns_walk_next(&walk, NULL)); i++) {
+    for (size_t i = 0; i < ZONES_PER_PAGE && (at = hm_dns_walk_next(&walk, NULL)); i++) {
         HM_LOCAL(hm_arena, arena);
-        add_content(dns, hm_dns_text(&arena, at->key), zones);
+        add_content(dns, hm_dns_copy_text(&arena, at->key), zones);
     }
     hm_dns_reply_json(dns, request->token, zones);
 }
@@ -153,7 +153,7 @@ static void reply_with_missing_zone(struct hm_dns *dns, const struct hm_role_req
     bool has_outage = false;
     for (struct hm_bytes key; hm_dns_walk_next(&walk, &key);) {
         HM_LOCAL(hm_arena, arena);
-        const char *zone = hm_dns_text(&arena, key);
+        const char *zone = hm_dns_copy_text(&arena, key);
         struct names sides[2] = {0}; /* servers without and with the zone */
         HM_EACH(nodes, count, node) {
             struct hm_bytes record_key = hm_dns_zone_key(&arena, zone, *node);
@@ -210,8 +210,9 @@ static void reply_with_plan(struct hm_dns *dns, const struct hm_role_request *re
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_bytes keys;
-    bool is_signed = hm_dns_zone_option(hm_module_records(dns->ctx), hm_dns_text(&arena, zone->key),
-                                        HM_DNS_OPTION_SIGNING, &keys);
+    bool is_signed =
+        hm_dns_zone_option(hm_module_records(dns->ctx), hm_dns_copy_text(&arena, zone->key),
+                           HM_DNS_OPTION_SIGNING, &keys);
     hm_dns_reply(
         dns, request->token, HM_OK,
         "Zone %.*s (log index %llu) is not configured on any DNS node. Its settings and static "
@@ -227,7 +228,7 @@ static void reply_with_plan(struct hm_dns *dns, const struct hm_role_request *re
 }
 
 /* A record that is deleted with a zone. */
-struct leaving {
+struct deleted_record {
     const char *scope;
     struct hm_bytes key;
     /* The node that the record belongs to; NULL: it belongs to the zone. */
@@ -241,22 +242,22 @@ static const char *const leaving_scopes[] = {HM_DNS_SCOPE_NAMED, HM_DNS_SCOPE_RE
 
 /* Lists all records to delete, in order: server records, static records, configured records, and
  * the zone itself. The caller frees the list. */
-static struct leaving *list_leaving(const struct hm_records *records, struct hm_bytes zone,
-                                    struct hm_arena *arena, size_t *count)
+static struct deleted_record *list_leaving(const struct hm_records *records, struct hm_bytes zone,
+                                           struct hm_arena *arena, size_t *count)
 {
-    const char *name = hm_dns_text(arena, zone);
+    const char *name = hm_dns_copy_text(arena, zone);
     const struct hm_dns_zone_server *zone_server = hm_dns_zone_servers(records, name, arena, count);
-    struct leaving *all = NULL;
+    struct deleted_record *all = NULL;
     *count = 0;
     for (size_t i = 0; i < HM_COUNT(leaving_scopes); i++) {
         struct hm_dns_walk walk = hm_dns_walk(records, leaving_scopes[i], name);
         const struct hm_module_record *at;
         for (; (at = hm_dns_walk_next(&walk, NULL)); zone_server += i == 0) {
             HM_APPEND(all, *count) =
-                (struct leaving){leaving_scopes[i], at->key, i == 0 ? zone_server : NULL};
+                (struct deleted_record){leaving_scopes[i], at->key, i == 0 ? zone_server : NULL};
         }
     }
-    HM_APPEND(all, *count) = (struct leaving){HM_DNS_SCOPE_ZONES, zone, NULL};
+    HM_APPEND(all, *count) = (struct deleted_record){HM_DNS_SCOPE_ZONES, zone, NULL};
     return all;
 }
 
@@ -270,7 +271,7 @@ static size_t of_next_write(size_t count)
     return before == 0 ? count : before < HM_DNS_CHANGES_MAX ? before : HM_DNS_CHANGES_MAX - 1;
 }
 
-static hm_dns_try forget_zone;
+static hm_dns_reply_handler forget_zone;
 
 /* Sends the next write, on condition that the zone has not changed, and that none of its former
  * servers has returned. A node that starts to serve it meanwhile, and is not seen here yet, creates
@@ -280,7 +281,7 @@ static void write_next(struct hm_dns *dns, const struct hm_role_request *request
 {
     HM_LOCAL(hm_arena, arena);
     size_t count;
-    HM_AUTO_FREE struct leaving *all =
+    HM_AUTO_FREE struct deleted_record *all =
         list_leaving(hm_module_records(dns->ctx), zone->key, &arena, &count);
     size_t take = of_next_write(count);
     struct hm_module_write write = hm_dns_write_new(&arena, take + 1);
@@ -294,12 +295,12 @@ static void write_next(struct hm_dns *dns, const struct hm_role_request *request
     }
     hm_dns_reply_when_written(
         dns, request, &write, until,
-        &(struct hm_dns_written){
+        &(struct hm_dns_write_reply){
             .conflict = "the zone or its list of DNS nodes was changed concurrently: check "
                         "`hivemind dns zones`",
             .check = "run `hivemind dns zones` to check whether the zone still exists",
-            .again = take < count ? forget_zone : NULL,
-            .again_after = HM_OK,
+            .retry = take < count ? forget_zone : NULL,
+            .retry_status = HM_OK,
         });
 }
 
@@ -317,7 +318,7 @@ static bool forget_zone(struct hm_dns *dns, const struct hm_role_request *reques
     struct names failed = {0};
     size_t count;
     const struct hm_dns_zone_server *zone_servers =
-        hm_dns_zone_servers(records, hm_dns_text(&arena, requested.zone), &arena, &count);
+        hm_dns_zone_servers(records, hm_dns_copy_text(&arena, requested.zone), &arena, &count);
     classify_zone_servers(zone_servers, count, &live, &failed);
     /* This node serves it, but has not committed that yet. */
     if (live.count == 0 && hm_dns_zones_find(&dns->zones, requested.zone)) {

@@ -28,7 +28,7 @@ struct acl {
     struct hm_dns_prefixes deny;
     struct hm_dns_name *zones;
     size_t zone_count;
-    enum hm_dns_filter_action otherwise;
+    enum hm_dns_filter_action default_action;
 };
 
 static void init_acl(void *state, const struct hm_conf_node *settings,
@@ -39,7 +39,7 @@ static void init_acl(void *state, const struct hm_conf_node *settings,
     bool drops = strcmp(hm_conf_text(settings, "action"), "drop") == 0;
     hm_dns_prefixes_init(&acl->allow, hm_conf_get(settings, "allow"));
     hm_dns_prefixes_init(&acl->deny, hm_conf_get(settings, "deny"));
-    acl->otherwise = drops ? HM_DNS_DROP : HM_DNS_REPLY;
+    acl->default_action = drops ? HM_DNS_DROP : HM_DNS_REPLY;
     acl->zones = hm_alloc(zones->count + 1, sizeof *acl->zones);
     for (const struct hm_conf_node *at = zones->first; at; at = at->next) {
         struct hm_dns_name *zone = &acl->zones[acl->zone_count++];
@@ -80,7 +80,7 @@ static enum hm_dns_filter_action check_client(void *state, struct hm_dns_exchang
         return HM_DNS_CONTINUE;
     }
     exchange->rcode = ns_r_refused;
-    return acl->otherwise;
+    return acl->default_action;
 }
 
 const struct hm_dns_filter hm_dns_acl_filter = {

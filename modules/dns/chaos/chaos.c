@@ -41,7 +41,7 @@ static void init_chaos(void *state, const struct hm_conf_node *settings,
 }
 
 /* The 0 at the end of a string literal is the root label. */
-#define IS(name, wire) \
+#define NAME_EQUALS(name, wire) \
     hm_bytes_equal(name, (struct hm_bytes){(const uint8_t *)(wire), sizeof(wire)})
 
 static enum hm_dns_filter_action answer_chaos(void *state, struct hm_dns_exchange *exchange)
@@ -52,9 +52,9 @@ static enum hm_dns_filter_action answer_chaos(void *state, struct hm_dns_exchang
         return HM_DNS_CONTINUE;
     }
     struct hm_bytes name = exchange->name;
-    if (IS(name, "\7version\4bind") || IS(name, "\7version\6server")) {
+    if (NAME_EQUALS(name, "\7version\4bind") || NAME_EQUALS(name, "\7version\6server")) {
         text = &chaos->version;
-    } else if (IS(name, "\10hostname\4bind") || IS(name, "\2id\6server")) {
+    } else if (NAME_EQUALS(name, "\10hostname\4bind") || NAME_EQUALS(name, "\2id\6server")) {
         text = &chaos->name;
     } else {
         return HM_DNS_CONTINUE;

@@ -17,8 +17,8 @@ const struct hm_conf_schema hm_dns_cookies_schema = {
 #define SERVER_SIZE      16 /* size of a server cookie: version, 3 reserved bytes, time, hash */
 #define FULL_COOKIE_SIZE (CLIENT_SIZE + SERVER_SIZE)
 #define HASH_AT          (FULL_COOKIE_SIZE - 8)
-#define OTHERS_MIN       16 /* minimum size of a client cookie plus any server cookie */
-#define OTHERS_MAX       40
+#define COOKIE_SIZE_MIN  16 /* minimum size of a client cookie plus any server cookie */
+#define COOKIE_SIZE_MAX  40
 
 /* RFC 9018, section 4.3, in seconds. */
 #define AGE_MAX   3600
@@ -77,7 +77,8 @@ static enum hm_dns_filter_action handle_cookie(void *state, struct hm_dns_exchan
     if (!hm_dns_option(exchange, OPTION, &cookie)) {
         return HM_DNS_CONTINUE;
     }
-    if (cookie.size != CLIENT_SIZE && (cookie.size < OTHERS_MIN || cookie.size > OTHERS_MAX)) {
+    if (cookie.size != CLIENT_SIZE &&
+        (cookie.size < COOKIE_SIZE_MIN || cookie.size > COOKIE_SIZE_MAX)) {
         exchange->rcode = ns_r_formerr; /* RFC 7873, section 5.2.2 */
         return HM_DNS_REPLY;
     }

@@ -140,11 +140,11 @@ static bool read_signer(const struct hm_dns *dns, const char *zone,
     if (state->key_count > 1 &&
         !read_key(dns, zone, hm_dnssec_state_key(state, 1), &out->keys[1])) {
         hm_dnssec_key_from_public(state->algorithm, state->keys[1], &out->keys[1]);
-        out->lacks_second = true;
+        out->lacks_second_key = true;
         out->active = 0;
     }
     return read_key(dns, zone, hm_dnssec_state_key(state, 0), &out->keys[0]) &&
-           !(out->lacks_second && state->stage == HM_DNSSEC_RETIRING);
+           !(out->lacks_second_key && state->stage == HM_DNSSEC_RETIRING);
 }
 
 static void wipe_signers(struct hm_dns_signing_keys *signing)
@@ -190,7 +190,8 @@ static void add_ds_keys(const struct hm_dns *dns, struct hm_dns_zone_config *con
         const char *zone = configs[i].owner ? configs[i].owner : configs[i].name;
         struct hm_dnssec_state state;
         struct hm_dnssec_key key;
-        if (!configs[i].copied && is_wanted(dns, zone) && find_state(dns, zone, &state) == HM_OK) {
+        if (!configs[i].is_secondary && is_wanted(dns, zone) &&
+            find_state(dns, zone, &state) == HM_OK) {
             hm_dnssec_key_from_public(state.algorithm, state.keys[hm_dnssec_active(&state)], &key);
             configs[i].key = hm_arena_copy(arena, hm_dnssec_key_rdata(&key));
         }
@@ -241,7 +242,7 @@ static bool is_used(const struct hm_dns *dns, struct hm_bytes name)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dnssec_state state;
-    const char *zone = hm_dns_text(&arena, hm_dns_key_zone(name));
+    const char *zone = hm_dns_copy_text(&arena, hm_dns_key_zone(name));
     enum hm_status status = find_state(dns, zone, &state);
     bool used = status == HM_BAD_BYTES;
     for (uint32_t i = 0; status == HM_OK && i < state.key_count; i++) {
@@ -494,7 +495,7 @@ static const char *find_lost_key(struct hm_dns *dns, const char *zone,
     if (find_key_policy(dns, zone).algorithm != state->algorithm) {
         return NULL;
     }
-    bool readable = read_signer(dns, zone, state, &signer) && !signer.lacks_second;
+    bool readable = read_signer(dns, zone, state, &signer) && !signer.lacks_second_key;
     hm_wipe(&signer, sizeof signer);
     if (readable) {
         return "the zone's key is not lost: this DNS node can read it. To replace the key, run "
@@ -604,7 +605,7 @@ static const char *explain_lost_key(const struct hm_dns *dns, const char *zone,
 {
     struct hm_dnssec_signer signer;
     bool is_lost = state->stage == HM_DNSSEC_PENDING && hm_dns_keys_lost(dns) &&
-                   (!read_signer(dns, zone, state, &signer) || signer.lacks_second);
+                   (!read_signer(dns, zone, state, &signer) || signer.lacks_second_key);
     hm_wipe(&signer, sizeof signer);
     return is_lost ? "no responding DNS server can read the zone's new key, so publishing its DS "
                      "record would break DNSSEC validation. Run `hivemind doctor` on a DNS server "
@@ -677,9 +678,9 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
         hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed zone request");
         return true;
     }
-    const char *zone = hm_dns_text(&arena, requested.request.zone);
+    const char *zone = hm_dns_copy_text(&arena, requested.request.zone);
     const char *missing =
-        find_requested(dns, zone, hm_dns_text(&arena, requested.request.reverse), &state);
+        find_requested(dns, zone, hm_dns_copy_text(&arena, requested.request.reverse), &state);
     if (missing) {
         hm_dns_reply(dns, request->token, HM_NOT_FOUND, "%s", missing);
     } else {
@@ -697,11 +698,11 @@ static void report_period(struct hm_dns *dns, const char *zone, uint32_t time)
     char key[HM_DNS_NAME_TEXT_BYTES + sizeof "dns.signatures."];
     enum hm_dnssec_period period = hm_dnssec_period(time, local_seconds());
     snprintf(key, sizeof key, "dns.signatures.%s", zone);
-    if (period != HM_DNSSEC_HOLDS) {
+    if (period != HM_DNSSEC_VALID) {
         hm_module_status_field(
             dns->ctx, key,
             "%s according to this machine's clock, so validating resolvers return SERVFAIL",
-            period == HM_DNSSEC_EARLY ? "are not valid yet" : "have expired");
+            period == HM_DNSSEC_NOT_YET_VALID ? "are not valid yet" : "have expired");
     }
 }
 
@@ -793,7 +794,7 @@ static void report_status_fields(struct hm_dns *dns)
                 zone);
         } else if (!signer) {
             hm_module_status_field(dns->ctx, key, "not yet: generating a key");
-        } else if (signer->lacks_second) {
+        } else if (signer->lacks_second_key) {
             hm_module_status_field(
                 dns->ctx, key,
                 "with the old key %u only, because this node cannot read the new key. Start a DNS "

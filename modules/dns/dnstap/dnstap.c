@@ -21,9 +21,9 @@ const struct hm_conf_schema hm_dns_dnstap_schema = {
     "Sends AUTH_QUERY and AUTH_RESPONSE messages. If the receiver is too slow, messages are "
     "dropped and their number is logged."};
 
-#define PORT            6000
-#define PATH_BYTES_MAX  (sizeof((struct sockaddr_un *)0)->sun_path - 1)
-#define TICKS_A_MISSING 50u /* minimum number of ticks between log lines about lost messages */
+#define PORT              6000
+#define PATH_BYTES_MAX    (sizeof((struct sockaddr_un *)0)->sun_path - 1)
+#define LOSS_REPORT_TICKS 50u /* minimum number of ticks between log lines about lost messages */
 
 /* Field numbers and values of the dnstap schema. */
 enum { TAP_IDENTITY = 1, TAP_VERSION = 2, TAP_MESSAGE = 14, TAP_TYPE = 15 };
@@ -53,7 +53,7 @@ struct dnstap {
     struct hm_name node;
     int error; /* last error that was logged */
     uint64_t lost;
-    uint32_t quiet; /* ticks until lost messages may be logged again */
+    uint32_t ticks_until_report; /* ticks until lost messages may be logged again */
 };
 
 static void init_dnstap(void *state, const struct hm_conf_node *settings,
@@ -163,13 +163,13 @@ static void report_state(void *state, struct hm_module_ctx *ctx)
         tap->error = error;
     }
     uint64_t lost = hm_frame_stream_lost(tap->stream);
-    tap->quiet -= tap->quiet > 0;
-    if (tap->quiet == 0 && lost != tap->lost) {
+    tap->ticks_until_report -= tap->ticks_until_report > 0;
+    if (tap->ticks_until_report == 0 && lost != tap->lost) {
         hm_module_log(ctx, HM_LOG_WARN, "dnstap messages lost",
                       "count=%llu reason=\"the receiver is too slow or unreachable\"",
                       (unsigned long long)(lost - tap->lost));
         tap->lost = lost;
-        tap->quiet = TICKS_A_MISSING;
+        tap->ticks_until_report = LOSS_REPORT_TICKS;
     }
 }
 

@@ -21,8 +21,8 @@
 #define BLOCKS_MAX              200u
 #define HM_DNS_BLOCKS_BYTES_MAX (4u << 20)
 
-#define RECHECK_MS    1000u
-#define BYTES_A_WRITE (512u << 10)
+#define RECHECK_MS      1000u
+#define BYTES_PER_WRITE (512u << 10)
 /* Buffer size for a message that contains a zone name. */
 #define DIFFERENCE_BYTES (HM_DNS_NAME_TEXT_BYTES + 160)
 
@@ -39,9 +39,9 @@ struct source {
     struct hm_dns_file_option before;
     struct hm_dns_file_option option;
     struct hm_dns_blocks blocks;
-    size_t outside;   /* number of records in the file that are outside the zone */
-    size_t addresses; /* records with an address where a name is required */
-    bool broken;      /* the file could not be read at the start; the committed content is kept */
+    size_t out_of_zone_count; /* number of records in the file that are outside the zone */
+    size_t addresses;         /* records with an address where a name is required */
+    bool broken; /* the file could not be read at the start; the committed content is kept */
     /* Commit the content: the file has changed since it was last read, or `hivemind dns commit` was
      * called. */
     bool commits;
@@ -143,7 +143,7 @@ static void read_file(struct source *out, struct hm_conf_errors *errors)
                       "the line `@ 1h SOA . . 1 1 1 1 1`",
                       out->path, out->zone);
     }
-    out->outside = content.outside;
+    out->out_of_zone_count = content.out_of_zone_count;
     out->addresses = content.addresses;
     hm_dns_content_fini(&content);
     out->is_unread = false;
@@ -246,7 +246,7 @@ static bool add_missing(struct plan *plan, const struct source *source)
             &plan->arena, source->zone, source->option.generation, source->blocks.items[i].first);
         if (!has_value(hm_dns_record_find(plan->records, HM_DNS_SCOPE_FILES, key),
                        source->blocks.items[i].value)) {
-            if (plan->bytes >= BYTES_A_WRITE) {
+            if (plan->bytes >= BYTES_PER_WRITE) {
                 return false;
             }
             hm_dns_write_change(&plan->write, HM_DNS_SCOPE_FILES, key, true,
@@ -426,11 +426,11 @@ static void report_errors(struct hm_dns *dns, const struct hm_conf_errors *found
 
 static void report_outside(struct hm_dns *dns, const struct source *source)
 {
-    if (source->outside) {
+    if (source->out_of_zone_count) {
         hm_module_log(
             dns->ctx, HM_LOG_WARN, "records skipped",
             "zone=%s file=%s records=%zu reason=\"the record names are outside the zone\"",
-            source->zone, source->path, source->outside);
+            source->zone, source->path, source->out_of_zone_count);
     }
     if (source->addresses) {
         hm_module_log(dns->ctx, HM_LOG_WARN, "dangling records",
@@ -512,8 +512,9 @@ static bool is_uncommitted(const struct hm_dns *dns, const char *zone)
 
 static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
-    if (hm_dns_is_about(note, HM_DNS_SCOPE_FILES) || hm_dns_is_about(note, HM_DNS_SCOPE_ZONES) ||
-        hm_dns_is_about(note, HM_DNS_SCOPE_OPTIONS)) {
+    if (hm_dns_change_in_scope(note, HM_DNS_SCOPE_FILES) ||
+        hm_dns_change_in_scope(note, HM_DNS_SCOPE_ZONES) ||
+        hm_dns_change_in_scope(note, HM_DNS_SCOPE_OPTIONS)) {
         dns->file_sources->next_check_at = 0;
     }
 }

@@ -33,7 +33,7 @@
 
 struct file {
     const struct file *parent; /* the file that includes this one; NULL: none */
-    struct stat about;
+    struct stat metadata;
     struct hm_conf_origin at; /* position of the current entry; line 0 while it is empty */
     unsigned depth;
     const uint8_t *next; /* the next unread byte of the file */
@@ -43,7 +43,7 @@ struct file {
     struct hm_dns_name origin;
 };
 
-struct reading {
+struct parser {
     const struct hm_dns_file_reader *reader;
     struct hm_arena *arena;
     struct hm_conf_errors *errors;
@@ -58,19 +58,19 @@ struct reading {
     int64_t ttl_last;         /* last explicit TTL of a record; -1: none */
 };
 
-static void read_file(struct reading *reading, const char *path, const struct hm_dns_name *origin,
+static void read_file(struct parser *reading, const char *path, const struct hm_dns_name *origin,
                       const struct file *parent, const struct hm_conf_origin *from);
 
 /* Reports that a limit was reached and stops parsing. Parsing blocks the node's thread, so the
  * limits prevent a zone file from stalling the node. */
-static void stop_reading(struct reading *reading, const struct hm_conf_origin *at, const char *why)
+static void stop_reading(struct parser *reading, const struct hm_conf_origin *at, const char *why)
 {
     hm_conf_error(reading->errors, at, "%s", why);
     reading->is_over = true;
 }
 
 /* Returns false once a limit is reached or HM_CONF_ERRORS_MAX errors were reported. */
-static bool may_continue(const struct reading *reading)
+static bool may_continue(const struct parser *reading)
 {
     size_t errors = reading->errors->count + reading->errors->dropped - reading->errors_before;
     return !reading->is_over && errors < HM_CONF_ERRORS_MAX;
@@ -79,10 +79,10 @@ static bool may_continue(const struct reading *reading)
 /* ---- entries ---- */
 
 /* State of the parser within an entry. */
-struct open {
+struct entry_state {
     unsigned parentheses;
     bool quote;
-    const char *wrong; /* the first syntax error; NULL: none so far */
+    const char *error; /* the first syntax error; NULL: none so far */
 };
 
 static void put_space(struct hm_buf *entry)
@@ -93,11 +93,11 @@ static void put_space(struct hm_buf *entry)
 }
 
 /* Handles the end of a line. Returns true if the entry ends there. */
-static bool end_line(struct file *file, struct open *open, struct hm_buf *entry)
+static bool end_line(struct file *file, struct entry_state *open, struct hm_buf *entry)
 {
     file->line++;
     file->line_start = file->next;
-    open->wrong = open->quote ? "a quote is not closed at the end of the line" : open->wrong;
+    open->error = open->quote ? "a quote is not closed at the end of the line" : open->error;
     open->quote = false;
     put_space(entry);
     return open->parentheses == 0;
@@ -113,14 +113,14 @@ static void put_character(struct file *file, uint8_t byte, struct hm_buf *entry)
 }
 
 /* Handles the next character. Returns true if the entry ends with it. */
-static bool handle_character(struct file *file, struct open *open, struct hm_buf *entry)
+static bool handle_character(struct file *file, struct entry_state *open, struct hm_buf *entry)
 {
     uint8_t byte = *file->next++;
     if (byte == '\n') {
         return end_line(file, open, entry);
     }
     if (byte == '\0') { /* stop: further errors would bury this error */
-        *open = (struct open){.wrong = NO_TEXT};
+        *open = (struct entry_state){.error = NO_TEXT};
         file->next = file->end;
         return true;
     }
@@ -137,7 +137,7 @@ static bool handle_character(struct file *file, struct open *open, struct hm_buf
         open->parentheses++;
         put_space(entry);
     } else if (byte == ')') {
-        open->wrong = open->parentheses ? open->wrong : "')' without '('";
+        open->error = open->parentheses ? open->error : "')' without '('";
         open->parentheses -= open->parentheses > 0;
         put_space(entry);
     } else if (byte == ' ' || byte == '\t' || byte == '\r') {
@@ -156,9 +156,9 @@ static void cut_last_space(struct hm_buf *entry)
 }
 
 /* Reads the next entry, which is empty after an error. Returns false if there are no more. */
-static bool next_entry(struct reading *reading, struct file *file)
+static bool next_entry(struct parser *reading, struct file *file)
 {
-    struct open open = {0};
+    struct entry_state open = {0};
     bool ended = false;
     if (file->next == file->end) {
         return false;
@@ -169,13 +169,13 @@ static bool next_entry(struct reading *reading, struct file *file)
         ended = handle_character(file, &open, &reading->entry);
     }
     if (!ended) {
-        open.wrong = open.quote         ? "a quote is not closed at the end of the file"
+        open.error = open.quote         ? "a quote is not closed at the end of the file"
                      : open.parentheses ? "'(' is not closed at the end of the file"
-                                        : open.wrong;
+                                        : open.error;
     }
-    if (open.wrong) {
+    if (open.error) {
         file->at.line = file->at.line ? file->at.line : file->line;
-        hm_conf_error(reading->errors, &file->at, "%s", open.wrong);
+        hm_conf_error(reading->errors, &file->at, "%s", open.error);
         hm_buf_clear(&reading->entry);
     }
     cut_last_space(&reading->entry);
@@ -198,7 +198,7 @@ static const char *next_word(char **at)
 
 /* ---- directives ---- */
 
-static void read_origin(struct reading *reading, struct file *file, char *rest)
+static void read_origin(struct parser *reading, struct file *file, char *rest)
 {
     const char *word = next_word(&rest);
     if (hm_dns_name_parse_below(word, &file->origin, &file->origin) != HM_OK) {
@@ -206,7 +206,7 @@ static void read_origin(struct reading *reading, struct file *file, char *rest)
     }
 }
 
-static void read_default_ttl(struct reading *reading, struct file *file, char *rest)
+static void read_default_ttl(struct parser *reading, struct file *file, char *rest)
 {
     const char *word = next_word(&rest);
     int64_t ttl = hm_dns_parse_time(word);
@@ -220,7 +220,7 @@ static void read_default_ttl(struct reading *reading, struct file *file, char *r
 
 /* Reads an included file. Its path is relative to the folder of the including file. Afterwards the
  * previous origin and owner apply again. */
-static void include_file(struct reading *reading, struct file *file, char *rest)
+static void include_file(struct parser *reading, struct file *file, char *rest)
 {
     struct hm_dns_name origin = file->origin;
     struct hm_dns_name owner = reading->owner;
@@ -248,11 +248,11 @@ static void include_file(struct reading *reading, struct file *file, char *rest)
     reading->owner = owner;
 }
 
-static void read_record(struct reading *reading, struct file *file, const char *owner, char *rest);
+static void read_record(struct parser *reading, struct file *file, const char *owner, char *rest);
 
 /* Expands a $GENERATE directive. The generated text counts toward the size limit of the zone
  * files. */
-static void expand_generate(struct reading *reading, struct file *file, char *rest)
+static void expand_generate(struct parser *reading, struct file *file, char *rest)
 {
     struct hm_dns_generate_range range;
     struct hm_dns_name owner = reading->owner;
@@ -288,11 +288,11 @@ static void expand_generate(struct reading *reading, struct file *file, char *re
     reading->owner = owner;
 }
 
-static void read_directive(struct reading *reading, struct file *file, const char *word, char *rest)
+static void read_directive(struct parser *reading, struct file *file, const char *word, char *rest)
 {
     static const struct {
         const char *name;
-        void (*read)(struct reading *, struct file *, char *);
+        void (*read)(struct parser *, struct file *, char *);
     } directives[] = {{"$ORIGIN", read_origin},
                       {"$TTL", read_default_ttl},
                       {"$INCLUDE", include_file},
@@ -311,7 +311,7 @@ static void read_directive(struct reading *reading, struct file *file, const cha
 
 /* Parses the optional TTL and class, in any order, and returns the type word. Returns NULL if
  * the TTL or class is invalid. */
-static const char *read_head(struct reading *reading, struct file *file, char **rest, int64_t *ttl)
+static const char *read_head(struct parser *reading, struct file *file, char **rest, int64_t *ttl)
 {
     static const char *const others[] = {"CH", "CS", "HS"};
     const char *word = next_word(rest);
@@ -346,7 +346,7 @@ static bool is_generated_by_signing(uint16_t type)
            type == HM_DNS_NSEC3PARAM;
 }
 
-static bool read_data(struct reading *reading, struct file *file, const char *type, char *text,
+static bool read_data(struct parser *reading, struct file *file, const char *type, char *text,
                       struct hm_dns_file_record *record, struct hm_buf *rdata)
 {
     HM_LOCAL(hm_buf, error);
@@ -376,7 +376,7 @@ static bool read_data(struct reading *reading, struct file *file, const char *ty
 /* Returns the TTL of a record: the explicit TTL, else $TTL (RFC 2308, section 4), else the last
  * explicit TTL (RFC 1035, section 5.1). If none of these precedes the SOA record, its MINIMUM
  * field becomes the default, as in BIND. Returns -1 if there is no TTL. */
-static int64_t find_ttl(struct reading *reading, const struct hm_dns_file_record *record,
+static int64_t find_ttl(struct parser *reading, const struct hm_dns_file_record *record,
                         int64_t own)
 {
     if (own < 0 && reading->ttl_default < 0 && reading->ttl_last < 0 &&
@@ -388,7 +388,7 @@ static int64_t find_ttl(struct reading *reading, const struct hm_dns_file_record
     return own >= 0 ? own : reading->ttl_default >= 0 ? reading->ttl_default : reading->ttl_last;
 }
 
-static void read_record(struct reading *reading, struct file *file, const char *owner, char *rest)
+static void read_record(struct parser *reading, struct file *file, const char *owner, char *rest)
 {
     struct hm_dns_file_record record = {.at = file->at};
     HM_LOCAL(hm_buf, rdata);
@@ -428,7 +428,7 @@ static void read_record(struct reading *reading, struct file *file, const char *
 
 /* ---- files ---- */
 
-static void read_entries(struct reading *reading, struct file *file)
+static void read_entries(struct parser *reading, struct file *file)
 {
     while (may_continue(reading) && next_entry(reading, file)) {
         char *rest = (char *)reading->entry.data;
@@ -457,7 +457,7 @@ static bool may_include(const struct stat *from, const struct stat *to)
 }
 
 /* Reads and parses one file. `parent` is the including file, or NULL. */
-static void read_file(struct reading *reading, const char *path, const struct hm_dns_name *origin,
+static void read_file(struct parser *reading, const char *path, const struct hm_dns_name *origin,
                       const struct file *parent, const struct hm_conf_origin *from)
 {
     HM_LOCAL(hm_buf, content);
@@ -475,12 +475,12 @@ static void read_file(struct reading *reading, const char *path, const struct hm
     }
     size_t max_bytes = HM_DNS_ZONE_FILE_BYTES_MAX - reading->bytes;
     const char *wrong =
-        reading->reader->open(reading->reader->context, path, max_bytes, &content, &file.about);
+        reading->reader->open(reading->reader->context, path, max_bytes, &content, &file.metadata);
     reading->is_over = content.size > max_bytes;
     reading->bytes += content.size;
     wrong = !wrong && reading->is_over ? TOO_LARGE : wrong;
     const struct file *barred = parent;
-    while (barred && may_include(&barred->about, &file.about)) {
+    while (barred && may_include(&barred->metadata, &file.metadata)) {
         barred = barred->parent;
     }
     if (!wrong && barred) {
@@ -507,7 +507,7 @@ void hm_dns_file_read(const struct hm_dns_file_reader *reader, const char *path,
                       const struct hm_dns_name *zone, const struct hm_conf_origin *from,
                       struct hm_arena *arena, struct hm_conf_errors *errors)
 {
-    struct reading reading = {
+    struct parser reading = {
         .reader = reader, .arena = arena, .errors = errors, .ttl_default = -1, .ttl_last = -1};
     reading.errors_before = errors->count + errors->dropped;
     read_file(&reading, path, zone, NULL, from);

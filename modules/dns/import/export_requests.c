@@ -52,7 +52,7 @@ static bool reply_with_zone(struct hm_dns *dns, const struct hm_role_request *re
                              .reason = hm_bytes_of_text("malformed zone request")};
     if (hm_wire_is_read(&in) && apex.size) {
         struct hm_dns_image *image = NULL;
-        if (hm_dns_committed_now(dns, &apex, &image) == HM_BUSY) {
+        if (hm_dns_committed_image(dns, &apex, &image) == HM_BUSY) {
             return hm_module_now(dns->ctx) >= until; /* give up once the request has timed out */
         }
         /* An expired secondary zone may be the only remaining copy of the data. */
@@ -77,8 +77,8 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
     if (!dns->complete || request->number != HM_DNS_REQUEST_EXPORT) {
         return false;
     }
-    hm_dns_reply_when_able(dns, request, hm_module_now(dns->ctx) + HM_MODULE_REQUEST_TIMEOUT_MS_MAX,
-                           reply_with_zone);
+    hm_dns_defer_reply(dns, request, hm_module_now(dns->ctx) + HM_MODULE_REQUEST_TIMEOUT_MS_MAX,
+                       reply_with_zone);
     return true;
 }
 

@@ -53,8 +53,8 @@ static bool merge_records(const struct hm_dns_list_name *existing,
                           const struct hm_dns_list_name *more, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_static own;
-    struct hm_dns_static added;
+    struct hm_dns_static_records own;
+    struct hm_dns_static_records added;
     bool is_valid = hm_dns_static_read(existing->records, &arena, &own) &&
                     hm_dns_static_read(more->records, &arena, &added);
     for (uint32_t i = 0; is_valid && i < added.count; i++) {
@@ -235,8 +235,9 @@ static void print_omitted(struct import *import)
             "Warning: the source zone was signed. While the parent zone has its DS record, DNSSEC "
             "validation fails unless you import the key. See `hivemind dns rollover --help`.");
     }
-    if (content->outside) {
-        hm_cli_print(import->batch.cli, "Skipped %zu records outside the zone.", content->outside);
+    if (content->out_of_zone_count) {
+        hm_cli_print(import->batch.cli, "Skipped %zu records outside the zone.",
+                     content->out_of_zone_count);
     }
     if (content->below_dname) {
         hm_cli_print(import->batch.cli, "Skipped %zu name%s hidden by a DNAME record.",
@@ -255,7 +256,8 @@ static void print_omitted(struct import *import)
             "instead of a name.",
             content->addresses);
     }
-    hm_dns_command_warn_of_forwarders(import->batch.cli, import->batch.zone, content->leaving);
+    hm_dns_command_warn_of_forwarders(import->batch.cli, import->batch.zone,
+                                      content->external_target_count);
     if (content->shortened) {
         hm_cli_print(import->batch.cli,
                      "Reduced the TTL of %zu records to the maximum of one week.",

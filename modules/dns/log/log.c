@@ -17,9 +17,9 @@ const struct hm_conf_schema hm_dns_log_schema = {
     keys, HM_COUNT(keys),
     "Logs up to 1,000 queries per second, and the number of queries above that limit."};
 
-#define RING            512u /* entries in a ring buffer; must be a power of two */
-#define LINES_A_TICK    200u
-#define TICKS_A_MISSING 50u /* ticks between log lines about lost queries */
+#define RING              512u /* entries in a ring buffer; must be a power of two */
+#define LINES_PER_TICK    200u
+#define LOSS_REPORT_TICKS 50u /* ticks between log lines about lost queries */
 
 struct entry {
     struct hm_addr client;
@@ -42,7 +42,7 @@ struct ring {
 };
 
 struct log {
-    uint64_t below; /* a query is logged if a random number is below this, out of 2^32 */
+    uint64_t sample_threshold; /* a query is logged if a random number is below this, out of 2^32 */
     unsigned threads;
     struct ring **rings;
     uint32_t lost; /* lost queries reported so far */
@@ -65,8 +65,8 @@ static void init_log(void *state, const struct hm_conf_node *settings,
 {
     struct log *log = state;
     const struct hm_conf_node *sample = hm_conf_get(settings, "sample");
-    log->below = parse_percentage(sample->text);
-    if (log->below == 0) {
+    log->sample_threshold = parse_percentage(sample->text);
+    if (log->sample_threshold == 0) {
         hm_conf_error(errors, &sample->origin,
                       "sample must be a percentage above 0%% and up to 100%%, such as 1%%");
     }
@@ -90,7 +90,7 @@ static void note_answer(void *state, const struct hm_dns_exchange *exchange)
     struct ring *ring = log->rings[exchange->thread];
     /* Knuth's MMIX random number generator. */
     ring->random = ring->random * 6364136223846793005u + 1442695040888963407u;
-    if (ring->random >> 32 >= log->below) {
+    if (ring->random >> 32 >= log->sample_threshold) {
         return;
     }
     uint32_t written = ring->written;
@@ -136,7 +136,7 @@ static void write_lines(void *state, struct hm_module_ctx *ctx)
 {
     struct log *log = state;
     uint32_t lost = 0;
-    uint32_t left = LINES_A_TICK;
+    uint32_t left = LINES_PER_TICK;
     for (unsigned i = 0; i < log->threads; i++) {
         struct ring *ring = log->rings[(i + log->ticks) % log->threads]; /* rotate for fairness */
         uint32_t written = __atomic_load_n(&ring->written, __ATOMIC_ACQUIRE);
@@ -146,7 +146,7 @@ static void write_lines(void *state, struct hm_module_ctx *ctx)
         }
         lost += __atomic_load_n(&ring->lost, __ATOMIC_RELAXED);
     }
-    if (++log->ticks % TICKS_A_MISSING == 0 && lost != log->lost) {
+    if (++log->ticks % LOSS_REPORT_TICKS == 0 && lost != log->lost) {
         hm_module_log(ctx, HM_LOG_WARN, "dns queries not logged",
                       "count=%u reason=\"too many queries: reduce the sample setting\"",
                       lost - log->lost);

@@ -24,21 +24,21 @@ struct hm_dns_received_record {
     bool removes;
 };
 
-static struct hm_bytes copy_bytes(struct hm_dns_received *received, struct hm_bytes bytes)
+static struct hm_bytes copy_bytes(struct hm_dns_received_zone *received, struct hm_bytes bytes)
 {
     received->bytes += bytes.size;
     return hm_arena_copy(&received->arena, bytes);
 }
 
-static void add_record(struct hm_dns_received *received,
+static void add_record(struct hm_dns_received_zone *received,
                        const struct hm_dns_received_record *record)
 {
     HM_APPEND(received->records, received->count) = *record;
     received->bytes += sizeof *record;
 }
 
-void hm_dns_received_add(struct hm_dns_received *received, const struct hm_dns_name *name,
-                         uint16_t type, uint32_t ttl, struct hm_bytes rdata, bool removes)
+void hm_dns_received_zone_add(struct hm_dns_received_zone *received, const struct hm_dns_name *name,
+                              uint16_t type, uint32_t ttl, struct hm_bytes rdata, bool removes)
 {
     bool is_meta = type == 0 || type == HM_DNS_OPT || hm_dns_type_is_meta(type);
     if (received->bytes > ZONE_BYTES_MAX || is_meta ||
@@ -66,11 +66,11 @@ void hm_dns_received_add(struct hm_dns_received *received, const struct hm_dns_n
     add_record(received, &record);
 }
 
-void hm_dns_received_fini(struct hm_dns_received *received)
+void hm_dns_received_zone_fini(struct hm_dns_received_zone *received)
 {
     hm_arena_fini(&received->arena);
     hm_free(received->records);
-    *received = (struct hm_dns_received){0};
+    *received = (struct hm_dns_received_zone){0};
 }
 
 /* ---- the image ---- */
@@ -95,7 +95,7 @@ static const struct hm_dns_image_name *find_present(const struct hm_dns_image *b
 }
 
 /* Adds the previous records of the names that change. */
-static void add_present(struct hm_dns_received *received, const struct hm_dns_image *before)
+static void add_present(struct hm_dns_received_zone *received, const struct hm_dns_image *before)
 {
     size_t count = received->count;
     HM_SORT(received->records, received->count, compare_records);
@@ -116,7 +116,7 @@ static void add_present(struct hm_dns_received *received, const struct hm_dns_im
 }
 
 /* The names of the image while they are collected. Each array has space for all records. */
-struct gathered {
+struct image_builder {
     struct hm_dns_image_name *names;
     struct hm_dns_image_set *sets;
     struct hm_bytes *rdata;
@@ -125,7 +125,7 @@ struct gathered {
     size_t rdata_count;
 };
 
-static void gather_record(struct gathered *to, const struct hm_dns_received_record *record)
+static void gather_record(struct image_builder *to, const struct hm_dns_received_record *record)
 {
     struct hm_dns_image_name *name = &to->names[to->name_count - 1];
     struct hm_dns_image_set *set = to->set_count ? &to->sets[to->set_count - 1] : NULL;
@@ -141,7 +141,7 @@ static void gather_record(struct gathered *to, const struct hm_dns_received_reco
 
 /* Applies the changes. The last change to a record wins. Returns false if a change deletes a
  * record that does not exist. */
-static bool apply_changes(const struct hm_dns_received *received, struct gathered *to)
+static bool apply_changes(const struct hm_dns_received_zone *received, struct image_builder *to)
 {
     const struct hm_dns_received_record *records = received->records;
     for (size_t i = 0, next; i < received->count; i = next) {
@@ -164,8 +164,9 @@ static bool apply_changes(const struct hm_dns_received *received, struct gathere
     return true;
 }
 
-static struct hm_dns_image *make_image(const struct hm_dns_received *received,
-                                       const struct hm_dns_image *before, struct gathered *room)
+static struct hm_dns_image *make_image(const struct hm_dns_received_zone *received,
+                                       const struct hm_dns_image *before,
+                                       struct image_builder *room)
 {
     if (!apply_changes(received, room)) {
         return NULL;
@@ -174,8 +175,8 @@ static struct hm_dns_image *make_image(const struct hm_dns_received *received,
                              room->name_count);
 }
 
-struct hm_dns_image *hm_dns_received_image(struct hm_dns_received *received,
-                                           const struct hm_dns_image *before, const char **why)
+struct hm_dns_image *hm_dns_received_zone_image(struct hm_dns_received_zone *received,
+                                                const struct hm_dns_image *before, const char **why)
 {
     if (received->bytes > ZONE_BYTES_MAX) {
         *why = "the zone needs more than 256 MiB of memory";
@@ -189,7 +190,7 @@ struct hm_dns_image *hm_dns_received_image(struct hm_dns_received *received,
         add_present(received, before);
     }
     HM_SORT(received->records, received->count, compare_records);
-    struct gathered room = {
+    struct image_builder room = {
         .names = hm_alloc(received->count + 1, sizeof *room.names),
         .sets = hm_alloc(received->count + 1, sizeof *room.sets),
         .rdata = hm_alloc(received->count + 1, sizeof *room.rdata),

@@ -19,11 +19,11 @@
 
 #define PREFIX "secondary-"
 /* Disk space that zone files leave free, because the Raft log is on the same disk. */
-#define LEFT_BYTES (16u << 20)
-#define SUM_BYTES  4u /* a checksum ends each file */
-#define END_MS     2000u
+#define DISK_RESERVE_BYTES (16u << 20)
+#define SUM_BYTES          4u /* a checksum ends each file */
+#define END_MS             2000u
 
-struct order {
+struct write_job {
     struct hm_dns_secondary_files *files;
     char *zone;
     struct hm_buf content;
@@ -39,7 +39,7 @@ static void name_file(const char *zone, char out[HM_DISK_FILE_BYTES_MAX])
 
 /* ---- in the writer's thread ---- */
 
-static enum hm_status write_file(struct order *order)
+static enum hm_status write_file(struct write_job *order)
 {
     struct statvfs disk;
     const char *directory = order->files->directory;
@@ -49,8 +49,8 @@ static enum hm_status write_file(struct order *order)
         hm_dns_image_write(order->image, &order->content);
         hm_put_u32(&order->content, hm_crc32c(0, hm_buf_view(&order->content)));
         op.bytes = hm_buf_view(&order->content);
-        if (statvfs(directory, &disk) != 0 ||
-            (uint64_t)disk.f_bavail * disk.f_frsize < (uint64_t)op.bytes.size + LEFT_BYTES) {
+        if (statvfs(directory, &disk) != 0 || (uint64_t)disk.f_bavail * disk.f_frsize <
+                                                  (uint64_t)op.bytes.size + DISK_RESERVE_BYTES) {
             return HM_NO_SPACE;
         }
     }
@@ -59,7 +59,7 @@ static enum hm_status write_file(struct order *order)
 
 static void end_order(struct hm_module_ctx *ctx, void *argument)
 {
-    struct order *order = argument;
+    struct write_job *order = argument;
     if (ctx && order->image) {
         order->files->written(ctx, order->zone, order->status);
     }
@@ -71,7 +71,7 @@ static void end_order(struct hm_module_ctx *ctx, void *argument)
 
 static void do_order(void *argument)
 {
-    struct order *order = argument;
+    struct write_job *order = argument;
     hm_ms ends_at = order->files->ends_at;
     if (!ends_at || hm_now_ms() < ends_at) {
         urcu_qsbr_thread_offline(); /* so that no other thread waits for the disk */
@@ -149,10 +149,10 @@ bool hm_dns_secondary_files_write(struct hm_dns_secondary_files *files, const ch
                                   struct hm_bytes head, const struct hm_dns_image *image)
 {
     if (files->writer) {
-        struct order *order = hm_alloc(1, sizeof *order);
-        *order = (struct order){.files = files,
-                                .zone = hm_copy_text(zone),
-                                .image = image ? hm_dns_image_hold(image) : NULL};
+        struct write_job *order = hm_alloc(1, sizeof *order);
+        *order = (struct write_job){.files = files,
+                                    .zone = hm_copy_text(zone),
+                                    .image = image ? hm_dns_image_hold(image) : NULL};
         hm_buf_append(&order->content, head.data, head.size);
         hm_dns_writer_run(files->writer, do_order, order);
     }

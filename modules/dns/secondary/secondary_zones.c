@@ -43,7 +43,7 @@
 /* Offsets of the times in an SOA record's data, from its end. */
 enum { REFRESH_AT = 16, RETRY_AT = 12, EXPIRE_AT = 8 };
 
-struct running {
+struct refresh_job {
     struct hm_dns_refresh *refresh;
     struct hm_module_ctx *ctx;
     pthread_t thread;
@@ -57,10 +57,10 @@ struct zone {
     /* A rejected NOTIFY was reported to the node's thread since the last valid NOTIFY. */
     bool refusal_posted;
 
-    struct hm_dns_image *image; /* latest version; NULL: none */
-    struct running *running;    /* the refresh in progress; NULL: none */
-    bool expired;               /* the zone is no longer served */
-    bool again;                 /* a notification has arrived during the refresh */
+    struct hm_dns_image *image;  /* latest version; NULL: none */
+    struct refresh_job *running; /* the refresh in progress; NULL: none */
+    bool expired;                /* the zone is no longer served */
+    bool needs_refresh;          /* a notification has arrived during the refresh */
     bool is_later;    /* the local version is newer than the version on all responding primaries */
     bool force_full;  /* force a full transfer, ignoring the serial */
     uint64_t token;   /* command waiting for that transfer; 0: none */
@@ -81,14 +81,14 @@ struct zone {
 
 struct hm_dns_secondary_zones {
     /* Must be the first field, because the threads have a pointer to it. */
-    struct hm_dns_notified notified;
+    struct hm_dns_notify_handler notify_handler;
     struct hm_module_ctx *ctx;
     /* Protects the zones; the node's thread, the only writer, reads without locking. */
     pthread_mutex_t lock;
     struct zone *zones;
     size_t count;
     struct hm_index by_name;
-    struct running *running[REFRESHES_MAX]; /* refreshes in progress; NULL: a free slot */
+    struct refresh_job *running[REFRESHES_MAX]; /* refreshes in progress; NULL: a free slot */
     struct hm_dns_secondary_files files;
     int stop_fd;
     bool is_started; /* the zones on disk are loaded */
@@ -311,7 +311,7 @@ static void follow_settings(struct hm_dns *dns)
             zone->first = 0;
             zone->requested = 0;
             zone->running = NULL; /* discard the result from the old primaries */
-            zone->again = false;
+            zone->needs_refresh = false;
             zone->refresh_at = hm_module_now(dns->ctx);
         } else {
             (void)add_zone(dns, name, value);
@@ -447,16 +447,16 @@ static void handle_reply(struct hm_dns *dns, struct zone *zone, struct hm_dns_re
     if (refresh->result > HM_DNS_REFRESH_SAME && refresh->primaries.count > 1) {
         /* Another primary may have a still newer version. */
         zone->first = (refresh->requested + 1) % refresh->primaries.count;
-        zone->again = true;
+        zone->needs_refresh = true;
     }
-    zone->refresh_at = zone->again ? zone->started_at + NOTIFIED_MS : zone->refresh_at;
-    zone->again = false;
+    zone->refresh_at = zone->needs_refresh ? zone->started_at + NOTIFIED_MS : zone->refresh_at;
+    zone->needs_refresh = false;
 }
 
 /* Takes the result of a refresh, in the node's thread. `ctx` is NULL if the node has stopped. */
 static void handle_result(struct hm_module_ctx *ctx, void *argument)
 {
-    struct running *running = argument;
+    struct refresh_job *running = argument;
     struct hm_dns_refresh *refresh = running->refresh;
     if (ctx) {
         struct hm_dns *dns = hm_module_state(ctx);
@@ -479,7 +479,7 @@ static void handle_result(struct hm_module_ctx *ctx, void *argument)
 
 static void *run_refresh(void *argument)
 {
-    struct running *running = argument;
+    struct refresh_job *running = argument;
     hm_dns_refresh_run(running->refresh);
     bool posted = hm_module_post(running->ctx, handle_result, running);
     HM_ASSERT(posted);
@@ -494,7 +494,8 @@ static bool find_key(const struct hm_dns *dns, const struct hm_dns_name *name,
     return name->size == 0 || (dns->server && hm_dns_server_find_key(dns->server, name, out));
 }
 
-static void start_refresh(struct hm_dns *dns, struct zone *zone, struct running **slot, hm_ms now)
+static void start_refresh(struct hm_dns *dns, struct zone *zone, struct refresh_job **slot,
+                          hm_ms now)
 {
     struct hm_dns_refresh *refresh = hm_alloc(1, sizeof *refresh);
     refresh->zone = apex_of(zone);
@@ -508,8 +509,8 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, struct running 
         (void)hm_dns_listening_source(dns, &refresh->primaries.addresses[i], &refresh->from[i]);
     }
     refresh->stop_fd = dns->secondary_zones->stop_fd;
-    struct running *running = hm_alloc(1, sizeof *running);
-    *running = (struct running){.refresh = refresh, .ctx = dns->ctx};
+    struct refresh_job *running = hm_alloc(1, sizeof *running);
+    *running = (struct refresh_job){.refresh = refresh, .ctx = dns->ctx};
     bool started = find_key(dns, &refresh->primaries.key, &refresh->key) &&
                    hm_thread_start(&running->thread, NULL, run_refresh, running) == 0;
     if (started) {
@@ -531,7 +532,7 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, struct running 
 }
 
 /* Finds a free slot for a refresh. Returns NULL if all are in use. */
-static struct running **free_slot(struct hm_dns_secondary_zones *secondary)
+static struct refresh_job **free_slot(struct hm_dns_secondary_zones *secondary)
 {
     return HM_FIND(secondary->running, REFRESHES_MAX, slot, !*slot);
 }
@@ -549,7 +550,7 @@ static void check_zones(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     HM_EACH(secondary->zones, secondary->count, zone) {
-        struct running **slot;
+        struct refresh_job **slot;
         if (now >= zone->expire_at) {
             expire_zone(dns, zone);
         }
@@ -596,7 +597,7 @@ static void on_notify_posted(struct hm_module_ctx *ctx, void *argument)
                       zone->name, HM_IP_TEXT(&notification->refused));
     } else if (zone) {
         zone->first = notification->primary;
-        zone->again = zone->running != NULL;
+        zone->needs_refresh = zone->running != NULL;
         zone->refresh_at = hm_max(zone->started_at + NOTIFIED_MS, hm_module_now(ctx));
         hm_module_wake(ctx, hm_module_now(ctx));
         HM_SCOPED_LOCK(&dns->secondary_zones->lock);
@@ -607,8 +608,9 @@ static void on_notify_posted(struct hm_module_ctx *ctx, void *argument)
 
 /* Handles a NOTIFY in a server thread. Forged messages can trigger at most one refresh per
  * second. */
-static bool handle_notification(struct hm_dns_notified *notified, const struct hm_dns_name *apex,
-                                const struct hm_addr *from, const struct hm_dns_name *key)
+static bool handle_notification(struct hm_dns_notify_handler *notified,
+                                const struct hm_dns_name *apex, const struct hm_addr *from,
+                                const struct hm_dns_name *key)
 {
     struct hm_dns_secondary_zones *secondary = (struct hm_dns_secondary_zones *)(void *)notified;
     struct notification *notification = hm_alloc(1, sizeof *notification);
@@ -651,7 +653,7 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
         return false;
     }
     HM_LOCAL(hm_arena, arena);
-    struct zone *zone = find_zone(dns, hm_dns_text(&arena, operation.zone));
+    struct zone *zone = find_zone(dns, hm_dns_copy_text(&arena, operation.zone));
 
     hm_dns_notify_peers(dns, request);
     if (!zone || zone->token) {
@@ -663,7 +665,7 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
     }
     zone->token = request->token;
     zone->force_full = true;
-    zone->again = zone->running != NULL;
+    zone->needs_refresh = zone->running != NULL;
     zone->refresh_at = hm_module_now(dns->ctx);
     return true;
 }
@@ -675,8 +677,8 @@ static void init_secondary(struct hm_dns *dns)
     uint64_t seed;
     ssize_t random = getrandom(&seed, sizeof seed, 0);
     HM_ASSERT(random == sizeof seed);
-    dns->notified = &dns->secondary_zones->notified;
-    dns->notified->deliver = handle_notification;
+    dns->notify_handler = &dns->secondary_zones->notify_handler;
+    dns->notify_handler->deliver = handle_notification;
     dns->secondary_zones->ctx = dns->ctx;
     pthread_mutex_init(&dns->secondary_zones->lock, NULL);
     dns->secondary_zones->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -699,7 +701,7 @@ static enum hm_status start_secondary(struct hm_dns *dns, struct hm_buf *)
 
 static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
-    if (hm_dns_is_about(note, HM_DNS_SCOPE_OPTIONS)) {
+    if (hm_dns_change_in_scope(note, HM_DNS_SCOPE_OPTIONS)) {
         follow_settings(dns);
     }
     for (size_t i = 0;
@@ -723,8 +725,9 @@ static void describe_zone(const struct zone *zone, hm_ms now, struct hm_buf *tex
     } else {
         hm_buf_printf(text, "refreshed %llu s ago, ",
                       (unsigned long long)(now - zone->checked_at) / 1000);
-        hm_buf_printf(text, "expires in %s",
-                      HM_DNS_SPAN_TEXT((zone->expire_at - hm_min(now, zone->expire_at)) / 1000));
+        hm_buf_printf(
+            text, "expires in %s",
+            HM_DNS_DURATION_TEXT((zone->expire_at - hm_min(now, zone->expire_at)) / 1000));
     }
     if (zone->has_write_failed) {
         hm_buf_append_text(

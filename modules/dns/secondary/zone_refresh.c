@@ -12,15 +12,15 @@
 /* One query to one primary server. */
 struct exchange {
     struct hm_dns_axfr axfr;
-    struct hm_dns_received received;
+    struct hm_dns_received_zone received;
 };
 
 static void handle_record(void *context, const struct hm_dns_file_record *record,
                           struct hm_conf_errors *)
 {
     struct exchange *exchange = context;
-    hm_dns_received_add(&exchange->received, &record->name, record->type, record->ttl,
-                        record->rdata, exchange->axfr.removes);
+    hm_dns_received_zone_add(&exchange->received, &record->name, record->type, record->ttl,
+                             record->rdata, exchange->axfr.removes);
 }
 
 /* Queries the current primary. If there is no valid response, appends the reason to `why` and
@@ -70,13 +70,14 @@ static bool transfer_zone(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind 
     const char *why = NULL;
     if (query_primary(refresh, kind, &exchange)) {
         bool changes = exchange.axfr.changes;
-        image = hm_dns_received_image(&exchange.received, changes ? refresh->image : NULL, &why);
+        image =
+            hm_dns_received_zone_image(&exchange.received, changes ? refresh->image : NULL, &why);
         refresh->result = changes ? HM_DNS_REFRESH_CHANGES : HM_DNS_REFRESH_FULL;
     }
     if (why) {
         hm_buf_printf(&refresh->why, "%s%s", refresh->why.size ? "; " : "", why);
     }
-    hm_dns_received_fini(&exchange.received);
+    hm_dns_received_zone_fini(&exchange.received);
     if (image) {
         hm_dns_image_release(refresh->image);
         refresh->image = image;
@@ -116,7 +117,7 @@ static bool refresh_from_primary(struct hm_dns_refresh *refresh)
     if (refresh->image) {
         newer = query_primary(refresh, HM_DNS_AXFR_SOA, &exchange) &&
                 is_newer(refresh, hm_dns_soa_serial(exchange.received.soa));
-        hm_dns_received_fini(&exchange.received);
+        hm_dns_received_zone_fini(&exchange.received);
     }
     /* Fall back to AXFR if IXFR fails. */
     return newer && ((refresh->image && transfer_zone(refresh, HM_DNS_AXFR_CHANGES)) ||

@@ -48,7 +48,7 @@ struct target {
     uint16_t id;
     size_t key;     /* index of the TSIG key to sign with */
     unsigned tries; /* number of tries since the last change, or since the last answer */
-    bool again;     /* the NOTIFY was acknowledged, and is being repeated once */
+    bool is_repeat; /* the NOTIFY was acknowledged, and is being repeated once */
     hm_ms sent_at;
     hm_ms silent_since; /* time of the first unacknowledged NOTIFY; 0: none */
     hm_ms answered_at;  /* time of the acknowledgment; 0: none since the last change */
@@ -121,8 +121,8 @@ static void handle_reply(void *user, int)
         target->answered_at = hm_module_now(target->dns->ctx);
         target->silent_since = 0;
         end_tries(target, RESULT_ANSWERED);
-        if (!target->again) {
-            target->again = true;
+        if (!target->is_repeat) {
+            target->is_repeat = true;
             target->tries = 0;
             target->at = hm_module_now(target->dns->ctx) + REPEAT_AFTER_ACK_MS;
         }
@@ -176,7 +176,7 @@ static int open_socket(const struct hm_dns *dns, const struct hm_addr *to)
 {
     struct hm_addr from;
     return hm_dns_socket_source(dns->self.addresses, dns->self.address_count, to, &from)
-               ? hm_dns_socket_between(&from, to)
+               ? hm_dns_socket_connect_udp(&from, to)
                : -1;
 }
 
@@ -286,7 +286,7 @@ static void notify_change(struct hm_dns *dns, const char *, const struct hm_dns_
     for (size_t i = 0; secondaries && dns->server && i < secondaries->notify_count; i++) {
         struct target *target = target_of(dns, apex, &secondaries->notify[i]);
         target->tries = 0;
-        target->again = false;
+        target->is_repeat = false;
         target->changed_at = target->sent_at ? now : 0;
         target->answered_at = 0;
         target->at = target->sent_at ? hm_max(now, target->sent_at + MIN_INTERVAL_MS) : now;
@@ -323,7 +323,7 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
         struct hm_bytes zone = hm_bytes_of_text(hm_dns_transfers_zone(dns, &target->apex));
         if (hm_bytes_equal(zone, operation.zone) && is_notified(dns, target)) {
             target->tries = 0;
-            target->again = false;
+            target->is_repeat = false;
             target->at = hm_module_now(dns->ctx);
             hm_buf_printf(&text, "%s%s", count++ ? ", " : "", HM_ADDR_TEXT(&target->to));
         }
@@ -370,14 +370,14 @@ static void report_transfers(struct hm_dns *dns, json_t *states)
         } else if (target->problem) {
             hm_dns_transfer_log(entry, "state", "not notified");
             hm_dns_transfer_log(entry, "problem", "%s", target->problem);
-        } else if (target->at != HM_NEVER && !target->again) {
+        } else if (target->at != HM_NEVER && !target->is_repeat) {
             hm_dns_transfer_log(
                 entry, "state", "notified, no response for %s",
-                HM_DNS_SPAN_TEXT((now - (target->silent_since ? target->silent_since : now)) /
-                                 1000));
+                HM_DNS_DURATION_TEXT((now - (target->silent_since ? target->silent_since : now)) /
+                                     1000));
         } else if (target->answered_at) {
             hm_dns_transfer_log(entry, "state", "notified %s ago",
-                                HM_DNS_SPAN_TEXT((now - target->answered_at) / 1000));
+                                HM_DNS_DURATION_TEXT((now - target->answered_at) / 1000));
             if (target->changed_at) {
                 json_object_set_new(entry, "changed_s",
                                     json_integer((json_int_t)((now - target->changed_at) / 1000)));

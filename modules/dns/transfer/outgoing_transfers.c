@@ -37,13 +37,13 @@ struct zone {
 };
 
 /* The name of a zone or reverse zone, and the configured zone that has it. */
-struct owned {
+struct apex_owner {
     struct hm_dns_name apex;
     size_t zone;
 };
 
 /* The last transfer of a zone to a secondary. */
-struct taken {
+struct last_transfer {
     struct hm_dns_name zone;
     struct hm_addr client; /* address of the secondary, without its port */
     uint32_t serial;
@@ -53,7 +53,7 @@ struct taken {
 
 /* A refused transfer request that was signed, or that was for a zone with the `transfer`
  * setting. The client may be a real secondary that is not listed or lacks the key. */
-struct refused {
+struct refused_transfer {
     struct hm_dns_name zone;
     struct hm_addr client;
     const char *why;
@@ -63,7 +63,7 @@ enum result { RESULT_AXFR, RESULT_IXFR, RESULT_UNCHANGED, RESULT_REFUSED, RESULT
 
 struct hm_dns_outgoing_transfers {
     /* Must be the first field, because the server has a pointer to it. */
-    struct hm_dns_transferrer transferrer;
+    struct hm_dns_transfer_handler transfer_handler;
     struct hm_dns *dns;
     /* The clients of the running transfers over TCP. Only for the TCP thread. */
     struct hm_addr running[RUNNING_MAX];
@@ -74,16 +74,16 @@ struct hm_dns_outgoing_transfers {
     pthread_mutex_t lock;
     struct zone *zones;
     size_t zone_count;
-    struct owned *owned;
+    struct apex_owner *owned;
     size_t owned_count;
     struct hm_index by_apex; /* index into `owned` */
     struct hm_index by_name; /* index into `zones` */
     /* Set if periodic checks are needed: a zone has the `transfer` setting, or a refusal must be
      * logged. Used only by the node's thread. */
     bool is_watched;
-    struct taken *taken;
-    size_t taken_count;
-    struct refused refused[REFUSED_MAX];
+    struct last_transfer *last_transfers;
+    size_t last_transfer_count;
+    struct refused_transfer refused[REFUSED_MAX];
     size_t refused_count;
     size_t logged_count; /* entries already logged; logged_count <= refused_count */
     uint64_t counts[RESULTS];
@@ -99,28 +99,30 @@ static void count_result(struct hm_dns_outgoing_transfers *transfers, enum resul
 }
 
 /* Finds the entry for a zone and a secondary. If there are too many, replaces the oldest one. */
-static struct taken *find_entry(struct hm_dns_outgoing_transfers *transfers,
-                                const struct taken *taken)
+static struct last_transfer *find_entry(struct hm_dns_outgoing_transfers *transfers,
+                                        const struct last_transfer *taken)
 {
-    struct taken *oldest = transfers->taken;
-    HM_EACH(transfers->taken, transfers->taken_count, at) {
+    struct last_transfer *oldest = transfers->last_transfers;
+    HM_EACH(transfers->last_transfers, transfers->last_transfer_count, at) {
         if (hm_addr_same_ip(&at->client, &taken->client) &&
             hm_dns_name_equal(&at->zone, &taken->zone)) {
             return at;
         }
         oldest = at->time_ms < oldest->time_ms ? at : oldest;
     }
-    if (transfers->taken_count == TRANSFERS_MAX) {
+    if (transfers->last_transfer_count == TRANSFERS_MAX) {
         return oldest;
     }
-    HM_APPEND(transfers->taken, transfers->taken_count) = (struct taken){0};
-    return &transfers->taken[transfers->taken_count - 1];
+    HM_APPEND(transfers->last_transfers, transfers->last_transfer_count) =
+        (struct last_transfer){0};
+    return &transfers->last_transfers[transfers->last_transfer_count - 1];
 }
 
-static void note_transfer(struct hm_dns_outgoing_transfers *transfers, const struct taken *taken)
+static void note_transfer(struct hm_dns_outgoing_transfers *transfers,
+                          const struct last_transfer *taken)
 {
     HM_SCOPED_LOCK(&transfers->lock);
-    struct taken *entry = find_entry(transfers, taken);
+    struct last_transfer *entry = find_entry(transfers, taken);
     bool warned = entry->warned && entry->serial == taken->serial;
     *entry = *taken;
     entry->warned = warned;
@@ -128,12 +130,12 @@ static void note_transfer(struct hm_dns_outgoing_transfers *transfers, const str
 
 /* ---- answers, in any thread ---- */
 
-struct outgoing {
+struct outgoing_transfer {
     struct hm_dns_stream stream; /* must be the first field */
     struct hm_dns_outgoing_transfers *transfers;
     struct hm_dns_transfer *transfer;
     enum result result;
-    struct taken taken;
+    struct last_transfer last_transfer;
 };
 
 /* Number of running transfers over TCP of a client; `*last` is the index of one of them. */
@@ -152,7 +154,7 @@ static unsigned count_running(const struct hm_dns_outgoing_transfers *transfers,
 
 static size_t write_next(struct hm_dns_stream *stream, uint8_t *out)
 {
-    struct outgoing *outgoing = (struct outgoing *)(void *)stream;
+    struct outgoing_transfer *outgoing = (struct outgoing_transfer *)(void *)stream;
     size_t size =
         hm_dns_transfer_next(outgoing->transfer, out, HM_DNS_TCP_MAX, hm_dns_time_ms() / 1000);
     stream->done = hm_dns_transfer_is_done(outgoing->transfer);
@@ -161,14 +163,14 @@ static size_t write_next(struct hm_dns_stream *stream, uint8_t *out)
 
 static void end_outgoing(struct hm_dns_stream *stream, bool is_complete)
 {
-    struct outgoing *outgoing = (struct outgoing *)(void *)stream;
+    struct outgoing_transfer *outgoing = (struct outgoing_transfer *)(void *)stream;
     struct hm_dns_outgoing_transfers *transfers = outgoing->transfers;
     unsigned index = 0;
-    HM_ASSERT(count_running(transfers, &outgoing->taken.client, &index) > 0);
+    HM_ASSERT(count_running(transfers, &outgoing->last_transfer.client, &index) > 0);
     transfers->running[index] = transfers->running[--transfers->running_count];
     count_result(transfers, is_complete ? outgoing->result : RESULT_BROKEN);
     if (is_complete) {
-        note_transfer(transfers, &outgoing->taken);
+        note_transfer(transfers, &outgoing->last_transfer);
     }
     hm_dns_transfer_free(outgoing->transfer);
     hm_free(outgoing);
@@ -180,8 +182,8 @@ static bool is_named(const struct zone *zone, const struct hm_addr *client)
     return to->count == 0 || hm_dns_prefixes_have(to, client);
 }
 
-static struct owned *find_owned(const struct hm_dns_outgoing_transfers *transfers,
-                                const struct hm_dns_name *apex)
+static struct apex_owner *find_owned(const struct hm_dns_outgoing_transfers *transfers,
+                                     const struct hm_dns_name *apex)
 {
     uint32_t at = HM_INDEX_FIND(&transfers->by_apex, hm_dns_apex_hash(apex), slot,
                                 hm_dns_name_equal(&transfers->owned[slot].apex, apex));
@@ -192,21 +194,21 @@ static struct owned *find_owned(const struct hm_dns_outgoing_transfers *transfer
 static const struct zone *find_open(const struct hm_dns_outgoing_transfers *transfers,
                                     const struct hm_dns_name *apex)
 {
-    const struct owned *owned = find_owned(transfers, apex);
+    const struct apex_owner *owned = find_owned(transfers, apex);
     const struct zone *zone = owned ? &transfers->zones[owned->zone] : NULL;
     return zone && zone->is_open ? zone : NULL;
 }
 
 /* Returns true if the client may transfer the zone, with the key that has signed its query. */
-static bool has_access(struct hm_dns_transferrer *transferrer, const struct hm_dns_client *client,
-                       const struct hm_dns_query *query)
+static bool has_access(struct hm_dns_transfer_handler *transfer_handler,
+                       const struct hm_dns_client *client, const struct hm_dns_query *query)
 {
     struct hm_dns_outgoing_transfers *transfers =
-        (struct hm_dns_outgoing_transfers *)(void *)transferrer;
+        (struct hm_dns_outgoing_transfers *)(void *)transfer_handler;
     HM_SCOPED_LOCK(&transfers->lock);
     const struct zone *zone = find_open(transfers, &query->name);
     return zone && is_named(zone, &client->addr) &&
-           hm_dns_secondaries_know(&zone->secondaries, hm_dns_client_key(client));
+           hm_dns_secondaries_accept_key(&zone->secondaries, hm_dns_client_key(client));
 }
 
 /* A transfer query that is being answered. */
@@ -234,7 +236,7 @@ static bool find_versions(const struct hm_dns_outgoing_transfers *transfers,
         /* The secondary may have a newer version from another node. */
         bool has_it = !hm_dns_serial_before(query->serial, hm_dns_image_serial(image));
         *result = has_it ? RESULT_UNCHANGED : RESULT_IXFR;
-        if (!has_it && hm_dns_committed_since(committed, &query->name, query->serial, out)) {
+        if (!has_it && hm_dns_committed_versions(committed, &query->name, query->serial, out)) {
             if (!hm_dns_transfer_is_longer(out->images, out->count)) {
                 hm_dns_image_release(image);
                 return true;
@@ -253,14 +255,14 @@ static bool find_versions(const struct hm_dns_outgoing_transfers *transfers,
 static size_t answer_over_tcp(struct hm_dns_outgoing_transfers *transfers,
                               const struct transfer_query *transfer_query,
                               struct hm_dns_transfer *transfer, enum result result,
-                              const struct taken *taken, struct hm_dns_stream **stream)
+                              const struct last_transfer *taken, struct hm_dns_stream **stream)
 {
-    struct outgoing *outgoing = hm_alloc(1, sizeof *outgoing);
-    *outgoing = (struct outgoing){.stream = {.next = write_next, .end = end_outgoing},
-                                  .transfers = transfers,
-                                  .transfer = transfer,
-                                  .result = result,
-                                  .taken = *taken};
+    struct outgoing_transfer *outgoing = hm_alloc(1, sizeof *outgoing);
+    *outgoing = (struct outgoing_transfer){.stream = {.next = write_next, .end = end_outgoing},
+                                           .transfers = transfers,
+                                           .transfer = transfer,
+                                           .result = result,
+                                           .last_transfer = *taken};
     transfers->running[transfers->running_count++] = taken->client;
     size_t size = write_next(&outgoing->stream, transfer_query->out);
     if (size == 0) {
@@ -276,7 +278,7 @@ static size_t answer_over_tcp(struct hm_dns_outgoing_transfers *transfers,
 static size_t answer_over_udp(struct hm_dns_outgoing_transfers *transfers,
                               const struct transfer_query *transfer_query,
                               struct hm_dns_transfer *transfer, enum result result,
-                              const struct taken *taken, struct hm_dns_image *image)
+                              const struct last_transfer *taken, struct hm_dns_image *image)
 {
     uint64_t now = transfer_query->client->time_ms / 1000;
     size_t size = hm_dns_transfer_next(transfer, transfer_query->out, transfer_query->limit, now);
@@ -309,8 +311,8 @@ static size_t send_zone(struct hm_dns_outgoing_transfers *transfers,
     struct hm_dns_transfer *transfer =
         hm_dns_transfer_new(transfer_query->packet, transfer_query->query, versions.images,
                             versions.count, result == RESULT_AXFR, transfer_query->client->tsig);
-    struct taken taken = {transfer_query->query->name, client->addr, hm_dns_image_serial(last),
-                          client->time_ms};
+    struct last_transfer taken = {transfer_query->query->name, client->addr,
+                                  hm_dns_image_serial(last), client->time_ms};
     if (result == RESULT_UNCHANGED) {
         taken.serial = transfer_query->query->serial;
     }
@@ -353,7 +355,7 @@ static void note_refused(struct hm_dns_outgoing_transfers *transfers,
     size_t i = 0;
     HM_SCOPED_LOCK(&transfers->lock);
     const struct zone *zone = find_open(transfers, apex);
-    const struct refused refused = {*apex, client->addr, explain_refusal(zone, client)};
+    const struct refused_transfer refused = {*apex, client->addr, explain_refusal(zone, client)};
     while (i < transfers->refused_count &&
            !(hm_addr_same_ip(&transfers->refused[i].client, &refused.client) &&
              hm_dns_name_equal(&transfers->refused[i].zone, apex) &&
@@ -373,13 +375,13 @@ static void note_refused(struct hm_dns_outgoing_transfers *transfers,
     }
 }
 
-static size_t answer_transfer(struct hm_dns_transferrer *transferrer,
+static size_t answer_transfer(struct hm_dns_transfer_handler *transfer_handler,
                               struct hm_dns_answerer *answerer, const struct hm_dns_client *client,
                               struct hm_bytes packet, const struct hm_dns_query *query,
                               uint8_t *out, enum hm_dns_rcode *rcode)
 {
     struct hm_dns_outgoing_transfers *transfers =
-        (struct hm_dns_outgoing_transfers *)(void *)transferrer;
+        (struct hm_dns_outgoing_transfers *)(void *)transfer_handler;
     struct transfer_query transfer_query = {.client = client,
                                             .packet = packet,
                                             .query = query,
@@ -388,9 +390,9 @@ static size_t answer_transfer(struct hm_dns_transferrer *transferrer,
                                                 hm_dns_answer_limit(answerer, query, client->tcp)};
     size_t size = 0;
     bool can_be_sent = client->tcp || query->type == HM_DNS_IXFR; /* RFC 5936, section 4.2 */
-    *rcode = client->tsig && client->tsig->error                     ? HM_DNS_NOTAUTH
-             : can_be_sent && has_access(transferrer, client, query) ? HM_DNS_NOERROR
-                                                                     : HM_DNS_REFUSED;
+    *rcode = client->tsig && client->tsig->error                          ? HM_DNS_NOTAUTH
+             : can_be_sent && has_access(transfer_handler, client, query) ? HM_DNS_NOERROR
+                                                                          : HM_DNS_REFUSED;
     if (*rcode == HM_DNS_NOERROR) {
         size = send_zone(transfers, &transfer_query, &answerer->stream);
         *rcode = size ? HM_DNS_NOERROR : HM_DNS_SERVFAIL;
@@ -466,16 +468,16 @@ static void follow_settings(struct hm_dns *dns)
 
 static void init_transfers(struct hm_dns *dns)
 {
-    dns->transferrer = &dns->outgoing_transfers->transferrer;
-    dns->transferrer->answer = answer_transfer;
-    dns->transferrer->is_secondary = has_access;
+    dns->transfer_handler = &dns->outgoing_transfers->transfer_handler;
+    dns->transfer_handler->answer = answer_transfer;
+    dns->transfer_handler->is_secondary = has_access;
     dns->outgoing_transfers->dns = dns;
     pthread_mutex_init(&dns->outgoing_transfers->lock, NULL);
 }
 
 static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
-    if (hm_dns_is_about(note, HM_DNS_SCOPE_OPTIONS)) {
+    if (hm_dns_change_in_scope(note, HM_DNS_SCOPE_OPTIONS)) {
         follow_settings(dns);
     }
 }
@@ -495,7 +497,7 @@ static void add_apex(struct hm_dns *dns, const char *name, const struct hm_dns_i
     HM_SCOPED_LOCK(&transfers->lock);
     struct zone *zone = find_zone(dns, name);
     zone = zone ? zone : add_zone(transfers, name);
-    struct owned *owned = find_owned(transfers, apex);
+    struct apex_owner *owned = find_owned(transfers, apex);
     if (!owned) {
         hm_index_add(&transfers->by_apex, hm_dns_apex_hash(apex), (uint32_t)transfers->owned_count);
         owned = &HM_APPEND(transfers->owned, transfers->owned_count);
@@ -507,7 +509,7 @@ static void add_apex(struct hm_dns *dns, const char *name, const struct hm_dns_i
 const char *hm_dns_transfers_zone(const struct hm_dns *dns, const struct hm_dns_name *apex)
 {
     const struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
-    const struct owned *owned = find_owned(transfers, apex);
+    const struct apex_owner *owned = find_owned(transfers, apex);
     return owned ? transfers->zones[owned->zone].name : "ZONE";
 }
 
@@ -522,7 +524,7 @@ const struct hm_dns_secondaries *hm_dns_transfers_secondaries(const struct hm_dn
 
 /* Returns true if the secondary has a higher serial than the zone (`*own`), and therefore
  * ignores changes. Always false for secondary zones, whose serials come from their primary. */
-static bool is_ahead(struct hm_dns *dns, const struct taken *taken, uint32_t *own)
+static bool is_ahead(struct hm_dns *dns, const struct last_transfer *taken, uint32_t *own)
 {
     struct hm_bytes name = hm_bytes_of_text(hm_dns_transfers_zone(dns, &taken->zone));
     const struct hm_dns_configured_zone *zone = hm_dns_zones_find(&dns->zones, name);
@@ -540,7 +542,7 @@ static bool is_ahead(struct hm_dns *dns, const struct taken *taken, uint32_t *ow
 
 /* Returns true if the current settings still allow this client to transfer the zone. */
 static bool is_secondary(const struct hm_dns_outgoing_transfers *transfers,
-                         const struct taken *taken)
+                         const struct last_transfer *taken)
 {
     const struct zone *zone = find_open(transfers, &taken->zone);
     return zone && is_named(zone, &taken->client);
@@ -552,7 +554,7 @@ static void warn_of_serials(struct hm_dns *dns, hm_ms now)
     uint32_t own;
     transfers->next_check_at = now + AHEAD_CHECK_MS;
     HM_SCOPED_LOCK(&transfers->lock);
-    HM_EACH(transfers->taken, transfers->taken_count, taken) {
+    HM_EACH(transfers->last_transfers, transfers->last_transfer_count, taken) {
         if (taken->warned || !is_secondary(transfers, taken) || !is_ahead(dns, taken, &own)) {
             continue;
         }
@@ -571,7 +573,7 @@ static void log_refusals(struct hm_dns *dns)
     struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     HM_SCOPED_LOCK(&transfers->lock);
     for (; transfers->logged_count < transfers->refused_count; transfers->logged_count++) {
-        const struct refused *refused = &transfers->refused[transfers->logged_count];
+        const struct refused_transfer *refused = &transfers->refused[transfers->logged_count];
         hm_module_log(dns->ctx, HM_LOG_INFO, "dns transfer refused",
                       "client=%s zone=%s reason=\"%s\"", HM_IP_TEXT(&refused->client),
                       HM_DNS_NAME_TEXT(&refused->zone), refused->why);
@@ -595,7 +597,7 @@ static void report_transfers(struct hm_dns *dns, json_t *states)
     struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     uint64_t now_ms = hm_dns_time_ms();
     HM_SCOPED_LOCK(&transfers->lock);
-    HM_EACH(transfers->taken, transfers->taken_count, taken) {
+    HM_EACH(transfers->last_transfers, transfers->last_transfer_count, taken) {
         struct hm_addr client = taken->client;
         uint64_t ago_s = (now_ms - hm_min(taken->time_ms, now_ms)) / 1000;
         uint32_t own;
@@ -616,7 +618,7 @@ static void report_transfers(struct hm_dns *dns, json_t *states)
                                 taken->serial, own, hm_dns_transfers_zone(dns, &taken->zone),
                                 taken->serial + 1);
         } else {
-            hm_dns_transfer_log(entry, "state", "transferred %s ago", HM_DNS_SPAN_TEXT(ago_s));
+            hm_dns_transfer_log(entry, "state", "transferred %s ago", HM_DNS_DURATION_TEXT(ago_s));
         }
     }
 }
@@ -647,7 +649,7 @@ static void end_transfers(struct hm_dns *dns)
     hm_index_fini(&transfers->by_name);
     hm_free(transfers->owned);
     hm_free(transfers->zones);
-    hm_free(transfers->taken);
+    hm_free(transfers->last_transfers);
 }
 
 const struct hm_dns_subsystem hm_dns_subsystem_outgoing_transfers = {

@@ -122,7 +122,7 @@ static bool read_key(const struct hm_conf_node *transfer, size_t i, struct hm_dn
     return at != NULL;
 }
 
-void hm_dns_secondaries_more_option(const struct hm_conf_node *zone, struct hm_buf *value,
+void hm_dns_secondaries_keys_option(const struct hm_conf_node *zone, struct hm_buf *value,
                                     struct hm_conf_errors *errors)
 {
     const struct hm_conf_node *transfer = hm_conf_get(zone, "transfer");
@@ -204,8 +204,8 @@ bool hm_dns_secondaries_read(struct hm_bytes value, struct hm_bytes more,
     return true;
 }
 
-bool hm_dns_secondaries_know(const struct hm_dns_secondaries *secondaries,
-                             const struct hm_dns_name *key)
+bool hm_dns_secondaries_accept_key(const struct hm_dns_secondaries *secondaries,
+                                   const struct hm_dns_name *key)
 {
     return secondaries->key_count == 0 || (key && HM_FIND(secondaries->keys, secondaries->key_count,
                                                           one, hm_dns_name_equal(one, key)));

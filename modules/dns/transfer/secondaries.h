@@ -25,13 +25,13 @@ struct hm_dns_secondaries {
 void hm_dns_secondaries_option(const struct hm_conf_node *zone, struct hm_buf *value,
                                struct hm_conf_errors *errors);
 /* Encodes the remaining keys, which are committed as a separate option. */
-void hm_dns_secondaries_more_option(const struct hm_conf_node *zone, struct hm_buf *value,
+void hm_dns_secondaries_keys_option(const struct hm_conf_node *zone, struct hm_buf *value,
                                     struct hm_conf_errors *errors);
 /* Parses the values of both options; `more` may be empty. Returns false and leaves `out`
  * unchanged if the format is unknown. */
 HM_MUST_USE bool hm_dns_secondaries_read(struct hm_bytes value, struct hm_bytes more,
                                          struct hm_dns_secondaries *out);
 /* Returns true if a request signed with `key` (NULL if unsigned) meets the TSIG requirement. */
-bool hm_dns_secondaries_know(const struct hm_dns_secondaries *secondaries,
-                             const struct hm_dns_name *key);
+bool hm_dns_secondaries_accept_key(const struct hm_dns_secondaries *secondaries,
+                                   const struct hm_dns_name *key);
 void hm_dns_secondaries_fini(struct hm_dns_secondaries *secondaries);

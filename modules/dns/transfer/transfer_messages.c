@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* Bytes by which an IXFR may exceed an AXFR: enough for the extra SOA records of one change. */
-#define FEW_BYTES 512u
+#define IXFR_MARGIN_BYTES 512u
 
 /* The stages of a transfer, in order (RFC 1995, section 4). First the current SOA record. Then for
  * each step the previous SOA record, the removed records, the new SOA record and the added records.
@@ -197,7 +197,7 @@ bool hm_dns_transfer_is_longer(struct hm_dns_image *const *images, size_t count)
     full->count = 1;
     full->is_full = true;
     size_t changes_size = next_counted_record(changes);
-    size_t full_size = FEW_BYTES + next_counted_record(full);
+    size_t full_size = IXFR_MARGIN_BYTES + next_counted_record(full);
     while (changes->stage != STAGE_DONE && full->stage != STAGE_DONE) {
         if (changes_size <= full_size) {
             changes_size += next_counted_record(changes);

@@ -12,8 +12,8 @@
 #include <string.h>
 
 /* Buffer for a secret file; larger than HM_DNS_TSIG_SECRET_MAX bytes in base64. */
-#define FILE_BYTES_MAX 1024u
-#define SECRET_LEAST   16u
+#define FILE_BYTES_MAX   1024u
+#define SECRET_BYTES_MIN 16u
 #define SECRET_TEXT \
     sodium_base64_ENCODED_LEN(HM_DNS_TSIG_SECRET_MAX, sodium_base64_VARIANT_ORIGINAL)
 
@@ -77,11 +77,11 @@ static size_t read_secret(struct hm_cli *cli, const char *path, uint8_t out[HM_D
     } else if (got == sizeof text ||
                sodium_base642bin(out, HM_DNS_TSIG_SECRET_MAX, text, got, " \r\n\t", &size, NULL,
                                  sodium_base64_VARIANT_ORIGINAL) != 0 ||
-               size < SECRET_LEAST) {
+               size < SECRET_BYTES_MIN) {
         *code = hm_cli_error(cli, HM_BAD_ARGUMENT,
                              "invalid secret in %s: the file must contain only a base64-encoded "
                              "secret of %u to %u bytes",
-                             path, SECRET_LEAST, HM_DNS_TSIG_SECRET_MAX);
+                             path, SECRET_BYTES_MIN, HM_DNS_TSIG_SECRET_MAX);
         size = 0;
     }
     if (file && file != stdin) {

@@ -163,7 +163,7 @@ static bool write_change(struct hm_dns *dns, const struct hm_role_request *reque
                            (struct hm_bytes){stored, size}, &arena, &write);
         hm_dns_write_if(&write, HM_DNS_SCOPE_KEYS, write.changes[0].key,
                         record ? record->index : 0);
-        static const struct hm_dns_written then = {
+        static const struct hm_dns_write_reply then = {
             .conflict = "the key was changed concurrently: try again",
             .check = "check the result with `hivemind dns key list`"};
         hm_dns_reply_when_written(dns, request, &write, until, &then);
@@ -241,9 +241,9 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
         hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed key request");
     } else if (parameters.action == HM_DNS_KEY_ADD || parameters.action == HM_DNS_KEY_REMOVE) {
         if (hm_module_authorize_command(dns->ctx, request)) {
-            hm_dns_reply_when_able(dns, request,
-                                   hm_dns_reply_until(dns, request, parameters.timeout_ms),
-                                   write_change);
+            hm_dns_defer_reply(dns, request,
+                               hm_dns_reply_until(dns, request, parameters.timeout_ms),
+                               write_change);
         }
     } else if (parameters.action == HM_DNS_KEY_SHOW && (hidden = why_hidden(request)) != NULL) {
         hm_dns_reply(dns, request->token, HM_DENIED, "%s", hidden);

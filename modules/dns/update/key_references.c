@@ -12,7 +12,7 @@ void hm_dns_update_list_keys(const struct hm_records *, const struct hm_module_r
     }
     for (uint32_t i = 0; i < grants.count; i++) {
         struct hm_dns_grants earlier = {grants.items, i};
-        if (!hm_dns_grants_know(&earlier, &grants.items[i].key)) {
+        if (!hm_dns_grants_have_key(&earlier, &grants.items[i].key)) {
             hm_dns_key_visit(visitor, &grants.items[i].key);
         }
     }

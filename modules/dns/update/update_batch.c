@@ -12,9 +12,9 @@
 #define HM_DNS_UPDATE_NAMES_MAX 9000u
 
 /* Limit for the names: a write has at most 256 conditions, and as many changes. */
-#define NAMES_MAX  (256u - HM_DNS_SIGNED_CHANGES_MAX)
-#define BYTES_MAX  (512u << 10) /* maximum total size of the records in one write */
-#define OTHERS_MAX 16u
+#define NAMES_MAX           (256u - HM_DNS_SIGNED_CHANGES_MAX)
+#define BYTES_MAX           (512u << 10) /* maximum total size of the records in one write */
+#define READ_ONLY_TYPES_MAX 16u
 
 /* A name that the updates read or change. */
 struct hm_dns_batch_name {
@@ -22,14 +22,14 @@ struct hm_dns_batch_name {
     struct hm_dns_name_change change;
     const struct hm_dns_image_name *committed; /* committed records of the name; NULL: none */
     /* Types whose records come from the cluster or a file, and cannot be changed. */
-    uint16_t others[OTHERS_MAX];
-    size_t other_count;
+    uint16_t read_only_types[READ_ONLY_TYPES_MAX];
+    size_t read_only_count;
     /* An update changes the name; false: the name is only read, so the write needs a condition
      * on it. */
     bool changes;
-    size_t size;              /* size of the name's records in bytes, if `changes` */
-    size_t changed_by;        /* number of the last update that changed the name; 0: none */
-    struct hm_dns_static own; /* the name's records before update `changed_by` */
+    size_t size;                      /* size of the name's records in bytes, if `changes` */
+    size_t changed_by;                /* number of the last update that changed the name; 0: none */
+    struct hm_dns_static_records own; /* the name's records before update `changed_by` */
     size_t own_size;
     bool static_changes;
 };
@@ -46,7 +46,7 @@ struct evaluation {
     struct hm_buf *why;
 };
 
-static bool is_contested(const struct hm_dns_contested *contested, uint64_t hash)
+static bool is_contested(const struct hm_dns_contested_names *contested, uint64_t hash)
 {
     return HM_FIND(contested->names, contested->count, name, *name == hash) != NULL;
 }
@@ -84,15 +84,15 @@ static void find_others(struct hm_dns_batch_name *name)
     for (uint32_t i = 0; name->committed && i < name->committed->set_count; i++) {
         const struct hm_dns_image_set *set = &name->committed->sets[i];
         if (!is_same_set(set, hm_dns_static_find(&name->change.own, set->type)) &&
-            name->other_count < OTHERS_MAX) {
-            name->others[name->other_count++] = set->type;
+            name->read_only_count < READ_ONLY_TYPES_MAX) {
+            name->read_only_types[name->read_only_count++] = set->type;
         }
     }
 }
 
 static bool is_others(const struct hm_dns_batch_name *name, uint16_t type)
 {
-    return HM_FIND(name->others, name->other_count, other, *other == type) != NULL;
+    return HM_FIND(name->read_only_types, name->read_only_count, other, *other == type) != NULL;
 }
 
 static struct hm_dns_batch_name *find_name(const struct hm_dns_update_batch *batch, uint64_t hash,
@@ -140,7 +140,7 @@ static struct hm_dns_batch_name *find_or_add_name(struct evaluation *evaluation,
     hm_dns_name_change_begin(&taken->change);
     taken->committed = hm_dns_image_find(evaluation->zone->image, hm_dns_name_bytes(name));
     find_others(taken);
-    taken->change.is_free = taken->other_count == 0;
+    taken->change.is_free = taken->read_only_count == 0;
     batch->names[batch->name_count++] = taken;
     return taken;
 }
@@ -148,7 +148,7 @@ static struct hm_dns_batch_name *find_or_add_name(struct evaluation *evaluation,
 /* Saves the records of a name before an update changes it for the first time. */
 static void save_original_records(struct evaluation *evaluation, struct hm_dns_batch_name *name)
 {
-    struct hm_dns_static *own = &name->change.own;
+    struct hm_dns_static_records *own = &name->change.own;
     if (name->changed_by == evaluation->number) {
         return;
     }
@@ -297,7 +297,7 @@ static bool refuse_others(struct evaluation *evaluation, const struct hm_dns_bat
 static bool is_passed_over(const struct evaluation *evaluation, struct hm_dns_batch_name *name,
                            const struct hm_dns_update_record *record)
 {
-    struct hm_dns_static *own = &name->change.own;
+    struct hm_dns_static_records *own = &name->change.own;
     bool is_apex = hm_dns_name_equal(&record->name, &evaluation->zone->apex);
     bool has_cname = hm_dns_static_find(own, HM_DNS_CNAME);
     if (record->type == HM_DNS_SOA && is_apex && record->rdata.size > HM_DNS_SOA_NUMBERS_SIZE) {
@@ -340,8 +340,8 @@ static bool add_record(struct evaluation *evaluation, struct hm_dns_batch_name *
 
 /* Removes static records. Deleting a name or an RRset does not remove the NS records at the apex
  * (section 3.4.2.3). */
-static void remove_static(struct hm_dns_static *own, const struct hm_dns_update_record *record,
-                          bool keeps_servers)
+static void remove_static(struct hm_dns_static_records *own,
+                          const struct hm_dns_update_record *record, bool keeps_servers)
 {
     for (uint32_t i = own->count; i-- > 0;) {
         uint16_t type = own->sets[i].type;
@@ -362,12 +362,12 @@ static bool remove_records(struct evaluation *evaluation, struct hm_dns_batch_na
     bool is_static_server = /* a static NS record, not one of the cluster's */
         is_apex && !is_entire_rrset && servers &&
         HM_FIND(servers->rdata, servers->count, one, hm_bytes_equal(*one, record->rdata));
-    for (size_t i = 0; i < name->other_count; i++) {
+    for (size_t i = 0; i < name->read_only_count; i++) {
         /* These apex NS records cannot be deleted (RFC 2136, section 3.4.2.4). */
-        bool stays = is_apex && name->others[i] == HM_DNS_NS &&
+        bool stays = is_apex && name->read_only_types[i] == HM_DNS_NS &&
                      (is_entire_rrset || is_static_server ||
                       hm_dns_image_find_set(name->committed, HM_DNS_NS)->count == 1);
-        if (!stays && (is_all || name->others[i] == record->type)) {
+        if (!stays && (is_all || name->read_only_types[i] == record->type)) {
             return refuse_others(evaluation, name);
         }
     }
@@ -377,7 +377,7 @@ static bool remove_records(struct evaluation *evaluation, struct hm_dns_batch_na
 
 /* Returns true if the key may change the record's type or, when all records are removed, every
  * type at the name. */
-static bool is_granted(const struct evaluation *evaluation, struct hm_dns_static *own,
+static bool is_granted(const struct evaluation *evaluation, struct hm_dns_static_records *own,
                        const struct hm_dns_update_record *record)
 {
     const struct hm_dns_grants *grants = &evaluation->zone->grants;
@@ -448,7 +448,7 @@ static bool check_room(struct evaluation *evaluation)
 }
 
 /* Returns true if the update changes or reads a contested name. */
-static bool touches_contested(const struct hm_dns_contested *contested,
+static bool touches_contested(const struct hm_dns_contested_names *contested,
                               const struct hm_dns_update_record *records, size_t count)
 {
     return HM_FIND(records, count, record,
@@ -517,7 +517,7 @@ void hm_dns_update_batch_end(struct hm_dns_update_batch *batch)
     }
 }
 
-static void mark_contested(struct hm_dns_contested *contested, uint64_t hash)
+static void mark_contested(struct hm_dns_contested_names *contested, uint64_t hash)
 {
     if (!is_contested(contested, hash)) {
         contested->names[contested->next] = hash;
@@ -528,7 +528,7 @@ static void mark_contested(struct hm_dns_contested *contested, uint64_t hash)
 
 enum hm_dns_update_outcome hm_dns_update_batch_outcome(const struct hm_dns_update_batch *batch,
                                                        const struct hm_records *records,
-                                                       struct hm_dns_contested *contested)
+                                                       struct hm_dns_contested_names *contested)
 {
     const struct hm_module_write *write = &batch->write;
     bool decided = false;

@@ -17,7 +17,7 @@ struct hm_dns_update_zone {
 /* Names that other nodes are changing concurrently. They are committed in separate writes,
  * because a conflict would delay all other updates. */
 #define HM_DNS_CONTESTED_MAX 16u
-struct hm_dns_contested {
+struct hm_dns_contested_names {
     uint64_t names[HM_DNS_CONTESTED_MAX]; /* hashes of the contested names */
     size_t count;
     size_t next; /* index that the next name gets */
@@ -26,7 +26,7 @@ struct hm_dns_contested {
 /* A zeroed struct is an empty batch, but the caller must set `contested`. */
 struct hm_dns_update_batch {
     struct hm_arena arena;
-    const struct hm_dns_contested *contested;
+    const struct hm_dns_contested_names *contested;
     struct hm_dns_batch_name **names; /* names that the updates read or change */
     size_t name_count;
     size_t bytes;        /* total size of the records of `names` */
@@ -66,7 +66,7 @@ enum hm_dns_update_outcome {
 };
 enum hm_dns_update_outcome hm_dns_update_batch_outcome(const struct hm_dns_update_batch *batch,
                                                        const struct hm_records *records,
-                                                       struct hm_dns_contested *contested);
+                                                       struct hm_dns_contested_names *contested);
 
 /* Empties the batch for the next write. */
 void hm_dns_update_batch_clear(struct hm_dns_update_batch *batch);

@@ -222,7 +222,7 @@ static bool grant_covers(const struct hm_dns_grant *grant, const struct hm_dns_n
             HM_FIND(grant->types, grant->type_count, one, *one == type));
 }
 
-bool hm_dns_grants_know(const struct hm_dns_grants *grants, const struct hm_dns_name *key)
+bool hm_dns_grants_have_key(const struct hm_dns_grants *grants, const struct hm_dns_name *key)
 {
     return HM_FIND(grants->items, grants->count, grant, hm_dns_name_equal(&grant->key, key)) !=
            NULL;

@@ -33,7 +33,7 @@ void hm_dns_grants_option(const struct hm_conf_node *zone, struct hm_buf *value,
 bool hm_dns_grants_read(struct hm_bytes value, struct hm_arena *arena, struct hm_dns_grants *out);
 
 /* Returns true if the key has at least one grant in the zone. */
-bool hm_dns_grants_know(const struct hm_dns_grants *grants, const struct hm_dns_name *key);
+bool hm_dns_grants_have_key(const struct hm_dns_grants *grants, const struct hm_dns_name *key);
 /* Returns true if the key may change records of `type` at `name`. Type 0 checks only the name. */
 bool hm_dns_grants_allow(const struct hm_dns_grants *grants, const struct hm_dns_name *key,
                          const struct hm_dns_name *name, uint16_t type);

@@ -55,7 +55,7 @@ static enum hm_dns_rcode check_change(const struct hm_dns_update_record *record)
     switch (record->rr_class) {
     case HM_DNS_CLASS_IN:
         is_valid = !hm_dns_type_is_meta(record->type) && has_data(record) &&
-                   hm_dns_form_fits(record->type, record->rdata);
+                   hm_dns_rdata_is_valid(record->type, record->rdata);
         break;
     case HM_DNS_CLASS_ANY:
         is_valid = record->ttl == 0 && record->rdata.size == 0 &&

@@ -26,7 +26,7 @@
 
 struct update {
     struct update *next;
-    struct hm_dns_later from;
+    struct hm_dns_return_path from;
     struct hm_dns_tsig tsig;
     hm_ms until;             /* deadline; 0: the update was not processed yet */
     enum hm_dns_rcode rcode; /* the answer once the write is committed */
@@ -70,7 +70,7 @@ struct hm_dns_updates {
     struct list written; /* the updates in `batch` */
     struct hm_dns_update_batch batch;
     struct hm_dns_signatures signatures; /* signatures of the updates in `batch` */
-    struct hm_dns_contested contested;
+    struct hm_dns_contested_names contested;
     bool contested_turn; /* the next batch is for contested names */
     enum state state;
     uint64_t write;
@@ -148,7 +148,8 @@ static size_t write_answer(struct update *update, enum hm_dns_rcode rcode, uint8
 }
 
 static size_t accept_update(struct hm_dns_updater *updater, const struct hm_dns_tsig_keys *keys,
-                            const struct hm_dns_later *later, struct hm_bytes packet, uint8_t *out)
+                            const struct hm_dns_return_path *later, struct hm_bytes packet,
+                            uint8_t *out)
 {
     struct hm_dns_updates *updates = (struct hm_dns_updates *)(void *)updater;
     struct update *update = hm_alloc(1, sizeof *update + packet.size);
@@ -236,11 +237,11 @@ static struct zone *find_zone(struct hm_dns *dns, struct zone **zones,
     struct zone *zone = hm_arena_alloc(arena, 1, sizeof *zone);
     *zone = (struct zone){
         .next = *zones,
-        .settings = {.name = hm_dns_text(arena, hm_bytes_of_text(text)), .apex = *apex}};
+        .settings = {.name = hm_dns_copy_text(arena, hm_bytes_of_text(text)), .apex = *apex}};
     if (hm_dns_zone_option(hm_module_records(dns->ctx), configured->name, HM_DNS_OPTION_UPDATE,
                            &value) &&
         hm_dns_grants_read(value, arena, &zone->settings.grants)) {
-        zone->is_busy = hm_dns_committed_now(dns, apex, &zone->settings.image) == HM_BUSY;
+        zone->is_busy = hm_dns_committed_image(dns, apex, &zone->settings.image) == HM_BUSY;
     } else {
         /* This release cannot parse the setting: allow no updates. */
         zone->settings.grants.count = 0;
@@ -302,7 +303,7 @@ static enum hm_dns_update_result evaluate_update(struct hm_dns *dns, struct upda
         read.query.question_size ? find_zone(dns, zones, &read.query.name) : NULL;
     if (!zone) {
         *rcode = read.query.question_size ? HM_DNS_NOTAUTH : *rcode;
-    } else if (!hm_dns_grants_know(&zone->settings.grants, &update->tsig.key.name)) {
+    } else if (!hm_dns_grants_have_key(&zone->settings.grants, &update->tsig.key.name)) {
         hm_buf_append_text(&why, "the key is not listed in the zone's `update` setting");
         *rcode = HM_DNS_REFUSED;
     } else if (*rcode == HM_DNS_NOERROR &&
@@ -402,7 +403,7 @@ static void end_write(struct hm_dns *dns, bool is_written)
     struct hm_dns_updates *updates = dns->updates;
     updates->state = STATE_IDLE;
     if (updates->batch.is_contested) {
-        updates->contested = (struct hm_dns_contested){0}; /* empty until the next conflict */
+        updates->contested = (struct hm_dns_contested_names){0}; /* empty until the next conflict */
     }
     while ((update = pop_update(&updates->written))) {
         answer_update(dns, update, is_written ? update->rcode : HM_DNS_SERVFAIL);
@@ -416,7 +417,7 @@ static void check_pending_write(struct hm_dns *dns, hm_ms now)
     updates->next_check_at = hm_min(updates->next_check_at, updates->until);
     if (updates->state == STATE_COMMITTED) {
         if (is_late || (hm_module_index(dns->ctx) >= updates->index &&
-                        hm_dns_catalog_sync_serves(dns) && hm_dns_committed_shows(dns))) {
+                        hm_dns_catalog_sync_serves(dns) && hm_dns_committed_is_current(dns))) {
             end_write(dns, true);
         } else if (hm_module_index(dns->ctx) >= updates->index) {
             updates->next_check_at = now + 1;

@@ -97,7 +97,7 @@ def test_forged_blocks_fill_a_write():
         node, attacker = found_dns(cluster, f"sources: [cluster, records, {{file: {file}}}]")
         until("the file is served", lambda: records_of(node, "n00.home.arpa") == [true])
         option, size = attacker.do(READ, "dns.zone_options", "home.arpa file"), 0
-        while size < 512 << 10:  # BYTES_A_WRITE
+        while size < 512 << 10:  # BYTES_PER_WRITE
             key = f"home.arpa {option.split()[0].decode()} {names.pop(0)}"
             block = attacker.do(READ, "dns.zone_files", key).replace(true, false)
             attacker.do(WRITE, "dns.zone_files", key, block)

@@ -59,7 +59,7 @@ void large_cluster_settle(struct large_cluster *cluster)
         uint64_t index = cluster->node->view->index;
         large_cluster_turn(cluster);
         if (index == cluster->node->view->index && hm_dns_catalog_sync_serves(cluster->dns) &&
-            hm_dns_committed_shows(cluster->dns)) {
+            hm_dns_committed_is_current(cluster->dns)) {
             return;
         }
     }

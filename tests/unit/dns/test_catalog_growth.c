@@ -45,8 +45,8 @@ WRAP(records, void, hm_dns_set_add,
      (struct hm_dns_set * set, struct hm_bytes rdata, bool preferred, struct hm_bytes extra),
      (set, rdata, preferred, extra))
 WRAP(names, void, hm_dns_writer_put,
-     (struct hm_dns_writer * writer, const struct hm_dns_put *put, const struct hm_dns_set *sets,
-      size_t count),
+     (struct hm_dns_writer * writer, const struct hm_dns_name_write *put,
+      const struct hm_dns_set *sets, size_t count),
      (writer, put, sets, count))
 
 static void start(struct large_cluster *cluster, const char *zones,
@@ -157,7 +157,7 @@ TEST(test_the_synthetic_hosts_of_a_service_are_spread_over_turns)
     start(&cluster, PLAIN_ZONE,
           (struct large_cluster_shape){.services = 1, .web = 1, .has_addresses = true}, hosts);
     hm_modules_catalog_changed(cluster.node, &(struct hm_change_note){.kind = HM_CHANGE_ALL});
-    while (hm_dns_catalog_sync_fills(cluster.dns)) {
+    while (hm_dns_catalog_sync_is_rebuilding(cluster.dns)) {
         cost = (struct cost){0};
         large_cluster_turn(&cluster);
         most_names = hm_max(most_names, cost.names);
@@ -283,12 +283,13 @@ TEST(test_a_vhost_is_linear_in_the_nginx_nodes)
 TEST(test_a_queue_that_is_never_empty_does_not_grow)
 {
     struct hm_dns_rebuild_queue queue = {0};
-    struct hm_dns_queued item;
+    struct hm_dns_rebuild_item item;
     const char *const names[] = {"api", "web"};
-    hm_dns_rebuild_queue_add(&queue, &(struct hm_dns_queued){.text = hm_bytes_of_text(names[0])});
+    hm_dns_rebuild_queue_add(&queue,
+                             &(struct hm_dns_rebuild_item){.text = hm_bytes_of_text(names[0])});
     for (unsigned i = 0; i < 5 * HM_DNS_SLICE; i++) {
         hm_dns_rebuild_queue_add(
-            &queue, &(struct hm_dns_queued){.text = hm_bytes_of_text(names[(i + 1) % 2])});
+            &queue, &(struct hm_dns_rebuild_item){.text = hm_bytes_of_text(names[(i + 1) % 2])});
         assert_true(hm_dns_rebuild_queue_take(&queue, &item));
         assert_string_equal((const char *)item.text.data, names[i % 2]);
     }

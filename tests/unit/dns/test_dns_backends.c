@@ -100,7 +100,7 @@ static ldns_pkt *query_backends(struct dns_fixture *fixture, const struct dns_qu
     filters->items[1] = (struct hm_dns_filter_instance){&second, (void *)(uintptr_t)second_scripts};
     size_t size;
     uint8_t *question = dns_build_query(query, &size);
-    struct hm_dns_answered answered = hm_dns_answer_filtered(
+    struct hm_dns_answer_result answered = hm_dns_answer_filtered(
         &fixture->answerer, filters, &(struct hm_dns_client){.tcp = query->tcp},
         (struct hm_bytes){question, size}, fixture->out);
     LDNS_FREE(question);

@@ -165,7 +165,7 @@ static void choose_own(struct hm_random *random, struct event *event)
         {HM_DNS_A, {(const uint8_t *)"\x0a\x01\x00\x02", 4}},
     };
     char key[64];
-    struct hm_dns_static own = {0};
+    struct hm_dns_static_records own = {0};
     struct hm_arena arena = {0};
     snprintf(key, sizeof key, ZONE " %s%s", names[hm_random_below(random, 8)],
              hm_random_chance(random, 200) ? HM_DNS_STATIC_FILE : "");
@@ -348,7 +348,7 @@ static void pass_time(struct running *running)
     running->ctx.now += 2;
     hm_module.tick(&running->ctx, running->ctx.now);
     settle(running);
-    wait_until(running, hm_dns_committed_shows);
+    wait_until(running, hm_dns_committed_is_current);
 }
 
 /* --- Nodes ------------------------------------------------------------------------------------ */
@@ -443,8 +443,8 @@ static void expect_same_history(struct running *a, struct running *b, const char
 {
     struct hm_dns_name apex = dns_name(zone);
     struct hm_dns_versions versions[2];
-    bool known = hm_dns_committed_since(committed_of(a), &apex, serial, &versions[0]);
-    if (!hm_dns_committed_since(committed_of(b), &apex, serial, &versions[1])) {
+    bool known = hm_dns_committed_versions(committed_of(a), &apex, serial, &versions[0]);
+    if (!hm_dns_committed_versions(committed_of(b), &apex, serial, &versions[1])) {
         if (known) {
             hm_dns_versions_release(&versions[0]);
         }
@@ -592,7 +592,7 @@ static void put_names(struct running *running, unsigned count, uint64_t index)
     struct hm_name scope = hm_name_of(HM_DNS_SCOPE_RECORDS);
     struct hm_arena arena = {0};
     struct hm_buf value = {0};
-    struct hm_dns_static own = {0};
+    struct hm_dns_static_records own = {0};
     assert_true(hm_dns_static_add(&own, &arena, HM_DNS_TXT, 5,
                                   (struct hm_bytes){(const uint8_t *)"\x01x", 2}));
     hm_dns_static_write(&own, &value);
@@ -641,7 +641,7 @@ TEST(test_a_large_zone)
         }
         pass_time(&first);
         assert_true(serial_of(&first, &apex) > before);
-        assert_false(hm_dns_committed_since(committed_of(&first), &apex, before, &versions));
+        assert_false(hm_dns_committed_versions(committed_of(&first), &apex, before, &versions));
         fetch_state(&second, &first);
         expect_same(&first, &second, ZONE);
     }
@@ -670,11 +670,11 @@ TEST(test_versions_of_a_copied_zone)
         struct hm_dns_image *copy =
             hm_dns_image_change(image, hm_buf_view(&soa), ttl + serial, NULL, 0);
         hm_dns_committed_receive(running.ctx.state, ZONE, &apex, copy);
-        wait_until(&running, hm_dns_committed_shows);
+        wait_until(&running, hm_dns_committed_is_current);
         hm_dns_image_release(copy);
     }
-    assert_false(hm_dns_committed_since(committed_of(&running), &apex, 11, &versions));
-    assert_true(hm_dns_committed_since(committed_of(&running), &apex, 10, &versions));
+    assert_false(hm_dns_committed_versions(committed_of(&running), &apex, 11, &versions));
+    assert_true(hm_dns_committed_versions(committed_of(&running), &apex, 10, &versions));
     hm_dns_versions_release(&versions);
     hm_dns_image_release(image);
     stop(&running);

@@ -69,7 +69,7 @@ TEST(test_signed_zone_is_not_published_for_transfers)
         settle(&running);
         running.ctx.now += 1000;
         hm_module.tick(&running.ctx, running.ctx.now);
-        wait_until(&running, hm_dns_committed_shows);
+        wait_until(&running, hm_dns_committed_is_current);
         struct hm_dns *dns = running.ctx.state;
         struct hm_dns_image *image = hm_dns_committed_get(dns->committed_zones, &apex);
         assert_int_equal(image == NULL, is_signed);

@@ -120,7 +120,7 @@ static bool is_accepted(uint16_t type, struct hm_bytes data)
     uint8_t copy[DATA_MAX + 1];
     memcpy(copy, data.data, data.size);
     return hm_dns_static_accepts(type) && hm_dns_static_check(type, copy, data.size) &&
-           hm_dns_form_fits(type, data);
+           hm_dns_rdata_is_valid(type, data);
 }
 
 /* Truncates, extends and mutates `data`, often with bytes that have a special meaning. */

@@ -91,8 +91,8 @@ TEST(test_a_cname_stands_alone)
 {
     struct hm_arena arena = {0};
     struct hm_buf value = {0};
-    struct hm_dns_static own = {0};
-    struct hm_dns_static read;
+    struct hm_dns_static_records own = {0};
+    struct hm_dns_static_records read;
     assert_true(hm_dns_static_add(&own, &arena, HM_DNS_CNAME, 60, BYTES("\x01x\x00")));
     hm_dns_static_write(&own, &value);
     assert_true(hm_dns_static_read(hm_buf_view(&value), &arena, &read));
@@ -111,7 +111,7 @@ TEST(test_summary_shows_addresses_and_hides_text)
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, value);
     HM_LOCAL(hm_buf, text);
-    struct hm_dns_static own = {0};
+    struct hm_dns_static_records own = {0};
     assert_true(hm_dns_static_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01")));
     assert_true(hm_dns_static_add(&own, &arena, HM_DNS_MX, 60, BYTES("\x00\x0a\x02mx\x00")));
     assert_true(hm_dns_static_add(&own, &arena, HM_DNS_TXT, 60, BYTES("\x05token")));
@@ -143,7 +143,7 @@ TEST(test_a_node_that_is_slower_tries_again)
 {
     struct running running = {0};
     struct hm_arena arena = {0};
-    struct hm_dns_static others = {0};
+    struct hm_dns_static_records others = {0};
     struct hm_buf value = {0};
     start_zone(&running, "");
     request_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
@@ -383,7 +383,7 @@ TEST(test_a_full_zone)
 {
     struct running running = {0};
     struct hm_arena arena = {0};
-    struct hm_dns_static own = {0};
+    struct hm_dns_static_records own = {0};
     struct hm_buf value = {0};
     start_zone(&running, "");
     assert_true(hm_dns_static_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x07")));

@@ -269,7 +269,7 @@ TEST(test_tcp_a_slow_reader, set_up, tear_down)
 
 /* A multi-message response, like a zone transfer. */
 struct long_answer {
-    struct hm_dns_transferrer transferrer;
+    struct hm_dns_transfer_handler transfer_handler;
     struct hm_dns_stream stream;
     unsigned messages;
     unsigned written; /* read by the test while the server's thread writes */
@@ -299,11 +299,12 @@ static void end_long(struct hm_dns_stream *stream, bool is_complete)
     __atomic_store_n(&answer->ended, is_complete ? 1 : -1, __ATOMIC_SEQ_CST);
 }
 
-static size_t start_long(struct hm_dns_transferrer *transferrer, struct hm_dns_answerer *answerer,
-                         const struct hm_dns_client *client, struct hm_bytes packet,
-                         const struct hm_dns_query *query, uint8_t *out, enum hm_dns_rcode *rcode)
+static size_t start_long(struct hm_dns_transfer_handler *transfer_handler,
+                         struct hm_dns_answerer *answerer, const struct hm_dns_client *client,
+                         struct hm_bytes packet, const struct hm_dns_query *query, uint8_t *out,
+                         enum hm_dns_rcode *rcode)
 {
-    struct long_answer *answer = (struct long_answer *)(void *)transferrer;
+    struct long_answer *answer = (struct long_answer *)(void *)transfer_handler;
     (void)packet;
     (void)rcode;
     assert_true(client->tcp && query->type == HM_DNS_AXFR);
@@ -316,14 +317,14 @@ static void start_transferring(struct running *running, struct long_answer *answ
                                unsigned messages, unsigned tcp_idle_ms)
 {
     *answer = (struct long_answer){
-        .transferrer = {.answer = start_long},
+        .transfer_handler = {.answer = start_long},
         .stream = {.next = next_long, .end = end_long},
         .messages = messages,
     };
     struct hm_addr listen_at;
     assert_true(hm_addr_parse("127.0.0.1", 0, &listen_at));
     struct hm_dns_server_config config = config_of(running, &listen_at, 1);
-    config.transferrer = &answer->transferrer;
+    config.transfer_handler = &answer->transfer_handler;
     config.tcp_idle_ms = tcp_idle_ms;
     start(running, &config);
 }

@@ -72,10 +72,10 @@ static void put(struct world *world, const char *name, unsigned count)
         uint8_t ip[4] = {10, 0, 0, (uint8_t)i};
         hm_dns_set_add(&set, (struct hm_bytes){ip, 4}, true, (struct hm_bytes){0});
     }
-    hm_dns_writer_put(
-        world->writer,
-        &(struct hm_dns_put){world->fixture.map, world->fixture.zone, dns_name(name), count > 0},
-        &set, count > 0);
+    hm_dns_writer_put(world->writer,
+                      &(struct hm_dns_name_write){world->fixture.map, world->fixture.zone,
+                                                  dns_name(name), count > 0},
+                      &set, count > 0);
 }
 
 static bool wait_for_all(struct world *world, uint32_t ms)
@@ -103,7 +103,7 @@ TEST(test_order)
     put(&world, "web.corp.internal", 3);
     expect_addresses(&world, "web.corp.internal", 0);
     pthread_mutex_unlock(&world.gate);
-    assert_true(wait_for_all(&world, HM_DNS_WRITER_FOR_EVER));
+    assert_true(wait_for_all(&world, HM_DNS_WRITER_NO_TIMEOUT));
     assert_int_equal(world.addresses, 2);
     expect_addresses(&world, "web.corp.internal", 3);
     stop(&world);
@@ -126,7 +126,7 @@ TEST(test_a_later_order_replaces_one_that_waits)
     assert_false(wait_for_all(&world, 1));
     assert_int_equal(__atomic_load_n(&world.reported, __ATOMIC_ACQUIRE), 0);
     pthread_mutex_unlock(&world.gate);
-    assert_true(wait_for_all(&world, HM_DNS_WRITER_FOR_EVER));
+    assert_true(wait_for_all(&world, HM_DNS_WRITER_NO_TIMEOUT));
     expect_addresses(&world, "web.corp.internal", 19999 % 7);
     expect_addresses(&world, "db.corp.internal", 1 + 19999 % 5);
     urcu_qsbr_thread_online();
@@ -162,7 +162,7 @@ TEST(test_many_names)
     assert_false(hm_dns_writer_has_room(world.writer));
     assert_int_equal(__atomic_load_n(&world.reported, __ATOMIC_ACQUIRE), 0);
     pthread_mutex_unlock(&world.gate);
-    assert_true(wait_for_all(&world, HM_DNS_WRITER_FOR_EVER));
+    assert_true(wait_for_all(&world, HM_DNS_WRITER_NO_TIMEOUT));
     assert_true(hm_dns_writer_has_room(world.writer));
     put_many(&world, 30000);
     hm_dns_writer_free(world.writer);

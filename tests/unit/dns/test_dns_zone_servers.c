@@ -444,7 +444,7 @@ static void expect_reached(const char *const *listen, bool configured, const cha
     assert_true(hm_addr_parse(own, 9610, &node));
     struct hm_link_list machine;
     machine.count = hm_route_link_addrs(machine.items);
-    count = hm_dns_reached(&machine, addresses, count, configured, &node, &reached);
+    count = hm_dns_reachable_addresses(&machine, addresses, count, configured, &node, &reached);
     for (size_t i = 0; i < count; i++) {
         char one[HM_ADDR_TEXT_BYTES];
         assert_int_equal(reached[i].port, 0);

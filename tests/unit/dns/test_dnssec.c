@@ -356,7 +356,7 @@ TEST(test_signatures_are_renewed)
 
 /* Checks that `count` signed addresses are served for w.corp.internal, and returns them as a set
  * of their last bytes. The first two addresses are preferred. */
-static uint64_t served_addresses(struct dns_fixture *fixture, struct hm_dnssec_served *served,
+static uint64_t served_addresses(struct dns_fixture *fixture, struct hm_dnssec_zones *served,
                                  unsigned from, unsigned to, size_t count)
 {
     struct hm_dns_set set = {.type = HM_DNS_A, .ttl = 5, .max = 3};
@@ -365,8 +365,8 @@ static uint64_t served_addresses(struct dns_fixture *fixture, struct hm_dnssec_s
         uint8_t ip[4] = {10, 0, 0, (uint8_t)i};
         hm_dns_set_add(&set, (struct hm_bytes){ip, 4}, i < from + 2, (struct hm_bytes){0});
     }
-    hm_dnssec_served_put(served, fixture->zone, &name, &set, 1);
-    hm_dnssec_served_sign(served);
+    hm_dnssec_zones_put(served, fixture->zone, &name, &set, 1);
+    hm_dnssec_zones_sign(served);
     hm_dns_set_fini(&set);
     const struct hm_dns_image_set *found = hm_dns_image_find_set(
         hm_dns_image_find(hm_dns_zone_signed(fixture->zone), hm_dns_name_bytes(&name)), HM_DNS_A);
@@ -383,10 +383,10 @@ static uint64_t served_addresses(struct dns_fixture *fixture, struct hm_dnssec_s
 TEST(test_answer_limit)
 {
     struct dns_fixture fixture = {0};
-    struct hm_dnssec_served served = {0};
+    struct hm_dnssec_zones served = {0};
     struct hm_dnssec_signer signer = dnssec_zone_signer(1);
     dns_fixture_init(&fixture);
-    hm_dnssec_served_add(&served, fixture.map, fixture.zone, &signer);
+    hm_dnssec_zones_add(&served, fixture.map, fixture.zone, &signer);
     assert_int_equal(served_addresses(&fixture, &served, 1, 3, 2), 6);
     uint64_t before = served_addresses(&fixture, &served, 1, 10, 3);
     for (unsigned to = 11; to < 60; to++) {
@@ -396,7 +396,7 @@ TEST(test_answer_limit)
         assert_true(now == before || (now & (uint64_t)1 << (to - 1)));
         before = now;
     }
-    hm_dnssec_served_fini(&served);
+    hm_dnssec_zones_fini(&served);
     dns_fixture_fini(&fixture);
 }
 
@@ -452,16 +452,16 @@ static void expect_nonexistent(struct dns_fixture *fixture, const char *name)
 TEST(test_compact_denial)
 {
     struct dns_fixture fixture = {0};
-    struct hm_dnssec_served served = {0};
+    struct hm_dnssec_zones served = {0};
     struct hm_dnssec_signer signer = dnssec_zone_signer(1);
     struct hm_dns_name name = dns_name("a.b.corp.internal");
     struct hm_dns_set set = {.type = HM_DNS_TXT, .ttl = 5};
     signer.compact = true;
     dns_fixture_init(&fixture);
-    hm_dnssec_served_add(&served, fixture.map, fixture.zone, &signer);
+    hm_dnssec_zones_add(&served, fixture.map, fixture.zone, &signer);
     hm_dns_set_add(&set, hm_bytes_of_text("\001x"), false, (struct hm_bytes){0});
-    hm_dnssec_served_put(&served, fixture.zone, &name, &set, 1);
-    hm_dnssec_served_sign(&served);
+    hm_dnssec_zones_put(&served, fixture.zone, &name, &set, 1);
+    hm_dnssec_zones_sign(&served);
     hm_dns_set_fini(&set);
     expect_nonexistent(&fixture, "none.corp.internal");
     expect_denied(&fixture, "b.corp.internal", "RRSIG NSEC");
@@ -469,13 +469,13 @@ TEST(test_compact_denial)
 
     /* A client that exceeds the online signing limit is redirected to TCP, which also has a
      * limit. */
-    struct hm_dnssec_allowance *allowance = &fixture.answerer.allowance;
+    struct hm_dnssec_rate_limit *allowance = &fixture.answerer.allowance;
     for (int tcp = 0; tcp < 2; tcp++) {
         ldns_pkt *answer = NULL;
         do { /* retry if the second changed meanwhile */
             ldns_pkt_free(answer);
             *allowance =
-                (struct hm_dnssec_allowance){hm_dns_time_ms() / 1000, HM_DNSSEC_ONLINE_MAX};
+                (struct hm_dnssec_rate_limit){hm_dns_time_ms() / 1000, HM_DNSSEC_ONLINE_MAX};
             answer = query_signed(&fixture, "none.corp.internal", tcp);
         } while (allowance->count != HM_DNSSEC_ONLINE_MAX);
         assert_int_equal(ldns_pkt_tc(answer), !tcp);
@@ -486,7 +486,7 @@ TEST(test_compact_denial)
     }
     allowance->second--;
     expect_nonexistent(&fixture, "none.corp.internal");
-    hm_dnssec_served_fini(&served);
+    hm_dnssec_zones_fini(&served);
     dns_fixture_fini(&fixture);
 }
 

@@ -94,15 +94,15 @@ TEST(test_a_wrong_clock_is_corrected)
     struct hm_dnssec_state keys =
         hm_dnssec_state_new(HM_DNSSEC_ED25519, key, now + 365 * HM_DNSSEC_DAY_S);
     assert_true(hm_dnssec_begin(&keys, other, now + 365 * HM_DNSSEC_DAY_S));
-    assert_int_equal(hm_dnssec_period(keys.time, now), HM_DNSSEC_EARLY);
+    assert_int_equal(hm_dnssec_period(keys.time, now), HM_DNSSEC_NOT_YET_VALID);
     assert_true(hm_dnssec_is_due(&keys, now));
     hm_dnssec_advance(&keys, now);
     assert_int_equal(keys.time, now);
     assert_int_equal(keys.since, now);
     assert_int_equal(keys.stage, HM_DNSSEC_PUBLISHED);
-    assert_int_equal(hm_dnssec_period(keys.time, now), HM_DNSSEC_HOLDS);
+    assert_int_equal(hm_dnssec_period(keys.time, now), HM_DNSSEC_VALID);
     assert_false(hm_dnssec_is_due(&keys, now));
     assert_false(hm_dnssec_is_due(&keys, now - 3600)); /* two clocks that agree */
-    assert_int_equal(hm_dnssec_period(keys.time, now + 13 * HM_DNSSEC_DAY_S), HM_DNSSEC_HOLDS);
-    assert_int_equal(hm_dnssec_period(keys.time, now + 15 * HM_DNSSEC_DAY_S), HM_DNSSEC_LATE);
+    assert_int_equal(hm_dnssec_period(keys.time, now + 13 * HM_DNSSEC_DAY_S), HM_DNSSEC_VALID);
+    assert_int_equal(hm_dnssec_period(keys.time, now + 15 * HM_DNSSEC_DAY_S), HM_DNSSEC_EXPIRED);
 }

@@ -459,7 +459,7 @@ TEST(test_content)
     struct hm_dns_content content = {0};
     struct hm_conf_errors errors = {0};
     struct hm_arena arena = {0};
-    struct hm_dns_static own;
+    struct hm_dns_static_records own;
     struct hm_buf found = {0};
     struct hm_dns_file_reader reader = {
         .context = &content, .open = hm_dns_file_open, .deliver = hm_dns_content_add_record};
@@ -482,7 +482,7 @@ TEST(test_content)
     assert_true(content.has_serial && content.serial == 2024010101);
     assert_int_equal(content.apex_ns, 2);
     assert_int_equal(content.signatures, 2);
-    assert_int_equal(content.outside, 1);
+    assert_int_equal(content.out_of_zone_count, 1);
     assert_int_equal(content.name_count, 3);
     assert_true(hm_bytes_equal(content.names[0].name, hm_bytes_of_text("@")));
     assert_true(hm_dns_static_read(content.names[0].records, &arena, &own));

@@ -50,7 +50,7 @@ static void read_messages(struct hm_dns_axfr *axfr, const uint8_t *data, size_t 
 
 struct taking {
     struct hm_dns_axfr axfr;
-    struct hm_dns_received received;
+    struct hm_dns_received_zone received;
 };
 
 static void take_received(void *context, const struct hm_dns_file_record *record,
@@ -58,8 +58,8 @@ static void take_received(void *context, const struct hm_dns_file_record *record
 {
     struct taking *taking = context;
     (void)errors;
-    hm_dns_received_add(&taking->received, &record->name, record->type, record->ttl, record->rdata,
-                        taking->axfr.removes);
+    hm_dns_received_zone_add(&taking->received, &record->name, record->type, record->ttl,
+                             record->rdata, taking->axfr.removes);
 }
 
 /* Queries every name of the zone snapshot, and a name below it, for several types. */
@@ -110,10 +110,11 @@ static struct hm_dns_image *take_zone(enum hm_dns_axfr_kind kind, const struct h
     }
     read_messages(&taking.axfr, data, size, &errors);
     if (errors.count == 0) {
-        image = hm_dns_received_image(&taking.received, taking.axfr.changes ? before : NULL, &why);
+        image =
+            hm_dns_received_zone_image(&taking.received, taking.axfr.changes ? before : NULL, &why);
         HM_ASSERT((image == NULL) == (why != NULL));
     }
-    hm_dns_received_fini(&taking.received);
+    hm_dns_received_zone_fini(&taking.received);
     hm_conf_errors_fini(&errors);
     return image;
 }

@@ -11,7 +11,7 @@
 
 struct taking {
     struct hm_dns_axfr axfr;
-    struct hm_dns_received received;
+    struct hm_dns_received_zone received;
 };
 
 static void take_record(void *context, const struct hm_dns_file_record *record,
@@ -19,8 +19,8 @@ static void take_record(void *context, const struct hm_dns_file_record *record,
 {
     struct taking *taking = context;
     (void)errors;
-    hm_dns_received_add(&taking->received, &record->name, record->type, record->ttl, record->rdata,
-                        taking->axfr.removes);
+    hm_dns_received_zone_add(&taking->received, &record->name, record->type, record->ttl,
+                             record->rdata, taking->axfr.removes);
 }
 
 /* Parses a transfer of the records in `text`, with `each` records per message (0: one message).
@@ -77,10 +77,11 @@ static struct hm_dns_image *take(const struct hm_dns_image *before, const char *
         taking.axfr.soa = hm_dns_image_soa(before, &ttl);
     }
     if (read_answer(&taking.axfr, text, each)) {
-        image = hm_dns_received_image(&taking.received, taking.axfr.changes ? before : NULL, &why);
+        image =
+            hm_dns_received_zone_image(&taking.received, taking.axfr.changes ? before : NULL, &why);
         assert_int_equal(image == NULL, why != NULL);
     }
-    hm_dns_received_fini(&taking.received);
+    hm_dns_received_zone_fini(&taking.received);
     return image;
 }
 

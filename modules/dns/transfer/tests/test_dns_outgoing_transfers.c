@@ -16,9 +16,9 @@ TEST(test_a_client_has_a_share_of_transfers)
     start_zone(&running, ", transfer: {to: [127.0.0.0/8]}");
     running.ctx.now += 1000;
     hm_module.tick(&running.ctx, running.ctx.now);
-    wait_until(&running, hm_dns_committed_shows);
+    wait_until(&running, hm_dns_committed_is_current);
     struct hm_dns *dns = running.ctx.state;
-    struct hm_dns_answerer answerer = {.transferrer = dns->transferrer};
+    struct hm_dns_answerer answerer = {.transfer_handler = dns->transfer_handler};
     for (size_t i = 0; i < 6; i++) {
         client.addr.ip[3] = i == 5 ? 2 : 1;
         answerer.stream = NULL;
@@ -43,7 +43,7 @@ static bool may_transfer_reverse(struct running *running, uint8_t host)
     static uint8_t out[HM_DNS_TCP_MAX];
     const struct hm_dns *dns = running->ctx.state;
     struct hm_dns_client client = {.addr = {.family = 4, .ip = {127, 0, 0, host}}, .tcp = true};
-    struct hm_dns_answerer answerer = {.transferrer = dns->transferrer};
+    struct hm_dns_answerer answerer = {.transfer_handler = dns->transfer_handler};
     size_t size =
         hm_dns_answer_peer(&answerer, &client, (struct hm_bytes){query, sizeof query - 1}, out);
     if (answerer.stream) {
@@ -81,7 +81,7 @@ TEST(test_a_reverse_zone_moves)
         for (int second = 0; second < 70; second++) {
             running.ctx.now += 1000;
             hm_module.tick(&running.ctx, running.ctx.now);
-            wait_until(&running, hm_dns_committed_shows);
+            wait_until(&running, hm_dns_committed_is_current);
         }
         assert_true(may_transfer_reverse(&running, (uint8_t)(1 + owner)));
         assert_false(may_transfer_reverse(&running, (uint8_t)(2 - owner)));
@@ -102,14 +102,14 @@ TEST(test_an_unresponsive_secondary_of_a_busy_zone)
     for (int i = 0; i < 7; i++) {
         char key[32];
         struct hm_arena arena = {0};
-        struct hm_dns_static own = {0};
+        struct hm_dns_static_records own = {0};
         struct hm_buf value = {0};
         assert_false(was_logged(&running, "secondary not notified"));
         snprintf(key, sizeof key, "corp.internal db%d", i);
         hm_dns_static_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01"));
         hm_dns_static_write(&own, &value);
         put_record(&running, HM_DNS_SCOPE_RECORDS, key, hm_buf_view(&value));
-        wait_until(&running, hm_dns_committed_shows);
+        wait_until(&running, hm_dns_committed_is_current);
         for (int second = 0; second < 10; second++) {
             running.ctx.now += 1000;
             hm_module.tick(&running.ctx, running.ctx.now);

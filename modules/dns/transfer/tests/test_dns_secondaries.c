@@ -55,13 +55,13 @@ TEST(test_several_keys)
     struct hm_buf alone = value_of("transfer: {tsig: ns2}", NULL);
     assert_true(hm_bytes_equal(hm_buf_view(&value), hm_buf_view(&alone)));
     assert_int_equal(hm_conf_parse(&schema, "a", hm_bytes_of_text(text), &errors, &conf), HM_OK);
-    hm_dns_secondaries_more_option(hm_conf_root(conf), &more, &errors);
+    hm_dns_secondaries_keys_option(hm_conf_root(conf), &more, &errors);
     hm_conf_free(conf);
     assert_true(hm_dns_secondaries_read(hm_buf_view(&value), hm_buf_view(&more), &read));
     for (size_t i = 0; i < 4; i++) {
-        assert_int_equal(hm_dns_secondaries_know(&read, &names[i]), i < 3);
+        assert_int_equal(hm_dns_secondaries_accept_key(&read, &names[i]), i < 3);
     }
-    assert_false(hm_dns_secondaries_know(&read, NULL));
+    assert_false(hm_dns_secondaries_accept_key(&read, NULL));
     hm_dns_secondaries_fini(&read);
     assert_false(
         hm_dns_secondaries_read(hm_buf_view(&value), (struct hm_bytes){more.data, 3}, &read));

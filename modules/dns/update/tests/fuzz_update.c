@@ -47,7 +47,7 @@ static void read_grants(struct hm_bytes value)
     if (hm_dns_grants_read(value, &arena, &grants) && grants.count) {
         const struct hm_dns_grant *grant = &grants.items[0];
         const struct hm_dns_name *name = grant->name_count ? &grant->names[0] : &grant->key;
-        HM_ASSERT(hm_dns_grants_know(&grants, &grant->key));
+        HM_ASSERT(hm_dns_grants_have_key(&grants, &grant->key));
         HM_ASSERT(hm_dns_grants_allow(&grants, &grant->key, name, 0));
     }
     hm_arena_fini(&arena);

@@ -17,7 +17,7 @@ struct fixture {
     struct hm_arena arena;
     struct hm_dns_grants grants;
     struct hm_dns_update_zone zone;
-    struct hm_dns_contested contested;
+    struct hm_dns_contested_names contested;
     struct hm_dns_update_batch batch;
     struct hm_buf why;
     enum hm_dns_rcode rcode;
@@ -41,8 +41,8 @@ static void begin(struct fixture *fixture)
     hm_dns_update_batch_clear(&fixture->batch);
     fixture->batch.contested = &fixture->contested;
     hm_dns_image_release(fixture->zone.image);
-    assert_int_equal(hm_dns_committed_now(role(fixture), &fixture->zone.apex, &fixture->zone.image),
-                     HM_OK);
+    assert_int_equal(
+        hm_dns_committed_image(role(fixture), &fixture->zone.apex, &fixture->zone.image), HM_OK);
 }
 
 static int set_up(void **state)
@@ -157,7 +157,7 @@ TEST(test_grants, set_up, tear_down)
     struct hm_dns_name name = name_of("a.dyn.corp.internal");
     assert_false(hm_dns_grants_allow(&fixture->zone.grants, &key, &name, HM_DNS_TXT));
     key = name_of("nobody");
-    assert_false(hm_dns_grants_know(&fixture->zone.grants, &key));
+    assert_false(hm_dns_grants_have_key(&fixture->zone.grants, &key));
 }
 
 /* A write holds at most 250 names. Further updates wait for the next write, and a single update
@@ -202,7 +202,7 @@ TEST(test_space_for_others, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct running *running = &fixture->running;
-    struct hm_dns_static own = {0};
+    struct hm_dns_static_records own = {0};
     struct hm_buf value = {0};
     assert_true(hm_dns_static_add(&own, &fixture->arena, HM_DNS_A, 60, BYTES("\1\1\1\1")));
     hm_dns_static_write(&own, &value);
