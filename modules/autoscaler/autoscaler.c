@@ -20,10 +20,10 @@
 
 #define SCOPE "autoscaler.orders" /* one record per pool, keyed by the pool's service */
 /* Delay of the first evaluation, because the node may still be catching up with the log. */
-#define SETTLE_MS   5000u
-#define EVALUATE_MS 1000u /* evaluation interval */
-#define SOON_MS     300u  /* evaluation interval after a record has changed */
-#define POLL_MS     5000u /* load polling interval */
+#define SETTLE_MS     5000u
+#define EVALUATE_MS   1000u /* evaluation interval */
+#define REEVALUATE_MS 300u  /* evaluation interval after a record has changed */
+#define POLL_MS       5000u /* load polling interval */
 /* How long the load must stay too high or too low before the pool is scaled. */
 #define TREND_MS 60000u
 /* Maximum time for an order to start or stop a host; then it has failed. */
@@ -52,8 +52,8 @@ struct pool {
     struct hm_pool_order order;
     uint64_t index; /* log index of the last change of the pool's record; 0: there is no record */
     struct hm_arena arena;
-    hm_ms since; /* when this node saw the last change of the order */
-    hm_ms took;  /* duration of the last start, until its host served; 0: unknown */
+    hm_ms since;             /* when this node saw the last change of the order */
+    hm_ms start_duration_ms; /* duration of the last start, until its host served; 0: unknown */
     struct hm_module_runner *runner;
     bool has_run;      /* the order's command has run on this node */
     uint64_t failures; /* the runner's failure count before the order's command ran */
@@ -186,8 +186,8 @@ static bool lacks_hosts(const struct pool *pool)
 static hm_ms time_for_order(const struct pool *pool, bool is_stop)
 {
     hm_ms min = pool->seen.live + pool->seen.absent ? WAIT_MS : EMPTY_POOL_MS;
-    bool is_known = pool->took && !is_stop;
-    return is_known ? hm_min(hm_max(3 * pool->took, min), ORDER_MS) : ORDER_MS;
+    bool is_known = pool->start_duration_ms && !is_stop;
+    return is_known ? hm_min(hm_max(3 * pool->start_duration_ms, min), ORDER_MS) : ORDER_MS;
 }
 
 /* Turns `next` from the last order into the next order, and returns true if the pool needs one.
@@ -231,7 +231,8 @@ static void manage_pool(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
     bool is_done = next.stop ? hm_id_is_none(&pool->seen.target) : pool->seen.is_new;
     /* An order that has already timed out may still complete. */
     if (is_done && (next.open || next.failures)) {
-        pool->took = next.open && !next.stop ? now - pool->since : pool->took;
+        pool->start_duration_ms =
+            next.open && !next.stop ? now - pool->since : pool->start_duration_ms;
         next.open = false;
         next.failures = 0;
     } else if (!next.open) {
@@ -462,7 +463,8 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
         HM_APPEND(all->watched, all->watched_count) = key;
     }
     if (note->kind == HM_CHANGE_RECORD && all->evaluated_at) {
-        hm_module_wake(ctx, all->evaluated_at + (hm_name_is(&note->scope, SCOPE) ? 0 : SOON_MS));
+        hm_module_wake(ctx,
+                       all->evaluated_at + (hm_name_is(&note->scope, SCOPE) ? 0 : REEVALUATE_MS));
     }
 }
 

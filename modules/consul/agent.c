@@ -107,7 +107,7 @@ static void get_one(struct hm_http_call *call, const struct hm_message *reply)
 {
     const char *id = hm_conf_text(call->values, "id");
     struct hm_http_instance service;
-    if (!hm_http_gets(call, reply, &HM_MSG(own_instances_query), HM_MSG_instances_reply)) {
+    if (!hm_http_query_once(call, reply, &HM_MSG(own_instances_query), HM_MSG_instances_reply)) {
         return;
     }
     if (hm_http_instances_find(reply, id, NULL, &service)) {

@@ -286,7 +286,7 @@ static bool is_completed_by_control(struct hm_http_call *call,
 /* Lists the members in the catalog or agent format. */
 static void get_nodes(struct hm_http_call *call, const struct hm_message *reply)
 {
-    if (!hm_http_gets(call, reply, &HM_MSG(members_query), HM_MSG_members_reply)) {
+    if (!hm_http_query_once(call, reply, &HM_MSG(members_query), HM_MSG_members_reply)) {
         return;
     }
     if (is_completed_by_control(call, &reply->members_reply)) {
@@ -342,7 +342,7 @@ static void get_node(struct hm_http_call *call, const struct hm_message *reply)
 {
     const struct node_lookup *lookup = lookup_of(call);
     if (!lookup->is_found &&
-        !(hm_http_gets(call, reply, &HM_MSG(members_query), HM_MSG_members_reply) &&
+        !(hm_http_query_once(call, reply, &HM_MSG(members_query), HM_MSG_members_reply) &&
           find_member(call, &reply->members_reply))) {
         return;
     }
@@ -372,7 +372,7 @@ static json_t *self_json(const struct hm_member *self)
 static void get_self(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_message query = HM_MSG(members_query, .role = hm_name_of("http"));
-    if (hm_http_gets(call, reply, &query, HM_MSG_members_reply)) {
+    if (hm_http_query_once(call, reply, &query, HM_MSG_members_reply)) {
         const struct hm_members_reply *members = &reply->members_reply;
         const struct hm_member_view *self =
             HM_FIND(members->members, members->members_count, view,
@@ -387,7 +387,7 @@ static void get_self(struct hm_http_call *call, const struct hm_message *reply)
 
 static void get_leader(struct hm_http_call *call, const struct hm_message *reply)
 {
-    if (!hm_http_gets(call, reply, &HM_MSG(control_query), HM_MSG_control_reply)) {
+    if (!hm_http_query_once(call, reply, &HM_MSG(control_query), HM_MSG_control_reply)) {
         return;
     }
     const struct hm_control_node *leader =

@@ -147,7 +147,8 @@ static struct hm_http_watch watch_of(void *state, char *target, bool may_wait)
         struct hm_consul_blocking blocking = hm_consul_blocking_extract(target);
         /* An index above this node's latest index comes from another node, or from before a data
          * loss. The client's state is unknown, so respond immediately. */
-        watch.above = blocking.index <= atomic_load(&consul->indexes.latest) ? blocking.index : 0;
+        watch.after_index =
+            blocking.index <= atomic_load(&consul->indexes.latest) ? blocking.index : 0;
         watch.wait_ms = blocking.wait_ms;
     }
     return watch;

@@ -60,7 +60,7 @@ static enum hm_status read_records(struct run *run, uint64_t deletion_index)
         request->found_index = hm_max(request->found_index, deletion_index);
     }
     if (request->index && request->found_index <= request->index) {
-        request->seen = hm_consul_keys_version(run->records);
+        request->seen_version = hm_consul_keys_version(run->records);
         return HM_STALE;
     }
     hm_consul_list_encode(&(struct hm_consul_list){records, (uint32_t)count}, run->output);
@@ -240,8 +240,8 @@ static enum hm_status run_operation(struct run *run)
                 hm_bytes_equal(change->key, request->key))) {
         return reject_request(run, HM_EXISTS, "the key was already modified in this transaction");
     }
-    if (request->what != HM_KEYS_READ) {
-        return request->what == HM_KEYS_PUT ? put_key(run) : delete_keys(run);
+    if (request->kind != HM_KEYS_READ) {
+        return request->kind == HM_KEYS_PUT ? put_key(run) : delete_keys(run);
     }
     hm_write_require(run->records, HM_SCOPE_KEYS, request->key, &run->write);
     request->found_index = record ? record->index : 0;
@@ -291,19 +291,19 @@ static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call
     struct hm_key_request *request = run->request;
     request->more = false;
     if (hm_consul_keys_version(run->records) < request->version) {
-        request->seen = request->version - 1;
+        request->seen_version = request->version - 1;
         return HM_STALE;
     }
-    if (request->what == HM_KEYS_READ) {
+    if (request->kind == HM_KEYS_READ) {
         /* An index above the latest index predates a restore of the cluster. */
         request->index = request->index > hm_module_index(ctx) ? 0 : request->index;
         return read_records(run, hm_consul_of(call)->deletion_index);
     }
     hm_write_begin(&run->write, &run->arena);
-    enum hm_status status = request->what == HM_KEYS_PUT       ? put_key(run)
-                            : request->what == HM_KEYS_DELETE  ? delete_keys(run)
-                            : request->what == HM_KEYS_CREATE  ? create_session(ctx, run)
-                            : request->what == HM_KEYS_DESTROY ? destroy_session(run)
+    enum hm_status status = request->kind == HM_KEYS_PUT       ? put_key(run)
+                            : request->kind == HM_KEYS_DELETE  ? delete_keys(run)
+                            : request->kind == HM_KEYS_CREATE  ? create_session(ctx, run)
+                            : request->kind == HM_KEYS_DESTROY ? destroy_session(run)
                                                                : run_transaction(run);
     if (status == HM_OK && !may_write(run)) {
         status = HM_DENIED;

@@ -17,7 +17,7 @@ struct hm_key_request {
         HM_KEYS_CREATE,
         HM_KEYS_DESTROY,
         HM_KEYS_TRANSACT /* apply all of `operations` atomically */
-    } what;
+    } kind;
     const char *scope;
     struct hm_bytes key;
     bool recurse; /* for read and delete: apply to all keys that begin with `key` */
@@ -44,9 +44,9 @@ struct hm_key_request {
     const char *verb; /* for an operation in a transaction: its name in Consul's API */
 
     /* The result. An operation returns its key in `value`, with a private copy of the data. */
-    uint64_t found_index; /* for read: index of the latest change of the keys found */
-    uint64_t seen;        /* after HM_STALE: retry when the version exceeds this */
-    bool more;            /* the change needs several writes: run again for the rest */
+    uint64_t found_index;  /* for read: index of the latest change of the keys found */
+    uint64_t seen_version; /* after HM_STALE: retry when the version exceeds this */
+    bool more;             /* the change needs several writes: run again for the rest */
 
     /* For keys.c: what the next reply is about, and times of hm_now_ms. */
     enum { HM_KEYS_QUERIES_LEADER, HM_KEYS_RUNS, HM_KEYS_WAITS } step;

@@ -24,7 +24,7 @@ static void query_leader(struct hm_http_call *call)
 {
     struct hm_key_request *request = call->own;
     HM_LOCAL(hm_buf, question);
-    bool renews = request->what == HM_KEYS_READ;
+    bool renews = request->kind == HM_KEYS_READ;
     request->step = HM_KEYS_QUERIES_LEADER;
     request->queried_at = hm_now_ms();
     HM_LOCAL(hm_buf, clock);
@@ -78,11 +78,11 @@ static void wait_for_change(struct hm_http_call *call)
         query_leader(call);
     } else if (now >= request->until) {
         hm_http_refuse(call, 503, "this node has not received the latest changes yet; try again");
-    } else if (request->index && hm_http_is_crowded(call->request)) {
+    } else if (request->index && hm_http_is_at_stream_limit(call->request)) {
         hm_http_refuse(call, 429, "too many blocking queries on this node; try again later");
     } else {
         request->step = HM_KEYS_WAITS;
-        hm_http_await(call, &hm_consul_of(call)->keys_version, request->seen,
+        hm_http_await(call, &hm_consul_of(call)->keys_version, request->seen_version,
                       (uint32_t)(end > now ? end - now : 0));
     }
 }
@@ -180,11 +180,11 @@ static void respond_transaction(struct hm_http_call *call, const struct hm_answe
     }
     hm_buf_append_text(&body, "{\"Errors\":null,\"Results\":[");
     HM_EACH(request->operations, request->operations_count, one) {
-        bool reads = one->what == HM_KEYS_READ;
+        bool reads = one->kind == HM_KEYS_READ;
         struct hm_consul_record record = {.key = one->key,
                                           .index = reads ? one->found_index : answer->index};
         one->value.value.size *= reads;
-        if (one->what == HM_KEYS_PUT || one->found_index) {
+        if (one->kind == HM_KEYS_PUT || one->found_index) {
             put_key(&body, "{\"KV\":", &record, &one->value);
             hm_buf_append_text(&body, "}");
         }
@@ -271,9 +271,9 @@ static void handle_result(struct hm_http_call *call, const struct hm_message *re
         }
     } else if (hm_http_refused(call, reply, HM_MSG_answer)) {
         return;
-    } else if (request->what == HM_KEYS_READ) {
+    } else if (request->kind == HM_KEYS_READ) {
         respond_records(call, answer->data);
-    } else if (request->what == HM_KEYS_CREATE) {
+    } else if (request->kind == HM_KEYS_CREATE) {
         hm_http_respond(call, 200, json_pack("{s:s}", "ID", hm_consul_uuid(&request->session, id)));
     } else {
         respond_text(call, 200, "true");
@@ -391,7 +391,7 @@ static bool check_limits(struct hm_http_call *call, const struct hm_key_request 
     size_t size = request->value.value.size;
     if (request->key.size > HM_KEY_BYTES_MAX || (!request->key.size && !request->recurse)) {
         hm_http_refuse(call, 400, "a key must be 1 to %u bytes long", HM_KEY_BYTES_MAX);
-    } else if (request->what == HM_KEYS_PUT && size > HM_KEY_VALUE_BYTES_MAX) {
+    } else if (request->kind == HM_KEYS_PUT && size > HM_KEY_VALUE_BYTES_MAX) {
         hm_http_refuse(
             call, 413, /* Vault matches on this wording */
             "Value exceeds %u bytes and is too large (%zu bytes). Every control node and DNS "
@@ -409,7 +409,7 @@ static void serve_key(struct hm_http_call *call, const struct hm_message *reply)
     if (!request) {
         return;
     }
-    request->what = strcmp(method, "PUT") == 0      ? HM_KEYS_PUT
+    request->kind = strcmp(method, "PUT") == 0      ? HM_KEYS_PUT
                     : strcmp(method, "DELETE") == 0 ? HM_KEYS_DELETE
                                                     : HM_KEYS_READ;
     request->key = hm_bytes_of_text(hm_conf_text(call->values, "key"));
@@ -425,16 +425,16 @@ static void serve_key(struct hm_http_call *call, const struct hm_message *reply)
 /* The supported transaction verbs. Tree verbs are unsupported: write conditions apply to single
  * records, so a concurrently added key would be missed. */
 static const struct hm_key_request operations[] = {
-    {.verb = "set", .what = HM_KEYS_PUT},
-    {.verb = "cas", .what = HM_KEYS_PUT, .has_cas = true},
-    {.verb = "lock", .what = HM_KEYS_PUT, .lock = HM_KEYS_ACQUIRE},
-    {.verb = "unlock", .what = HM_KEYS_PUT, .lock = HM_KEYS_RELEASE},
-    {.verb = "delete", .what = HM_KEYS_DELETE},
-    {.verb = "delete-cas", .what = HM_KEYS_DELETE, .has_cas = true},
-    {.verb = "get", .what = HM_KEYS_READ},
-    {.verb = "check-index", .what = HM_KEYS_READ, .has_cas = true},
-    {.verb = "check-not-exists", .what = HM_KEYS_READ, .has_cas = true},
-    {.verb = "check-session", .what = HM_KEYS_READ, .lock = HM_KEYS_RELEASE},
+    {.verb = "set", .kind = HM_KEYS_PUT},
+    {.verb = "cas", .kind = HM_KEYS_PUT, .has_cas = true},
+    {.verb = "lock", .kind = HM_KEYS_PUT, .lock = HM_KEYS_ACQUIRE},
+    {.verb = "unlock", .kind = HM_KEYS_PUT, .lock = HM_KEYS_RELEASE},
+    {.verb = "delete", .kind = HM_KEYS_DELETE},
+    {.verb = "delete-cas", .kind = HM_KEYS_DELETE, .has_cas = true},
+    {.verb = "get", .kind = HM_KEYS_READ},
+    {.verb = "check-index", .kind = HM_KEYS_READ, .has_cas = true},
+    {.verb = "check-not-exists", .kind = HM_KEYS_READ, .has_cas = true},
+    {.verb = "check-session", .kind = HM_KEYS_READ, .lock = HM_KEYS_RELEASE},
 };
 
 /* Reads {"Verb": "set", "Key": "app/a", "Value": "BASE64"}, or refuses the request. */
@@ -488,7 +488,7 @@ static void serve_transaction(struct hm_http_call *call, const struct hm_message
             "transaction is invalid or too large: send a list of at most %u operations and %u KiB",
             HM_KEY_OPERATIONS_MAX, HM_KEY_TRANSACTION_BYTES_MAX >> 10);
     }
-    request->what = HM_KEYS_TRANSACT;
+    request->kind = HM_KEYS_TRANSACT;
     request->operations = hm_arena_alloc(&call->arena, HM_KEY_OPERATIONS_MAX, sizeof *request);
     while (!call->request->replied && request->operations_count < count) {
         const json_t *item = json_array_get(body, request->operations_count);
@@ -543,7 +543,7 @@ static void create_session(struct hm_http_call *call, const struct hm_message *r
         randombytes_buf(request->session.bytes, sizeof request->session.bytes);
         put_owner(call->grant, &request->session);
         char *key = hm_arena_alloc(&call->arena, HM_ID_TEXT_BYTES, 1);
-        request->what = HM_KEYS_CREATE;
+        request->kind = HM_KEYS_CREATE;
         request->key = hm_bytes_of_text(hm_id_format(&request->session, key));
         request->new_session = (struct hm_consul_session){
             .name = hm_bytes_of_text(hm_arena_text(&call->arena, name, strlen(name))),
@@ -564,7 +564,7 @@ static void serve_sessions(struct hm_http_call *call, const struct hm_message *r
     if (!request) {
         return;
     }
-    request->what = strstr(call->route->path, "/destroy/") ? HM_KEYS_DESTROY : HM_KEYS_READ;
+    request->kind = strstr(call->route->path, "/destroy/") ? HM_KEYS_DESTROY : HM_KEYS_READ;
     request->recurse = !id;
     if (id && !read_session(call, id, &request->session)) {
         hm_http_refuse(call, 400, "a session ID must be a UUID");

@@ -10,9 +10,9 @@
  * scans about as many keys as take 20 ms, and the next pass starts sooner if sessions remain. */
 #define SCAN_KEYS    200000u
 #define SESSION_KEYS 1000u /* estimated cost of one proposal, as a number of keys read */
-#define AGAIN_MS     50u
+#define RETRY_MS     50u
 /* A longer lock delay is forged: genuine delays last up to a minute. */
-#define FORGED_MS 600000u
+#define LOCK_DELAY_MAX_MS 600000u
 /* Maximum key bytes per write; the write contains each key twice. */
 #define NAMES_BYTES (256u << 10)
 
@@ -105,7 +105,7 @@ static void end_sessions(struct hm_module_ctx *ctx, uint64_t time_ms, hm_ms late
         }
         timer.has_session_expired = has_session_expired(ctx, record, &timer);
         if (timer.has_session_expired && keys_read >= SCAN_KEYS) {
-            sessions->scan_at = hm_module_now(ctx) + AGAIN_MS;
+            sessions->scan_at = hm_module_now(ctx) + RETRY_MS;
         } else if (timer.has_session_expired) {
             struct hm_request_write write;
             keys_read += keys.end - keys.first + SESSION_KEYS;
@@ -132,7 +132,7 @@ static void end_delays(struct hm_module_ctx *ctx, uint64_t time_ms)
     for (size_t i = range.first; i < range.end && write.changes_count < HM_WRITE_CHANGES_MAX; i++) {
         const struct hm_record *record = records->items[i];
         if (!hm_consul_delay_decode(record->value, NULL, &delay) || delay.until_ms <= time_ms ||
-            delay.until_ms > time_ms + FORGED_MS) {
+            delay.until_ms > time_ms + LOCK_DELAY_MAX_MS) {
             bytes += record->key.size;
             if (bytes > NAMES_BYTES) {
                 break;

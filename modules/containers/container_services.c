@@ -133,7 +133,7 @@ static void read_labels(struct hm_container *container, const json_t *labels)
         if (is_label(key) && container->labels_count < HM_LABELS_MAX) {
             struct hm_container_label *label = &container->labels[container->labels_count++];
             label->announce = (struct hm_announce){0};
-            label->wrong = container->labels_count == HM_LABELS_MAX
+            label->error = container->labels_count == HM_LABELS_MAX
                                ? "a container can have at most 8 services"
                                : read_label(hm_json_text_at(labels, key), name, check,
                                             &container->arena, &label->announce);
@@ -387,11 +387,11 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
         HM_LOCAL(hm_buf, why);
         *item = (struct hm_container_service){
             .container = hm_bytes_of_text(container->name),
-            .why = hm_bytes_of_text(label->wrong ? label->wrong : ""),
+            .why = hm_bytes_of_text(label->error ? label->error : ""),
             .service.draining =
                 !container->details, /* not inspected yet: the node keeps its state */
             .published = hm_arena_alloc(arena, PUBLISHED_MAX, sizeof *item->published)};
-        uint16_t port = label->wrong ? 0 : find_port(container, label, item);
+        uint16_t port = label->error ? 0 : find_port(container, label, item);
         if (item->why.size == 0 && container->process < 0 && item->published_count == 0) {
             if (strcmp(state, "restarting") != 0) {
                 continue; /* the container has never run */

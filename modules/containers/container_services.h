@@ -12,7 +12,7 @@
 struct hm_container_label {
     /* The parsed label. Its port is the container port, or 0; its first tag names the container. */
     struct hm_announce announce;
-    const char *wrong; /* the error in the label; NULL: none */
+    const char *error; /* the error in the label; NULL: none */
     /* The tag for the container's address in the network that --address specifies; NULL: none. */
     struct hm_name *address;
     char network[HM_NAME_MAX + 1];

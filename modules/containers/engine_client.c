@@ -43,7 +43,7 @@ struct reader {
     const char *name;          /* the --engine path; empty: the default engine */
     int events;                /* connection of the event stream; -1: none */
     struct hm_buf event_bytes; /* incomplete event data */
-    int ends;                  /* an epoll descriptor, readable when a container exits */
+    int exit_fd;               /* an epoll descriptor, readable when a container exits */
     struct hm_container **items;
     size_t count;
     hm_ms list_at;      /* time of the next list request */
@@ -242,7 +242,7 @@ static bool wait_readable(struct reader *reader, int fd)
     struct pollfd wait[COUNT] = {[ANSWER] = {fd, POLLIN, 0},
                                  [EVENT] = {reader->events, POLLIN, 0},
                                  [NODE] = {reader->client->control.fd, POLLIN, 0},
-                                 [END] = {reader->ends, POLLIN, 0}};
+                                 [END] = {reader->exit_fd, POLLIN, 0}};
     hm_ms now = hm_now_ms();
     (void)poll(wait, COUNT, reader->probe_at > now ? (int)(reader->probe_at - now) : 0);
     if (wait[NODE].revents) {
@@ -299,11 +299,11 @@ static void inspect_container(struct reader *reader, struct hm_container *contai
             : json_incref(details);
     if (network && hm_container_read(container, details, network)) {
         struct epoll_event end = {.events = EPOLLIN};
-        (void)epoll_ctl(reader->ends, EPOLL_CTL_ADD, container->process, &end);
+        (void)epoll_ctl(reader->exit_fd, EPOLL_CTL_ADD, container->process, &end);
     } else {
         container->inspections_due = 1;
         if (http_status != 404 && container->labels_count == 0) {
-            container->labels[container->labels_count++].wrong =
+            container->labels[container->labels_count++].error =
                 "the container engine returned no valid data for this container; docker inspect";
         }
     }
@@ -374,7 +374,7 @@ static _Noreturn int read_containers(struct hm_invocation *invocation)
                             .name = engine ? engine : "",
                             .events = -1,
                             .list_ms = PROBE_MS,
-                            .ends = epoll_create1(EPOLL_CLOEXEC),
+                            .exit_fd = epoll_create1(EPOLL_CLOEXEC),
                             .answered_at = hm_now_ms()};
     clearenv(); /* so that labels cannot read the environment */
     for (;;) {

@@ -103,7 +103,7 @@ static int close_output(struct output *output, int code)
 
 /* ---- the backup ---- */
 
-struct making {
+struct backup_job {
     struct hm_invocation *invocation;
     struct output output;
     struct hm_backup_writer writer;
@@ -112,7 +112,7 @@ struct making {
 };
 
 /* Requests the next piece from the node, and writes it. */
-static int copy_piece(struct making *making)
+static int copy_piece(struct backup_job *making)
 {
     struct hm_message reply;
     const struct hm_backup_piece *piece = &reply.backup_piece;
@@ -140,7 +140,7 @@ static int copy_piece(struct making *making)
     return code;
 }
 
-static void print_done(const struct making *making)
+static void print_done(const struct backup_job *making)
 {
     const struct hm_backup_head *head = &making->writer.head;
     char cluster[17];
@@ -158,7 +158,7 @@ static void print_done(const struct making *making)
         (json_int_t)making->writer.bytes, "file", json_string(making->output.file)));
 }
 
-static int make_backup(struct making *making)
+static int make_backup(struct backup_job *making)
 {
     int code = EXIT_OK;
     making->writer.next.local = hm_invocation_option(making->invocation, KEY_LOCAL) != NULL;
@@ -193,7 +193,7 @@ static int run_backup(struct hm_invocation *invocation)
             "cannot write a backup to a terminal. Specify a FILE, or redirect the output");
         return EXIT_USAGE;
     }
-    struct making making = {.invocation = invocation, .output = {.file = file, .fd = -1}};
+    struct backup_job making = {.invocation = invocation, .output = {.file = file, .fd = -1}};
     int code = make_backup(&making);
     hm_buf_fini(&making.bytes);
     hm_buf_fini(&making.output.temporary);

@@ -86,9 +86,10 @@ struct restore {
     const struct hm_restore_target *target;
     struct hm_label roles[HM_NODE_ROLES_MAX];
     struct hm_restore_config config;
-    const struct hm_member *was; /* the member in the backup that this node replaces, or NULL */
-    int lock;                    /* lock of the directory; -1: not locked yet */
-    struct hm_disk_file *files;  /* the files that the directory contained when it was locked */
+    /* The member in the backup that this node replaces, or NULL. */
+    const struct hm_member *replaced_member;
+    int lock;                   /* lock of the directory; -1: not locked yet */
+    struct hm_disk_file *files; /* the files that the directory contained when it was locked */
     size_t file_count;
     bool replaces;        /* existing control data will be quarantined */
     int opened;           /* descriptor of the directory if root runs the restore; otherwise -1 */
@@ -115,7 +116,7 @@ static void describe_self(struct restore *restore, const struct hm_backup_check 
     randombytes_buf(config->self.id.bytes, sizeof config->self.id.bytes);
     randombytes_buf(config->history.bytes, sizeof config->history.bytes);
     randombytes_buf(&config->seed, sizeof config->seed);
-    restore->was = hm_restore_find_displaced(check, &config->self);
+    restore->replaced_member = hm_restore_find_displaced(check, &config->self);
 }
 
 /* Returns a control node from the backup that is still running on another machine, or NULL. */
@@ -175,7 +176,7 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, list);
-    const struct hm_member *was = restore->was;
+    const struct hm_member *was = restore->replaced_member;
     (void)hm_text_read_in(restore->target->directory, HM_NODE_TRUSTED_FILE, &list);
     struct hm_trusted_nodes known =
         hm_restore_read_trusted(&check->file.head, hm_buf_view(&list), &arena);

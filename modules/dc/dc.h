@@ -49,7 +49,7 @@ struct hm_gip_site {
 };
 
 /* Converts `text` to lower case in place and returns it. DC and GIP names are case-insensitive. */
-char *hm_dc_lower(char *text);
+char *hm_dc_lowercase_name(char *text);
 /* Returns true if this DC was drained with `hivemind dc drain`. */
 bool hm_gips_are_drained(const struct hm_module_ctx *ctx);
 /* Updates `members`. Offers of these addresses are ignored, because they are local here. */
@@ -93,9 +93,9 @@ struct hm_dc_job {
     uint32_t addrs_count;
     uint32_t attempts;
     uint32_t at;    /* index of the address tried last */
-    uint8_t what;   /* kind of request: enum hm_dc_what, or HM_DC_OFFERS */
+    uint8_t kind;   /* kind of request: enum hm_dc_request_kind, or HM_DC_OFFERS */
     uint32_t index; /* for a promise request: the DC's bit in hm_dc_votes */
-    /* Depending on `what`: the change number, the list number (comparison) or the hash of the
+    /* Depending on `kind`: the change number, the list number (comparison) or the hash of the
      * offers. */
     uint64_t change;
     hm_ms sent;
@@ -106,7 +106,7 @@ struct hm_dc_peer {
     struct hm_name name;
     hm_ms since;           /* time of the first request to this DC */
     hm_ms replied_at;      /* time of the last response; 0: never */
-    hm_ms back;            /* when the DC became reachable again */
+    hm_ms reachable_since; /* when the DC became reachable again */
     hm_ms key_rejected_at; /* when the DC last rejected the federation key; 0: never */
     hm_ms misdirected_at;  /* when another DC last responded, at `wrong_addr`; 0: never */
     struct hm_addr wrong_addr;
@@ -115,8 +115,9 @@ struct hm_dc_peer {
     uint64_t confirmed;   /* hash of our offers that the DC committed last; 0: unknown */
     uint32_t at;          /* index of the address to try first */
     uint32_t offers_skip; /* added to `at` for offers, to skip nodes without a quorum */
-    hm_ms differs;  /* since when the DC's member list differs from ours; 0: the lists are equal */
-    bool elsewhere; /* the DC reports that it is not in this federation */
+    /* Since when the DC's member list differs from ours; 0: the lists are equal. */
+    hm_ms differs_since;
+    bool denies_membership; /* the DC reports that it is not in this federation */
 };
 
 struct hm_dc {
@@ -131,8 +132,8 @@ struct hm_dc {
     uint64_t quorum_write; /* empty write that confirms the quorum before offers are resent */
     struct hm_dc_job jobs[HM_DC_JOBS_MAX];
     struct hm_dc_peer sites[HM_DC_PEERS_MAX];
-    uint64_t seen; /* log index of the federation record */
-    hm_ms since;   /* when this node first saw the index `seen` */
+    uint64_t record_index; /* log index of the federation record */
+    hm_ms since;           /* when this node first saw the index `record_index` */
     /* The membership change that an operator requested on this node. */
     struct {
         /* The request that waits for the membership change; 0: no change is in progress. */
@@ -180,7 +181,7 @@ void hm_dc_send_to_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,
                         uint8_t what);
 /* Sends a request to the DCs that must approve the plan and whose bits are set in `indexes`. */
 void hm_dc_send_to_approvers(struct hm_module_ctx *ctx, const struct hm_dc_record *own,
-                             enum hm_dc_what what, uint64_t indexes);
+                             enum hm_dc_request_kind what, uint64_t indexes);
 /* Sends a list comparison or the offers to every other DC. A request takes three round trips, so
  * this does not wait for earlier requests to finish. */
 void hm_dc_send_to_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, uint8_t what);
@@ -213,7 +214,7 @@ void hm_dc_on_peer_reply(struct hm_module_ctx *ctx, uint64_t number, const struc
 /* ---- dc_requests.c ---- */
 
 /* Advances a membership change. Call after a record change, a reply from a DC, or a timer tick. */
-void hm_dc_continue(struct hm_module_ctx *ctx);
+void hm_dc_advance_change(struct hm_module_ctx *ctx);
 /* Executes a command. Replies when its write is committed or its plan has finished. */
 void hm_dc_apply_command(struct hm_module_ctx *ctx, uint64_t token, uint32_t command,
                          struct hm_bytes body);

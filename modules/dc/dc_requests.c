@@ -62,15 +62,15 @@ static bool has_expired(const struct hm_dc *dc, const struct hm_dc_record *own, 
            now >= dc->since + HM_DC_HOLD_MS;
 }
 
-void hm_dc_continue(struct hm_module_ctx *ctx)
+void hm_dc_advance_change(struct hm_module_ctx *ctx)
 {
     struct hm_dc *dc = hm_module_state(ctx);
     hm_ms now = hm_module_now(ctx);
     HM_LOCAL(hm_dc_draft, draft);
     struct hm_dc_record *own = hm_dc_load(ctx, &draft);
     bool is_ours = dc->plan.token && has_local_plan(own) && own->change == dc->plan.votes.change;
-    if (draft.index != dc->seen) {
-        dc->seen = draft.index;
+    if (draft.index != dc->record_index) {
+        dc->record_index = draft.index;
         dc->compare_at = 0;
         /* After one tick, a new DC has received the member list. */
         dc->offer_at = hm_min(dc->offer_at, now + HM_DC_TICK_MS);
@@ -107,7 +107,7 @@ void hm_dc_continue(struct hm_module_ctx *ctx)
     }
     uint32_t elsewhere = 0;
     for (uint32_t i = 0; own->state == HM_DC_LEAVING && i < own->list.sites_count; i++) {
-        elsewhere += hm_dc_find_peer(dc, &own->list.sites[i].name)->elsewhere;
+        elsewhere += hm_dc_find_peer(dc, &own->list.sites[i].name)->denies_membership;
     }
     if (own->state == HM_DC_LEAVING && elsewhere == own->list.sites_count) {
         hm_dc_finish_leaving(own, &draft.arena);
@@ -115,8 +115,8 @@ void hm_dc_continue(struct hm_module_ctx *ctx)
     (void)hm_dc_save(ctx, &draft);
 }
 
-/* Writes a plan, which hm_dc_continue then executes. Returns the write's number, or 0 with the
- * reason in `why` if the change is rejected. */
+/* Writes a plan, which hm_dc_advance_change then executes. Returns the write's number, or 0 with
+ * the reason in `why` if the change is rejected. */
 static uint64_t begin_plan(struct hm_module_ctx *ctx, uint64_t token, struct hm_dc_draft *draft,
                            struct hm_dc_change *change, struct hm_buf *why)
 {
@@ -215,8 +215,8 @@ static uint64_t remove_sites(struct hm_module_ctx *ctx, uint64_t token, const ch
                                                 hm_name_equal_nocase(&one->name, &name));
         bool is_exact = hm_dc_index_of(&own->list, &name) < own->list.sites_count;
         gone[change.gone_count] = site && !is_exact ? site->name : name;
-        change.elsewhere +=
-            hm_dc_find_peer(hm_module_state(ctx), &gone[change.gone_count++])->elsewhere;
+        change.nonmember_count +=
+            hm_dc_find_peer(hm_module_state(ctx), &gone[change.gone_count++])->denies_membership;
     }
     if (change.gone_count == 0 && own->list.federation && change.lost) {
         for (; change.gone_count < own->list.sites_count; change.gone_count++) {
@@ -261,9 +261,9 @@ void hm_dc_apply_command(struct hm_module_ctx *ctx, uint64_t token, uint32_t com
     enum hm_status status = HM_DENIED; /* the reply's status if no write is started */
     snprintf(text, sizeof text, "%.*s", HM_TEXT(body));
     if (command == HM_DC_ADD) {
-        write = add_site(ctx, token, hm_dc_lower(text), &status, &why);
+        write = add_site(ctx, token, hm_dc_lowercase_name(text), &status, &why);
     } else if (command == HM_DC_REMOVE) {
-        write = remove_sites(ctx, token, hm_dc_lower(text), &why);
+        write = remove_sites(ctx, token, hm_dc_lowercase_name(text), &why);
     } else if (!state_forbids(&draft, command, text, &why)) {
         write = hm_gips_command(ctx, command, text, &why);
     }
@@ -296,7 +296,7 @@ void hm_dc_report_list(struct hm_module_ctx *ctx, uint64_t token)
         hm_ms unreachable = hm_dc_unreachable_ms(ctx, site);
         const char *state = is_self && hm_gips_are_drained(ctx) ? "drained"
                             : is_self                           ? hm_dc_state_name(own->state)
-                            : site->elsewhere                   ? "elsewhere"
+                            : site->denies_membership           ? "elsewhere"
                             : unreachable                       ? "unreachable"
                                                                 : "member";
         hm_buf_printf(&body,

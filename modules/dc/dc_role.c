@@ -23,7 +23,7 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
         done = *job;
         bool is_plan = done.command == HM_DC_ADD || done.command == HM_DC_REMOVE;
         *job = (struct hm_dc_job){0};
-        if (done.what == HM_DC_OFFERS) { /* the sender retries offers */
+        if (done.kind == HM_DC_OFFERS) { /* the sender retries offers */
             hm_dc_reply_to_offers(ctx, done.token, reply);
         } else if (reply->status == HM_CONFLICT && !done.command) {
             hm_dc_apply_peer_request(ctx, done.token, hm_buf_view(&done.incoming));
@@ -66,7 +66,7 @@ static void receive_offers(struct hm_module_ctx *ctx, const struct hm_role_reque
     uint64_t write = hm_gips_store_offers(ctx, &hm_dc_load(ctx, &draft)->list, request->body);
     struct hm_dc_job *job = hm_dc_add_job(ctx, request->token, (struct hm_bytes){0});
     job->is_write = true;
-    job->what = HM_DC_OFFERS;
+    job->kind = HM_DC_OFFERS;
     job->number = write ? write : confirm_offers(ctx, request->body);
 }
 
@@ -97,7 +97,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     if (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx)) {
         return;
     }
-    hm_dc_continue(ctx);
+    hm_dc_advance_change(ctx);
     const struct hm_dc_record *own = hm_dc_load(ctx, &draft);
     if (now >= dc->compare_at) {
         dc->compare_at = now + HM_DC_TICK_MS;
@@ -187,13 +187,15 @@ static void on_status(struct hm_module_ctx *ctx)
                 "center. Their firewall port 9610 must be open to this data center. If the "
                 "addresses of both have changed, run: hivemind dc add %s,ADDRESS,9610",
                 (unsigned long long)unreachable / 1000, name->text);
-        } else if (site->differs && hm_module_now(ctx) >= site->differs + HM_DC_HOLD_MS) {
+        } else if (site->differs_since &&
+                   hm_module_now(ctx) >= site->differs_since + HM_DC_HOLD_MS) {
             hm_module_status_field(
                 ctx, key,
-                site->elsewhere ? "that data center is in a different federation or in no "
-                                  "federation; hivemind dc remove %s --lost"
-                                : "that data center has not accepted the current member list; "
-                                  "hivemind status  # in %s, which may have no quorum",
+                site->denies_membership
+                    ? "that data center is in a different federation or in no "
+                      "federation; hivemind dc remove %s --lost"
+                    : "that data center has not accepted the current member list; "
+                      "hivemind status  # in %s, which may have no quorum",
                 name->text);
         }
         if (!hm_name_equal(name, &own->name)) {

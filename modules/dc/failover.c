@@ -100,8 +100,8 @@ static bool publish_remote_offers(struct hm_module_ctx *ctx, const struct hm_gip
             }
         }
         snprintf(near, sizeof near, "_%.63s.%s", site, name);
-        *writes +=
-            publish_addresses(ctx, name, hm_dc_lower(near), &(struct hm_name){0}, &offered) != 0;
+        *writes += publish_addresses(ctx, name, hm_dc_lowercase_name(near), &(struct hm_name){0},
+                                     &offered) != 0;
     }
     return *writes > before || *writes == NEAR_WRITES_MAX;
 }
@@ -352,7 +352,7 @@ void hm_dc_choose_answers(struct hm_module_ctx *ctx, const struct hm_dc_record *
             !hm_name_equal(name, &own->name) &&
             hm_dc_index_of(&own->list, name) < own->list.sites_count) {
             const struct hm_dc_peer *site = hm_dc_find_peer(dc, name);
-            bool is_back = !site->back || now >= site->back + DC_BACK_MS;
+            bool is_back = !site->reachable_since || now >= site->reachable_since + DC_BACK_MS;
             sites[count] = (struct hm_gip_site){name, !is_back || hm_dc_unreachable_ms(ctx, site)};
             hm_gip_read_offers(ctx, &arena, &sites[count++]);
         }

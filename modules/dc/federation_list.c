@@ -4,7 +4,7 @@
 
 /* A list whose number is further ahead than this is forged: at the maximum number, no later
  * change could take effect. The limit equals 1,000 removals with --lost. */
-#define FORGED_STEP (1000u * HM_DC_LOST)
+#define NUMBER_STEP_MAX (1000u * HM_DC_LOST)
 
 #define LEFT_MAX 16u
 
@@ -140,7 +140,7 @@ static void apply_received_list(struct hm_dc_record *own, const struct hm_name *
         return;
     }
     if (list->federation && own->list.federation == list->federation) {
-        bool is_too_far = list->number > own->list.number + FORGED_STEP;
+        bool is_too_far = list->number > own->list.number + NUMBER_STEP_MAX;
         if (concerns && !is_too_far && compare_lists(list, &own->list) > 0) {
             adopt_list(own, list, arena);
         }
@@ -274,7 +274,7 @@ static enum hm_status check_change(const struct hm_dc_record *own,
 {
     const struct hm_dc_list *list = &own->list;
     size_t left = list->sites_count - change->gone_count;
-    size_t all = list->sites_count - change->elsewhere;
+    size_t all = list->sites_count - change->nonmember_count;
     bool is_alone = change->lost && left == 0;
     if (own->state != HM_DC_MEMBER && own->state != HM_DC_STANDALONE &&
         !(is_alone && own->state == HM_DC_LEAVING)) {

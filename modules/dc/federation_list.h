@@ -28,7 +28,7 @@ enum hm_dc_state {
     HM_DC_LEAVING, /* has left the list, but no other DC has confirmed that yet */
 };
 
-enum hm_dc_what { HM_DC_COMPARE = 1, HM_DC_REACH, HM_DC_PROMISE, HM_DC_RELEASE };
+enum hm_dc_request_kind { HM_DC_COMPARE = 1, HM_DC_REACH, HM_DC_PROMISE, HM_DC_RELEASE };
 
 /* Returns the name that commands print for an enum hm_dc_state, or "unknown". */
 const char *hm_dc_state_name(uint8_t state);
@@ -69,7 +69,7 @@ struct hm_dc_change {
     const struct hm_dc_site *add; /* the DC to add; NULL to remove `gone` */
     const struct hm_name *gone;
     size_t gone_count;
-    size_t elsewhere; /* how many of `gone` report that they are not members */
+    size_t nonmember_count; /* how many of `gone` report that they are not members */
     bool lost; /* do not contact the DCs in `gone`; if these are all DCs, leave unilaterally */
 };
 /* Stores a proposed change in `own->plan`; the other DCs must then approve it. On failure, `why`

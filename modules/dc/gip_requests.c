@@ -62,7 +62,7 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
     }
     struct hm_bytes rest = hm_bytes_of_text(text);
     (void)!hm_text_copy(hm_text_word(&rest), name, sizeof name);
-    (void)hm_dc_lower(name);
+    (void)hm_dc_lowercase_name(name);
     if (name[0] && name[strlen(name) - 1] == '.') {
         name[strlen(name) - 1] = '\0';
     }

@@ -18,7 +18,7 @@
 #define CHALLENGES_KEY       "remote"
 #define CHALLENGES_BYTES_MAX (16u << 10) /* maximum size of the responses from all other DCs */
 
-char *hm_dc_lower(char *text)
+char *hm_dc_lowercase_name(char *text)
 {
     for (char *c = text; *c; c++) {
         *c = (char)tolower((unsigned char)*c);
@@ -520,7 +520,8 @@ static void sync_dns_challenges(struct hm_module_ctx *ctx, const char *action,
             !hm_text_copy(challenge->name, name, sizeof name)) {
             continue;
         }
-        const char *zone = hm_gip_zone(ctx, hm_dc_lower(name), within); /* same lookup as DNS */
+        /* Same lookup as DNS. */
+        const char *zone = hm_gip_zone(ctx, hm_dc_lowercase_name(name), within);
         if (zone && find_zone(&own, hm_bytes_of_text(zone))) {
             HM_LOCAL(hm_buf, body);
             uint64_t number;

@@ -53,20 +53,20 @@ void hm_dc_send_job(struct hm_module_ctx *ctx, struct hm_dc_job *job)
     struct hm_dc *dc = hm_module_state(ctx);
     struct hm_dc_peer *seen = hm_dc_find_peer(dc, &job->to);
     struct hm_bytes body = hm_buf_view(&job->outgoing);
-    if (job->what == HM_DC_OFFERS) { /* each attempt sends the current offers */
+    if (job->kind == HM_DC_OFFERS) { /* each attempt sends the current offers */
         body = hm_buf_view(&dc->gips.offers);
         job->change = hm_hash(0, body);
         seen->confirmed = 0;
     }
     const struct hm_outgoing_request request = {
         .role = "dc",
-        .number = job->what == HM_DC_OFFERS ? HM_DC_OFFERS : HM_DC_PEER_REQUEST,
+        .number = job->kind == HM_DC_OFFERS ? HM_DC_OFFERS : HM_DC_PEER_REQUEST,
         .body = body,
-        .timeout_ms = job->what == HM_DC_REACH /* must finish before the requester times out */
+        .timeout_ms = job->kind == HM_DC_REACH /* must finish before the requester times out */
                           ? (REQUEST_MS - HM_DC_TICK_MS) / hm_max(job->addrs_count, 1u)
                           : REQUEST_MS};
     job->sent = hm_module_now(ctx);
-    job->at = (seen->at + (job->what == HM_DC_OFFERS ? seen->offers_skip : 0)) %
+    job->at = (seen->at + (job->kind == HM_DC_OFFERS ? seen->offers_skip : 0)) %
               hm_max(job->addrs_count, 1u);
     /* Without an address, the request would go to this node and be treated as a local command. */
     job->is_used =
@@ -95,7 +95,7 @@ void hm_dc_send_to_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,
         hm_dc_request_encode(&request, &job->outgoing);
     }
     job->to = site->name;
-    job->what = what;
+    job->kind = what;
     job->change = what == HM_DC_COMPARE ? own->list.number : own->change;
     job->addrs_count = site->addrs_count;
     for (uint32_t i = 0; i < site->addrs_count; i++) {
@@ -105,7 +105,7 @@ void hm_dc_send_to_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,
 }
 
 void hm_dc_send_to_approvers(struct hm_module_ctx *ctx, const struct hm_dc_record *own,
-                             enum hm_dc_what what, uint64_t indexes)
+                             enum hm_dc_request_kind what, uint64_t indexes)
 {
     for (uint32_t i = 0; i <= own->list.sites_count; i++) {
         const struct hm_dc_site *site = indexes >> i & 1 ? hm_dc_approver(own, i) : NULL;
@@ -129,7 +129,7 @@ void hm_dc_send_to_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own
              * unanswered. */
             for (size_t k = 0; k < HM_DC_JOBS_MAX && what == HM_DC_COMPARE; k++) {
                 seen->at += hm_name_equal(&dc->jobs[k].to, &site->name) && dc->jobs[k].is_used &&
-                            dc->jobs[k].what != HM_DC_OFFERS &&
+                            dc->jobs[k].kind != HM_DC_OFFERS &&
                             dc->jobs[k].at == seen->at % hm_max(site->addrs_count, 1u);
             }
             hm_dc_send_to_site(ctx, hm_dc_add_job(ctx, 0, (struct hm_bytes){0}), own, site, what);
@@ -140,7 +140,7 @@ void hm_dc_send_to_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own
 static bool are_offers_in_flight(const struct hm_dc *dc, const struct hm_name *to)
 {
     return HM_FIND(dc->jobs, HM_DC_JOBS_MAX, job,
-                   job->is_used && job->what == HM_DC_OFFERS && hm_name_equal(&job->to, to));
+                   job->is_used && job->kind == HM_DC_OFFERS && hm_name_equal(&job->to, to));
 }
 
 void hm_dc_repeat_unconfirmed(struct hm_module_ctx *ctx, const struct hm_dc_record *own)

@@ -89,7 +89,7 @@ void hm_dc_on_peer_request(struct hm_module_ctx *ctx, const struct hm_role_reque
     }
     for (size_t i = 0; is_valid && message.what == HM_DC_RELEASE && i < HM_DC_JOBS_MAX; i++) {
         struct hm_dc_job *job = &dc->jobs[i];
-        if (job->is_used && job->what == HM_DC_REACH && job->change == message.change) {
+        if (job->is_used && job->kind == HM_DC_REACH && job->change == message.change) {
             job->is_used = false; /* otherwise a promise would follow the release */
             hm_dc_reply_to_site(ctx, job->token, HM_DENIED, (struct hm_bytes){0});
         }
@@ -126,7 +126,7 @@ static void apply_peer_reply(struct hm_module_ctx *ctx, const struct hm_dc_job *
         reply->status == HM_UNREACHABLE; /* the remote DC failed a reachability check */
     snprintf(reason, sizeof reason, "%s%s%.*s", is_remote_failure ? job->to.text : "",
              is_remote_failure ? " reports that " : "", HM_TEXT(reply->reason));
-    if (job->what == HM_DC_REACH && reply->status == HM_WRONG_CLUSTER) {
+    if (job->kind == HM_DC_REACH && reply->status == HM_WRONG_CLUSTER) {
         snprintf(reason, sizeof reason,
                  "the data center at %s is already in a federation, and is not named %s: check the "
                  "address, or run `hivemind dc leave` in that data center first",
@@ -135,23 +135,25 @@ static void apply_peer_reply(struct hm_module_ctx *ctx, const struct hm_dc_job *
         snprintf(reason, sizeof reason, "%s %s at %s", job->to.text,
                  describe_failure(reply->status), HM_ADDR_TEXT(&job->addrs[job->at]));
     }
-    if (job->what == HM_DC_REACH && list) {
+    if (job->kind == HM_DC_REACH && list) {
         hm_dc_apply_peer_request(ctx, job->token, hm_buf_view(&job->incoming));
-    } else if (job->what == HM_DC_REACH) {
+    } else if (job->kind == HM_DC_REACH) {
         hm_dc_reply_to_site(ctx, job->token, HM_UNREACHABLE, hm_bytes_of_text(reason));
     } else if (list) {
         HM_LOCAL(hm_dc_draft, draft);
         struct hm_dc_record *own = hm_dc_load(ctx, &draft);
         if (hm_dc_unreachable_ms(ctx, site)) {
-            site->back = site->replied_at ? hm_module_now(ctx) : 0;
+            site->reachable_since = site->replied_at ? hm_module_now(ctx) : 0;
         }
         site->replied_at = hm_module_now(ctx);
         site->trip_ms = site->replied_at - job->sent;
-        if (job->what == HM_DC_COMPARE && job->change == own->list.number) {
+        if (job->kind == HM_DC_COMPARE && job->change == own->list.number) {
             bool is_same = hm_dc_same_list(list, &own->list);
-            site->differs = is_same ? 0 : site->differs ? site->differs : site->replied_at;
-            site->elsewhere = list->federation != own->list.federation;
-            if (site->elsewhere) { /* the DC is in another federation: discard its offers */
+            site->differs_since = is_same               ? 0
+                                  : site->differs_since ? site->differs_since
+                                                        : site->replied_at;
+            site->denies_membership = list->federation != own->list.federation;
+            if (site->denies_membership) { /* the DC is in another federation: discard its offers */
                 HM_LOCAL(hm_buf, nothing);
                 hm_dc_offers_encode(&(struct hm_dc_offers){.from = job->to}, &nothing);
                 hm_gips_store_offers(ctx, &own->list, hm_buf_view(&nothing));
@@ -161,15 +163,15 @@ static void apply_peer_reply(struct hm_module_ctx *ctx, const struct hm_dc_job *
         hm_dc_receive_reply(own, &job->to, list, &draft.arena);
         (void)hm_dc_save(ctx, &draft);
     }
-    if (job->what == HM_DC_PROMISE && reply->status == HM_OK) {
+    if (job->kind == HM_DC_PROMISE && reply->status == HM_OK) {
         hm_dc_vote(&dc->plan.votes, job->change, job->index);
-    } else if (job->what == HM_DC_PROMISE && job->change == dc->plan.votes.change &&
+    } else if (job->kind == HM_DC_PROMISE && job->change == dc->plan.votes.change &&
                !*dc->plan.refusal) { /* keep the first reason: aborting causes more */
         snprintf(dc->plan.refusal, sizeof dc->plan.refusal, "%s", reason);
         dc->plan.unreachable = list || reply->status == HM_UNSEALED ? (struct hm_name){0} : job->to;
     }
-    if (job->what == HM_DC_PROMISE) { /* after HM_DC_RELEASE this would resend the release */
-        hm_dc_continue(ctx);
+    if (job->kind == HM_DC_PROMISE) { /* after HM_DC_RELEASE this would resend the release */
+        hm_dc_advance_change(ctx);
     }
 }
 
@@ -177,7 +179,7 @@ static void apply_peer_reply(struct hm_module_ctx *ctx, const struct hm_dc_job *
  */
 static bool is_foreign_confirmation(const struct hm_dc_job *job, const struct hm_reply *reply)
 {
-    return job->what == HM_DC_OFFERS && reply->status == HM_OK && reply->reason.size &&
+    return job->kind == HM_DC_OFFERS && reply->status == HM_OK && reply->reason.size &&
            !hm_bytes_equal(reply->reason, hm_name_bytes(&job->to));
 }
 
@@ -191,7 +193,7 @@ void hm_dc_on_peer_reply(struct hm_module_ctx *ctx, uint64_t number, const struc
         reply = &misdirected;
     }
     bool has_valid_reply = hm_dc_reply_decode(reply->body, &arena, &decoded);
-    if (job && job->what == HM_DC_OFFERS) {
+    if (job && job->kind == HM_DC_OFFERS) {
         has_valid_reply = has_valid_reply && reply->status == HM_OK;
         hm_dc_find_peer(hm_module_state(ctx), &job->to)->confirmed =
             has_valid_reply ? job->change : 0;
@@ -199,7 +201,7 @@ void hm_dc_on_peer_reply(struct hm_module_ctx *ctx, uint64_t number, const struc
     if (job && !has_valid_reply) {
         struct hm_dc_peer *site = hm_dc_find_peer(hm_module_state(ctx), &job->to);
         uint32_t count = hm_max(job->addrs_count, 1u);
-        if (job->what == HM_DC_OFFERS) {
+        if (job->kind == HM_DC_OFFERS) {
             site->offers_skip = (job->at + 1 + count - site->at % count) % count;
         } else if (site->at % count ==
                    job->at) { /* otherwise another request has already advanced `site->at` */

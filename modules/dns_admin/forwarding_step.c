@@ -25,7 +25,7 @@
 
 /* Resets systemd's start rate limit first. Otherwise the restarts of repeated setups can reach the
  * limit, and leave the machine without a resolver. */
-static enum hm_status restart_resolver(const struct hm_resolver_way *way, struct hm_buf *error)
+static enum hm_status restart_resolver(const struct hm_resolver_setup *way, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, ignored);
     (void)!hm_unit_run_verb("reset-failed", NULL, way->unit, &ignored);
@@ -39,17 +39,17 @@ static bool apply_forwarding(struct hm_setup_steps *steps, enum hm_resolver_kind
                              struct hm_buf *why)
 {
     const struct hm_setup_plan *plan = steps->plan;
-    const struct hm_resolver_way *way = hm_resolver_way(kind);
+    const struct hm_resolver_setup *way = hm_resolver_setup(kind);
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, error);
     hm_resolver_write(kind, plan->zones, plan->zone_count, servers->addrs, servers->count, &text);
-    if (hm_setup_put(steps, way->file, &text, file) != EXIT_OK) {
+    if (hm_setup_write_file(steps, way->file, &text, file) != EXIT_OK) {
         hm_buf_printf(why, "cannot write %s", way->file);
         return false;
     }
-    if (hm_setup_was_put(file) && !plan->systemd) {
+    if (hm_setup_file_was_written(file) && !plan->systemd) {
         printf("  restart %s to load that file\n", way->name);
-    } else if (hm_setup_was_put(file) && restart_resolver(way, &error) != HM_OK) {
+    } else if (hm_setup_file_was_written(file) && restart_resolver(way, &error) != HM_OK) {
         hm_buf_printf(why, "%s failed to start with %s: %s", way->name, way->file,
                       hm_buf_text(&error));
         return false;
@@ -58,11 +58,11 @@ static bool apply_forwarding(struct hm_setup_steps *steps, enum hm_resolver_kind
 }
 
 /* Undoes apply_forwarding, and appends to `why` that it did so. */
-static void restore_resolver(const struct hm_setup_plan *plan, const struct hm_resolver_way *way,
+static void restore_resolver(const struct hm_setup_plan *plan, const struct hm_resolver_setup *way,
                              const struct hm_setup_file *file, struct hm_buf *why)
 {
     struct hm_buf error = {0};
-    if (!hm_setup_was_put(file)) {
+    if (!hm_setup_file_was_written(file)) {
         return;
     }
     hm_setup_revert(file);
@@ -78,7 +78,7 @@ static int configure_port_owner(struct hm_setup_steps *steps, enum hm_resolver_k
                                 const struct hm_dns_servers *servers, const struct hm_addr *owner)
 {
     const struct hm_setup_plan *plan = steps->plan;
-    const struct hm_resolver_way *way = hm_resolver_way(kind);
+    const struct hm_resolver_setup *way = hm_resolver_setup(kind);
     HM_LOCAL(hm_setup_file, file);
     HM_LOCAL(hm_buf, why);
     if (!apply_forwarding(steps, kind, servers, &file, &why)) {
@@ -91,7 +91,7 @@ static int configure_port_owner(struct hm_setup_steps *steps, enum hm_resolver_k
             "%s does not forward zone %s, although %s configures it. Include that file's "
             "directory in the resolver's main configuration, then run:\n"
             "  %s",
-            way->name, plan->zones[0], way->file, plan->request->again);
+            way->name, plan->zones[0], way->file, plan->request->resume_command);
         return EXIT_FAILED;
     }
     return EXIT_OK;
@@ -126,7 +126,7 @@ static bool verify_resolver(const struct hm_setup_plan *plan, bool needs_outside
                             struct hm_buf *why)
 {
     const struct hm_local_resolver *resolver = &plan->resolver;
-    const struct hm_resolver_way *way = hm_resolver_way(resolver->kind);
+    const struct hm_resolver_setup *way = hm_resolver_setup(resolver->kind);
     if (needs_outside_names && !await_outside_names(&resolver->server)) {
         hm_buf_printf(why, "%s does not resolve outside names with %s", way->name, way->file);
         return false;
@@ -151,7 +151,7 @@ static void configure_resolver(struct hm_setup_steps *steps, const struct hm_dns
         (!plan->systemd || verify_resolver(plan, had_outside_names, &why))) {
         return;
     }
-    restore_resolver(plan, hm_resolver_way(plan->resolver.kind), &file, &why);
+    restore_resolver(plan, hm_resolver_setup(plan->resolver.kind), &file, &why);
     hm_print_error(
         "warning: %s. To configure the resolver manually, see `hivemind help forwarding`",
         hm_buf_text(&why));
@@ -248,7 +248,7 @@ static int forward_to_node(struct hm_setup_steps *steps)
         struct hm_addr server = plan->own;
         server.port = plan->busy.addr.port;
         busy = hm_resolver_kind_of(plan->busy.program, plan->busy.unit);
-        if (hm_resolver_way(busy)->file) {
+        if (hm_resolver_setup(busy)->file) {
             code = configure_port_owner(steps, busy, &servers, &server);
         } else if (!hm_setup_await_dns(plan, &server, QUERY_MS)) {
             advise_forwarding(steps, plan->busy.program, &server, "");
@@ -257,7 +257,7 @@ static int forward_to_node(struct hm_setup_steps *steps)
     if (code != EXIT_OK || resolver->kind == busy) {
         return code;
     }
-    if (hm_resolver_way(resolver->kind)->file) {
+    if (hm_resolver_setup(resolver->kind)->file) {
         configure_resolver(steps, &servers);
     } else {
         advise_resolver(steps);
@@ -267,7 +267,7 @@ static int forward_to_node(struct hm_setup_steps *steps)
 
 static void forward_to_servers(struct hm_setup_steps *steps, const struct hm_dns_servers *servers)
 {
-    if (!hm_resolver_way(steps->plan->resolver.kind)->file) {
+    if (!hm_resolver_setup(steps->plan->resolver.kind)->file) {
         advise_servers(steps, servers);
         return;
     }
@@ -319,7 +319,7 @@ int hm_setup_step_resolver(struct hm_setup_steps *steps)
     struct hm_dns_servers servers = {.count = 0};
     bool is_server = plan->roles & HM_SETUP_DNS;
     int code = EXIT_OK;
-    if (plan->request->skips_resolver || steps->waits) {
+    if (plan->request->skips_resolver || steps->needs_manual_start) {
         return EXIT_OK;
     }
     if (!is_server) {

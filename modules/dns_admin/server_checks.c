@@ -94,7 +94,7 @@ static void put_format(struct hm_buf *out, struct hm_bytes text)
 static void fix_resolver(struct hm_doctor *doctor, enum hm_resolver_kind kind,
                          const char *const *zones, size_t count, const struct hm_addr *server)
 {
-    const struct hm_resolver_way *way = hm_resolver_way(kind);
+    const struct hm_resolver_setup *way = hm_resolver_setup(kind);
     HM_LOCAL(hm_buf, content);
     HM_LOCAL(hm_buf, format);
     char directory[128];
@@ -113,7 +113,7 @@ static void check_listed_servers(struct hm_doctor *doctor)
     struct hm_local_resolver resolver;
     HM_LOCAL(hm_buf, text);
     hm_resolver_find(&resolver);
-    const struct hm_resolver_way *way = hm_resolver_way(resolver.kind);
+    const struct hm_resolver_setup *way = hm_resolver_setup(resolver.kind);
     if (!way->file || !hm_text_read(way->file, &text)) {
         return;
     }
@@ -145,7 +145,7 @@ static void check_forwarding(struct hm_doctor *doctor, const struct hm_conf_node
         zones[count++] = hm_conf_text(zone, "name");
     }
     hm_resolver_find(&resolver);
-    const struct hm_resolver_way *way = hm_resolver_way(resolver.kind);
+    const struct hm_resolver_setup *way = hm_resolver_setup(resolver.kind);
     if (count == 0 || !way || hm_addr_is_none(&resolver.server) ||
         !hm_dns_probe_zone(&server, zones[0], QUERY_MS)) {
         return;

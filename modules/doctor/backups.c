@@ -9,8 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define OLD_S    (2 * 86400)
-#define SETTINGS "/etc/hivemind/backup.conf"
+#define BACKUP_AGE_MAX_S (2 * 86400)
+#define SETTINGS         "/etc/hivemind/backup.conf"
 
 void hm_check_backups(struct hm_doctor *doctor)
 {
@@ -56,7 +56,7 @@ void hm_check_backups(struct hm_doctor *doctor)
                           service.status[0] ? service.status : "see the backup log");
         hm_doctor_fix(doctor,
                       "journalctl -u hivemind-backup -n 20  # fix the reported cause, then run:");
-    } else if (last.st_mtime && time(NULL) - last.st_mtime > OLD_S) {
+    } else if (last.st_mtime && time(NULL) - last.st_mtime > BACKUP_AGE_MAX_S) {
         hm_doctor_problem(doctor, "the last backup in " HM_SETUP_BACKUPS " is %d days old",
                           (int)((time(NULL) - last.st_mtime) / 86400));
     } else {

@@ -4,7 +4,7 @@
 #include "modules/lib/diagnosis/doctor.h"
 
 /* Tests connections to the nodes in `join` and to the examined node's known peers. */
-void hm_doctor_try_neighbours(struct hm_doctor *doctor);
+void hm_doctor_probe_neighbors(struct hm_doctor *doctor);
 /* Determines the cluster keys of the neighbours that have accepted a test connection. */
 void hm_doctor_probe_keys(struct hm_doctor *doctor);
 /* Reports the results of hm_doctor_probe_keys. */
@@ -19,7 +19,7 @@ hm_doctor_run hm_check_links, hm_check_site_settings;
 hm_doctor_run hm_check_configuration, hm_check_key_file, hm_check_data_directory,
     hm_check_disk_space, hm_check_disk_writable, hm_check_address, hm_check_port, hm_check_running,
     hm_check_packages, hm_check_restart, hm_check_join_names, hm_check_cluster_key, hm_check_udp,
-    hm_check_tcp, hm_check_mtu, hm_check_fenced, hm_check_voters, hm_check_rivals, hm_check_joined,
-    hm_check_pauses, hm_check_disk_latency, hm_check_enabled, hm_check_clock, hm_check_reload,
-    hm_check_descriptors, hm_check_streams, hm_check_neighbor_table, hm_check_releases,
-    hm_check_services, hm_check_backups;
+    hm_check_tcp, hm_check_mtu, hm_check_fenced, hm_check_voters, hm_check_split_brain,
+    hm_check_joined, hm_check_pauses, hm_check_disk_latency, hm_check_enabled, hm_check_clock,
+    hm_check_reload, hm_check_descriptors, hm_check_streams, hm_check_neighbor_table,
+    hm_check_releases, hm_check_services, hm_check_backups;

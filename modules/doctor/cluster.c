@@ -54,7 +54,7 @@ static void append_quarantine_command(struct hm_doctor *doctor, const char *name
     snprintf(path, sizeof path, "%.*s/%s", slash ? (int)(slash - data) : 0, data, name);
     const char *fresh = hm_conf_is_set(doctor->settings.root, "data_dir")
                             ? doctor->data_word
-                            : hm_doctor_word(doctor, path);
+                            : hm_doctor_shell_quote(doctor, path);
     hm_buf_printf(out,
                   " && install -d -m 700 -o %s %s && cp -p %s.old/" HM_RESTORE_ANNOUNCEMENTS " %s",
                   doctor->user, fresh, doctor->data_word, fresh);
@@ -236,7 +236,7 @@ void hm_check_joined(struct hm_doctor *doctor)
         snprintf(quarantine, sizeof quarantine, HM_QUARANTINE, doctor->data_word, doctor->data_word,
                  doctor->data_word);
         hm_doctor_fix_restart_with(doctor, quarantine);
-    } else if (!is_copy || !hm_doctor_fix_copy(doctor, false)) {
+    } else if (!is_copy || !hm_doctor_fix_clone(doctor, false)) {
         fix_name(doctor, is_copy);
     }
 }
@@ -271,7 +271,7 @@ static void check_voter_count(struct hm_doctor *doctor)
 /* Returns true if the path test has a result for datagrams from this peer to the examined node. */
 static bool has_inbound_result(const struct hm_neighbour *neighbour)
 {
-    return neighbour->inbound[HM_PACKETS_UDP] != HM_WAY_UNKNOWN;
+    return neighbour->inbound[HM_PACKETS_UDP] != HM_REACHABILITY_UNKNOWN;
 }
 
 /* Reports a control node that is unresponsive or is not participating. */
@@ -391,7 +391,7 @@ void hm_check_fenced(struct hm_doctor *doctor)
     }
 }
 
-void hm_check_rivals(struct hm_doctor *doctor)
+void hm_check_split_brain(struct hm_doctor *doctor)
 {
     const char *conflicting_cluster = hm_doctor_status_field(doctor, "conflicting_cluster");
     if (conflicting_cluster) {

@@ -30,7 +30,7 @@ static const struct hm_doctor_check checks[] = {
     {"mtu", hm_check_mtu},
     {"fencing", hm_check_fenced},
     {"voters", hm_check_voters},
-    {"split-brain", hm_check_rivals},
+    {"split-brain", hm_check_split_brain},
     {"membership", hm_check_joined},
     {"links", hm_check_links},
     {"pauses", hm_check_pauses},
@@ -260,7 +260,7 @@ static int examine_node(struct hm_doctor *doctor)
     HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
     struct check_list list = list_checks(&modules);
     size_t passed = 0;
-    hm_doctor_try_neighbours(doctor);
+    hm_doctor_probe_neighbors(doctor);
     HM_EACH(list.items, list.count, check) {
         passed += run_check(doctor, &modules, check);
     }

@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
-#define SCARCE_BYTES  (64u << 20)
-#define NOTHING_BYTES (2u << 20)
-#define WORTH_BYTES   (16u << 20) /* least amount that a proposed command must free */
-#define SLOW_US       100000u
+#define LOW_SPACE_BYTES (64u << 20)
+#define NO_SPACE_BYTES  (2u << 20)
+#define FREED_BYTES_MIN (16u << 20) /* least amount that a proposed command must free */
+#define SLOW_US         100000u
 
 /* ---- finding the file system ---- */
 
@@ -93,7 +93,7 @@ static void fix_space(struct hm_doctor *doctor, const char *path, const char *mo
     struct stat about;
     bool proposed = false;
     for (size_t i = 0; i < sizeof spare / sizeof *spare && stat(path, &about) == 0; i++) {
-        if (bytes_in(spare[i].directory, about.st_dev, 1) >= WORTH_BYTES) {
+        if (bytes_in(spare[i].directory, about.st_dev, 1) >= FREED_BYTES_MIN) {
             hm_doctor_fix_composed(doctor, "%s", spare[i].command);
             proposed = true;
         }
@@ -117,7 +117,7 @@ void hm_check_disk_space(struct hm_doctor *doctor)
     uint64_t left = (uint64_t)about.f_bavail * about.f_frsize;
     uint64_t all = (uint64_t)about.f_blocks * about.f_frsize;
     find_mount(path, mount);
-    if (left < NOTHING_BYTES || (left < SCARCE_BYTES && left < all / 100)) {
+    if (left < NO_SPACE_BYTES || (left < LOW_SPACE_BYTES && left < all / 100)) {
         hm_doctor_problem(doctor, "the disk that holds %s is full: %s has %llu KiB left", path,
                           mount, (unsigned long long)left / 1024);
         fix_space(doctor, path, mount);

@@ -10,8 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define DESCRIPTORS_LEAST 4096u
-#define DESCRIPTORS_USUAL 65536u /* as in hivemind's units */
+#define DESCRIPTORS_MIN     4096u
+#define DESCRIPTORS_DEFAULT 65536u /* as in hivemind's units */
 
 /* Returns the soft limit on open files of the examined node, or 0 if the limit is unknown. */
 static uint64_t read_descriptor_limit(const struct hm_doctor *doctor)
@@ -50,7 +50,7 @@ static uint64_t count_descriptors(struct hm_doctor *doctor)
  * HTTP connections from that limit when it starts. */
 static void fix_descriptor_limit(struct hm_doctor *doctor, uint64_t limit)
 {
-    unsigned raised = (unsigned)hm_min(hm_max(2 * limit, DESCRIPTORS_USUAL), UINT32_MAX);
+    unsigned raised = (unsigned)hm_min(hm_max(2 * limit, DESCRIPTORS_DEFAULT), UINT32_MAX);
     if (*doctor->unit) {
         hm_doctor_fix(
             doctor,
@@ -79,7 +79,7 @@ void hm_check_descriptors(struct hm_doctor *doctor)
                           "eighths of the limit, it opens no new connections to other nodes",
                           doctor->pid, (unsigned long long)count, (unsigned long long)limit);
         fix_descriptor_limit(doctor, limit);
-    } else if (limit < DESCRIPTORS_LEAST) {
+    } else if (limit < DESCRIPTORS_MIN) {
         hm_doctor_problem(doctor,
                           "the open file limit of the node (pid %d) is only %llu; the node needs a "
                           "file descriptor for each peer and client",

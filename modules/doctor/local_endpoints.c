@@ -79,19 +79,20 @@ void hm_check_port(struct hm_doctor *doctor)
 
 /* ---- names in `join` ---- */
 
-enum meaning { MEANS_NOTHING, MEANS_LOOPBACK, MEANS_OTHERS };
+enum name_resolution { UNRESOLVED, RESOLVES_TO_LOOPBACK, RESOLVES_TO_NETWORK };
 
-static enum meaning find_meaning(const char *host)
+static enum name_resolution find_meaning(const char *host)
 {
     struct addrinfo *found = NULL;
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    enum meaning meaning = MEANS_NOTHING;
+    enum name_resolution meaning = UNRESOLVED;
     if (getaddrinfo(host, NULL, &hints, &found) != 0) {
-        return MEANS_NOTHING;
+        return UNRESOLVED;
     }
     for (const struct addrinfo *at = found; at; at = at->ai_next) {
         struct hm_addr addr = hm_socket_addr(at->ai_addr);
-        enum meaning one = hm_addr_is_loopback(&addr) ? MEANS_LOOPBACK : MEANS_OTHERS;
+        enum name_resolution one =
+            hm_addr_is_loopback(&addr) ? RESOLVES_TO_LOOPBACK : RESOLVES_TO_NETWORK;
         meaning = hm_max(one, meaning);
     }
     freeaddrinfo(found);
@@ -147,15 +148,15 @@ void hm_check_join_names(struct hm_doctor *doctor)
         if (hm_addr_parse(line, HM_DAEMON_PORT, &addr)) {
             continue;
         }
-        enum meaning meaning = find_meaning(host);
-        if (meaning == MEANS_NOTHING) {
+        enum name_resolution meaning = find_meaning(host);
+        if (meaning == UNRESOLVED) {
             hm_doctor_problem(doctor, "cannot resolve %s, which is listed under `join` in %s", host,
                               doctor->file);
             const struct hm_conf_node *at = hm_conf_first(doctor->settings.root, "join");
             hm_doctor_fix(doctor,
                           "${EDITOR:-vi} +%u %s  # correct the name, or add it to /etc/hosts",
                           at->origin.line, at->origin.file);
-        } else if (meaning == MEANS_LOOPBACK && !is_local_name(host)) {
+        } else if (meaning == RESOLVES_TO_LOOPBACK && !is_local_name(host)) {
             hm_doctor_problem(
                 doctor,
                 "%s, which is listed under `join` in %s, resolves to a loopback address "

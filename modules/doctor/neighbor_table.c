@@ -9,8 +9,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define KEPT_ENTRIES_LEAST 1024u
-#define KEPT_ENTRIES_MAX   (1u << 28) /* four times this value still fits into a sysctl setting */
+#define KEPT_ENTRIES_MIN 1024u
+#define KEPT_ENTRIES_MAX (1u << 28) /* four times this value still fits into a sysctl setting */
 
 /* ---- reading a table ---- */
 
@@ -83,7 +83,7 @@ size_t hm_neighbor_table_count_members(const struct hm_members_reply *members, u
 static void put_fix(uint8_t family, size_t neighbor_count, struct hm_buf *out)
 {
     char file[64];
-    unsigned kept = KEPT_ENTRIES_LEAST;
+    unsigned kept = KEPT_ENTRIES_MIN;
     while (kept < neighbor_count && kept < KEPT_ENTRIES_MAX) {
         kept *= 2;
     }

@@ -75,21 +75,23 @@ static void add_joined(struct hm_doctor *doctor, const char *line)
 
 /* ---- which packets pass ---- */
 
-static enum hm_way way_of(bool open, bool would_show)
+static enum hm_reachability way_of(bool open, bool would_show)
 {
-    return open ? HM_WAY_OPEN : would_show ? HM_WAY_CLOSED : HM_WAY_UNKNOWN;
+    return open         ? HM_REACHABILITY_OPEN
+           : would_show ? HM_REACHABILITY_CLOSED
+                        : HM_REACHABILITY_UNKNOWN;
 }
 
 /* Evaluates the node's path tests. A kind of packet is considered lost only if another kind
  * shows that the peer is alive. An accepted connection is sufficient evidence only if no other
- * machine responds (`is_deaf`); otherwise the peer is probably not a member, for example after
- * data loss. */
+ * machine responds (`no_peer_responds`); otherwise the peer is probably not a member, for example
+ * after data loss. */
 static void evaluate_path(const struct hm_doctor *doctor, const struct hm_path *path,
-                          struct hm_neighbour *to, bool is_deaf)
+                          struct hm_neighbour *to, bool no_peer_responds)
 {
     bool is_greeted = to->dial == HM_CONNECTION_GREETED ||
                       (to->dial == HM_CONNECTION_ACCEPTED && !doctor->has_key);
-    bool lives = path->inbound || (is_deaf && is_greeted);
+    bool lives = path->inbound || (no_peer_responds && is_greeted);
     bool refused = to->dial >= HM_CONNECTION_REFUSED;
     to->outbound[HM_PACKETS_UDP] = way_of(path->outbound & HM_PATH_DATAGRAM, path->inbound);
     to->outbound[HM_PACKETS_TCP] =
@@ -114,7 +116,7 @@ static void read_key(struct hm_doctor *doctor)
         path && access(path, R_OK) == 0 && hm_key_file_read(path, &doctor->key, &error) == HM_OK;
 }
 
-void hm_doctor_try_neighbours(struct hm_doctor *doctor)
+void hm_doctor_probe_neighbors(struct hm_doctor *doctor)
 {
     const struct hm_paths *paths = &doctor->paths;
     (void)setenv("RES_OPTIONS", "timeout:2 attempts:1", 0);
@@ -149,13 +151,13 @@ void hm_doctor_try_neighbours(struct hm_doctor *doctor)
     /* Other nodes ignore a control plane that was restored at an unknown address. */
     bool is_restored = doctor->has_control && doctor->control.nodes_count == 1 &&
                        hm_doctor_number(doctor, "epoch") > HM_EPOCH_RECOVERY;
-    bool is_deaf = !is_cut_off && !is_restored &&
-                   !HM_FIND(paths->paths, paths->paths_count, path,
-                            path->inbound && !hm_addr_same_ip(&path->addr, &own));
+    bool no_peer_responds = !is_cut_off && !is_restored &&
+                            !HM_FIND(paths->paths, paths->paths_count, path,
+                                     path->inbound && !hm_addr_same_ip(&path->addr, &own));
     for (uint32_t i = 0; i < paths->paths_count; i++) {
         struct hm_neighbour *neighbour = find_neighbour(doctor, &paths->paths[i].addr);
         if (neighbour) {
-            evaluate_path(doctor, &paths->paths[i], neighbour, is_deaf);
+            evaluate_path(doctor, &paths->paths[i], neighbour, no_peer_responds);
         }
     }
 }

@@ -16,16 +16,17 @@ void hm_neighbour_append(const struct hm_neighbour *neighbour, struct hm_buf *ou
 
 /* Appends the peers for which packets are lost in one direction, as NUL-terminated text. Returns
  * the first such peer, or NULL. Sets `*all` if several paths fail and none works. */
-static const struct hm_neighbour *list_lost(const struct hm_doctor *doctor, enum hm_packets packets,
-                                            bool is_inbound, struct hm_buf *out, bool *all)
+static const struct hm_neighbour *list_lost(const struct hm_doctor *doctor,
+                                            enum hm_packet_kind packets, bool is_inbound,
+                                            struct hm_buf *out, bool *all)
 {
     const struct hm_neighbour *first = NULL;
     size_t lost = 0;
     size_t open = 0;
     HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        enum hm_way way = (is_inbound ? neighbour->inbound : neighbour->outbound)[packets];
-        open += way == HM_WAY_OPEN;
-        if (way == HM_WAY_CLOSED) {
+        enum hm_reachability way = (is_inbound ? neighbour->inbound : neighbour->outbound)[packets];
+        open += way == HM_REACHABILITY_OPEN;
+        if (way == HM_REACHABILITY_CLOSED) {
             hm_neighbour_append(neighbour, out);
             first = lost++ ? first : neighbour;
         }
@@ -72,8 +73,8 @@ static void suggest_firewall_fix(struct hm_doctor *doctor, const char *protocol,
     }
 }
 
-static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, const char *protocol,
-                           const char *what)
+static void check_protocol(struct hm_doctor *doctor, enum hm_packet_kind packets,
+                           const char *protocol, const char *what)
 {
     uint16_t port = hm_doctor_address(doctor).port;
     const char *obstacle = hm_doctor_status_field(doctor, "joining.obstacle");
@@ -123,8 +124,8 @@ void hm_check_tcp(struct hm_doctor *doctor)
 
 static bool loses_full_size_packets(const struct hm_neighbour *neighbour)
 {
-    return neighbour->outbound[HM_PACKETS_FULL] == HM_WAY_CLOSED ||
-           neighbour->inbound[HM_PACKETS_FULL] == HM_WAY_CLOSED;
+    return neighbour->outbound[HM_PACKETS_FULL] == HM_REACHABILITY_CLOSED ||
+           neighbour->inbound[HM_PACKETS_FULL] == HM_REACHABILITY_CLOSED;
 }
 
 /* Returns the largest common MTU at which packets arrive. */
@@ -140,8 +141,9 @@ static uint32_t find_mtu(const struct hm_doctor *doctor, const struct hm_neighbo
 
 static bool is_lost_here(const struct hm_doctor *doctor, const struct hm_neighbour *to)
 {
-    return to->outbound[HM_PACKETS_FULL] == HM_WAY_CLOSED ||
-           (to->dial == HM_CONNECTION_GREETED && to->outbound[HM_PACKETS_TCP] != HM_WAY_CLOSED &&
+    return to->outbound[HM_PACKETS_FULL] == HM_REACHABILITY_CLOSED ||
+           (to->dial == HM_CONNECTION_GREETED &&
+            to->outbound[HM_PACKETS_TCP] != HM_REACHABILITY_CLOSED &&
             !hm_connection_probe_packet_size(&to->addr, &doctor->key, 0));
 }
 
@@ -178,7 +180,7 @@ void hm_check_mtu(struct hm_doctor *doctor)
         }
     }
     for (size_t i = 0; i < doctor->neighbour_count; i++) {
-        if (doctor->neighbours[i].inbound[HM_PACKETS_FULL] == HM_WAY_CLOSED) {
+        if (doctor->neighbours[i].inbound[HM_PACKETS_FULL] == HM_REACHABILITY_CLOSED) {
             report_mtu(doctor, &doctor->neighbours[i], false);
         }
     }

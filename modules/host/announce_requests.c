@@ -34,7 +34,7 @@ static enum hm_status publish_change(struct hm_host *host, const struct hm_host_
                                           .timeout_ms = timeout_ms};
     hm_host_wake(host);
     hm_module_report_change(host->ctx, request->token, &change);
-    hm_host_keep_temporary(host);
+    hm_host_save_temporary(host);
     return HM_OK;
 }
 
@@ -62,24 +62,26 @@ static void explain_holder(const struct hm_host_service *own, const char *instea
 
 /* Validates the custom address of an announcement. On failure, puts a message in `why`. */
 static enum hm_status check_address(const struct hm_host *host, const struct hm_host_service *own,
-                                    bool is_owners, struct hm_buf *why)
+                                    bool is_privileged, struct hm_buf *why)
 {
     bool is_near = hm_addr_reach(&own->address) < hm_addr_reach(hm_module_address(host->ctx));
     enum hm_status status = hm_addr_is_none(&own->address) ? HM_OK
-                            : !is_owners                   ? HM_DENIED
+                            : !is_privileged               ? HM_DENIED
                             : is_near                      ? HM_BAD_ARGUMENT
                                                            : HM_OK;
     if (status != HM_OK) {
         hm_buf_printf(
             why, "service '%s' at %s: %s", own->service.name.text, HM_IP_TEXT(&own->address),
-            !is_owners ? "a custom address requires root, or `address:` in the configuration file"
-                       : "other machines cannot reach this address");
+            !is_privileged
+                ? "a custom address requires root, or `address:` in the configuration file"
+                : "other machines cannot reach this address");
     }
     return status;
 }
 
 struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_service *service,
-                                         bool is_owners, enum hm_status *status, struct hm_buf *why)
+                                         bool is_privileged, enum hm_status *status,
+                                         struct hm_buf *why)
 {
     struct hm_host_services *services = &host->settings.services;
     if (!hm_host_service_is_valid(service, why)) {
@@ -100,7 +102,7 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
     struct hm_host_service *own = hm_host_service_new(service, NULL, NULL);
     const char *holder = before ? hm_host_container(before) : NULL;
     const char *container = hm_host_container(own);
-    *status = check_address(host, own, is_owners, why);
+    *status = check_address(host, own, is_privileged, why);
     if (*status != HM_OK) {
         ; /* `why` has the reason */
     } else if (before && (before->config_origin ||
@@ -197,7 +199,7 @@ static enum hm_status handle_announce(struct hm_host *host, const struct hm_host
     }
     if (!before || !before->config_origin || !is_declared(&before->service, requested)) {
         struct hm_host_service *own =
-            hm_host_announce(host, &service, request->is_owners, &status, &why);
+            hm_host_announce(host, &service, request->is_privileged, &status, &why);
         if (!own) {
             return refuse(host, request, status, "%s", hm_buf_text(&why));
         }
@@ -206,7 +208,7 @@ static enum hm_status handle_announce(struct hm_host *host, const struct hm_host
             own->expires = hm_module_now(host->ctx) + 1000 * (hm_ms)requested->ttl_s;
         }
         hm_buf_clear(&host->announced); /* force a write, even after a failure */
-        hm_host_keep(host);
+        hm_host_save_announcements(host);
         hm_checks_tick(&host->checks,
                        hm_module_now(host->ctx)); /* publish the first result immediately */
     }
@@ -307,7 +309,7 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
         }
     }
     if (has_persistent) {
-        hm_host_keep(host);
+        hm_host_save_announcements(host);
     }
     return publish_change(host, request, &requested->service, &addr, requested->timeout_ms);
 }
@@ -380,7 +382,7 @@ static enum hm_status handle_check_update(struct hm_host *host,
             reported->service.text, reported->port, id);
     }
     if (hm_check_health(check) != before) {
-        hm_host_keep_passed(host);
+        hm_host_save_check_states(host);
         struct hm_addr addr = hm_host_addr(host, &own->service);
         return publish_change(host, request, &reported->service, &addr, reported->timeout_ms);
     }
@@ -400,9 +402,10 @@ static enum hm_status reply_with_checks(struct hm_host *host, const struct hm_ho
         const struct hm_check *check =
             hm_host_is_selected(host, own, &intended) ? own->check : NULL;
         for (; check && *count < STATES_MAX; check = hm_check_next(check)) {
-            if (*hm_check_why(check)) {
-                states[(*count)++] = (struct hm_check_state){own->service.name, own->service.port,
-                                                             hm_bytes_of_text(hm_check_why(check))};
+            if (*hm_check_failure_reason(check)) {
+                states[(*count)++] =
+                    (struct hm_check_state){own->service.name, own->service.port,
+                                            hm_bytes_of_text(hm_check_failure_reason(check))};
             }
         }
     }
@@ -426,7 +429,7 @@ static enum hm_status change_instance(struct hm_host *host, const struct hm_host
                                                 : handle_drain(host, request, requested);
 }
 
-enum hm_status hm_host_do(struct hm_host *host, const struct hm_host_request *request)
+enum hm_status hm_host_apply_request(struct hm_host *host, const struct hm_host_request *request)
 {
     const struct hm_withdraw *withdrawn = &request->message->withdraw;
     const struct hm_drain *drained = &request->message->drain;
@@ -466,7 +469,7 @@ enum hm_status hm_host_request(struct hm_module_ctx *ctx, const struct hm_reques
     if (status == HM_OK) {
         struct hm_host_request decoded = {&message, hm_request_token(request),
                                           hm_request_is_privileged(request)};
-        status = hm_host_do(hm_module_state(ctx), &decoded);
+        status = hm_host_apply_request(hm_module_state(ctx), &decoded);
     }
     return status;
 }

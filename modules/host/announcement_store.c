@@ -12,7 +12,7 @@
 #define ANNOUNCEMENTS_FILE "announcements"
 #define SAVED_TEMPORARY    "temporary"
 
-void hm_host_keep(struct hm_host *host)
+void hm_host_save_announcements(struct hm_host *host)
 {
     const struct hm_host_services *services = &host->settings.services;
     struct hm_message message = HM_MSG(node_announcements);
@@ -25,12 +25,12 @@ void hm_host_keep(struct hm_host *host)
             saved->services[saved->services_count++].draining = false;
         }
     }
-    hm_host_keep_lost(host);
-    hm_host_store(host, ANNOUNCEMENTS_FILE, &message, &host->announced);
+    hm_host_save_lost(host);
+    hm_host_save_if_changed(host, ANNOUNCEMENTS_FILE, &message, &host->announced);
     hm_free(saved->services);
 }
 
-bool hm_host_continue(struct hm_host *host, struct hm_host_service *own)
+bool hm_host_restore_announcement(struct hm_host *host, struct hm_host_service *own)
 {
     struct hm_host_services *services = &host->settings.services;
     const struct hm_host_service *same = hm_host_services_find(services, &own->service);
@@ -72,10 +72,11 @@ enum hm_status hm_host_load_announcements(struct hm_host *host, struct hm_buf *e
     }
     HM_EACH(message.node_announcements.services, message.node_announcements.services_count,
             service) {
-        replaced = hm_host_continue(host, hm_host_service_new(service, NULL, NULL)) || replaced;
+        replaced = hm_host_restore_announcement(host, hm_host_service_new(service, NULL, NULL)) ||
+                   replaced;
     }
     if (replaced) {
-        hm_host_keep(host);
+        hm_host_save_announcements(host);
     }
     return HM_OK;
 }
@@ -98,12 +99,12 @@ bool hm_host_expire(struct hm_host *host, hm_ms now)
         }
     }
     if (has_persistent) {
-        hm_host_keep(host);
+        hm_host_save_announcements(host);
     }
     return changed;
 }
 
-void hm_host_keep_temporary(struct hm_host *host)
+void hm_host_save_temporary(struct hm_host *host)
 {
     const struct hm_host_services *services = &host->settings.services;
     struct hm_message message = HM_MSG(node_temporary);
@@ -123,7 +124,7 @@ void hm_host_keep_temporary(struct hm_host *host)
         }
     }
     if (saved->services_count > 0 || host->temporary.size > 0) {
-        hm_host_store(host, SAVED_TEMPORARY, &message, &host->temporary);
+        hm_host_save_if_changed(host, SAVED_TEMPORARY, &message, &host->temporary);
     }
     hm_free(saved->services);
 }
@@ -154,6 +155,6 @@ void hm_host_restore_temporary(struct hm_host *host, uint64_t joined)
         own->ttl_s = saved->ttl_s;
         own->expires = hm_module_now(host->ctx) + 1000 * (hm_ms)saved->ttl_s;
         hm_host_carry_over(host, NULL, own);
-        hm_host_continue(host, own);
+        hm_host_restore_announcement(host, own);
     }
 }

@@ -10,7 +10,7 @@
 
 /* How long to wait for a killed command when its check is freed, to avoid leaving a zombie. It
  * usually takes less than 1 ms. */
-#define DYING_MS 20
+#define KILL_WAIT_MS 20
 
 /* The range of the interval at which a running port scan is polled. */
 #define SCAN_POLL_MS_MIN 2u
@@ -32,15 +32,15 @@ enum port_step {
 struct hm_check {
     struct hm_checks *checks;
     struct hm_check *next;
-    struct hm_check *further;  /* the next check of the same service; NULL: none */
-    struct hm_check_plan plan; /* owns its strings; the plans of further checks follow it */
+    struct hm_check *next_of_service; /* the next check of the same service; NULL: none */
+    struct hm_check_plan plan;        /* owns its strings; the plans of further checks follow it */
     struct hm_name name;
     struct hm_addr addr;
     uint32_t number; /* sequence number of this check */
     enum hm_health health;
     enum hm_health reported; /* last reported health; HM_HEALTH_UNKNOWN: none yet */
     bool listening;          /* result of the last port scan, for a plan with `listens` */
-    bool waits;              /* hm_check_wait was called, and the check has not passed since */
+    bool awaits_pass;        /* hm_check_wait was called, and the check has not passed since */
     char why[320];           /* id and reason of the last failure; empty: none */
     hm_ms last_pass_at;      /* time of the last pass, or of creation */
     uint32_t passes;         /* number of consecutive passes */
@@ -119,7 +119,7 @@ static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const ch
     uint32_t fall = tag->fall ? tag->fall : 3;
     struct hm_check_plan plan = {
         .reported = reported,
-        .here = tag->on_loopback,
+        .on_loopback = tag->on_loopback,
         .port = (uint16_t)tag->port,
         .path = *tag->path && !is_grpc ? tag->path : NULL,
         .grpc_service = is_grpc ? grpc_service : NULL,
@@ -153,7 +153,7 @@ struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, con
         *one = plan_of_tag(&check, host);
         /* Services on loopback trust local clients, so a container image must not make us probe
          * them. */
-        one->here = one->here && plan.every_ms != HM_CHECK_REPORTED_ONCE;
+        one->on_loopback = one->on_loopback && plan.every_ms != HM_CHECK_REPORTED_ONCE;
         last = one;
     }
     struct hm_addr own = hm_tags_address(service->tags, service->tags_count);
@@ -278,7 +278,7 @@ void hm_checks_fini(struct hm_checks *checks)
 static struct hm_addr addr_to_check(const struct hm_check_plan *plan, const struct hm_addr *service)
 {
     struct hm_addr addr =
-        plan->here ? (struct hm_addr){.family = 4, .ip = {127, 0, 0, 1}} : *service;
+        plan->on_loopback ? (struct hm_addr){.family = 4, .ip = {127, 0, 0, 1}} : *service;
     addr.port = plan->port ? plan->port : service->port;
     return addr;
 }
@@ -300,14 +300,15 @@ struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_pl
                                .plan = hm_check_plan_copy(plan),
                                .name = *name,
                                .addr = addr_to_check(plan, addr),
-                               .number = checks->made++,
+                               .number = checks->created_count++,
                                .killed = -1,
                                .health = health,
                                .last_pass_at = hm_module_now(checks->ctx),
                                .next_at = hm_module_now(checks->ctx)};
     check->next_at = plan->reported ? ttl_expiry(check) : check->next_at;
     checks->first = check;
-    check->further = plan->next ? hm_check_new(checks, plan->next, name, addr, health) : NULL;
+    check->next_of_service =
+        plan->next ? hm_check_new(checks, plan->next, name, addr, health) : NULL;
     return check;
 }
 
@@ -353,9 +354,9 @@ void hm_check_free(struct hm_check *check)
     if (!check) {
         return;
     }
-    hm_check_free(check->further);
+    hm_check_free(check->next_of_service);
     cancel_check(check);
-    if (!has_ended(check, DYING_MS)) {
+    if (!has_ended(check, KILL_WAIT_MS)) {
         close(check->killed);
     }
     struct hm_check **at = &check->checks->first;
@@ -390,17 +391,17 @@ static bool matches_plan(const struct hm_check *check, const struct hm_check_pla
     return same_kind && same_http && same_grpc && same_timing && same_thresholds && same_target;
 }
 
-bool hm_check_is(const struct hm_check *check, const struct hm_check_plan *plan,
-                 const struct hm_addr *addr)
+bool hm_check_matches_plan(const struct hm_check *check, const struct hm_check_plan *plan,
+                           const struct hm_addr *addr)
 {
-    return matches_plan(check, plan, addr) && !check->further == !plan->next &&
-           (!plan->next || hm_check_is(check->further, plan->next, addr));
+    return matches_plan(check, plan, addr) && !check->next_of_service == !plan->next &&
+           (!plan->next || hm_check_matches_plan(check->next_of_service, plan->next, addr));
 }
 
 void hm_check_inherit(struct hm_check *check, const struct hm_check *before)
 {
-    for (; check; check = check->further) {
-        for (const struct hm_check *old = before; old; old = old->further) {
+    for (; check; check = check->next_of_service) {
+        for (const struct hm_check *old = before; old; old = old->next_of_service) {
             if (matches_plan(check, &old->plan, &old->addr)) {
                 check->health = old->health;
                 check->reported = old->reported;
@@ -414,7 +415,8 @@ void hm_check_inherit(struct hm_check *check, const struct hm_check *before)
 enum hm_health hm_check_health(const struct hm_check *check)
 {
     enum hm_health health = check->health;
-    for (check = check->further; check && health < HM_HEALTH_FAILING; check = check->further) {
+    for (check = check->next_of_service; check && health < HM_HEALTH_FAILING;
+         check = check->next_of_service) {
         /* Ignore a port that was never open if another check passes. */
         bool says = check->health >= HM_HEALTH_FAILING ||
                     (check->health == HM_HEALTH_UNKNOWN && !check->plan.listens);
@@ -427,7 +429,7 @@ bool hm_check_is_closed(const struct hm_check *check)
 {
     return check && (check->health == HM_HEALTH_CLOSED ||
                      (check->plan.listens && check->health == HM_HEALTH_FAILING) ||
-                     hm_check_is_closed(check->further));
+                     hm_check_is_closed(check->next_of_service));
 }
 
 /* Returns the health after a reported failure. An application that reports its own failure gets
@@ -439,7 +441,7 @@ static enum hm_health reported_health(const struct hm_check *check)
 
 void hm_check_assume_health(struct hm_check *check, enum hm_health health)
 {
-    for (; check; check = check->further) {
+    for (; check; check = check->next_of_service) {
         if (check->health == HM_HEALTH_UNKNOWN) {
             check->checks->awaits_scan |= check->plan.listens;
             check->health = check->plan.listens                    ? HM_HEALTH_FAILING
@@ -451,10 +453,10 @@ void hm_check_assume_health(struct hm_check *check, enum hm_health health)
 
 void hm_check_wait(struct hm_check *check, bool waits)
 {
-    for (; check; check = check->further) {
-        check->waits = waits && hm_module_io(check->checks->ctx) && !check->plan.reported &&
-                       !(check->plan.listens && check->health == HM_HEALTH_UNKNOWN);
-        if (check->waits) {
+    for (; check; check = check->next_of_service) {
+        check->awaits_pass = waits && hm_module_io(check->checks->ctx) && !check->plan.reported &&
+                             !(check->plan.listens && check->health == HM_HEALTH_UNKNOWN);
+        if (check->awaits_pass) {
             /* The running check may have been answered before the wait began. */
             cancel_check(check);
             check->next_at = hm_module_now(check->checks->ctx);
@@ -464,7 +466,7 @@ void hm_check_wait(struct hm_check *check, bool waits)
 
 bool hm_check_waits(const struct hm_check *check)
 {
-    return check && (check->waits || hm_check_waits(check->further));
+    return check && (check->awaits_pass || hm_check_waits(check->next_of_service));
 }
 
 static bool was_never_open(const struct hm_check *check)
@@ -475,17 +477,17 @@ static bool was_never_open(const struct hm_check *check)
 static bool has_passed(const struct hm_check *check)
 {
     if (was_never_open(check)) {
-        return !check->waits;
+        return !check->awaits_pass;
     }
     /* A changed check inherits the service's health before its first run. */
     bool is_confirmed = (check->passes > 0 && !waits_for_scan(check)) || check->plan.reported;
-    return check->health == HM_HEALTH_PASSING && is_confirmed && !check->waits &&
+    return check->health == HM_HEALTH_PASSING && is_confirmed && !check->awaits_pass &&
            !check->is_result_pending;
 }
 
 void hm_check_request_result(struct hm_check *check, uint32_t timeout_ms)
 {
-    for (; check && hm_module_io(check->checks->ctx); check = check->further) {
+    for (; check && hm_module_io(check->checks->ctx); check = check->next_of_service) {
         if (was_never_open(check) || check->plan.reported || check->plan.timeout_ms > timeout_ms) {
             continue;
         }
@@ -501,31 +503,32 @@ void hm_check_request_result(struct hm_check *check, uint32_t timeout_ms)
 
 bool hm_check_is_result_pending(const struct hm_check *check)
 {
-    return check && (check->is_result_pending || hm_check_is_result_pending(check->further));
+    return check &&
+           (check->is_result_pending || hm_check_is_result_pending(check->next_of_service));
 }
 
 const struct hm_check *hm_check_find_not_passing(const struct hm_check *check)
 {
     while (check && has_passed(check)) {
-        check = check->further;
+        check = check->next_of_service;
     }
     return check;
 }
 
-const char *hm_check_why(const struct hm_check *check)
+const char *hm_check_failure_reason(const struct hm_check *check)
 {
     return check->why;
 }
 
 const struct hm_check *hm_check_next(const struct hm_check *check)
 {
-    return check->further;
+    return check->next_of_service;
 }
 
 bool hm_check_is_gone(const struct hm_check *check, hm_ms now)
 {
     return check && ((check->plan.gone_ms && now >= check->last_pass_at + check->plan.gone_ms) ||
-                     hm_check_is_gone(check->further, now));
+                     hm_check_is_gone(check->next_of_service, now));
 }
 
 static void log_check(const struct hm_check *check, enum hm_log_level level, const char *event,
@@ -548,7 +551,7 @@ static void handle_result(struct hm_check *check, bool passed, const char *why)
     const char *id = check->plan.id && !passed ? check->plan.id : "";
     snprintf(check->why, sizeof check->why, "%.200s%s%s", id, *id ? ": " : "", passed ? "" : why);
     check->last_pass_at = passed ? hm_module_now(check->checks->ctx) : check->last_pass_at;
-    if (!passed && check->is_result_pending && check->passes > 0 && !check->waits) {
+    if (!passed && check->is_result_pending && check->passes > 0 && !check->awaits_pass) {
         check->next_at += check->plan.every_ms; /* the early run replaces the next regular run */
     }
     check->is_result_pending = false;
@@ -569,8 +572,8 @@ static void handle_result(struct hm_check *check, bool passed, const char *why)
         log_check(check, check->plan.reported ? HM_LOG_INFO : HM_LOG_WARN, "check has never passed",
                   why);
     }
-    if (passed && check->waits && check->health == HM_HEALTH_PASSING) {
-        check->waits = false;
+    if (passed && check->awaits_pass && check->health == HM_HEALTH_PASSING) {
+        check->awaits_pass = false;
         check->checks->changed = true;
     }
 }
@@ -579,7 +582,7 @@ bool hm_check_report(struct hm_check *check, const char *id, enum hm_health heal
 {
     while (check &&
            !(check->plan.reported && strcmp(id, check->plan.id ? check->plan.id : "") == 0)) {
-        check = check->further;
+        check = check->next_of_service;
     }
     if (check) {
         check->next_at = ttl_expiry(check);
@@ -638,7 +641,7 @@ static void start_check(struct hm_check *check, hm_ms now)
     if (!has_ended(check, 0)) {
         /* The command was killed only recently. */
         if (now < check->deadline + check->plan.timeout_ms) {
-            check->next_at = now + DYING_MS;
+            check->next_at = now + KILL_WAIT_MS;
         } else {
             handle_result(check, false, "the command did not exit after SIGKILL");
         }
@@ -679,7 +682,7 @@ static void look_up_port(struct hm_check *check, hm_ms now)
     struct hm_port_query query = build_port_query(check);
     bool is_open = hm_port_scanner_look_up(checks->scanner, &query);
     bool is_about_to_fail = check->health == HM_HEALTH_PASSING && check->fails > 0;
-    bool is_awaited = check->waits || check->is_result_pending || checks->awaits_scan;
+    bool is_awaited = check->awaits_pass || check->is_result_pending || checks->awaits_scan;
     bool is_urgent = check->listening || is_about_to_fail || is_awaited;
     if (!is_open && (is_urgent || now >= checks->rescan_at)) {
         check->port_step = PORT_QUEUED;

@@ -13,7 +13,7 @@
 /* How a service is checked. every_ms is 0 for a service without a check. */
 struct hm_check_plan {
     bool reported;              /* a TTL check: the application reports at least every every_ms */
-    bool here;                  /* the application listens on the loopback address */
+    bool on_loopback;           /* the application listens on the loopback address */
     uint16_t port;              /* port to check; 0: the service's port */
     const char *id;             /* name of the check, if there are several; may be NULL */
     uint32_t gone_ms;           /* deregister the service after failing this long; 0: never */
@@ -42,8 +42,8 @@ struct hm_checks {
     /* The host's first address, and its first one of the other family; none without one. A port
      * is open when a program listens at either. */
     struct hm_addr address, other_address;
-    uint32_t made; /* number of checks created so far */
-    bool changed;  /* the health of a check has changed since hm_checks_tick last reported it */
+    uint32_t created_count; /* number of checks created so far */
+    bool changed; /* the health of a check has changed since hm_checks_tick last reported it */
     struct hm_port_scanner *scanner; /* NULL in the simulator */
     hm_ms scan_started_at;           /* start of the running port scan; HM_NEVER: none */
     hm_ms scan_poll_at;              /* when to check whether the running scan has finished */
@@ -74,8 +74,8 @@ struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_pl
                               enum hm_health health);
 void hm_check_free(struct hm_check *check);
 /* Returns true if `check` was created for an equal plan and address. */
-bool hm_check_is(const struct hm_check *check, const struct hm_check_plan *plan,
-                 const struct hm_addr *addr);
+bool hm_check_matches_plan(const struct hm_check *check, const struct hm_check_plan *plan,
+                           const struct hm_addr *addr);
 /* Copies the results of the checks that already existed in `before`. */
 void hm_check_inherit(struct hm_check *check, const struct hm_check *before);
 enum hm_health hm_check_health(const struct hm_check *check);
@@ -98,7 +98,7 @@ bool hm_check_is_result_pending(const struct hm_check *check);
  * that state. Returns NULL if there is none. A port that was never open is ignored. */
 const struct hm_check *hm_check_find_not_passing(const struct hm_check *check);
 /* Returns the check's id and the reason for its last failure, or "" if it has not failed. */
-const char *hm_check_why(const struct hm_check *check);
+const char *hm_check_failure_reason(const struct hm_check *check);
 /* Returns the next check of the same service, or NULL. Each check has a separate failure reason. */
 const struct hm_check *hm_check_next(const struct hm_check *check);
 /* Reports the result of a TTL check. Returns false if there is no TTL check with this id. Unlike

@@ -250,7 +250,7 @@ enum hm_grpc_progress hm_grpc_call_read(struct hm_grpc_call *call, struct hm_byt
     return call->progress;
 }
 
-const char *hm_grpc_call_why(struct hm_grpc_call *call)
+const char *hm_grpc_call_failure_reason(struct hm_grpc_call *call)
 {
     return hm_buf_text(&call->why);
 }
@@ -258,5 +258,5 @@ const char *hm_grpc_call_why(struct hm_grpc_call *call)
 const char *hm_grpc_call_explain_disconnect(struct hm_grpc_call *call, const char *cause)
 {
     fail_call(call, cause, call->has_settings ? NULL : explain_missing_http2(call));
-    return hm_grpc_call_why(call);
+    return hm_grpc_call_failure_reason(call);
 }

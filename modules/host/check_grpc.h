@@ -11,7 +11,7 @@
 enum hm_grpc_progress {
     HM_GRPC_MORE, /* more bytes are needed */
     HM_GRPC_SERVING,
-    HM_GRPC_FAILED, /* see hm_grpc_call_why */
+    HM_GRPC_FAILED, /* see hm_grpc_call_failure_reason */
 };
 
 struct hm_grpc_call;
@@ -28,7 +28,7 @@ void hm_grpc_call_free(struct hm_grpc_call *call);
 enum hm_grpc_progress hm_grpc_call_read(struct hm_grpc_call *call, struct hm_bytes received,
                                         struct hm_buf *output);
 /* Returns the reason after HM_GRPC_FAILED, and otherwise "". The call owns the text. */
-const char *hm_grpc_call_why(struct hm_grpc_call *call);
+const char *hm_grpc_call_failure_reason(struct hm_grpc_call *call);
 /* Fails an unfinished call whose connection has ended for the reason `cause`, and returns the
  * reason for the user. The call owns the text. */
 const char *hm_grpc_call_explain_disconnect(struct hm_grpc_call *call, const char *cause);

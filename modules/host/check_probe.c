@@ -167,7 +167,7 @@ static void continue_grpc_call(struct hm_probe *probe, struct hm_bytes received)
     int events;
     const char *why;
     (void)write_some(probe, &events, &why);
-    end_probe(probe, progress == HM_GRPC_SERVING, hm_grpc_call_why(probe->grpc));
+    end_probe(probe, progress == HM_GRPC_SERVING, hm_grpc_call_failure_reason(probe->grpc));
 }
 
 /* Reads one piece of the answer, so that a server that never stops sending does not block the

@@ -8,8 +8,8 @@
 
 #define PASSED_CHECKS_FILE "passed"
 
-void hm_host_store(struct hm_host *host, const char *file, const struct hm_message *message,
-                   struct hm_buf *stored)
+void hm_host_save_if_changed(struct hm_host *host, const char *file,
+                             const struct hm_message *message, struct hm_buf *stored)
 {
     struct hm_buf bytes = {0};
     hm_message_encode(&bytes, message);
@@ -42,7 +42,7 @@ static struct hm_name key_of(const struct hm_host *host, const struct hm_host_se
     return hm_host_service_key(own, start + (own->service.checked && health != HM_HEALTH_PASSING));
 }
 
-void hm_host_keep_passed(struct hm_host *host)
+void hm_host_save_check_states(struct hm_host *host)
 {
     const struct hm_host_services *services = &host->settings.services;
     struct hm_message message = HM_MSG(node_passed);
@@ -59,7 +59,7 @@ void hm_host_keep_passed(struct hm_host *host)
                 key_of(host, own, hm_check_health(own->check)), own->service.port};
         }
     }
-    hm_host_store(host, PASSED_CHECKS_FILE, &message, &host->passed);
+    hm_host_save_if_changed(host, PASSED_CHECKS_FILE, &message, &host->saved_check_states);
     hm_free(passed->services);
 }
 
@@ -70,8 +70,8 @@ static void restore_previous_health(struct hm_host *host, uint64_t joined)
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     const struct hm_node_passed *passed = &message.node_passed;
-    bool is_decoded = hm_message_decode_only(hm_buf_view(&host->passed), HM_MSG_node_passed, &arena,
-                                             &message) == HM_OK;
+    bool is_decoded = hm_message_decode_only(hm_buf_view(&host->saved_check_states),
+                                             HM_MSG_node_passed, &arena, &message) == HM_OK;
     for (size_t i = 0; is_decoded && i < host->settings.services.count; i++) {
         const struct hm_host_service *own = host->settings.services.items[i];
         enum hm_health before = HM_HEALTH_UNKNOWN;
@@ -90,7 +90,7 @@ static void restore_previous_health(struct hm_host *host, uint64_t joined)
     }
 }
 
-void hm_host_load_passed(struct hm_host *host)
+void hm_host_load_check_states(struct hm_host *host)
 {
     struct hm_bytes bytes = hm_module_load_file(host->ctx, PASSED_CHECKS_FILE);
     FILE *start = fopen("/proc/sys/kernel/random/boot_id", "re");
@@ -98,11 +98,11 @@ void hm_host_load_passed(struct hm_host *host)
         (void)!fread(&host->machine_start, sizeof host->machine_start, 1, start);
         fclose(start);
     }
-    hm_buf_append(&host->passed, bytes.data, bytes.size);
+    hm_buf_append(&host->saved_check_states, bytes.data, bytes.size);
     restore_previous_health(host, 0);
 }
 
-bool hm_host_decide_passed(struct hm_host *host)
+bool hm_host_restore_check_states(struct hm_host *host)
 {
     uint64_t joined = hm_module_join_index(host->ctx);
     if (!host->undecided || joined == 0) {

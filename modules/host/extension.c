@@ -49,8 +49,8 @@ void hm_host_extension_handle(struct hm_host *host, const struct hm_host_request
     if (host->extension) {
         reply.status = host->extension->request(host, &functions,
                                                 request->message->host_extension_request.body,
-                                                request->is_owners, &changed);
-        hm_host_keep(host);
+                                                request->is_privileged, &changed);
+        hm_host_save_announcements(host);
     } else {
         reply.status = HM_WRONG_FEATURE;
         reply.reason = hm_bytes_of_text("this node has not loaded module " HM_HOST_EXTENSION
@@ -59,7 +59,7 @@ void hm_host_extension_handle(struct hm_host *host, const struct hm_host_request
     changed = hm_checks_tick(&host->checks, hm_module_now(host->ctx)) || changed;
     if (changed) {
         hm_host_publish(host);
-        hm_host_keep_passed(host);
+        hm_host_save_check_states(host);
     }
     hm_host_wake(host);
     hm_module_reply(host->ctx, request->token, &reply);

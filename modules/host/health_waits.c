@@ -61,7 +61,7 @@ static void describe_unready(const struct hm_host_service *instance, struct hm_b
                       service->name.text, service->name.text, service->port);
         return;
     }
-    const char *failure = hm_check_why(hm_check_find_not_passing(instance->check));
+    const char *failure = hm_check_failure_reason(hm_check_find_not_passing(instance->check));
     hm_buf_printf(out, "%s on port %u %s%s", service->name.text, service->port,
                   *failure ? "is failing its health check: "
                            : "has not passed its health check yet",
@@ -101,7 +101,7 @@ static void refuse_undrain(struct hm_host *host, uint64_t token,
                            const struct hm_host_service *instance)
 {
     HM_LOCAL(hm_buf, reason);
-    const char *failure = hm_check_why(hm_check_find_not_passing(instance->check));
+    const char *failure = hm_check_failure_reason(hm_check_find_not_passing(instance->check));
     hm_buf_printf(
         &reason, "service %s on port %u receives no traffic until its health check passes%s%s",
         instance->service.name.text, instance->service.port, *failure ? ": " : "", failure);
@@ -158,7 +158,7 @@ void hm_host_report_after_checks(struct hm_host *host, const struct hm_host_requ
     if (!try_to_finish(host, &wait)) {
         HM_APPEND(host->health_waits, host->health_wait_count) = wait;
     }
-    hm_host_keep_temporary(host);
+    hm_host_save_temporary(host);
     hm_host_wake(host);
 }
 

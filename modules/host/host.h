@@ -20,11 +20,11 @@ struct hm_host {
     uint32_t exceptions_count;             /* at most HM_HOST_SERVICES_MAX */
     struct hm_health_wait *health_waits;   /* requests that wait for a health check */
     size_t health_wait_count;
-    struct hm_buf passed;    /* the last stored node_passed message */
-    uint64_t machine_start;  /* changes with every boot of the machine */
-    struct hm_buf temporary; /* the last stored node_temporary message */
-    struct hm_buf announced; /* the last stored node_announcements message */
-    struct hm_buf refusals;  /* the last encoded `refusals` message; empty: none */
+    struct hm_buf saved_check_states; /* the last stored node_passed message */
+    uint64_t machine_start;           /* changes with every boot of the machine */
+    struct hm_buf temporary;          /* the last stored node_temporary message */
+    struct hm_buf announced;          /* the last stored node_announcements message */
+    struct hm_buf refusals;           /* the last encoded `refusals` message; empty: none */
     const struct hm_host_extension *extension; /* NULL if the extension's module is not installed */
     void *extension_state;
     /* Some services passed, or were temporary, before the restart; nothing is published until it is
@@ -41,7 +41,7 @@ struct hm_host {
 struct hm_host_request {
     const struct hm_message *message;
     uint64_t token;
-    bool is_owners; /* the request is privileged; see hm_request_is_privileged */
+    bool is_privileged; /* the request is privileged; see hm_request_is_privileged */
 };
 
 /* Publishes the host's current services. Returns the config version that contains them. */
@@ -52,9 +52,9 @@ uint64_t hm_host_publish(struct hm_host *host);
 void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
                         struct hm_host_service *after);
 /* Announces a service, replacing any with the same identity. A custom address requires
- * `is_owners`. If the service is rejected, returns NULL and sets `status` and `why`. */
+ * `is_privileged`. If the service is rejected, returns NULL and sets `status` and `why`. */
 struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_service *service,
-                                         bool is_owners, enum hm_status *status,
+                                         bool is_privileged, enum hm_status *status,
                                          struct hm_buf *why);
 /* Returns a description such as "container shop-1" if a container label announced the service,
  * or NULL. */
@@ -66,28 +66,28 @@ static inline const char *hm_host_container(const struct hm_host_service *own)
 /* Schedules a tick for the next deadline. */
 void hm_host_wake(struct hm_host *host);
 /* Stores the announcements that survive a restart. */
-void hm_host_keep(struct hm_host *host);
+void hm_host_save_announcements(struct hm_host *host);
 /* Restores the services that were announced before the restart. A service that is in the
  * configuration now is dropped: from now on the configuration alone decides. */
 enum hm_status hm_host_load_announcements(struct hm_host *host, struct hm_buf *error);
 /* Restores an announcement after a reload or restart, and takes ownership of `own`. Drops it if
  * the list is full, or if the configuration now defines the service; returns true in the latter
  * case. */
-bool hm_host_continue(struct hm_host *host, struct hm_host_service *own);
+bool hm_host_restore_announcement(struct hm_host *host, struct hm_host_service *own);
 /* Removes expired announcements. Returns true if there were any. */
 bool hm_host_expire(struct hm_host *host, hm_ms now);
 /* Persists `message` in `file`, unless it equals `stored`, the cached content of the file. */
-void hm_host_store(struct hm_host *host, const char *file, const struct hm_message *message,
-                   struct hm_buf *stored);
+void hm_host_save_if_changed(struct hm_host *host, const char *file,
+                             const struct hm_message *message, struct hm_buf *stored);
 /* Stores which services pass, if that has changed. */
-void hm_host_keep_passed(struct hm_host *host);
-/* Restore the health from before a restart. hm_host_load_passed loads it at startup. Call
- * hm_host_decide_passed until it returns true: it is then known whether the node is still the
- * same member, and if so, the services are marked as passing. */
-void hm_host_load_passed(struct hm_host *host);
-bool hm_host_decide_passed(struct hm_host *host);
-/* The equivalents for announcements with a TTL, which hm_host_decide_passed restores. */
-void hm_host_keep_temporary(struct hm_host *host);
+void hm_host_save_check_states(struct hm_host *host);
+/* Restore the health from before a restart. hm_host_load_check_states loads it at startup. Call
+ * hm_host_restore_check_states until it returns true: it is then known whether the node is still
+ * the same member, and if so, the services are marked as passing. */
+void hm_host_load_check_states(struct hm_host *host);
+bool hm_host_restore_check_states(struct hm_host *host);
+/* The equivalents for announcements with a TTL, which hm_host_restore_check_states restores. */
+void hm_host_save_temporary(struct hm_host *host);
 void hm_host_load_temporary(struct hm_host *host);
 void hm_host_restore_temporary(struct hm_host *host, uint64_t joined);
 /* Loads the persisted drain state, which can include services that are not announced yet. */
@@ -132,7 +132,7 @@ void hm_host_list_lost(const struct hm_host *host, struct hm_service *list, uint
 bool hm_host_expire_lost(struct hm_host *host, hm_ms now);
 hm_ms hm_host_lost_deadline(const struct hm_host *host);
 /* Store the lost instances if they have changed, and load them at startup. */
-void hm_host_keep_lost(struct hm_host *host);
+void hm_host_save_lost(struct hm_host *host);
 void hm_host_load_lost(struct hm_host *host);
 
 /* Returns true, and appends the error to `why`, if the service has a setting that some members
@@ -152,4 +152,4 @@ void hm_host_report_withheld(const struct hm_host *host);
 /* Handles the requests announce, withdraw and drain; HM_NOT_FOUND for others. */
 enum hm_status hm_host_request(struct hm_module_ctx *ctx, const struct hm_request *request);
 /* Like hm_host_request, for a decoded request. With token 0, no reply is sent. */
-enum hm_status hm_host_do(struct hm_host *host, const struct hm_host_request *request);
+enum hm_status hm_host_apply_request(struct hm_host *host, const struct hm_host_request *request);

@@ -192,12 +192,12 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
         start_check(host, own, HM_HEALTH_UNKNOWN);
     }
     warn_of_addresses(host);
-    hm_host_load_passed(host);
+    hm_host_load_check_states(host);
     hm_host_load_temporary(host);
     /* Only the join shows whether older members exist. */
     host->undecided = host->undecided || hm_host_awaits_feature(host);
     hm_checks_tick(&host->checks, hm_module_now(ctx));
-    if (hm_host_decide_passed(host)) {
+    if (hm_host_restore_check_states(host)) {
         hm_host_publish(host);
     }
     hm_host_wake(host);
@@ -217,7 +217,7 @@ void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
     }
     struct hm_addr addr = hm_host_addr(host, &after->service);
     after->service.draining = hm_host_is_drained(host, after);
-    if (before && before->check && hm_check_is(before->check, &after->plan, &addr)) {
+    if (before && before->check && hm_check_matches_plan(before->check, &after->plan, &addr)) {
         after->check = before->check;
         before->check = NULL;
     } else {
@@ -240,7 +240,7 @@ static void carry_announcements(struct hm_host *host, struct hm_host_services *b
             own->service.draining = was.service.draining;
             hm_check_free(was.check);
             hm_host_services_take(before, own);
-            (void)hm_host_continue(host, own);
+            (void)hm_host_restore_announcement(host, own);
         }
     }
 }
@@ -263,7 +263,7 @@ static void reload_config(struct hm_module_ctx *ctx, const struct hm_conf_node *
         host->extension->reload(host);
     }
     hm_host_settings_fini(&before);
-    hm_host_keep(host);
+    hm_host_save_announcements(host);
     warn_of_addresses(host);
     hm_host_publish(host);
     hm_host_wake(host);
@@ -276,12 +276,12 @@ static void run_timers(struct hm_module_ctx *ctx, hm_ms now)
     changed = hm_checks_tick(&host->checks, now) || changed;
     changed = hm_host_expire_lost(host, now) || changed;
     changed = hm_host_expire(host, now) || changed;
-    hm_host_keep_lost(host);
-    if (hm_host_decide_passed(host) && changed) {
+    hm_host_save_lost(host);
+    if (hm_host_restore_check_states(host) && changed) {
         hm_host_publish(host);
     }
-    hm_host_keep_passed(host);
-    hm_host_keep_temporary(host);
+    hm_host_save_check_states(host);
+    hm_host_save_temporary(host);
     hm_host_tick_health_waits(host);
     hm_host_wake(host);
 }
@@ -303,7 +303,7 @@ static void handle_rejections(struct hm_module_ctx *ctx, struct hm_bytes refusal
                                                one->retained, one->retained_count);
     }
     if (changed) {
-        hm_host_keep(host);
+        hm_host_save_announcements(host);
         hm_host_publish(host);
     }
 }
@@ -516,7 +516,7 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
         if (!hm_module_authorize_command(ctx, &order)) {
             return;
         }
-        hm_host_do(hm_module_state(ctx), &(struct hm_host_request){&drain, 0});
+        hm_host_apply_request(hm_module_state(ctx), &(struct hm_host_request){&drain, 0});
     } else if (may) {
         (void)!getloadavg(&load, 1);
         double percent = 100 * load / (double)sysconf(_SC_NPROCESSORS_ONLN);
@@ -533,7 +533,7 @@ static void fini_host(struct hm_module_ctx *ctx)
     hm_host_settings_fini(&host->settings);
     hm_host_services_fini(&host->lost);
     hm_checks_fini(&host->checks);
-    hm_buf_fini(&host->passed);
+    hm_buf_fini(&host->saved_check_states);
     hm_buf_fini(&host->temporary);
     hm_buf_fini(&host->announced);
     hm_host_extension_fini(host);

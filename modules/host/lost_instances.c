@@ -59,7 +59,7 @@ void hm_host_add_lost(struct hm_host *host, const struct hm_service *instance)
     host->has_unsaved_lost |= add_instance(host, instance);
 }
 
-void hm_host_keep_lost(struct hm_host *host)
+void hm_host_save_lost(struct hm_host *host)
 {
     if (host->has_unsaved_lost) {
         host->has_unsaved_lost = false;

@@ -52,7 +52,7 @@ static void post_service(struct hm_http_call *call, const struct hm_message *rep
     }
     char id[HM_HTTP_ID_MAX + 1];
     if (*call->grant->scope && hm_http_tagged_id(announce->tags, announce->tags_count, id) &&
-        !(hm_http_gets(call, reply, &HM_MSG(own_instances_query), HM_MSG_instances_reply) &&
+        !(hm_http_query_once(call, reply, &HM_MSG(own_instances_query), HM_MSG_instances_reply) &&
           hm_http_covers_id(call, reply, announce))) {
         return;
     }

@@ -24,10 +24,10 @@ struct hm_http_event_stream {
     struct hm_http_feed *feed;
     struct hm_http_request *request;
     LIST_ENTRY(hm_http_event_stream) others;
-    uint64_t next; /* index of the next event; 0: the oldest that is kept */
-    uint64_t seen; /* epoch of the last event that was sent; 0: not known */
-    size_t offset; /* bytes of the event `next` that were sent */
-    uint64_t host; /* as in struct hm_http_event; 0: all hosts */
+    uint64_t next;       /* index of the next event; 0: the oldest that is kept */
+    uint64_t last_epoch; /* epoch of the last event that was sent; 0: not known */
+    size_t offset;       /* bytes of the event `next` that were sent */
+    uint64_t host;       /* as in struct hm_http_event; 0: all hosts */
     uint64_t service;
     unsigned beats;
     unsigned round;
@@ -247,12 +247,13 @@ static bool includes_event(const struct hm_http_event_stream *stream,
 static bool can_resume(struct hm_http_event_stream *stream)
 {
     const struct hm_http_feed *feed = stream->feed;
-    bool knows_last = stream->seen && stream->next > feed->oldest && stream->next <= feed->next;
+    bool knows_last =
+        stream->last_epoch && stream->next > feed->oldest && stream->next <= feed->next;
     if (stream->next > feed->next) {
         return stream->beats == feed->beats;
     }
     return stream->next >= feed->oldest &&
-           (!knows_last || event_at(feed, stream->next - 1)->epoch == stream->seen);
+           (!knows_last || event_at(feed, stream->next - 1)->epoch == stream->last_epoch);
 }
 
 static size_t write_note(struct hm_http_event_stream *stream, char *out, size_t capacity)
@@ -279,9 +280,9 @@ static void reset_stream(struct hm_http_event_stream *stream)
 {
     const struct hm_http_feed *feed = stream->feed;
     stream->next = feed->next;
-    stream->seen = feed->next > feed->oldest ? event_at(feed, feed->next - 1)->epoch : 0;
+    stream->last_epoch = feed->next > feed->oldest ? event_at(feed, feed->next - 1)->epoch : 0;
     hm_buf_printf(&stream->note, "id: %llu-%llu\nevent: reset\ndata: {\"next\":%llu}\n\n",
-                  (unsigned long long)stream->seen,
+                  (unsigned long long)stream->last_epoch,
                   (unsigned long long)(feed->next ? feed->next - 1 : 0),
                   (unsigned long long)feed->next);
 }
@@ -301,7 +302,7 @@ static size_t write_events(struct hm_http_event_stream *stream, char *out, size_
         stream->offset += part;
         if (part == left) {
             stream->offset = 0;
-            stream->seen = event->epoch;
+            stream->last_epoch = event->epoch;
             stream->next++;
         }
     }
@@ -379,7 +380,7 @@ static void read_last_id(struct hm_http_event_stream *stream, const char *id)
     char *end;
     uint64_t epoch = strtoull(id, &end, 10);
     if (end != id && *end == '-') {
-        stream->seen = epoch;
+        stream->last_epoch = epoch;
         uint64_t index = strtoull(end + 1, NULL, 10);
         stream->next = index + (index < UINT64_MAX);
     }
@@ -390,7 +391,7 @@ void hm_http_feed_stream(struct hm_http_feed *feed, struct hm_http_call *call, u
 {
     static const struct hm_http_stream events = {.type = "text/event-stream", .fill = fill_stream};
     const char *last = hm_http_header(call->request, "Last-Event-ID");
-    if (hm_http_is_crowded(call->request)) {
+    if (hm_http_is_at_stream_limit(call->request)) {
         hm_http_refuse(call, 429,
                        "too many event streams on this node; use another node, or poll /events");
         return;
@@ -434,7 +435,7 @@ void hm_http_feed_stream(struct hm_http_feed *feed, struct hm_http_call *call, u
 
 /* ---- all feeds ---- */
 
-void hm_http_feed_notify(struct hm_http_feed *feed, enum hm_http_feed_news news)
+void hm_http_feed_notify(struct hm_http_feed *feed, enum hm_http_feed_notice news)
 {
     for (; feed; feed = atomic_load(&feed->after)) {
         HM_SCOPED_LOCK(&feed->lock);

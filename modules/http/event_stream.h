@@ -39,7 +39,7 @@ struct hm_http_event {
 };
 
 /* Notifications from the node's thread to all feeds. */
-enum hm_http_feed_news {
+enum hm_http_feed_notice {
     HM_HTTP_FEED_BEATS = 1, /* send a heartbeat, to detect disconnected clients */
     HM_HTTP_FEED_RENEWED =
         2, /* a recovery of the control plane may have replaced the latest events */
@@ -83,7 +83,7 @@ struct hm_http_feed {
     struct hm_buf reply;
     enum hm_status status;
     bool replied;
-    unsigned news; /* pending hm_http_feed_news flags */
+    unsigned news; /* pending hm_http_feed_notice flags */
 };
 
 void hm_http_feed_init(struct hm_http_feed *feed, struct hm_http_api *api,
@@ -118,6 +118,6 @@ struct hm_http_feed *hm_http_feed_of(struct hm_http_api *api, const struct hm_ht
                                      const struct hm_http_feed_source *source);
 
 /* Called in the node's thread, with the first feed. */
-void hm_http_feed_notify(struct hm_http_feed *feed, enum hm_http_feed_news news);
+void hm_http_feed_notify(struct hm_http_feed *feed, enum hm_http_feed_notice news);
 /* Sends a heartbeat on all idle streams. Returns the time of the next heartbeat. */
 hm_ms hm_http_feed_beat(struct hm_http_feed *feed, hm_ms now);

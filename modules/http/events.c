@@ -14,7 +14,7 @@
 #define WAIT_MS_MAX     30000
 
 /* One answer while it is collected. */
-struct reading {
+struct event_page {
     struct hm_event_hosts
         hosts; /* names of hosts, from the events so far and from the list of members */
     json_t *events;
@@ -29,13 +29,13 @@ struct reading {
 
 static void free_reading(void *own)
 {
-    struct reading *reading = own;
+    struct event_page *reading = own;
     hm_event_hosts_fini(&reading->hosts);
     json_decref(reading->events);
     hm_free(reading);
 }
 
-static void request_page(struct hm_http_call *call, const struct reading *reading)
+static void request_page(struct hm_http_call *call, const struct event_page *reading)
 {
     hm_ms now = hm_now_ms();
     bool waits = !json_array_size(reading->events) && reading->next >= reading->from;
@@ -46,7 +46,7 @@ static void request_page(struct hm_http_call *call, const struct reading *readin
                   wait_ms);
 }
 
-static void add_event(struct hm_http_call *call, struct reading *reading,
+static void add_event(struct hm_http_call *call, struct event_page *reading,
                       const struct hm_event *event)
 {
     HM_LOCAL(hm_arena, arena);
@@ -64,7 +64,7 @@ static void add_event(struct hm_http_call *call, struct reading *reading,
 }
 
 /* Adds a page of events. True: the answer is complete. */
-static bool add_page(struct hm_http_call *call, struct reading *reading,
+static bool add_page(struct hm_http_call *call, struct event_page *reading,
                      const struct hm_events_reply *page)
 {
     uint64_t due = hm_max(reading->next, reading->from);
@@ -108,7 +108,7 @@ static void begin_stream(struct hm_http_call *call, const struct hm_message *rep
 static void get_events(struct hm_http_call *call, const struct hm_message *reply)
 {
     const char *accept = hm_http_header(call->request, "Accept");
-    struct reading *reading = call->own;
+    struct event_page *reading = call->own;
     if (accept && strstr(accept, "text/event-stream")) {
         begin_stream(call, reply);
     } else if (!reply) {

@@ -13,7 +13,7 @@
  * a higher value. */
 struct hm_http_watch {
     const _Atomic uint64_t *index; /* NULL: the resource has no index */
-    uint64_t above;                /* wait until `index` is higher than this; 0: do not wait */
+    uint64_t after_index;          /* wait until `index` is higher than this; 0: do not wait */
     uint32_t wait_ms;
 };
 

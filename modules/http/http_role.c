@@ -16,7 +16,7 @@
 #define ROLE "http"
 /* How long a client may still get a response after half-closing its connection. Also the
  * interval for detecting disconnected clients. */
-#define LEFT_MS 1000u
+#define HALF_CLOSE_MS 1000u
 
 /* The client of a query, which may disconnect before the reply. */
 struct client {
@@ -33,7 +33,7 @@ struct pending_request {
 };
 
 /* A request that waits for a newer state (struct hm_http_wait). */
-struct waiting {
+struct waiting_request {
     struct hm_http_wait wait;
     hm_ms until;
     struct client client;
@@ -48,7 +48,7 @@ struct http {
     struct pending_request *requested;
     size_t queried_count;
     unsigned unanswered; /* includes queries of disconnected clients */
-    struct waiting *waiting;
+    struct waiting_request *waiting;
     size_t waiting_count;
     bool is_extension_enabled;
     hm_ms wake_at;      /* next tick */
@@ -77,13 +77,13 @@ static const struct hm_module_record *local_host_record(struct hm_module_ctx *ct
                                  hm_bytes_of_text(HM_ID_TEXT(&own)));
 }
 
-/* Returns true if the client disconnected at least LEFT_MS ago. */
+/* Returns true if the client disconnected at least HALF_CLOSE_MS ago. */
 static bool has_left(struct client *client, hm_ms now)
 {
     if (client->request && !client->left_at && hm_http_has_left(client->request)) {
         client->left_at = now;
     }
-    return client->left_at && now >= client->left_at + LEFT_MS;
+    return client->left_at && now >= client->left_at + HALF_CLOSE_MS;
 }
 
 /* Fails the queries of disconnected clients, so that their connections close. The node's later
@@ -121,7 +121,7 @@ static void release_waiting(struct hm_module_ctx *ctx)
     hm_ms now = hm_module_now(ctx);
     hm_ms next = HM_NEVER;
     for (size_t i = http->waiting_count; i > 0; i--) {
-        struct waiting *waiting = &http->waiting[i - 1];
+        struct waiting_request *waiting = &http->waiting[i - 1];
         if (has_reached_index(&waiting->wait, host) || now >= waiting->until) {
             const struct hm_http_wait wait = waiting->wait;
             *waiting = http->waiting[--http->waiting_count];
@@ -182,7 +182,7 @@ static void query_node(struct hm_module_ctx *ctx, void *argument)
 {
     struct hm_http_node_request *request = argument;
     if (ctx && request->request) {
-        wake_by(ctx, hm_module_now(ctx) + LEFT_MS);
+        wake_by(ctx, hm_module_now(ctx) + HALF_CLOSE_MS);
     }
     if (ctx && are_in_zones(ctx, request) && is_within_limits(ctx, request)) {
         struct http *http = hm_module_state(ctx);
@@ -191,7 +191,7 @@ static void query_node(struct hm_module_ctx *ctx, void *argument)
                                                  .body = hm_buf_view(&request->body),
                                                  .timeout_ms = request->timeout_ms};
         uint64_t number = 0;
-        unsigned max_requests = HM_MODULE_REQUESTS_MAX / 8 * (8 - request->spared_eighths);
+        unsigned max_requests = HM_MODULE_REQUESTS_MAX / 8 * (8 - request->reserved_eighths);
         HM_LOCAL(hm_buf, reply_text);
         enum hm_status status = HM_FULL;
         if (http->unanswered >= max_requests) {
@@ -223,9 +223,9 @@ static void add_waiting(struct hm_module_ctx *ctx, void *argument)
         wait->deliver(wait->user, &(struct hm_reply){.status = HM_OK});
     } else if (ctx) {
         struct http *http = hm_module_state(ctx);
-        HM_APPEND(http->waiting, http->waiting_count) =
-            (struct waiting){*wait, hm_module_now(ctx) + wait->timeout_ms, {wait->request, 0}};
-        wake_by(ctx, hm_module_now(ctx) + hm_min(wait->timeout_ms, LEFT_MS));
+        HM_APPEND(http->waiting, http->waiting_count) = (struct waiting_request){
+            *wait, hm_module_now(ctx) + wait->timeout_ms, {wait->request, 0}};
+        wake_by(ctx, hm_module_now(ctx) + hm_min(wait->timeout_ms, HALF_CLOSE_MS));
     }
     hm_free(wait);
 }
@@ -315,7 +315,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         }
     }
     if (now >= http->sweep_at) {
-        http->sweep_at = now + LEFT_MS;
+        http->sweep_at = now + HALF_CLOSE_MS;
         release_left(http, now);
     }
     wake_by(ctx, http->beat_at);

@@ -28,8 +28,10 @@ static void leave_queue(struct hm_http_call *call)
  * call has not started, so its response will not be older than any request that has arrived. */
 static bool can_follow(const struct hm_http_call *call, const struct hm_http_call *other)
 {
-    return call->leads && other->leads && other->listing->stage == HM_HTTP_LISTING_WAITING &&
-           call->versioned == other->versioned && strcmp(call->leads->key, other->leads->key) == 0;
+    return call->produced_answer && other->produced_answer &&
+           other->listing->stage == HM_HTTP_LISTING_WAITING &&
+           call->versioned == other->versioned &&
+           strcmp(call->produced_answer->key, other->produced_answer->key) == 0;
 }
 
 /* Calls the handler again after a short time. */
@@ -98,7 +100,8 @@ void hm_http_listing_start(struct hm_http_call *call, const struct hm_instances_
 /* Handles a waiting call that is now first in the queue. */
 static void take_turn(struct hm_http_call *call, const struct hm_instances_page_query *filter)
 {
-    if (!(call->leads && call->leads->followers) && hm_http_has_left(call->request)) {
+    if (!(call->produced_answer && call->produced_answer->followers) &&
+        hm_http_has_left(call->request)) {
         hm_http_refuse(call, 429, "the connection was closed while the listing was waiting");
     } else if (hm_http_is_congested(call->request)) {
         await_readers(call);

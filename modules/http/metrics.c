@@ -9,7 +9,7 @@
 
 static void get_metrics(struct hm_http_call *call, const struct hm_message *reply)
 {
-    if (hm_http_gets(call, reply, &HM_MSG(metrics_query), HM_MSG_metrics_reply)) {
+    if (hm_http_query_once(call, reply, &HM_MSG(metrics_query), HM_MSG_metrics_reply)) {
         struct hm_buf text = {0};
         hm_metrics_text(&reply->metrics_reply, &text);
         hm_http_respond_bytes(call, 200, HM_METRICS_TEXT_TYPE, &text);

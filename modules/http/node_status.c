@@ -21,7 +21,7 @@ const struct hm_http_route hm_http_get_status = {
 static void get_livez(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_buf text = {0};
-    if (hm_http_gets(call, reply, &HM_MSG(status_query), HM_MSG_status_reply)) {
+    if (hm_http_query_once(call, reply, &HM_MSG(status_query), HM_MSG_status_reply)) {
         hm_buf_append_text(&text, "ok\n");
         hm_http_respond_bytes(call, 200, "text/plain", &text);
     }
@@ -41,7 +41,7 @@ const struct hm_http_route hm_http_get_livez = {
 static void get_readyz(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_buf text = {0};
-    if (!hm_http_gets(call, reply, &HM_MSG(status_query), HM_MSG_status_reply)) {
+    if (!hm_http_query_once(call, reply, &HM_MSG(status_query), HM_MSG_status_reply)) {
         return;
     }
     const struct hm_status_reply *status = &reply->status_reply;

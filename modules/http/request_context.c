@@ -81,16 +81,17 @@ static void store_reply(void *user, const struct hm_reply *reply)
  * so is a response that other clients wait for. */
 static struct hm_http_node_request build_request(struct hm_http_call *call)
 {
-    bool must_finish = is_change(call->route) || (call->leads && call->leads->followers);
+    bool must_finish =
+        is_change(call->route) || (call->produced_answer && call->produced_answer->followers);
     call->requested = true;
     struct hm_http_node_request request = {.deliver = store_reply,
                                            .user = call,
                                            .request = must_finish ? NULL : call->request,
                                            .sites = call->sites,
                                            .registration = call->registration,
-                                           .spared_eighths = is_probe(call->route)    ? 0
-                                                             : is_change(call->route) ? 1
-                                                                                      : 2};
+                                           .reserved_eighths = is_probe(call->route)    ? 0
+                                                               : is_change(call->route) ? 1
+                                                                                        : 2};
     call->sites = (struct hm_buf){0};
     return request;
 }
@@ -119,8 +120,8 @@ void hm_http_query_role(struct hm_http_call *call, const char *role, uint32_t nu
     struct hm_http_node_request request = build_request(call);
     request.role = hm_name_of(role);
     request.number = number;
-    request.spared_eighths +=
-        request.spared_eighths == 2; /* a role may wait for a version, or run a long query */
+    request.reserved_eighths +=
+        request.reserved_eighths == 2; /* a role may wait for a version, or run a long query */
     hm_buf_append(&request.body, body.data, body.size);
     call->wants_data = true;
     query_node(call->api, &request, wait_ms);
@@ -219,7 +220,7 @@ void hm_http_limit_sharing(struct hm_http_call *call, hm_ms lifetime_ms)
  * processed separately. */
 static void end_sharing(struct hm_http_call *call)
 {
-    struct hm_http_cached_answer *answer = call->leads;
+    struct hm_http_cached_answer *answer = call->produced_answer;
     if (!answer) {
         return;
     }
@@ -230,7 +231,7 @@ static void end_sharing(struct hm_http_call *call)
         hm_http_resume(at->request);
     }
     answer->followers = NULL;
-    call->leads = NULL;
+    call->produced_answer = NULL;
     hm_http_cached_answer_release(answer);
 }
 
@@ -289,10 +290,10 @@ static void send_reply(struct hm_http_call *call, unsigned http_status,
     if (call->resource_index) {
         call->api->extension->add_index(response, call->resource_index);
     }
-    if (tag && call->leads) {
-        hm_http_cache_store_response(&call->api->shared[call->versioned], call->leads, response,
-                                     tag, bytes);
-        send_shared(call->request, call->leads);
+    if (tag && call->produced_answer) {
+        hm_http_cache_store_response(&call->api->shared[call->versioned], call->produced_answer,
+                                     response, tag, bytes);
+        send_shared(call->request, call->produced_answer);
     } else if (known && strstr(known, tag)) {
         struct MHD_Response *unchanged = hm_http_response_unchanged(tag);
         hm_http_reply(call->request, 304, unchanged);
@@ -393,8 +394,8 @@ bool hm_http_refused(struct hm_http_call *call, const struct hm_message *reply,
     return true;
 }
 
-bool hm_http_gets(struct hm_http_call *call, const struct hm_message *reply,
-                  const struct hm_message *request, enum hm_message_kind wanted)
+bool hm_http_query_once(struct hm_http_call *call, const struct hm_message *reply,
+                        const struct hm_message *request, enum hm_message_kind wanted)
 {
     if (!reply) {
         hm_http_query(call, request, 0);
@@ -406,7 +407,7 @@ bool hm_http_gets(struct hm_http_call *call, const struct hm_message *reply,
 
 static void follow_shared_answer(struct hm_http_call *call, struct hm_http_cached_answer *answer)
 {
-    call->follows = answer;
+    call->awaited_answer = answer;
     answer->users++;
     call->next = answer->followers;
     answer->followers = call;
@@ -414,15 +415,15 @@ static void follow_shared_answer(struct hm_http_call *call, struct hm_http_cache
 
 void hm_http_follow_call(struct hm_http_call *call, struct hm_http_call *leader)
 {
-    struct hm_http_cached_answer *own = call->leads;
+    struct hm_http_cached_answer *own = call->produced_answer;
     while (own->followers) {
         struct hm_http_call *follower = own->followers;
         own->followers = follower->next;
         hm_http_cached_answer_release(own);
-        follow_shared_answer(follower, leader->leads);
+        follow_shared_answer(follower, leader->produced_answer);
     }
     end_sharing(call);
-    follow_shared_answer(call, leader->leads);
+    follow_shared_answer(call, leader->produced_answer);
     call->requested = true;
 }
 
@@ -497,11 +498,11 @@ static void dispatch_request(struct hm_http_call *call, bool shares)
             hm_http_refuse(call, 400, "%.*s", HM_TEXT(why));
         } else if (hm_http_is_in_scope(call)) {
             if (shares && call->route->shared) {
-                call->leads =
+                call->produced_answer =
                     hm_http_cache_add(&call->api->shared[call->versioned], request->target);
             }
-            if (call->leads) {
-                call->leads->right = call->route->right;
+            if (call->produced_answer) {
+                call->produced_answer->right = call->route->right;
             }
             run_handler(call, NULL);
         }
@@ -552,8 +553,8 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
     }
     hm_http_identify(api, request, &grant, &by_cookie);
     const char *untrusted_reason = hm_http_find_untrusted(api, request);
-    bool blocks = watch.above && !untrusted_reason && grant.right >= HM_HTTP_READ &&
-                  atomic_load(watch.index) <= watch.above;
+    bool blocks = watch.after_index && !untrusted_reason && grant.right >= HM_HTTP_READ &&
+                  atomic_load(watch.index) <= watch.after_index;
     if (shares && !untrusted_reason && !blocks) {
         answer =
             hm_http_cache_find(&api->shared[known], atomic_load(&api->changes), request->target);
@@ -570,12 +571,12 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
     call->versioned = known;
     call->watched_index = watch.index;
     call->resource_index = watch.index ? atomic_load(watch.index) : 0;
-    if (blocks && hm_http_is_crowded(request)) {
+    if (blocks && hm_http_is_at_stream_limit(request)) {
         hm_http_refuse(call, 429,
                        "too many blocking queries on this node; use another node, or omit `index`");
     } else if (blocks) {
-        call->begins_again = true; /* it is processed from the start then */
-        hm_http_await(call, watch.index, watch.above, watch.wait_ms);
+        call->is_restarting = true; /* it is processed from the start then */
+        hm_http_await(call, watch.index, watch.after_index, watch.wait_ms);
     } else if (answer) {
         follow_shared_answer(call, answer);
     } else if (untrusted_reason) {
@@ -652,8 +653,8 @@ static void resume_handler(struct hm_http_call *call)
 void hm_http_api_serve(void *context, struct hm_http_request *request)
 {
     struct hm_http_call *call = request->user;
-    if (call &&
-        (call->begins_again || (call->follows && !still_has_right(call, call->follows->right)))) {
+    if (call && (call->is_restarting ||
+                 (call->awaited_answer && !still_has_right(call, call->awaited_answer->right)))) {
         /* Restart the request with the current permissions. It may then use a shared response. */
         hm_http_api_end(context, request);
         request->user = NULL;
@@ -661,9 +662,9 @@ void hm_http_api_serve(void *context, struct hm_http_request *request)
     }
     if (!call) {
         begin_request(context, request);
-    } else if (call->follows) {
-        struct hm_http_cached_answer *answer = call->follows;
-        call->follows = NULL;
+    } else if (call->awaited_answer) {
+        struct hm_http_cached_answer *answer = call->awaited_answer;
+        call->awaited_answer = NULL;
         if (answer->response) {
             send_shared(request, answer);
         } else {
@@ -687,15 +688,15 @@ void hm_http_api_end(void *, struct hm_http_request *request)
 {
     struct hm_http_call *call = request->user;
     end_sharing(call);
-    if (call->follows) {
-        struct hm_http_call **at = &call->follows->followers;
+    if (call->awaited_answer) {
+        struct hm_http_call **at = &call->awaited_answer->followers;
         while (*at && *at != call) {
             at = &(*at)->next;
         }
         if (*at) {
             *at = call->next;
         }
-        hm_http_cached_answer_release(call->follows);
+        hm_http_cached_answer_release(call->awaited_answer);
     }
     free_handler_data(call);
     shrink_call(call);

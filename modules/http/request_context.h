@@ -44,7 +44,7 @@ struct hm_http_node_request {
     const struct hm_http_request *request;
     /* The share of the concurrent query limit, in eighths, that this query must leave free, so
      * that blocked queries cannot starve changes and probes. */
-    unsigned spared_eighths;
+    unsigned reserved_eighths;
 };
 
 /* Calls `deliver` as soon as a value is reached, and after `timeout_ms` in any case. */
@@ -91,12 +91,14 @@ struct hm_http_call {
     const struct hm_http_registration *registration; /* for all further queries; in `arena` */
     bool by_cookie;
     bool versioned;                        /* the client asked for HM_HTTP_MEDIA_TYPE */
-    bool begins_again;                     /* a blocking query has woken, and restarts */
+    bool is_restarting;                    /* a blocking query has woken, and restarts */
     const _Atomic uint64_t *watched_index; /* the source of `resource_index`; NULL: none */
     uint64_t resource_index;               /* for the extension's `add_index`; 0: none */
-    struct hm_http_cached_answer *leads;   /* the shared response that this request produces */
-    struct hm_http_cached_answer *follows; /* the shared response that this request waits for */
-    struct hm_http_call *next;             /* next request that waits for the same answer */
+    /* The shared response that this request produces. */
+    struct hm_http_cached_answer *produced_answer;
+    /* The shared response that this request waits for. */
+    struct hm_http_cached_answer *awaited_answer;
+    struct hm_http_call *next; /* next request that waits for the same answer */
     bool requested;
     bool wants_data; /* the reply is opaque role data, not a message */
     enum hm_status status;
@@ -166,8 +168,8 @@ bool hm_http_refused(struct hm_http_call *call, const struct hm_message *reply,
                      enum hm_message_kind wanted);
 /* For handlers with a single query: sends `question` on the first call. Returns true when
  * `reply` is a successful reply of kind `wanted`. */
-bool hm_http_gets(struct hm_http_call *call, const struct hm_message *reply,
-                  const struct hm_message *question, enum hm_message_kind wanted);
+bool hm_http_query_once(struct hm_http_call *call, const struct hm_message *reply,
+                        const struct hm_message *question, enum hm_message_kind wanted);
 unsigned hm_http_status_of(enum hm_status status);
 
 /* ---- for the node's side ---- */

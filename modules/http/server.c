@@ -413,8 +413,9 @@ static void receive_body(struct hm_http_request *request, const char *data, size
     if (strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0) {
         return; /* such a body has no meaning (RFC 9110, 9.3.1) */
     }
-    request->crowded = request->crowded || server->bodies_bytes > BODIES_BYTES_MAX;
-    if (request->crowded || request->body.size + size > BODY_BYTES_MAX) {
+    request->exceeds_body_budget =
+        request->exceeds_body_budget || server->bodies_bytes > BODIES_BYTES_MAX;
+    if (request->exceeds_body_budget || request->body.size + size > BODY_BYTES_MAX) {
         request->discarded += size;
     } else {
         server->bodies_bytes -= counted_bytes(request);
@@ -425,7 +426,7 @@ static void receive_body(struct hm_http_request *request, const char *data, size
 
 static void serve_request(struct hm_http_server *server, struct hm_http_request *request)
 {
-    if (request->crowded) {
+    if (request->exceeds_body_budget) {
         reject_request(
             request, MHD_HTTP_TOO_MANY_REQUESTS,
             "this node is receiving too many large requests; try again, or send a smaller request");
@@ -606,7 +607,7 @@ static unsigned limit_connections(void)
     return (unsigned)hm_min(limit.rlim_cur - own, HM_HTTP_CONNECTIONS_MAX);
 }
 
-bool hm_http_is_crowded(const struct hm_http_request *request)
+bool hm_http_is_at_stream_limit(const struct hm_http_request *request)
 {
     const struct hm_http_server *server = request->server;
     return server->stages[STAGE_SERVED].count > server->connections_max / 4 * 3;

@@ -39,8 +39,8 @@ struct hm_http_request {
     struct MHD_Connection *connection;
     int fd; /* socket of the client */
     LIST_ENTRY(hm_http_request) waiting;
-    uint64_t discarded; /* dropped bytes of the body, beyond the limit */
-    bool crowded;       /* the limit on the total size of all bodies was exceeded */
+    uint64_t discarded;       /* dropped bytes of the body, beyond the limit */
+    bool exceeds_body_budget; /* the limit on the total size of all bodies was exceeded */
     bool is_http_1_0;
     bool begun;
     bool replied;
@@ -108,7 +108,7 @@ void hm_http_release(struct MHD_Response *response);
 void hm_http_reply(struct hm_http_request *request, unsigned status, struct MHD_Response *response);
 /* Returns true if streams and suspended requests have used up their share of the connections;
  * the rest is reserved for short requests. If so, reject a request that would block. */
-bool hm_http_is_crowded(const struct hm_http_request *request);
+bool hm_http_is_at_stream_limit(const struct hm_http_request *request);
 /* Returns true if unsent responses use more than half of their memory, and their clients have not
  * had five seconds to read them. A further large response would disconnect those clients. */
 bool hm_http_is_congested(const struct hm_http_request *request);

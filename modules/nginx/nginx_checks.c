@@ -145,7 +145,7 @@ static void check_nginx_node(struct hm_doctor *doctor, const struct hm_nginx_ins
     } else if (node.status.status != HM_OK) {
         hm_doctor_problem(doctor, "nginx node: %s", node.verdict);
         const char *obstacle = hm_doctor_status_field(&node, "joining.obstacle");
-        if (obstacle && strcmp(obstacle, "copy") == 0 && hm_doctor_fix_copy(doctor, true)) {
+        if (obstacle && strcmp(obstacle, "copy") == 0 && hm_doctor_fix_clone(doctor, true)) {
             return;
         }
         if (hm_doctor_status_field(&node, "joining.revoked") &&

@@ -88,8 +88,8 @@ static void generated_files_fini(struct generated_files *files)
 
 static bool has_changes(const struct generated_files *files)
 {
-    return hm_setup_was_put(&files->node) || hm_setup_was_put(&files->sites) ||
-           hm_setup_was_put(&files->snippet);
+    return hm_setup_file_was_written(&files->node) || hm_setup_file_was_written(&files->sites) ||
+           hm_setup_file_was_written(&files->snippet);
 }
 
 static void revert_files(const struct generated_files *files)
@@ -105,16 +105,16 @@ static int put_files(struct hm_setup_steps *steps, struct generated_files *files
     const struct hm_nginx_install *nginx = &steps->plan->nginx;
     HM_LOCAL(hm_buf, text);
     hm_setup_write_nginx_node(steps->plan, &text);
-    int code = hm_setup_put(steps, nginx->files.node, &text, &files->node);
+    int code = hm_setup_write_file(steps, nginx->files.node, &text, &files->node);
     if (code == EXIT_OK) {
         hm_buf_clear(&text);
         hm_setup_write_nginx_sites(steps->plan, &text);
-        code = hm_setup_put(steps, nginx->files.sites, &text, &files->sites);
+        code = hm_setup_write_file(steps, nginx->files.sites, &text, &files->sites);
     }
     if (code == EXIT_OK) {
         hm_buf_clear(&text);
         hm_setup_write_nginx_snippet(steps->plan, &text);
-        code = hm_setup_put(steps, nginx->files.snippet, &text, &files->snippet);
+        code = hm_setup_write_file(steps, nginx->files.snippet, &text, &files->snippet);
         (void)mkdir(nginx->files.includes, 0755); /* nginx also starts without the directory */
     }
     if (code == EXIT_OK && has_changes(files) && !accepts_files(nginx)) {
@@ -150,7 +150,7 @@ static bool is_port_free(const struct hm_setup_plan *plan)
                            hm_buf_text(&who),
                            plan->http_port == 80 && has_default_site() ? "rm " DEFAULT_SITE "; "
                                                                        : "",
-                           plan->request->again);
+                           plan->request->resume_command);
             return false;
         }
     }
@@ -419,7 +419,7 @@ static int verify_manual_start(const struct hm_setup_plan *plan, bool is_edited,
 static int activate_files(struct hm_setup_steps *steps, const struct generated_files *files)
 {
     const struct hm_setup_plan *plan = steps->plan;
-    bool is_edited = files->sites.was == HM_GENERATED_EDITED;
+    bool is_edited = files->sites.previous_state == HM_GENERATED_EDITED;
     int code = plan->systemd ? leave_old_cluster(steps) : EXIT_OK;
     code = code == EXIT_OK ? hm_setup_give_nginx_key(plan) : code;
     if (code != EXIT_OK) {
@@ -428,8 +428,9 @@ static int activate_files(struct hm_setup_steps *steps, const struct generated_f
     HM_LOCAL(hm_buf, earlier);
     find_last_emergency(&plan->nginx, &earlier);
     if (!plan->systemd) {
-        steps->waits = steps->waits || has_changes(files) || !hm_setup_await_nginx(plan, true, 0);
-        return steps->waits ? EXIT_OK : verify_manual_start(plan, is_edited, &earlier);
+        steps->needs_manual_start =
+            steps->needs_manual_start || has_changes(files) || !hm_setup_await_nginx(plan, true, 0);
+        return steps->needs_manual_start ? EXIT_OK : verify_manual_start(plan, is_edited, &earlier);
     }
     int old_node_pid;
     code = start_nginx(steps, has_changes(files), &old_node_pid);
@@ -460,7 +461,7 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
     }
     code = activate_files(steps, &files);
     /* The previous files of a stopped member may be obsolete, as during `join --move`. */
-    bool has_previous = was_running || files.node.was == HM_GENERATED_MISSING;
+    bool has_previous = was_running || files.node.previous_state == HM_GENERATED_MISSING;
     if (code != EXIT_OK && has_changes(&files) && has_previous) {
         revert_files(&files);
         int master = hm_nginx_find_master(&plan->nginx);

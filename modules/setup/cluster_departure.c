@@ -196,7 +196,7 @@ static bool hand_over(const char *name, const char *file, const struct hm_buf *c
         hm_setup_write_data_file(name, file, hm_buf_view(content), &error), &error);
 }
 
-int hm_setup_move_out(enum hm_setup_move move, const char *new_name)
+int hm_setup_retire_nodes(enum hm_setup_move move, const char *new_name)
 {
     /* The directory with the key is last: while it exists, the next run knows that there is work
      * left. */

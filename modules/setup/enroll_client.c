@@ -182,14 +182,14 @@ static void send_request(const struct hm_token *token, struct peer *peer, hm_ms 
 }
 
 static void copy_enrollment(const struct hm_enroll_answer *answer, const struct peer *peer,
-                            const struct hm_key *key, struct hm_enrolled *out)
+                            const struct hm_key *key, struct hm_enroll_result *out)
 {
-    *out = (struct hm_enrolled){.key = *key,
-                                .cluster = answer->cluster,
-                                .control_total = answer->control_total,
-                                .becomes_control = answer->becomes_control,
-                                .member = peer->addr,
-                                .seen = answer->seen};
+    *out = (struct hm_enroll_result){.key = *key,
+                                     .cluster = answer->cluster,
+                                     .control_total = answer->control_total,
+                                     .becomes_control = answer->becomes_control,
+                                     .member = peer->addr,
+                                     .observed_addr = answer->seen};
     snprintf(out->notice, sizeof out->notice, "%.*s", HM_TEXT(answer->reason));
     for (uint32_t i = 0; i < answer->controls_count && i < HM_ENROLL_CONTROLS_MAX; i++) {
         out->controls[out->control_count++] = answer->controls[i].addr;
@@ -245,7 +245,7 @@ static enum hm_status evaluate_refusal(struct enrollment *enrollment, struct pee
 }
 
 static enum hm_status handle_reply(struct enrollment *enrollment, struct peer *peer,
-                                   struct hm_enrolled *out, struct hm_buf *error)
+                                   struct hm_enroll_result *out, struct hm_buf *error)
 {
     uint8_t frame[HM_ENROLL_FRAME_BYTES + 1];
     ssize_t size = recv(peer->fd, frame, sizeof frame, 0);
@@ -286,7 +286,7 @@ static enum hm_status handle_reply(struct enrollment *enrollment, struct peer *p
 }
 
 /* Sends the requests that are due, and waits for a response until the next request is due. */
-static enum hm_status exchange_messages(struct enrollment *enrollment, struct hm_enrolled *out,
+static enum hm_status exchange_messages(struct enrollment *enrollment, struct hm_enroll_result *out,
                                         struct hm_buf *error)
 {
     struct pollfd fds[PEERS_MAX];
@@ -403,7 +403,7 @@ static enum hm_status explain_error(struct enrollment *enrollment, struct hm_buf
 
 /* ---- the whole exchange ---- */
 
-enum hm_status hm_enroll(const struct hm_enroll_options *request, struct hm_enrolled *out,
+enum hm_status hm_enroll(const struct hm_enroll_options *request, struct hm_enroll_result *out,
                          struct hm_buf *error)
 {
     struct enrollment enrollment = {.request = request};
@@ -445,7 +445,7 @@ enum hm_status hm_enroll(const struct hm_enroll_options *request, struct hm_enro
     return status;
 }
 
-void hm_enrolled_wipe(struct hm_enrolled *enrolled)
+void hm_enroll_result_wipe(struct hm_enroll_result *enrolled)
 {
     hm_wipe(enrolled, sizeof *enrolled);
 }

@@ -30,7 +30,7 @@ struct hm_enroll_options {
 };
 
 /* The answer: everything that the configuration needs. */
-struct hm_enrolled {
+struct hm_enroll_result {
     struct hm_key key;                               /* the cluster key, verified with the token */
     uint64_t cluster;                                /* id of the cluster */
     struct hm_addr controls[HM_ENROLL_CONTROLS_MAX]; /* addresses of control nodes, for `join:` */
@@ -43,8 +43,8 @@ struct hm_enrolled {
     /* Zones that the cluster serves, without the final dot. */
     char zones[HM_ENROLL_ZONES_MAX][HM_ENROLL_ZONE_BYTES];
     size_t zone_count;
-    struct hm_addr member; /* the member that answered */
-    struct hm_addr seen;   /* this machine's address as that member sees it, port 0 */
+    struct hm_addr member;        /* the member that answered */
+    struct hm_addr observed_addr; /* this machine's address as that member sees it, port 0 */
     /* A side effect of the enrollment that the operator must know about; usually empty. */
     char notice[256];
 };
@@ -65,8 +65,8 @@ struct hm_enrolled {
  *
  * Call hm_process_hide_memory first. */
 HM_MUST_USE enum hm_status hm_enroll(const struct hm_enroll_options *request,
-                                     struct hm_enrolled *out, struct hm_buf *error);
+                                     struct hm_enroll_result *out, struct hm_buf *error);
 /* Derives the seed of the node key that the machine enrolls if `request->node_key` is NULL. */
 void hm_enroll_derive_key(const struct hm_enroll_options *request, uint8_t out[HM_KEY_BYTES]);
 /* Wipes the whole struct, including the cluster key. */
-void hm_enrolled_wipe(struct hm_enrolled *enrolled);
+void hm_enroll_result_wipe(struct hm_enroll_result *enrolled);

@@ -208,7 +208,7 @@ int hm_setup_step_configuration(struct hm_setup_steps *steps)
     HM_LOCAL(hm_buf, text);
     struct hm_buf error = {0};
     HM_LOCAL(hm_setup_file, file);
-    bool returns = steps->plan->returns;
+    bool returns = steps->plan->is_rejoining;
     hm_setup_write_more_roles(steps->plan, &text);
     if (text.size) {
         return put_more_roles(steps, &text);
@@ -230,7 +230,7 @@ int hm_setup_step_configuration(struct hm_setup_steps *steps)
     } else {
         hm_setup_write_node(steps->plan, &text);
     }
-    return hm_setup_put(steps, returns ? HM_SETUP_JOIN_FILE : HM_SETUP_FILE, &text, &file);
+    return hm_setup_write_file(steps, returns ? HM_SETUP_JOIN_FILE : HM_SETUP_FILE, &text, &file);
 }
 
 int hm_setup_step_service(struct hm_setup_steps *steps)
@@ -238,7 +238,7 @@ int hm_setup_step_service(struct hm_setup_steps *steps)
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_setup_file, file);
     hm_setup_write_nginx_service(steps->plan, &text);
-    return text.size ? hm_setup_put(steps, HM_SETUP_NGINX_SERVICE, &text, &file) : EXIT_OK;
+    return text.size ? hm_setup_write_file(steps, HM_SETUP_NGINX_SERVICE, &text, &file) : EXIT_OK;
 }
 
 void hm_setup_withdraw_service(struct hm_setup_steps *steps)
@@ -253,7 +253,7 @@ void hm_setup_withdraw_service(struct hm_setup_steps *steps)
     }
     /* The file remains, so that the next run and `hivemind doctor` find the unfinished setup. */
     hm_buf_append_text(&text, "# The setup of nginx did not finish.\nservices: []\n");
-    if (hm_setup_put(steps, HM_SETUP_NGINX_SERVICE, &text, &file) == EXIT_OK) {
+    if (hm_setup_write_file(steps, HM_SETUP_NGINX_SERVICE, &text, &file) == EXIT_OK) {
         hm_setup_reload_node(steps->plan);
     }
 }

@@ -190,10 +190,10 @@ static void read_backup_roles(struct init *init)
     for (size_t i = 0; i < members->count; i++) {
         hm_token_copy_roles(&was, name.text, members->items[i]);
     }
-    init->setup.former = was.role_count && was.nginx ? HM_SETUP_NGINX : 0;
+    init->setup.former_roles = was.role_count && was.nginx ? HM_SETUP_NGINX : 0;
     for (uint32_t i = 0; i < was.role_count; i++) {
         unsigned role = hm_setup_role_of(&was.roles[i].name);
-        init->setup.former |= role;
+        init->setup.former_roles |= role;
         if (role == 0) {
             printf(
                 "  role %s was not restored because it needs settings. Add them to " HM_SETUP_FILE
@@ -307,7 +307,7 @@ static int run_init(struct hm_invocation *invocation)
     HM_LOCAL(hm_buf, again);
     hm_invocation_format(invocation, NULL, &again);
     init->setup.command = "hivemind init";
-    init->setup.again = (char *)hm_buf_text(&again);
+    init->setup.resume_command = (char *)hm_buf_text(&again);
     init->setup.zones = init->zones;
     init->setup.name = hm_invocation_option(invocation, KEY_NAME);
     init->setup.advertise = hm_invocation_option(invocation, KEY_ADDRESS);

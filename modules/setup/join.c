@@ -69,11 +69,11 @@ struct join {
     struct hm_setup setup;
     struct hm_setup_service services[SERVICES_MAX];
     struct hm_name name;
-    struct hm_setup_present present;
-    bool is_unanswered;          /* the setup continues although the enrollment failed */
-    char text[TOKEN_TEXT_BYTES]; /* the token with its addresses; wiped after use */
-    struct hm_enrolled enrolled; /* wiped after use */
-    struct hm_key secret;        /* secret key of this machine; wiped after use */
+    struct hm_setup_existing_node present;
+    bool is_unanswered;               /* the setup continues although the enrollment failed */
+    char text[TOKEN_TEXT_BYTES];      /* the token with its addresses; wiped after use */
+    struct hm_enroll_result enrolled; /* wiped after use */
+    struct hm_key secret;             /* secret key of this machine; wiped after use */
     /* Memory that `setup` points to. */
     struct hm_token token; /* wiped after use */
     struct hm_key seed;    /* wiped after use */
@@ -173,13 +173,13 @@ static bool read_token(struct join *own, struct hm_token *token, struct hm_bytes
 
 /* ---- the present state of this machine ---- */
 
-enum standing {
-    NEW,     /* it has no cluster key */
-    SAME,    /* it has the key of the token's cluster */
-    REVOKED, /* the cluster has revoked this machine, or its nginx instance */
+enum machine_state {
+    NEW_MACHINE,  /* it has no cluster key */
+    SAME_CLUSTER, /* it has the key of the token's cluster */
+    REVOKED,      /* the cluster has revoked this machine, or its nginx instance */
     /* The following need --move; OTHER_NAME, like REVOKED, also accepts --rename. */
-    OTHER_NAME, /* like SAME, but a different name was requested */
-    ANOTHERS    /* the key belongs to another cluster */
+    OTHER_NAME,   /* like SAME_CLUSTER, but a different name was requested */
+    OTHER_CLUSTER /* the key belongs to another cluster */
 };
 
 static bool has_other_name(const struct join *own)
@@ -190,24 +190,24 @@ static bool has_other_name(const struct join *own)
 
 /* Determines how this machine relates to the token's cluster. Without `may_move`, only a machine
  * that has never been a member can simply take another name. */
-static enum standing inspect_machine(const struct join *own, const struct hm_token *token,
-                                     bool may_move)
+static enum machine_state inspect_machine(const struct join *own, const struct hm_token *token,
+                                          bool may_move)
 {
     struct hm_key key;
     HM_LOCAL(hm_buf, text);
     uint8_t hash[HM_TOKEN_HASH_BYTES];
-    enum standing standing = NEW;
+    enum machine_state standing = NEW_MACHINE;
     if (hm_key_file_read(HM_SETUP_KEY, &key, &text) == HM_OK) {
         hm_token_hash_key(&key, hash);
         hm_key_wipe(&key);
-        standing = memcmp(hash, token->key_hash, sizeof hash) == 0 ? SAME : ANOTHERS;
+        standing = memcmp(hash, token->key_hash, sizeof hash) == 0 ? SAME_CLUSTER : OTHER_CLUSTER;
     }
     bool has_nginx_joined = hm_setup_read_cluster(HM_SETUP_NGINX_DATA "/node") != 0;
-    if (standing == SAME && has_other_name(own) &&
+    if (standing == SAME_CLUSTER && has_other_name(own) &&
         (may_move || has_nginx_joined || hm_setup_is_member(&text))) {
         standing = OTHER_NAME;
     }
-    return standing != ANOTHERS && hm_setup_is_revoked() ? REVOKED : standing;
+    return standing != OTHER_CLUSTER && hm_setup_is_revoked() ? REVOKED : standing;
 }
 
 /* Returns true if the token was created on this machine, and so is meant for another machine. */
@@ -262,7 +262,7 @@ static void preserve_settings(struct join *own)
     }
 }
 
-static void report_other_cluster(const struct join *own, enum standing standing)
+static void report_other_cluster(const struct join *own, enum machine_state standing)
 {
     HM_LOCAL(hm_buf, who);
     bool member = hm_setup_is_member(&who);
@@ -327,7 +327,7 @@ static bool has_nginx(void)
  * installed. */
 static void select_token_roles(struct join *own)
 {
-    const struct hm_enrolled *response = &own->enrolled;
+    const struct hm_enroll_result *response = &own->enrolled;
     HM_LOCAL(hm_buf, error);
     for (size_t i = 0; i < response->role_count; i++) {
         if (hm_name_is(&response->roles[i], "nginx") && response->role_count > 1 && !has_nginx()) {
@@ -364,7 +364,7 @@ static enum hm_status adopt_token_roles(struct join *own, struct hm_enroll_optio
 /* Applies the enrollment response to the setup. */
 static void apply_enrollment(struct join *own)
 {
-    struct hm_enrolled *response = &own->enrolled;
+    struct hm_enroll_result *response = &own->enrolled;
     own->setup.zone_count = 0;
     own->setup.key = &response->key;
     own->setup.cluster = response->cluster;
@@ -403,7 +403,7 @@ static uint32_t list_wanted_roles(const struct join *own, bool is_configured,
 
 /* Like hm_enroll(), but waits while an earlier machine with this name is still a member. */
 static enum hm_status enroll_after_predecessor(const struct hm_enroll_options *request,
-                                               struct hm_enrolled *out, struct hm_buf *error)
+                                               struct hm_enroll_result *out, struct hm_buf *error)
 {
     hm_ms until = hm_now_ms() + PREDECESSOR_MS;
     enum hm_status status = hm_enroll(request, out, error);
@@ -431,7 +431,7 @@ static enum hm_status enroll_machine(struct hm_invocation *invocation, const str
                                      struct hm_bytes addresses, bool moves)
 {
     struct join *own = invocation->own;
-    const struct hm_enrolled *response = &own->enrolled;
+    const struct hm_enroll_result *response = &own->enrolled;
     struct hm_buf error = {0};
     bool is_configured = !moves && access(HM_SETUP_FILE, F_OK) == 0;
     struct hm_label roles[HM_SETUP_ROLE_COUNT];
@@ -503,7 +503,7 @@ static enum hm_status enroll_machine(struct hm_invocation *invocation, const str
 }
 
 /* Renaming a machine requires a control node on another machine, which admits it again. */
-static int check_other_control(const struct hm_enrolled *response)
+static int check_other_control(const struct hm_enroll_result *response)
 {
     if (response->control_count == 0 ||
         HM_FIND(response->controls, response->control_count, addr, !hm_route_is_own(addr))) {
@@ -563,8 +563,9 @@ static bool may_go_on_unanswered(struct join *own)
     if (own->setup.dry_run || !has_files(own)) {
         return false;
     }
-    struct hm_setup_present now = hm_setup_inspect_node();
-    own->is_unanswered = now.is_inside || (!now.runs && (now.has_trusted || now.has_endorsement));
+    struct hm_setup_existing_node now = hm_setup_inspect_node();
+    own->is_unanswered =
+        now.reaches_control || (!now.runs && (now.has_trusted || now.has_endorsement));
     if (own->is_unanswered) {
         hm_print_error("continuing without the token, using the files of an earlier run");
     } else if (now.has_trusted && now.roles != HM_SETUP_NGINX) {
@@ -574,7 +575,7 @@ static bool may_go_on_unanswered(struct join *own)
 }
 
 /* Returns true if this is a machine of the token's cluster, and a different name was requested. */
-static bool changes_name(const struct join *own, enum standing standing)
+static bool changes_name(const struct join *own, enum machine_state standing)
 {
     return standing == OTHER_NAME || (standing == REVOKED && has_other_name(own));
 }
@@ -582,18 +583,18 @@ static bool changes_name(const struct join *own, enum standing standing)
 /* A clone is indistinguishable from its original while the original is offline, so only the
  * options decide whether the identity on this disk belongs to this machine. */
 static enum hm_setup_move choose_move(const struct hm_invocation *invocation,
-                                      enum standing standing)
+                                      enum machine_state standing)
 {
     if (hm_invocation_option(invocation, KEY_RENAME)) {
         return changes_name(invocation->own, standing) ? HM_SETUP_MOVE_RENAME : HM_SETUP_MOVE_OUT;
     }
-    return standing != ANOTHERS && has_other_name(invocation->own) ? HM_SETUP_MOVE_CLONE
-                                                                   : HM_SETUP_MOVE_OUT;
+    return standing != OTHER_CLUSTER && has_other_name(invocation->own) ? HM_SETUP_MOVE_CLONE
+                                                                        : HM_SETUP_MOVE_OUT;
 }
 
 /* Removes the machine from its current cluster, but only after the new cluster has accepted it. */
 static int move_machine(struct hm_invocation *invocation, const struct hm_token *token,
-                        struct hm_bytes addresses, enum standing standing)
+                        struct hm_bytes addresses, enum machine_state standing)
 {
     struct join *own = invocation->own;
     int code = hm_status_exit_code(enroll_machine(invocation, token, addresses, true));
@@ -601,8 +602,9 @@ static int move_machine(struct hm_invocation *invocation, const struct hm_token 
         code = check_other_control(&own->enrolled);
     }
     code = code == EXIT_OK ? check_roles(&own->setup, true) : code;
-    code = code == EXIT_OK ? hm_setup_move_out(choose_move(invocation, standing), own->name.text)
-                           : code;
+    code = code == EXIT_OK
+               ? hm_setup_retire_nodes(choose_move(invocation, standing), own->name.text)
+               : code;
     return code;
 }
 
@@ -613,7 +615,7 @@ static int renew_keys(struct hm_invocation *invocation, const struct hm_token *t
 {
     struct join *own = invocation->own;
     own->setup.renews_keys = true;
-    if (own->present.is_inside && access(HM_SETUP_FILE, F_OK) == 0) {
+    if (own->present.reaches_control && access(HM_SETUP_FILE, F_OK) == 0) {
         return EXIT_OK;
     }
     return hm_status_exit_code(enroll_machine(invocation, token, addresses, false));
@@ -629,31 +631,32 @@ static int use_token(struct hm_invocation *invocation, const struct hm_token *to
     bool may_rename = hm_invocation_option(invocation, KEY_RENAME);
     bool is_configured = access(HM_SETUP_FILE, F_OK) == 0;
     own->present = hm_setup_inspect_node();
-    enum standing standing = inspect_machine(own, token, may_move || may_rename);
-    if (standing != ANOTHERS && (standing != NEW || is_configured || has_nginx_alone())) {
+    enum machine_state standing = inspect_machine(own, token, may_move || may_rename);
+    if (standing != OTHER_CLUSTER &&
+        (standing != NEW_MACHINE || is_configured || has_nginx_alone())) {
         preserve_settings(own);
     }
-    if (standing == SAME && own->present.is_inside && is_configured &&
+    if (standing == SAME_CLUSTER && own->present.reaches_control && is_configured &&
         is_locally_created_token(addresses)) {
         hm_print_error(
             "cannot join: this token was created on this machine. Run the command on the "
             "machine that you want to add");
         return EXIT_FAILED;
     }
-    if ((standing > SAME && may_move) || (changes_name(own, standing) && may_rename)) {
+    if ((standing > SAME_CLUSTER && may_move) || (changes_name(own, standing) && may_rename)) {
         return move_machine(invocation, token, addresses, standing);
     }
     if (standing == REVOKED && !has_other_name(own)) {
         return renew_keys(invocation, token, addresses);
     }
-    if (standing > SAME) {
+    if (standing > SAME_CLUSTER) {
         report_other_cluster(own, standing);
         return EXIT_FAILED;
     }
     if (is_configured && !own->present.name.size) {
         return EXIT_OK; /* the setup reports the file's error; the token stays unused */
     }
-    if (may_move && standing == SAME && !own->present.runs && own->present.has_trusted &&
+    if (may_move && standing == SAME_CLUSTER && !own->present.runs && own->present.has_trusted &&
         access(HM_SETUP_SECRET, F_OK) != 0) {
         hm_print_error(
             "cannot use --move: the node is stopped, so it cannot determine whether it was "
@@ -664,15 +667,15 @@ static int use_token(struct hm_invocation *invocation, const struct hm_token *to
             own->present.roles & HM_SETUP_NGINX ? " nginx" : "");
         return EXIT_FAILED;
     }
-    bool stays = standing == SAME && own->present.is_inside && has_files(own);
+    bool stays = standing == SAME_CLUSTER && own->present.reaches_control && has_files(own);
     /* Anyone who has seen a token can forge a refusal, so a refusal changes nothing locally. */
     enum hm_status status = stays ? HM_OK : enroll_machine(invocation, token, addresses, false);
-    if (status == HM_NAME_TAKEN && standing == SAME) {
+    if (status == HM_NAME_TAKEN && standing == SAME_CLUSTER) {
         hm_print_error("if only this machine's address has changed, start its node, which rejoins "
                        "automatically. If this machine is a clone of that node, run:\n"
                        "  hivemind join --move --name NEW TOKEN");
     } else if (status == HM_OK ||
-               (standing == SAME && status != HM_IO && may_go_on_unanswered(own))) {
+               (standing == SAME_CLUSTER && status != HM_IO && may_go_on_unanswered(own))) {
         return is_configured ? EXIT_OK : check_roles(&own->setup, false);
     }
     return hm_status_exit_code(status);
@@ -705,7 +708,7 @@ static int run_join(struct hm_invocation *invocation)
     HM_LOCAL(hm_buf, again);
     hm_invocation_format(invocation, invocation->words[0], &again);
     own->setup.command = "hivemind join";
-    own->setup.again = (char *)hm_buf_text(&again);
+    own->setup.resume_command = (char *)hm_buf_text(&again);
     own->setup.services = own->services;
     own->setup.keeps_roles = true;
     own->setup.print_more = recommend_host_role;
@@ -748,7 +751,7 @@ static int run_join(struct hm_invocation *invocation)
     if (code == EXIT_OK) {
         code = hm_setup_run(&own->setup);
     }
-    if (code == EXIT_OK && own->is_unanswered && !hm_setup_inspect_node().is_inside) {
+    if (code == EXIT_OK && own->is_unanswered && !hm_setup_inspect_node().reaches_control) {
         hm_print_error(
             "cannot join: the node cannot reach a control node, and the token could not be "
             "used. See the errors above");
@@ -764,7 +767,7 @@ static int run_join(struct hm_invocation *invocation)
     hm_key_wipe(&own->secret);
     hm_key_wipe(&own->seed);
     hm_token_wipe(&own->token);
-    hm_enrolled_wipe(&own->enrolled);
+    hm_enroll_result_wipe(&own->enrolled);
     return code;
 }
 

@@ -31,7 +31,7 @@ static int check_dns_port(const struct hm_setup_plan *plan)
         "that server forward your zones to it, run:\n"
         "  mkdir -p " HM_SETUP_DIRECTORY "/conf.d; echo 'dns: {listen: [\"%s:%u\"]}' > %s; %s",
         hm_buf_text(&who), plan->own.family == 4 ? "0.0.0.0" : "[::]", hm_setup_free_dns_port(),
-        HM_SETUP_DROP_IN("dns-port.yaml"), plan->request->again);
+        HM_SETUP_DROP_IN("dns-port.yaml"), plan->request->resume_command);
     return EXIT_FAILED;
 }
 
@@ -236,6 +236,6 @@ int hm_setup_step_node(struct hm_setup_steps *steps)
         }
         return code;
     }
-    steps->waits = !hm_setup_node_runs(steps->plan) || !has_current_files(steps->plan);
-    return steps->waits ? EXIT_OK : await_node(steps->plan);
+    steps->needs_manual_start = !hm_setup_node_runs(steps->plan) || !has_current_files(steps->plan);
+    return steps->needs_manual_start ? EXIT_OK : await_node(steps->plan);
 }

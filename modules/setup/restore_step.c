@@ -45,7 +45,7 @@ static int restore_backup(struct hm_setup_steps *steps, const char *directory)
         code = hm_restore_into(&target, plan->request->backup, NULL, &notes);
     }
     if (code == EXIT_OK) {
-        char *replace = strstr(plan->request->again, " --replace");
+        char *replace = strstr(plan->request->resume_command, " --replace");
         if (replace) { /* the command that resumes the setup must not restore again */
             const char *behind = replace + strlen(" --replace");
             memmove(replace, behind, strlen(behind) + 1);

@@ -135,7 +135,7 @@ static void print_files(const struct hm_setup_plan *plan)
     if (plan->configured) {
         (void)hm_text_read(HM_SETUP_FILE, &text);
         print_file(HM_SETUP_FILE, &text);
-        if (plan->returns) {
+        if (plan->is_rejoining) {
             hm_setup_write_join(plan, &text);
             print_file(HM_SETUP_JOIN_FILE, &text);
         }
@@ -165,7 +165,7 @@ static void print_files(const struct hm_setup_plan *plan)
                                            plan->resolver.kind};
     bool forwards = plan->roles & HM_SETUP_DNS && !plan->request->skips_resolver;
     for (size_t i = 0; i < 2 && forwards; i++) {
-        const struct hm_resolver_way *way = hm_resolver_way(kinds[i]);
+        const struct hm_resolver_setup *way = hm_resolver_setup(kinds[i]);
         if (way->file && (i == 0 || kinds[i] != kinds[0])) {
             hm_resolver_write(kinds[i], plan->zones, plan->zone_count, &plan->dns, 1, &text);
             print_file(way->file, &text);
@@ -218,7 +218,7 @@ static int run_steps(struct hm_setup_plan *plan)
     } else {
         hm_print_error("setup did not finish. To resume it, run:\n"
                        "  %s",
-                       plan->request->again);
+                       plan->request->resume_command);
     }
     hm_buf_fini(&steps.advice);
     return code;
@@ -244,7 +244,7 @@ int hm_setup_run(const struct hm_setup *setup)
     if (!setup->dry_run && geteuid() != 0) {
         hm_print_error("setup requires root (any user can preview the files with --dry-run). Run:\n"
                        "  sudo %s",
-                       setup->again);
+                       setup->resume_command);
         return EXIT_FAILED;
     }
     enum hm_status status = hm_setup_plan_make(setup, &plan, &error);

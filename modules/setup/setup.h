@@ -34,7 +34,7 @@ enum hm_setup_move {
 /* Stops the nodes of this machine and renames their files to *.old. Needs root. `new_name` is the
  * name under which the machine joins again; only HM_SETUP_MOVE_RENAME uses it. Returns the exit
  * code, after printing the reason for a failure; the call can then be repeated. */
-int hm_setup_move_out(enum hm_setup_move move, const char *new_name);
+int hm_setup_retire_nodes(enum hm_setup_move move, const char *new_name);
 
 /* Acquires the machine-wide setup lock, which is held until this process exits. Call this before
  * inspecting the machine. Does nothing for users other than root. */

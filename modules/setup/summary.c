@@ -74,7 +74,7 @@ static void print_page(const struct hm_setup_plan *plan)
                "in " HM_SETUP_FILE ",\n"
                "                   such as http: {listen: \"127.0.0.1:%u\"}, then run `%s` again\n",
                owner.program[0] ? owner.program : "another process", plan->page.port,
-               plan->page.port + 1, plan->request->again);
+               plan->page.port + 1, plan->request->resume_command);
     } else {
         printf("  web UI:          http://%s/", page);
         if (hm_addr_is_loopback(&plan->page)) {
@@ -126,7 +126,7 @@ static void print_start(const struct hm_setup_plan *plan)
 {
     printf("systemd is not running. Start the following manually, then run `%s` again to verify "
            "the setup:\n",
-           plan->request->again);
+           plan->request->resume_command);
     HM_LOCAL(hm_buf, prefix);
     if (hm_setup_find_custom_prefix(&prefix)) {
         printf("  export PATH=%s/bin:\"$PATH\"\n", hm_buf_text(&prefix));
@@ -143,7 +143,7 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
 {
     const struct hm_setup_plan *plan = steps->plan;
     HM_LOCAL(hm_buf, list);
-    if (steps->waits) {
+    if (steps->needs_manual_start) {
         print_start(plan);
         return;
     }
@@ -164,7 +164,7 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
         printf("  port 53 is free: clients query port 53, but the node uses another port. Delete "
                "`listen` under `dns`\n"
                "                   in " HM_SETUP_FILE ", then run `%s` again\n",
-               plan->request->again);
+               plan->request->resume_command);
     }
     fflush(stdout); /* before the warnings */
     for (size_t i = 0; i < plan->request->service_count; i++) {
@@ -184,7 +184,8 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
         printf("  reverse proxy:   not set up. %s,\n"
                "                   then run `%s`%s\n",
                hm_nginx_advise_module(&plan->nginx),
-               plan->request->keeps_roles ? "hivemind init --roles nginx" : plan->request->again,
+               plan->request->keeps_roles ? "hivemind init --roles nginx"
+                                          : plan->request->resume_command,
                plan->request->keeps_roles ? "" : " again");
     }
 }

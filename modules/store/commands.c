@@ -15,11 +15,11 @@
 #include <string.h>
 #include <time.h>
 
-#define WAIT_MS          6000u
-#define FOLLOW_MS        20000u /* long-poll timeout */
-#define IMPORTED_AT_ONCE 200u
-#define COLUMNS_MAX      32 /* maximum number of columns shown for a query */
-#define GONE_MAX         9u /* maximum number of deleted cursor rows to skip while paginating */
+#define WAIT_MS           6000u
+#define FOLLOW_MS         20000u /* long-poll timeout */
+#define IMPORT_BATCH_ROWS 200u
+#define COLUMNS_MAX       32 /* maximum number of columns shown for a query */
+#define GONE_MAX          9u /* maximum number of deleted cursor rows to skip while paginating */
 
 /* ---- requests ---- */
 
@@ -75,7 +75,7 @@ static struct hm_bytes argument_bytes(const struct hm_cli *cli, size_t argument_
 
 /* ---- datasets ---- */
 
-static int manage_dataset(struct hm_cli *cli, enum hm_store_manage_what what, uint32_t copies)
+static int manage_dataset(struct hm_cli *cli, enum hm_store_manage_kind what, uint32_t copies)
 {
     struct hm_store_message message =
         HM_STORE_MSG(store_manage, .what = (uint8_t)what, .dataset = dataset_name(cli),
@@ -275,7 +275,8 @@ static int read_field(struct hm_cli *cli, const char *word, json_t *row)
 }
 
 /* Changes the row that the arguments specify. `row` may be NULL. */
-static int change_row(struct hm_cli *cli, enum hm_store_what what, json_t *row, uint32_t for_ms)
+static int change_row(struct hm_cli *cli, enum hm_store_change_kind what, json_t *row,
+                      uint32_t for_ms)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_store_change change = {
@@ -503,7 +504,7 @@ static int run_query(struct hm_cli *cli)
 
 static int run_import(struct hm_cli *cli)
 {
-    struct hm_store_change changes[IMPORTED_AT_ONCE];
+    struct hm_store_change changes[IMPORT_BATCH_ROWS];
     HM_LOCAL(hm_arena, arena);
     uint32_t count = 0;
     unsigned long line = 0;
@@ -523,7 +524,7 @@ static int run_import(struct hm_cli *cli)
             if (hm_store_json_change(json, &arena, &changes[count])) {
                 const json_t *until = json_object_get(json_object_get(json, "row"), "until");
                 /* Also skip rows that would expire during the write. */
-                if (hm_until_ms(until) < (int64_t)hm_wall_ms() + WAIT_MS) {
+                if (hm_expiry_ms(until) < (int64_t)hm_wall_ms() + WAIT_MS) {
                     (void)hm_cli_error(cli, HM_OK, "skipped line %lu: row %.*s has expired", line,
                                        HM_TEXT(changes[count].key));
                     continue;
@@ -539,7 +540,7 @@ static int run_import(struct hm_cli *cli)
             }
         }
         if (count &&
-            (code || size < 0 || count == IMPORTED_AT_ONCE || bytes > HM_ROW_FILE_BYTES_MAX)) {
+            (code || size < 0 || count == IMPORT_BATCH_ROWS || bytes > HM_ROW_FILE_BYTES_MAX)) {
             int written = write_changes(cli, changes, count, false);
             if (written) {
                 (void)hm_cli_error(cli, HM_OK, "the lines before line %lu were imported", first);

@@ -6,8 +6,8 @@
 
 #define TEXT_MAX HM_STORE_SORTED_BYTES
 /* Digits appended when no position is left between two items; adds 33 million positions. */
-#define MORE   5
-#define RANDOM 4 /* number of random digits at the end of a position */
+#define EXTRA_DIGITS  5
+#define RANDOM_DIGITS 4 /* number of random digits at the end of a position */
 
 static const char digits[] = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
@@ -46,17 +46,17 @@ bool hm_list_order_between(struct hm_bytes before, struct hm_bytes next, struct 
     if (!read_digits(before, low) || !read_digits(next, high)) {
         return false;
     }
-    for (size_t size = MORE; size + RANDOM <= TEXT_MAX; size += MORE) {
+    for (size_t size = EXTRA_DIGITS; size + RANDOM_DIGITS <= TEXT_MAX; size += EXTRA_DIGITS) {
         for (size_t i = 0; i < HM_COUNT(steps); i++) {
             memset(new, 0, sizeof new);
             memcpy(new, counts_up ? low : high, size);
             add_to_digits(new, size, counts_up ? steps[i] : -steps[i]);
-            for (size_t j = size; j < size + RANDOM; j++) {
+            for (size_t j = size; j < size + RANDOM_DIGITS; j++) {
                 new[j] = (uint8_t)(1 + randombytes_uniform(31));
             }
             if (memcmp(new, low, sizeof new) > 0 &&
                 (next.size == 0 || memcmp(new, high, sizeof new) < 0)) {
-                for (size_t j = 0; j < size + RANDOM; j++) {
+                for (size_t j = 0; j < size + RANDOM_DIGITS; j++) {
                     hm_put_u8(out, (uint8_t)digits[new[j]]);
                 }
                 return true;
@@ -83,7 +83,7 @@ static json_t *text_between(sqlite3_stmt *statement)
 static json_t *compute_position(struct hm_store_file *file, const struct hm_store_change *change,
                                 struct hm_bytes list, int64_t now_ms)
 {
-#define BEHIND "(SELECT fields(cells, ?1) FROM kept WHERE key = ?6 AND ends > ?4)"
+#define ANCHOR_POSITION_SQL "(SELECT fields(cells, ?1) FROM kept WHERE key = ?6 AND ends > ?4)"
     HM_LOCAL(hm_buf, by);
     HM_LOCAL(hm_buf, end);
     json_t *position = NULL;
@@ -92,9 +92,10 @@ static json_t *compute_position(struct hm_store_file *file, const struct hm_stor
     hm_put_u8(&end, 0xff);
     sqlite3_stmt *statement = hm_store_sql(
         file,
-        "SELECT " BEHIND ", min(place) FROM (SELECT key, fields(cells, ?1) AS place FROM kept "
+        "SELECT " ANCHOR_POSITION_SQL
+        ", min(place) FROM (SELECT key, fields(cells, ?1) AS place FROM kept "
         "WHERE key >= ?2 AND key < ?3 AND ends > ?4 AND key <> ?5 LIMIT -1) WHERE (place, key) > "
-        "(ifnull(" BEHIND ", -9e999), ?6)",
+        "(ifnull(" ANCHOR_POSITION_SQL ", -9e999), ?6)",
         "tttitt", hm_buf_view(&by), list, hm_buf_view(&end), now_ms, change->key, change->behind);
     if (hm_store_step(file, statement)) {
         int next = sqlite3_column_type(statement, 1);

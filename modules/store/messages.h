@@ -32,9 +32,9 @@ enum hm_store_request {
 };
 
 /* store_change.what */
-enum hm_store_what { HM_STORE_PUT = 1, HM_STORE_PATCH, HM_STORE_DELETE, HM_STORE_APPEND };
+enum hm_store_change_kind { HM_STORE_PUT = 1, HM_STORE_PATCH, HM_STORE_DELETE, HM_STORE_APPEND };
 /* store_manage.what */
-enum hm_store_manage_what { HM_STORE_CREATE = 1, HM_STORE_DROP, HM_STORE_ADD, HM_STORE_REMOVE };
+enum hm_store_manage_kind { HM_STORE_CREATE = 1, HM_STORE_DROP, HM_STORE_ADD, HM_STORE_REMOVE };
 
 /* The tag and the struct of each tagged message. Tags are never reused. */
 #define HM_STORE_MESSAGES(X) \

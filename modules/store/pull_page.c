@@ -11,7 +11,7 @@ static bool add_row(struct hm_arena *arena, const struct hm_store_pull *pull,
                     struct hm_store_pulled *out, const struct hm_store_row *row, uint32_t *first,
                     size_t *bytes)
 {
-    struct hm_store_row lacked = hm_row_lacked(row, &pull->has, arena);
+    struct hm_store_row lacked = hm_row_missing_cells(row, &pull->has, arena);
     uint32_t from = *first;
     for (; *first < lacked.cells_count; ++*first) {
         const struct hm_store_cell *cell = &lacked.cells[*first];

@@ -18,7 +18,7 @@ void hm_store_on_remote_write(struct hm_module_ctx *ctx, struct hm_store_job *jo
     job->body = (struct hm_buf){0};
     if (!hm_ordered_request_decode(hm_buf_view(&envelope), &job->remote_arena, &job->remote)) {
         job->status = HM_BAD_BYTES;
-        hm_store_end(ctx, job);
+        hm_store_end_job(ctx, job);
         return;
     }
     job->is_remote = true;
@@ -26,12 +26,12 @@ void hm_store_on_remote_write(struct hm_module_ctx *ctx, struct hm_store_job *jo
     job->remote.body = (struct hm_bytes){0};
     /* A control node that relays an attempt sends it again after a connection failure. */
     uint64_t hash = hm_hash(0, hm_buf_view(&envelope));
-    bool is_duplicate = store->passed[hash % HM_STORE_PASSED] == hash;
-    store->passed[hash % HM_STORE_PASSED] = hash;
+    bool is_duplicate = store->forwarded_hashes[hash % HM_STORE_FORWARDED_MAX] == hash;
+    store->forwarded_hashes[hash % HM_STORE_FORWARDED_MAX] = hash;
     if (job->remote.limit == 0 || is_duplicate) {
         job->status = HM_STALE;
         job->order.after = job->remote.limit;
-        hm_store_end(ctx, job);
+        hm_store_end_job(ctx, job);
         return;
     }
     hm_store_on_write(ctx, job);
@@ -92,13 +92,13 @@ void hm_store_wrap_remote_reply(struct hm_module_ctx *ctx, struct hm_store_job *
                                      .node = hm_module_node_id(ctx),
                                      .limit = clock + HM_STORE_TIME(LEASE_MS),
                                      .body = hm_buf_view(&job->answer)};
-    if (job->status == HM_STALE || job->may_be_made) {
+    if (job->status == HM_STALE || job->may_be_applied) {
         /* The limit bounds every timestamp that this attempt may have received. */
         reply.after = hm_min(job->order.after, job->remote.limit);
     }
     if (job->status == HM_STALE) {
         reply.limit += HM_STORE_TIME(job->remote.body_size / LEASE_BYTES);
-        if (job->may_be_made) { /* the next attempt must use the same generated keys */
+        if (job->may_be_applied) { /* the next attempt must use the same generated keys */
             reply.body = hm_buf_view(&job->body);
         }
     } else if (job->status == HM_OK && job->receipt.time) {

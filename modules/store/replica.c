@@ -17,11 +17,11 @@
 #define DISPUTE_MS         2000u  /* longer than a writer waits for acknowledgments */
 #define CONTACT_TIMEOUT_MS 10000u /* time without contact until a peer is offline */
 #define NAMED_BYTES        200u   /* maximum bytes of a key shown in an error */
-#define ENDED_AT_ONCE      1000   /* maximum number of expired rows deleted per tick */
+#define EXPIRY_BATCH       1000   /* maximum number of expired rows deleted per tick */
 /* Capacity of message store_row: every replica may have set different fields. Only forged
  * changes exceed it. */
 #define ROW_CELLS_MAX (HM_STORE_REPLICAS_MAX * (HM_ROW_FIELDS_MAX + 6))
-#define ROW_HAS_ENDED 0 /* extends enum hm_store_what: deletes only the expired row */
+#define ROW_HAS_ENDED 0 /* extends enum hm_store_change_kind: deletes only the expired row */
 
 /* ---- timestamps (hybrid logical clock) ---- */
 
@@ -56,8 +56,8 @@ static int64_t ttl_start_ms(const struct hm_store_replica *replica, uint64_t now
 static bool is_ahead(struct hm_store_replica *replica, uint64_t time, uint64_t now_ms)
 {
     uint64_t latest_allowed_ms = hm_max(now_ms, HM_STORE_MS(replica->last)) + HM_STORE_AHEAD_MS;
-    bool is_alone = replica->has.sum && !replica->must_copy;
-    HM_EACH(replica->others, replica->other_count, other) {
+    bool is_alone = replica->vector.sum && !replica->must_copy;
+    HM_EACH(replica->peers, replica->peer_count, other) {
         if (other->number == HM_STORE_NUMBER(time)) {
             other->reported = time;
         } else {
@@ -70,8 +70,9 @@ static bool is_ahead(struct hm_store_replica *replica, uint64_t time, uint64_t n
 /* Records in the version vector that this replica has all of its own changes up to now. */
 static void raise_local_version(struct hm_store_replica *replica, uint64_t now_ms)
 {
-    if (replica->has.writer) {
-        hm_vector_raise(&replica->has, replica->has.writer, next_timestamp(replica, now_ms), 0);
+    if (replica->vector.writer) {
+        hm_vector_raise(&replica->vector, replica->vector.writer, next_timestamp(replica, now_ms),
+                        0);
     }
 }
 
@@ -93,8 +94,8 @@ static void begin_writer(struct hm_store_replica *replica, uint64_t now_ms)
     open_transaction(replica);
     next_timestamp(replica, now_ms);
     replica->last += now_ms % 8192 << 8;
-    replica->has.writer = replica->last;
-    hm_vector_raise(&replica->has, replica->has.writer, replica->has.writer, 0);
+    replica->vector.writer = replica->last;
+    hm_vector_raise(&replica->vector, replica->vector.writer, replica->vector.writer, 0);
 }
 
 static void load_vector(struct hm_store_replica *replica)
@@ -104,21 +105,21 @@ static void load_vector(struct hm_store_replica *replica)
                                            "SELECT vector, (SELECT max(time) FROM kept), "
                                            "user_version FROM replica, pragma_user_version",
                                            "");
-    hm_vector_fini(&replica->has);
+    hm_vector_fini(&replica->vector);
     replica->must_copy = replica->added != 0;
     if (!hm_store_step(&replica->file, statement)) {
         return;
     }
     if (hm_store_decode(hm_store_column(statement, 0), HM_KIND_store_vector, &replica->arena,
                         &message) == HM_OK) {
-        hm_vector_copy(&replica->has, &message.store_vector);
+        hm_vector_copy(&replica->vector, &message.store_vector);
     } else {
         replica->file.error = SQLITE_CORRUPT;
     }
     replica->last = hm_max(replica->last, (uint64_t)sqlite3_column_int64(statement, 1));
     replica->must_copy =
-        replica->has.writer == 0 || replica->added != (uint32_t)sqlite3_column_int(statement, 2);
-    observe_time(replica, &replica->has);
+        replica->vector.writer == 0 || replica->added != (uint32_t)sqlite3_column_int(statement, 2);
+    observe_time(replica, &replica->vector);
     sqlite3_reset(statement);
 }
 
@@ -156,18 +157,18 @@ enum hm_status hm_store_replica_open(struct hm_store_replica *replica, const cha
 
 static void forget_others(struct hm_store_replica *replica)
 {
-    for (size_t i = 0; i < replica->other_count; i++) {
-        hm_vector_fini(&replica->others[i].has);
+    for (size_t i = 0; i < replica->peer_count; i++) {
+        hm_vector_fini(&replica->peers[i].vector);
     }
-    replica->other_count = 0;
+    replica->peer_count = 0;
 }
 
 void hm_store_replica_close(struct hm_store_replica *replica)
 {
     forget_others(replica);
     hm_store_file_close(&replica->file);
-    hm_vector_fini(&replica->has);
-    hm_vector_fini(&replica->taken);
+    hm_vector_fini(&replica->vector);
+    hm_vector_fini(&replica->pulled);
     hm_buf_fini(&replica->next_key);
     hm_arena_fini(&replica->arena);
     hm_free(replica->pushed);
@@ -196,11 +197,11 @@ void hm_store_replica_set_list(struct hm_store_replica *replica, uint64_t list,
     for (size_t i = 0; i < dataset->replicas_count; i++) {
         uint8_t number = dataset->replicas[i].number;
         if (number != replica->number) {
-            replica->others[replica->other_count++] =
-                (struct hm_store_replica_other){.number = number};
+            replica->peers[replica->peer_count++] =
+                (struct hm_store_replica_peer){.number = number};
         }
     }
-    if (replica->other_count == 0 && replica->must_copy) {
+    if (replica->peer_count == 0 && replica->must_copy) {
         end_copy(replica, now_ms); /* there is no replica to copy from */
     }
 }
@@ -232,7 +233,7 @@ static bool merge_row(struct hm_store_replica *replica, const struct hm_store_ro
     open_transaction(replica);
     struct hm_store_row row = load_row(replica, changes->key, &time, &arena);
     uint64_t sum = hm_row_sum(&row, changes->key);
-    if (!hm_row_merge(&row, changes, replica->has.forgotten, &arena)) {
+    if (!hm_row_merge(&row, changes, replica->vector.forgotten, &arena)) {
         return true;
     }
     if (row.cells_count > ROW_CELLS_MAX) {
@@ -245,7 +246,7 @@ static bool merge_row(struct hm_store_replica *replica, const struct hm_store_ro
     if (is_client && (row.cells_count > HM_ROW_FIELDS_MAX + 3 || cells.size > HM_PULL_PAGE_BYTES)) {
         return false;
     }
-    replica->has.sum ^= sum ^ hm_row_sum(&row, changes->key);
+    replica->vector.sum ^= sum ^ hm_row_sum(&row, changes->key);
     hm_store_step(&replica->file,
                   hm_store_sql(&replica->file, "INSERT OR REPLACE INTO kept VALUES (?, ?, ?, ?)",
                                "tbii", changes->key, hm_buf_view(&cells), (int64_t)time,
@@ -269,7 +270,7 @@ enum hm_status hm_store_replica_commit(struct hm_store_replica *replica, uint64_
     HM_LOCAL(hm_buf, vector);
     if (replica->is_open) {
         hm_store_encode(&vector, &(struct hm_store_message){.kind = HM_KIND_store_vector,
-                                                            .store_vector = replica->has});
+                                                            .store_vector = replica->vector});
         hm_store_step(&replica->file,
                       hm_store_sql(&replica->file, "INSERT OR REPLACE INTO replica VALUES (1, ?)",
                                    "b", hm_buf_view(&vector)));
@@ -297,7 +298,7 @@ enum hm_status hm_store_replica_commit(struct hm_store_replica *replica, uint64_
 static void keep_for_push(struct hm_store_replica *replica, const struct hm_store_row *changes)
 {
     if (replica->pushed_count == 0) {
-        replica->pushed_after = hm_vector_find(&replica->has, replica->has.writer)->wrote;
+        replica->pushed_after = hm_vector_find(&replica->vector, replica->vector.writer)->wrote;
     }
     HM_APPEND(replica->pushed, replica->pushed_count) = *changes;
 }
@@ -311,7 +312,7 @@ static void keep_for_push(struct hm_store_replica *replica, const struct hm_stor
  * timestamp is therefore derived from shared state, and is later than every purged tombstone. */
 static uint64_t end_of_row(const struct hm_store_replica *replica, const struct hm_store_row *row)
 {
-    uint64_t end = ((replica->has.forgotten >> UNKNOWN_ROW_BITS) + 1) << UNKNOWN_ROW_BITS;
+    uint64_t end = ((replica->vector.forgotten >> UNKNOWN_ROW_BITS) + 1) << UNKNOWN_ROW_BITS;
     int64_t ends_ms = hm_row_ends_ms(row); /* 0 if deleted or never created */
     for (uint32_t i = 0; i < row->cells_count; i++) {
         end = hm_max(end, row->cells[i].row + (ends_ms != 0));
@@ -345,11 +346,11 @@ static bool write_row(struct hm_store_replica *replica, uint64_t now_ms,
     for (uint32_t i = 0; i < changes->cells_count; i++) {
         changes->cells[i].row = row_time;
         changes->cells[i].time = time;
-        changes->cells[i].writer = replica->has.writer;
+        changes->cells[i].writer = replica->vector.writer;
     }
     bool fits = merge_row(replica, changes, true);
     keep_for_push(replica, changes);
-    hm_vector_raise(&replica->has, replica->has.writer, time, time);
+    hm_vector_raise(&replica->vector, replica->vector.writer, time, time);
     return fits;
 }
 
@@ -372,7 +373,7 @@ static enum hm_status check_key(const struct hm_store_change *change, struct hm_
 enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t now_ms,
                                       const struct hm_store_write *write, struct hm_buf *why)
 {
-    HM_ASSERT(replica->has.writer != 0);
+    HM_ASSERT(replica->vector.writer != 0);
     if (replica->file.error != SQLITE_OK) {
         return HM_OK; /* the whole batch fails at commit */
     }
@@ -405,7 +406,7 @@ enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t
         return status;
     }
     bool fits = true;
-    uint64_t sum = replica->has.sum;
+    uint64_t sum = replica->vector.sum;
     size_t pushed_count = replica->pushed_count;
     open_transaction(replica);
     if (write->changes_count > 1) {
@@ -419,7 +420,7 @@ enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t
         if (write->changes_count > 1) {
             hm_store_run(&replica->file, "ROLLBACK TO change");
         }
-        replica->has.sum = sum;
+        replica->vector.sum = sum;
         replica->pushed_count = pushed_count;
         struct hm_bytes key = write->changes[done - 1].key;
         hm_buf_printf(why,
@@ -447,7 +448,7 @@ enum hm_status hm_store_replica_prepare_write(struct hm_store_replica *replica, 
         replica->last = hm_max(replica->last, order->seen);
     }
     uint64_t time = next_timestamp(replica, now_ms);
-    bool can_follow = time > order->after && hm_vector_covers(&replica->has, &order->bases);
+    bool can_follow = time > order->after && hm_vector_covers(&replica->vector, &order->bases);
     if (!can_follow && !is_synchronized) {
         return HM_CONFLICT;
     }
@@ -460,8 +461,8 @@ void hm_store_replica_find_bases(struct hm_store_replica *replica,
 {
     HM_EACH(write->changes, write->changes_count, change) {
         if (change->what != HM_STORE_PATCH) {
-            uint64_t writer = replica->has.writer;
-            hm_write_bases_add(bases, writer, hm_vector_known(&replica->has, writer));
+            uint64_t writer = replica->vector.writer;
+            hm_write_bases_add(bases, writer, hm_vector_known(&replica->vector, writer));
             continue;
         }
         uint64_t unused;
@@ -508,8 +509,8 @@ uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *
 {
     struct hm_store_message message =
         HM_STORE_MSG(store_push, .dataset = replica->dataset, .list = replica->list,
-                     .writer = replica->has.writer, .after = replica->pushed_after,
-                     .time = hm_vector_known(&replica->has, replica->has.writer),
+                     .writer = replica->vector.writer, .after = replica->pushed_after,
+                     .time = hm_vector_known(&replica->vector, replica->vector.writer),
                      .rows = replica->pushed, .rows_count = (uint32_t)replica->pushed_count);
     if (replica->pushed_count == 0) {
         return 0;
@@ -539,12 +540,12 @@ static bool apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
     const uint64_t step = UINT64_C(1) << UNKNOWN_ROW_BITS;
     uint64_t unused;
     struct hm_store_row own = {0};
-    struct hm_store_row new = hm_row_lacked(row, &replica->has, &replica->arena);
+    struct hm_store_row new = hm_row_missing_cells(row, &replica->vector, &replica->arena);
     if (new.cells_count == 0 || !hm_row_is_valid(&new)) {
         return new.cells_count == 0;
     }
     /* The row was created by a patch. During a resync there are no local writes to carry over. */
-    if (replica->has.writer && new.cells[0].name.size == 0 && new.cells[0].row % step == 1) {
+    if (replica->vector.writer && new.cells[0].name.size == 0 && new.cells[0].row % step == 1) {
         own = load_row(replica, new.key, &unused, &replica->arena);
     }
     if (!merge_row(replica, &new, false)) {
@@ -571,7 +572,7 @@ static bool lacks_covered_change(struct hm_store_replica *replica,
                                  const struct hm_store_row *changes, uint64_t known)
 {
     if (changes->key.size == 0) { /* omitted versions: a pull skips only stable timestamps */
-        return changes->cells_count && changes->cells[0].time <= replica->has.stable;
+        return changes->cells_count && changes->cells[0].time <= replica->vector.stable;
     }
     if (!HM_FIND(changes->cells, changes->cells_count, cell, cell->time <= known)) {
         return false;
@@ -588,8 +589,8 @@ static bool lacks_covered_change(struct hm_store_replica *replica,
 static bool verify_push(struct hm_store_replica *replica, uint64_t now_ms,
                         const struct hm_store_push *push, uint64_t known)
 {
-    struct hm_store_replica_other *sender = HM_FIND(replica->others, replica->other_count, other,
-                                                    other->number == HM_STORE_NUMBER(push->writer));
+    struct hm_store_replica_peer *sender = HM_FIND(replica->peers, replica->peer_count, other,
+                                                   other->number == HM_STORE_NUMBER(push->writer));
     if (HM_FIND(push->rows, push->rows_count, row, lacks_covered_change(replica, row, known))) {
         if (sender) {
             sender->disputed_ms = now_ms;
@@ -607,15 +608,15 @@ enum hm_status hm_store_replica_apply_push(struct hm_store_replica *replica, uin
     }
     struct hm_store_vector writer = {.writers = &(struct hm_store_known){.writer = push->writer},
                                      .writers_count = 1};
-    if (!hm_vector_has_capacity(&replica->has, &writer)) {
+    if (!hm_vector_has_capacity(&replica->vector, &writer)) {
         return HM_TOO_LARGE;
     }
     if (is_ahead(replica, push->time, now_ms)) {
         return HM_STALE;
     }
-    uint64_t known = hm_vector_known(&replica->has, push->writer);
+    uint64_t known = hm_vector_known(&replica->vector, push->writer);
     if (replica->must_copy || known < push->after ||
-        hm_vector_is_rolled_back(&replica->has, push->writer)) {
+        hm_vector_is_rolled_back(&replica->vector, push->writer)) {
         return HM_CONFLICT;
     }
     if (!verify_push(replica, now_ms, push, known)) {
@@ -628,7 +629,7 @@ enum hm_status hm_store_replica_apply_push(struct hm_store_replica *replica, uin
     for (uint32_t i = 0; i < push->rows_count; i++) {
         is_stored &= apply_row_changes(replica, now_ms, &push->rows[i]);
     }
-    hm_vector_raise(&replica->has, push->writer, push->time, push->time);
+    hm_vector_raise(&replica->vector, push->writer, push->time, push->time);
     replica->last = hm_max(replica->last, push->time);
     return is_stored ? HM_OK : HM_BAD_BYTES;
 }
@@ -642,24 +643,24 @@ void hm_store_replica_build_pull(struct hm_store_replica *replica, uint64_t now_
                      .next_cell = replica->next_cell, .next_key = hm_buf_view(&replica->next_key));
     if (!replica->must_copy) {
         raise_local_version(replica, now_ms);
-        message.store_pull.has = replica->has;
+        message.store_pull.has = replica->vector;
     }
     replica->is_pulling = true;
     hm_store_encode(out, &message);
 }
 
 /* Records a peer's version vector. */
-static struct hm_store_replica_other *record_peer_vector(struct hm_store_replica *replica,
-                                                         uint64_t now_ms,
-                                                         const struct hm_store_vector *has)
+static struct hm_store_replica_peer *record_peer_vector(struct hm_store_replica *replica,
+                                                        uint64_t now_ms,
+                                                        const struct hm_store_vector *has)
 {
-    struct hm_store_replica_other *found =
-        HM_FIND(replica->others, replica->other_count, other,
+    struct hm_store_replica_peer *found =
+        HM_FIND(replica->peers, replica->peer_count, other,
                 has->writer && other->number == HM_STORE_NUMBER(has->writer) &&
-                    has->writer >= other->has.writer);
+                    has->writer >= other->vector.writer);
     if (found) {
         found->contact_ms = now_ms;
-        hm_vector_copy(&found->has, has);
+        hm_vector_copy(&found->vector, has);
     }
     return found;
 }
@@ -672,7 +673,7 @@ enum hm_status hm_store_replica_answer(struct hm_store_replica *replica, uint64_
     if (pull->dataset != replica->dataset || pull->list != replica->list) {
         return HM_STALE_EPOCH;
     }
-    if (!hm_vector_has_capacity(&replica->has, &pull->has)) {
+    if (!hm_vector_has_capacity(&replica->vector, &pull->has)) {
         return HM_TOO_LARGE;
     }
     if (is_ahead(replica, hm_vector_known(&pull->has, pull->has.writer), now_ms)) {
@@ -682,12 +683,12 @@ enum hm_status hm_store_replica_answer(struct hm_store_replica *replica, uint64_
         return HM_NOT_READY;
     }
     raise_local_version(replica, now_ms);
-    uint64_t after = pull->copies ? 0 : hm_vector_lacks_after(&replica->has, &pull->has);
-    pulled->copy = !pull->copies && hm_vector_needs_copy(&replica->has, &pull->has);
+    uint64_t after = pull->copies ? 0 : hm_vector_lacks_after(&replica->vector, &pull->has);
+    pulled->copy = !pull->copies && hm_vector_needs_copy(&replica->vector, &pull->has);
     if (!pulled->copy && after != UINT64_MAX) {
         hm_pull_page_fill(&replica->file, pull, after, &replica->arena, pulled);
     }
-    pulled->has = replica->has;
+    pulled->has = replica->vector;
     hm_store_encode(out, &message);
     if (!pulled->copy) {
         record_peer_vector(replica, now_ms, &pull->has);
@@ -707,12 +708,12 @@ static bool begin_copy(struct hm_store_replica *replica, uint64_t now_ms,
     if (replica->backup_error) {
         return false;
     }
-    if (replica->has.writer) { /* without a writer id, the replica is new or only partly copied */
-        hm_store_keep_rows(replica);
+    if (replica->vector.writer) { /* a new or partly copied replica has no writer id */
+        hm_store_back_up_rows(replica);
     }
     open_transaction(replica);
     hm_store_run(&replica->file, "DELETE FROM kept");
-    hm_vector_fini(&replica->has);
+    hm_vector_fini(&replica->vector);
     replica->last = hm_min(replica->last, HM_STORE_TIME(now_ms + 1));
     return true;
 }
@@ -725,9 +726,9 @@ bool hm_store_replica_apply_pull(struct hm_store_replica *replica, uint64_t list
         return true;
     }
     replica->is_pulling = false;
-    if (!hm_vector_has_capacity(&replica->has, &pulled->has) ||
+    if (!hm_vector_has_capacity(&replica->vector, &pulled->has) ||
         is_ahead(replica, hm_vector_known(&pulled->has, pulled->has.writer), now_ms) ||
-        (!replica->must_copy && hm_vector_needs_copy(&replica->has, &pulled->has))) {
+        (!replica->must_copy && hm_vector_needs_copy(&replica->vector, &pulled->has))) {
         hm_store_replica_unanswered(replica); /* the peer must resync from this replica */
         return false;
     }
@@ -741,7 +742,7 @@ bool hm_store_replica_apply_pull(struct hm_store_replica *replica, uint64_t list
             hm_store_replica_unanswered(replica);
             return false;
         }
-        hm_vector_copy(&replica->taken, &pulled->has);
+        hm_vector_copy(&replica->pulled, &pulled->has);
     }
     for (uint32_t i = 0; i < pulled->rows_count; i++) {
         (void)apply_row_changes(replica, now_ms, &pulled->rows[i]);
@@ -752,19 +753,19 @@ bool hm_store_replica_apply_pull(struct hm_store_replica *replica, uint64_t list
     if (pulled->next_time) {
         return true;
     }
-    struct hm_store_replica_other *other = record_peer_vector(replica, now_ms, &pulled->has);
-    if (!hm_vector_covers(&replica->has, &replica->taken)) {
+    struct hm_store_replica_peer *other = record_peer_vector(replica, now_ms, &pulled->has);
+    if (!hm_vector_covers(&replica->vector, &replica->pulled)) {
         open_transaction(replica); /* so that the vector is saved */
     }
-    hm_vector_merge(&replica->has, &replica->taken);
-    observe_time(replica, &replica->taken);
+    hm_vector_merge(&replica->vector, &replica->pulled);
+    observe_time(replica, &replica->pulled);
     if (replica->must_copy) {
-        replica->has.forgotten = replica->taken.forgotten;
+        replica->vector.forgotten = replica->pulled.forgotten;
         end_copy(replica, now_ms);
     }
     if (other) {
-        other->differs = is_first && hm_vector_covers(&replica->taken, &replica->has) &&
-                         replica->taken.sum != replica->has.sum;
+        other->differs = is_first && hm_vector_covers(&replica->pulled, &replica->vector) &&
+                         replica->pulled.sum != replica->vector.sum;
     }
     return false;
 }
@@ -781,8 +782,8 @@ void hm_store_replica_refused(struct hm_store_replica *replica, uint64_t now_ms)
 {
     bool was_ahead = HM_STORE_MS(replica->last) > now_ms + HM_STORE_AHEAD_MS;
     /* The local clock is not at fault if a peer is also ahead. */
-    for (size_t i = 0; i < replica->other_count; i++) {
-        was_ahead &= HM_STORE_MS(replica->others[i].reported) <= now_ms + HM_STORE_AHEAD_MS;
+    for (size_t i = 0; i < replica->peer_count; i++) {
+        was_ahead &= HM_STORE_MS(replica->peers[i].reported) <= now_ms + HM_STORE_AHEAD_MS;
     }
     hm_store_replica_unanswered(replica);
     replica->must_copy |= was_ahead;
@@ -793,14 +794,14 @@ void hm_store_replica_refused(struct hm_store_replica *replica, uint64_t now_ms)
 static void forget_deletions(struct hm_store_replica *replica, uint64_t now_ms)
 {
     uint64_t until =
-        hm_min(replica->has.stable, HM_STORE_TIME(now_ms - hm_min(now_ms, HM_STORE_FORGET_MS)));
+        hm_min(replica->vector.stable, HM_STORE_TIME(now_ms - hm_min(now_ms, HM_STORE_FORGET_MS)));
     sqlite3_stmt *statement =
         hm_store_sql(&replica->file, "SELECT 1 FROM kept WHERE ends = 0 AND time <= ? LIMIT 1", "i",
                      (int64_t)until);
     if (hm_store_step(&replica->file, statement)) {
         sqlite3_reset(statement);
         open_transaction(replica);
-        replica->has.forgotten = hm_max(replica->has.forgotten, until);
+        replica->vector.forgotten = hm_max(replica->vector.forgotten, until);
         hm_store_step(&replica->file,
                       hm_store_sql(&replica->file,
                                    "DELETE FROM kept WHERE rowid IN (SELECT rowid FROM kept WHERE "
@@ -826,8 +827,8 @@ uint64_t hm_store_replica_last_end(struct hm_store_replica *replica, uint64_t no
 /* Deletes expired rows, once every replica has received all changes that could extend their TTL. */
 static void delete_ended(struct hm_store_replica *replica, uint64_t now_ms)
 {
-    int64_t until = (int64_t)hm_min(HM_STORE_MS(replica->has.stable), now_ms);
-    for (size_t i = 0; i < ENDED_AT_ONCE; i++) {
+    int64_t until = (int64_t)hm_min(HM_STORE_MS(replica->vector.stable), now_ms);
+    for (size_t i = 0; i < EXPIRY_BATCH; i++) {
         sqlite3_stmt *statement = hm_store_sql(
             &replica->file,
             "SELECT key FROM kept WHERE ends > 0 AND ends < ? AND ends < 9223372036854775807", "i",
@@ -848,11 +849,11 @@ static void delete_ended(struct hm_store_replica *replica, uint64_t now_ms)
  * and agree with each other on different rows. */
 static bool has_diverged(const struct hm_store_replica *replica)
 {
-    for (size_t i = 0; i < replica->other_count; i++) {
+    for (size_t i = 0; i < replica->peer_count; i++) {
         for (size_t j = 0; j < i; j++) {
-            const struct hm_store_replica_other *a = &replica->others[i];
-            const struct hm_store_replica_other *b = &replica->others[j];
-            if (a->differs && b->differs && a->has.sum == b->has.sum) {
+            const struct hm_store_replica_peer *a = &replica->peers[i];
+            const struct hm_store_replica_peer *b = &replica->peers[j];
+            if (a->differs && b->differs && a->vector.sum == b->vector.sum) {
                 return true;
             }
         }
@@ -862,27 +863,27 @@ static bool has_diverged(const struct hm_store_replica *replica)
 
 void hm_store_replica_tick(struct hm_store_replica *replica, uint64_t now_ms)
 {
-    const struct hm_store_vector *all[HM_STORE_REPLICAS_MAX + 1] = {&replica->has};
+    const struct hm_store_vector *all[HM_STORE_REPLICAS_MAX + 1] = {&replica->vector};
     size_t count = 1;
     bool is_first = true;
-    if (replica->must_copy && replica->other_count == 0) {
+    if (replica->must_copy && replica->peer_count == 0) {
         read_again(replica, now_ms); /* there is no replica to copy from */
     }
     if (replica->must_copy) {
         return;
     }
     raise_local_version(replica, now_ms);
-    HM_EACH(replica->others, replica->other_count, other) {
+    HM_EACH(replica->peers, replica->peer_count, other) {
         if (other->contact_ms) {
-            all[count++] = &other->has;
+            all[count++] = &other->vector;
         }
         is_first &=
             other->number > replica->number || other->contact_ms + CONTACT_TIMEOUT_MS < now_ms;
     }
-    if (count == replica->other_count + 1) {
-        replica->has.stable = hm_max(replica->has.stable, hm_vector_stable(all, count));
+    if (count == replica->peer_count + 1) {
+        replica->vector.stable = hm_max(replica->vector.stable, hm_vector_stable(all, count));
         forget_deletions(replica, now_ms);
-        if (hm_vector_trim(&replica->has, all, count, HM_STORE_TIME(HM_STORE_FORGET_MS))) {
+        if (hm_vector_trim(&replica->vector, all, count, HM_STORE_TIME(HM_STORE_FORGET_MS))) {
             open_transaction(replica);
         }
     }
@@ -892,8 +893,8 @@ void hm_store_replica_tick(struct hm_store_replica *replica, uint64_t now_ms)
     if (has_diverged(replica)) {
         replica->must_copy = true;
         hm_store_replica_unanswered(replica);
-        for (size_t i = 0; i < replica->other_count; i++) {
-            replica->others[i].differs = false;
+        for (size_t i = 0; i < replica->peer_count; i++) {
+            replica->peers[i].differs = false;
         }
     }
 }

@@ -18,17 +18,17 @@
 /* Changes that were not replicated before a full resync are saved in PATH.aside. */
 #define HM_STORE_QUARANTINE "aside"
 /* All rows from before the last full resync are saved in PATH.before. */
-#define HM_STORE_BEFORE "before"
+#define HM_STORE_BACKUP_SUFFIX "before"
 
 /* The last reported state of another replica. */
-struct hm_store_replica_other {
+struct hm_store_replica_peer {
     uint8_t number;
     uint64_t contact_ms; /* time of the last contact; 0: none since the replica list changed */
     uint64_t reported;   /* the peer's latest timestamp, even if it was rejected */
     uint64_t
         disputed_ms; /* when the peer last pushed a change that was wrongly listed as present */
     bool differs;    /* the peer has the same changes but different rows */
-    struct hm_store_vector has; /* the peer's version vector; valid if `contact_ms` is not 0 */
+    struct hm_store_vector vector; /* the peer's version vector; valid if `contact_ms` is not 0 */
 };
 
 struct hm_store_replica {
@@ -46,17 +46,17 @@ struct hm_store_replica {
     int backup_error;
     /* Set by the caller for an in-memory database, which has no directory for PATH.aside. */
     bool skips_backup;
-    struct hm_store_vector has;
+    struct hm_store_vector vector;
     /* State of a multi-page pull: the version vector to merge on completion, taken from the
      * first page, and the position of the next page. `next_time` is 0 if no pull is in progress. */
-    struct hm_store_vector taken;
+    struct hm_store_vector pulled;
     uint64_t next_time;
     struct hm_buf next_key;
     uint32_t next_cell;
     bool is_pulling; /* a pull is in flight; if false, a pull response is stale and is ignored */
     uint64_t last;   /* the highest timestamp seen */
-    struct hm_store_replica_other others[HM_STORE_REPLICAS_MAX];
-    size_t other_count;
+    struct hm_store_replica_peer peers[HM_STORE_REPLICAS_MAX];
+    size_t peer_count;
     /* The current transaction. Its rows are in `arena`. */
     bool is_open;
     struct hm_arena arena;

@@ -11,10 +11,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define COPIES            3u
+#define REPLICAS_DEFAULT  3u
 #define WRITE_MS          5000u
-#define LATE_MS           50u               /* retry delay after a write conflict */
-#define STAND_IN_MS       600000u           /* offline time until a replica is replaced */
+#define CONFLICT_RETRY_MS 50u               /* retry delay after a write conflict */
+#define REPLACE_AFTER_MS  600000u           /* offline time until a replica is replaced */
 #define REPLICA_EXPIRY_MS (7 * 86400000ull) /* offline time until a replica is removed */
 
 #define DROPPED_MAX 16u
@@ -151,7 +151,7 @@ static void run_close(struct hm_store_job *job)
 void hm_store_close(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
 {
     if (dataset->files) {
-        hm_store_add_job(ctx, hm_store_job_new(dataset, run_close, hm_store_end));
+        hm_store_add_job(ctx, hm_store_job_new(dataset, run_close, hm_store_end_job));
         dataset->files = NULL;
         dataset->is_ready = false;
         dataset->is_pulling = false;
@@ -184,7 +184,7 @@ static void run_remove(struct hm_store_job *job)
 static void remove_files(struct hm_store *store, const struct hm_store_dataset *dataset,
                          uint64_t id)
 {
-    struct hm_store_job *job = hm_store_job_new(NULL, run_remove, hm_store_end);
+    struct hm_store_job *job = hm_store_job_new(NULL, run_remove, hm_store_end_job);
     print_path(store, &dataset->name, id, &job->body);
     (void)!unlink(hm_buf_text(&job->body));
     hm_worker_add(&store->writer, job);
@@ -233,7 +233,7 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
         remove_files(store, dataset, dropped->id);
         print_path(store, &dataset->name, dropped->id, &path);
         /* The backup from a resync is kept until the dataset is dropped. */
-        hm_buf_append_text(&path, "." HM_STORE_BEFORE);
+        hm_buf_append_text(&path, "." HM_STORE_BACKUP_SUFFIX);
         (void)!unlink(hm_buf_text(&path));
     }
     if (has_replica && store->directory) {
@@ -242,7 +242,7 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
             dataset->files = hm_alloc(1, sizeof *dataset->files + path.size + 1);
             memcpy(dataset->files->path, path.data, path.size);
             pthread_mutex_init(&dataset->files->lock, NULL);
-            dataset->files->room = &store->room;
+            dataset->files->free_bytes = &store->free_bytes;
             dataset->files->next = store->files;
             store->files = dataset->files;
             dataset->opened_ms = hm_wall_ms();
@@ -490,7 +490,7 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
             }
             return HM_EXISTS;
         }
-        dataset->copies = requested->copies ? requested->copies : COPIES;
+        dataset->copies = requested->copies ? requested->copies : REPLICAS_DEFAULT;
         randombytes_buf(&dataset->id, sizeof dataset->id);
         while (dataset->replicas_count < dataset->copies &&
                add_replica(ctx, draft, &(struct hm_name){0}, 0)) {
@@ -573,12 +573,12 @@ static void finish_dataset_command(struct hm_module_ctx *ctx, struct hm_store_jo
         hm_buf_clear(&job->answer);
         job->next = store->until_newer_record;
         store->until_newer_record = job;
-        hm_module_wake(ctx, hm_module_now(ctx) + LATE_MS);
+        hm_module_wake(ctx, hm_module_now(ctx) + CONFLICT_RETRY_MS);
         return;
     }
     job->status = answer->status;
     hm_buf_append(&job->why, answer->reason.data, answer->reason.size);
-    hm_store_end(ctx, job);
+    hm_store_end_job(ctx, job);
 }
 
 void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
@@ -587,7 +587,7 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
     const struct hm_store_manage *requested = &job->message.store_manage;
     struct draft draft;
     if (!hm_store_read_body(job, HM_KIND_store_manage)) {
-        hm_store_end(ctx, job);
+        hm_store_end_job(ctx, job);
         return;
     }
     const struct hm_store_dataset *dataset = find_dataset(store, &requested->dataset);
@@ -601,7 +601,7 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
         job->status = change_draft(ctx, &draft, requested, &job->why);
     }
     if (job->status != HM_OK) {
-        hm_store_end(ctx, job);
+        hm_store_end_job(ctx, job);
         return;
     }
     if (requested->what == HM_STORE_REMOVE && !may_remove(dataset, &requested->node)) {
@@ -643,7 +643,7 @@ void hm_store_on_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
     hm_store_manage(ctx, job);
 }
 
-void hm_store_manage_again(struct hm_module_ctx *ctx)
+void hm_store_retry_commands(struct hm_module_ctx *ctx)
 {
     struct hm_store *store = hm_module_state(ctx);
     for (struct hm_store_job *job; (job = store->until_newer_record);) {
@@ -670,7 +670,7 @@ bool hm_store_is_sole_replica(const struct hm_module_ctx *ctx,
 static struct hm_store_known latest_of(const struct hm_store_dataset *dataset, size_t replica_index)
 {
     struct hm_store_known latest = {0};
-    HM_EACH(dataset->has.writers, dataset->has.writers_count, known) {
+    HM_EACH(dataset->vector.writers, dataset->vector.writers_count, known) {
         if (HM_STORE_NUMBER(known->writer) ==
             dataset->record.dataset.replicas[replica_index].number) {
             latest.known = hm_max(latest.known, known->known);
@@ -751,11 +751,11 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
         last_contact =
             hm_max(last_contact, dataset->record.dataset.replicas[i].added * UINT64_C(1000));
         uint64_t offline_ms = i == dataset->own ? 0 : now - hm_min(now, last_contact);
-        if (offline_ms < STAND_IN_MS && i < dataset->own) {
+        if (offline_ms < REPLACE_AFTER_MS && i < dataset->own) {
             return; /* the first live replica is responsible for repairs */
         }
-        member_count += offline_ms < STAND_IN_MS;
-        gone = offline_ms >= STAND_IN_MS ? i : gone;
+        member_count += offline_ms < REPLACE_AFTER_MS;
+        gone = offline_ms >= REPLACE_AFTER_MS ? i : gone;
         expired_index = offline_ms >= REPLICA_EXPIRY_MS &&
                                 !is_store_member(ctx, &dataset->record.dataset.replicas[i])
                             ? i
@@ -839,7 +839,7 @@ static void describe_replica(const struct hm_module_ctx *ctx,
  * not show that, because they omit retired writers (after a restart) and former replicas. */
 static bool is_unwritten(const struct hm_store_dataset *dataset)
 {
-    const struct hm_store_vector *has = &dataset->has;
+    const struct hm_store_vector *has = &dataset->vector;
     return dataset->files && dataset->is_ready && has->ended == 0 &&
            !HM_FIND(has->writers, has->writers_count, known, known->wrote != 0);
 }

@@ -10,17 +10,17 @@
 #include <sys/statvfs.h>
 
 /* Timeout of a push; then the write is confirmed with fewer acknowledgments. */
-#define PUSH_MS 1000u
-#define PULL_MS 3000u
-#define AWAY_MS 1000u /* pull timeout for an unresponsive replica */
+#define PUSH_MS         1000u
+#define PULL_MS         3000u
+#define OFFLINE_PULL_MS 1000u /* pull timeout for an unresponsive replica */
 /* Disk space reserved for replicated changes, and for deletions, which temporarily need space. */
 #define SPARE_BYTES (16u << 20)
 /* Disk space that the store never uses, because the Raft log is on the same disk. */
-#define LEFT_BYTES (4u << 20)
+#define DISK_RESERVE_BYTES (4u << 20)
 /* Disk space per row: a page in the table and in three indexes, each written to the WAL and the
  * file. */
 #define ROW_ROOM_BYTES (2u * 4u * 4096u)
-#define ALONE_MS       2000u /* time to wait for peers at startup before serving clients */
+#define PEER_WAIT_MS   2000u /* time to wait for peers at startup before serving clients */
 /* How long a replica stops serving after it failed to save changes, which may have come from
  * peers. It retries with every pull. */
 #define BEHIND_MS 10000u
@@ -34,14 +34,14 @@ static uint64_t find_space(const struct hm_store_files *files)
 {
     struct statvfs disk;
     uint64_t free = statvfs(files->path, &disk) == 0 ? (uint64_t)disk.f_bavail * disk.f_frsize : 0;
-    return free - hm_min(free, LEFT_BYTES);
+    return free - hm_min(free, DISK_RESERVE_BYTES);
 }
 
 /* Returns true if there is space for a client write. Free pages in the SQLite file are included,
  * because SQLite reuses them first. */
 static bool has_spare(struct hm_store_files *files, uint64_t room, uint64_t needed)
 {
-    needed += SPARE_BYTES - LEFT_BYTES;
+    needed += SPARE_BYTES - DISK_RESERVE_BYTES;
     if (room <= needed) {
         sqlite3_stmt *statement = hm_store_sql(
             &files->replica.file,
@@ -58,11 +58,12 @@ bool hm_store_reserve_space(struct hm_store_files *files, uint32_t rows, size_t 
                             bool is_urgent)
 {
     uint64_t needed = (uint64_t)rows * ROW_ROOM_BYTES + 2 * (uint64_t)bytes;
-    *files->room = *files->room ? *files->room : find_space(files);
-    if (*files->room <= needed || (!is_urgent && !has_spare(files, *files->room, needed))) {
+    *files->free_bytes = *files->free_bytes ? *files->free_bytes : find_space(files);
+    if (*files->free_bytes <= needed ||
+        (!is_urgent && !has_spare(files, *files->free_bytes, needed))) {
         return false;
     }
-    *files->room -= needed;
+    *files->free_bytes -= needed;
     return true;
 }
 
@@ -120,7 +121,8 @@ static void run_apply_pull(struct hm_store_job *job)
     } else if (job->status == HM_OK) {
         job->pulls_again =
             hm_store_replica_apply_pull(replica, job->list, now_ms, &job->message.store_pulled);
-        if (!job->pulls_again && !hm_vector_covers(&replica->has, &job->message.store_pulled.has)) {
+        if (!job->pulls_again &&
+            !hm_vector_covers(&replica->vector, &job->message.store_pulled.has)) {
             job->status = HM_STALE; /* rejected, or newer changes exist: not in sync */
         }
     }
@@ -139,7 +141,7 @@ static void run_tick(struct hm_store_job *job)
 static void end_tick(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     job->dataset->last_end_ms = job->last_end_ms;
-    hm_store_end(ctx, job);
+    hm_store_end_job(ctx, job);
 }
 
 static void send_push(struct hm_module_ctx *ctx, struct hm_store_job *job);
@@ -149,7 +151,7 @@ static void record_commit(struct hm_module_ctx *ctx, struct hm_store_job *job);
 static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
                          struct hm_store_files *files)
 {
-    if (files->replica.other_count) { /* before any timestamp of this batch reaches a peer */
+    if (files->replica.peer_count) { /* before any timestamp of this batch reaches a peer */
         hm_store_save_clock(files->path, files->replica.last);
     }
     struct hm_store_job *push = hm_store_job_new(first->dataset, NULL, send_push);
@@ -165,20 +167,20 @@ static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
             job->time = time;
             /* Peers may have received the push. Forward the write, so that a peer repeats it and
              * replies. */
-            job->status = status == HM_OK || !files->replica.other_count ? status : HM_NOT_READY;
+            job->status = status == HM_OK || !files->replica.peer_count ? status : HM_NOT_READY;
         }
     }
     struct hm_store_job *commit = hm_store_job_new(first->dataset, NULL, record_commit);
-    hm_vector_copy(&commit->has, &files->replica.has);
+    hm_vector_copy(&commit->vector, &files->replica.vector);
     commit->files = files;
     commit->has_failed = status != HM_OK || files->lacks_changes;
     files->lacks_changes = false;
     commit->backup_error = files->replica.must_copy ? files->replica.backup_error : 0;
     commit->differs =
-        HM_FIND(files->replica.others, files->replica.other_count, other, other->differs);
+        HM_FIND(files->replica.peers, files->replica.peer_count, other, other->differs);
     commit->is_elsewhere =
-        HM_FIND(files->replica.others, files->replica.other_count, other,
-                other->contact_ms && hm_vector_covers(&other->has, &files->replica.has));
+        HM_FIND(files->replica.peers, files->replica.peer_count, other,
+                other->contact_ms && hm_vector_covers(&other->vector, &files->replica.vector));
     commit->status = status != HM_OK            ? status
                      : files->replica.must_copy ? HM_NOT_READY
                      : files->is_full           ? HM_NO_SPACE
@@ -199,7 +201,7 @@ void hm_store_finish(struct hm_worker *worker, struct hm_store_job *jobs)
     }
     for (struct hm_store_job *job = jobs; job; job = job->next) {
         if (job->files) {
-            *job->files->room = 0; /* measure the disk again for the next batch */
+            *job->files->free_bytes = 0; /* measure the disk again for the next batch */
             job->files->is_finished = job->files->is_undone = false;
         }
     }
@@ -224,9 +226,9 @@ static void report_saved(struct hm_module_ctx *ctx, struct hm_store_job *job, ui
     }
     hm_buf_printf(&job->answer, "\"acks\":%u,\"acks_required\":%u,\"replicas\":%u,\"version\":\"",
                   copies, job->wanted, job->dataset->record.dataset.replicas_count);
-    hm_vector_print(&job->dataset->has, &job->answer);
+    hm_vector_print(&job->dataset->vector, &job->answer);
     hm_buf_append_text(&job->answer, "\"}");
-    hm_store_end(ctx, job);
+    hm_store_end_job(ctx, job);
 }
 
 void hm_store_finish_writes(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
@@ -265,7 +267,7 @@ void hm_store_saved(struct hm_module_ctx *ctx, struct hm_store_job *job)
         hm_store_supersede_attempt(ctx, job, job->receipt.time); /* the push may have been sent */
         hm_store_forward_job(ctx, job);
     } else {
-        hm_store_end(ctx, job);
+        hm_store_end_job(ctx, job);
     }
 }
 
@@ -354,7 +356,7 @@ static void queue_peer_request(struct hm_module_ctx *ctx, struct hm_store_job *j
 static void end_push(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     if (job->status != HM_CONFLICT || hm_module_now(ctx) >= job->until) {
-        hm_store_end(ctx, job);
+        hm_store_end_job(ctx, job);
         return;
     }
     job->next = job->dataset->missed;
@@ -369,7 +371,7 @@ void hm_store_on_push(struct hm_module_ctx *ctx, struct hm_store_job *job)
 
 void hm_store_on_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    queue_peer_request(ctx, job, run_pull, hm_store_end);
+    queue_peer_request(ctx, job, run_pull, hm_store_end_job);
 }
 
 /* ---- pulling from other replicas ---- */
@@ -416,7 +418,8 @@ static void send_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     if (job->status == HM_OK) {
         hm_store_call(ctx, job, HM_STORE_REQUEST_PULL, hm_buf_view(&job->body),
-                      job->dataset->peers[job->peer].is_offline ? AWAY_MS : PULL_MS, on_pulled);
+                      job->dataset->peers[job->peer].is_offline ? OFFLINE_PULL_MS : PULL_MS,
+                      on_pulled);
         return;
     }
     job->dataset->is_pulling = false;
@@ -459,7 +462,7 @@ static void record_commit(struct hm_module_ctx *ctx, struct hm_store_job *job)
             const struct hm_store_peer *peer = &dataset->peers[i];
             is_caught_up &= i == dataset->own || peer->caught_up_ms || peer->is_offline;
         }
-        bool is_alone = hm_wall_ms() > dataset->opened_ms + ALONE_MS || is_caught_up;
+        bool is_alone = hm_wall_ms() > dataset->opened_ms + PEER_WAIT_MS || is_caught_up;
         if (job->has_failed) {
             dataset->behind_until = hm_module_now(ctx) + BEHIND_MS;
         }
@@ -477,10 +480,10 @@ static void record_commit(struct hm_module_ctx *ctx, struct hm_store_job *job)
         dataset->differs = job->differs;
         dataset->is_elsewhere |= job->is_elsewhere;
         dataset->is_ready = is_alone && job->status != HM_NOT_READY;
-        hm_vector_fini(&dataset->has);
-        dataset->has = job->has;
-        job->has = (struct hm_store_vector){0};
-        hm_store_observe(dataset, &dataset->has);
+        hm_vector_fini(&dataset->vector);
+        dataset->vector = job->vector;
+        job->vector = (struct hm_store_vector){0};
+        hm_store_observe(dataset, &dataset->vector);
         hm_store_resume_waiting(ctx, dataset);
     }
     hm_store_job_free(job);

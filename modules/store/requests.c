@@ -11,21 +11,21 @@
 #include <string.h>
 
 /* A read that takes longer is retried in the slow-read thread, so that it does not block others. */
-#define QUICK_MS 20u
+#define FAST_READ_MS 20u
 
-#define VERSION_MS  5000u  /* time that a read waits for the version that the client requires */
-#define BEHIND_MS   1000u  /* time to wait for changes that a client saw on another replica */
-#define WAITS_MAX   512u   /* maximum reads per dataset that wait for a version; the oldest fail */
-#define FOLLOW_MS   25000u /* long-poll timeout */
-#define AWAY_MS     3000u  /* long-poll timeout of a forwarded request */
-#define KEY_SPREAD  0x10000u /* range of the random part of a generated key */
-#define PASS_MS     2500u    /* timeout for a forwarded request */
-#define PASS_BYTES  128u   /* the timeout PASS_MS grows by 1 ms per this many bytes of a request */
-#define CLOCK_MS    60000u /* how long a measured clock offset stays valid */
-#define DRIFT_MS    500u   /* allowance for clock drift within CLOCK_MS */
-#define READY_MS    2000u  /* time to wait for a ready replica, for example after `create` */
-#define QUEUED_MS   5000u  /* longest queueing time for a slow request */
-#define REPEATS_MAX 3u     /* repeats of a write to one replica, to learn its release and clocks */
+#define VERSION_MS        5000u /* time that a read waits for the version that the client requires */
+#define BEHIND_MS         1000u /* time to wait for changes that a client saw on another replica */
+#define WAITS_MAX         512u /* maximum reads per dataset that wait for a version; the oldest fail */
+#define FOLLOW_MS         25000u   /* long-poll timeout */
+#define FORWARDED_POLL_MS 3000u    /* long-poll timeout of a forwarded request */
+#define KEY_SPREAD        0x10000u /* range of the random part of a generated key */
+#define PASS_MS           2500u    /* timeout for a forwarded request */
+#define PASS_BYTES        128u /* the timeout PASS_MS grows by 1 ms per this many bytes of a request */
+#define CLOCK_MS          60000u /* how long a measured clock offset stays valid */
+#define DRIFT_MS          500u   /* allowance for clock drift within CLOCK_MS */
+#define READY_MS          2000u  /* time to wait for a ready replica, for example after `create` */
+#define QUEUED_MS         5000u  /* longest queueing time for a slow request */
+#define REPEATS_MAX       3u /* repeats of a write to one replica, to learn its release and clocks */
 
 /* ---- forwarding ---- */
 
@@ -39,9 +39,9 @@ static bool is_answer(enum hm_status status)
 
 void hm_store_observe(struct hm_store_dataset *dataset, const struct hm_store_vector *has)
 {
-    dataset->seen = hm_max(dataset->seen, has->ended);
+    dataset->seen_time = hm_max(dataset->seen_time, has->ended);
     for (uint32_t i = 0; i < has->writers_count; i++) {
-        dataset->seen = hm_max(dataset->seen, has->writers[i].wrote);
+        dataset->seen_time = hm_max(dataset->seen_time, has->writers[i].wrote);
     }
 }
 
@@ -62,9 +62,9 @@ void hm_store_supersede_attempt(struct hm_module_ctx *ctx, struct hm_store_job *
 {
     if (time > job->order.after) {
         job->order.after = time;
-        job->may_be_made = true;
+        job->may_be_applied = true;
         job->preceded_at = hm_max(hm_module_now(ctx), job->ends_at);
-        job->dataset->seen = hm_max(job->dataset->seen, time);
+        job->dataset->seen_time = hm_max(job->dataset->seen_time, time);
     }
 }
 
@@ -119,7 +119,7 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
         is_write && !job->is_peer_1_0 ? accept_receipt(ctx, job, reply->body) : reply->body;
     if (job->status == HM_STALE && job->receipt.time + HM_STORE_TIME(1) > find_client_limit(job)) {
         job->dataset->answered_last = job->peer; /* the sender repeats the write with a new lease */
-        hm_store_end(ctx, job);
+        hm_store_end_job(ctx, job);
         return;
     }
     bool was_probe = (job->samples_clock && reply->index) || job->status == HM_STALE ||
@@ -127,7 +127,7 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
     job->is_delayed |=
         job->message.kind == HM_KIND_store_read &&
         (job->status == HM_BUSY || (job->status == HM_TIMEOUT && job->message.store_read.sql.size));
-    job->may_be_made |= is_write && !was_probe && !is_refusal(job->status);
+    job->may_be_applied |= is_write && !was_probe && !is_refusal(job->status);
     if (is_write && was_probe && job->repeats < REPEATS_MAX) {
         job->repeats++;
     } else {
@@ -150,7 +150,7 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
             job->dataset->is_ready ? job->dataset->passed_ms : (uint64_t)hm_wall_ms();
         hm_buf_append(&job->answer, answer.data, answer.size);
         hm_buf_append(&job->why, reply->reason.data, reply->reason.size);
-        hm_store_end(ctx, job);
+        hm_store_end_job(ctx, job);
     }
 }
 
@@ -228,7 +228,7 @@ void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
         job->next = job->dataset->until_ready;
         job->dataset->until_ready = job;
     } else if (!is_origin || job->tries >= count) {
-        bool is_full = job->status == HM_NO_SPACE && !job->may_be_made;
+        bool is_full = job->status == HM_NO_SPACE && !job->may_be_applied;
         job->status = is_full ? HM_NO_SPACE : HM_NOT_READY;
         if (is_full) {
             hm_buf_append_text(
@@ -252,21 +252,23 @@ void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
                 "cannot order this write after an earlier write%s: the reachable replicas "
                 "lack the earlier write. Try again when `hivemind store status %s` shows "
                 "that all replicas are in sync",
-                job->may_be_made ? " (the change may or may not have been applied)" : "",
+                job->may_be_applied ? " (the change may or may not have been applied)" : "",
                 job->dataset->name.text);
         } else if (is_origin) {
             hm_buf_printf(&job->why,
                           "no replica of dataset %s responds%s; check the replicas with `hivemind "
                           "store status %s`",
                           job->dataset->name.text,
-                          job->may_be_made ? " (the change may or may not have been applied)" : "",
+                          job->may_be_applied ? " (the change may or may not have been applied)"
+                                              : "",
                           job->dataset->name.text);
         }
-        hm_store_end(ctx, job);
+        hm_store_end_job(ctx, job);
     } else {
         bool follows =
             job->message.kind == HM_KIND_store_read && job->message.store_read.since.size;
-        uint32_t wait_ms = PASS_MS + (follows ? AWAY_MS : (uint32_t)(job->body.size / PASS_BYTES));
+        uint32_t wait_ms =
+            PASS_MS + (follows ? FORWARDED_POLL_MS : (uint32_t)(job->body.size / PASS_BYTES));
         forward_to_peer(ctx, job, wait_ms);
     }
 }
@@ -291,7 +293,7 @@ static bool begin_job(struct hm_module_ctx *ctx, struct hm_store_job *job, enum 
             job->status = HM_NOT_READY;
         }
     }
-    hm_store_end(ctx, job);
+    hm_store_end_job(ctx, job);
     return false;
 }
 
@@ -373,7 +375,7 @@ static bool is_repeated(struct hm_module_ctx *ctx, const struct hm_store_job *jo
     /* The hash is independent of the sender. */
     uint64_t hash = hm_hash(job->deadline_ms ^ job->order.limit, hm_buf_view(&job->body));
     uint64_t *seen_hash =
-        &((struct hm_store *)hm_module_state(ctx))->passed[hash % HM_STORE_PASSED];
+        &((struct hm_store *)hm_module_state(ctx))->forwarded_hashes[hash % HM_STORE_FORWARDED_MAX];
     bool is_duplicate = job->is_forwarded && *seen_hash == hash;
     *seen_hash = hash;
     return is_duplicate;
@@ -391,8 +393,8 @@ static void run_read(struct hm_store_job *job)
         job->status = hm_store_file_open(&files->reads, files->path, false);
     }
     if (files->reads.db) {
-        hm_store_file_limit(&files->reads, QUICK_MS);
-        job->status = hm_reader_answer(&files->reads, &job->has, &job->message.store_read,
+        hm_store_file_limit(&files->reads, FAST_READ_MS);
+        job->status = hm_reader_answer(&files->reads, &job->vector, &job->message.store_read,
                                        &job->since, (int64_t)hm_wall_ms(), &job->answer);
     }
 }
@@ -419,7 +421,7 @@ static void run_slowly(struct hm_store_job *job)
             job->message.kind == HM_KIND_store_write
                 ? hm_list_order_set(&file, &job->message.store_write, now_ms, &job->arena,
                                     &job->why)
-                : hm_reader_answer(&file, &job->has, read, &job->since, now_ms, &job->answer);
+                : hm_reader_answer(&file, &job->vector, read, &job->since, now_ms, &job->answer);
         hm_store_file_close(&file);
     }
     if (job->status == HM_TIMEOUT) {
@@ -458,7 +460,7 @@ static void end_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
         return;
     }
     if (job->status == HM_DAMAGED && job->files && job->files == job->dataset->files) {
-        hm_store_add_job(ctx, hm_store_job_new(job->dataset, run_note_damage, hm_store_end));
+        hm_store_add_job(ctx, hm_store_job_new(job->dataset, run_note_damage, hm_store_end_job));
     }
     if (!is_answer(job->status)) {
         hm_store_forward_job(ctx, job);
@@ -478,7 +480,7 @@ static void end_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
                       "all rows again",
                       job->dataset->name.text);
     }
-    hm_store_end(ctx, job);
+    hm_store_end_job(ctx, job);
 }
 
 /* Continues a write after its list positions are computed. A missing predecessor row may still
@@ -548,10 +550,10 @@ void hm_store_on_write(struct hm_module_ctx *ctx, struct hm_store_job *job)
     /* Only nodes with the role forward writes. */
     if (job->wants_receipt && hm_store_has_dropped_role(ctx, &job->from)) {
         job->status = HM_DENIED;
-        hm_store_end(ctx, job);
+        hm_store_end_job(ctx, job);
         return;
     }
-    uint64_t seen = job->dataset->seen;
+    uint64_t seen = job->dataset->seen_time;
     if (job->is_remote) {
         hm_store_require_marks(job, hm_module_now(ctx));
         if (job->order.after <= HM_STORE_TIME(hm_wall_ms() + HM_STORE_AHEAD_MS)) {
@@ -572,7 +574,7 @@ void hm_store_on_write(struct hm_module_ctx *ctx, struct hm_store_job *job)
     if (job->is_forwarded) {
         job->preceded_at = job->called_at - hm_min(job->called_at, job->order.age_ms);
     } else {
-        job->order.seen = job->dataset->seen;
+        job->order.seen = job->dataset->seen_time;
         hm_ms recorded_at = hm_write_history_require(&job->dataset->history,
                                                      &job->message.store_write, &job->order);
         job->preceded_at = hm_max(job->preceded_at, recorded_at);
@@ -584,7 +586,7 @@ void hm_store_on_write(struct hm_module_ctx *ctx, struct hm_store_job *job)
  * elsewhere has to start over if they do not arrive soon, because they may be lost. */
 static bool must_wait(const struct hm_store_job *job, hm_ms now)
 {
-    const struct hm_store_vector *has = &job->dataset->has;
+    const struct hm_store_vector *has = &job->dataset->vector;
     if (!hm_vector_knows(has, &job->since)) {
         return now < job->called_at + BEHIND_MS;
     }
@@ -605,14 +607,14 @@ void hm_store_on_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
         job->status = HM_BAD_ARGUMENT;
         hm_buf_append_text(
             &job->why, "invalid version: use a version that a response for this dataset returned");
-        hm_store_end(ctx, job);
+        hm_store_end_job(ctx, job);
         return;
     }
     job->run = run_read;
     job->done = end_read;
     job->since_ms = hm_wall_ms();
     job->called_at = hm_module_now(ctx);
-    uint32_t follow_ms = job->is_forwarded ? AWAY_MS : FOLLOW_MS;
+    uint32_t follow_ms = job->is_forwarded ? FORWARDED_POLL_MS : FOLLOW_MS;
     job->until =
         hm_module_now(ctx) + (read->since.size ? hm_min(read->wait_ms, follow_ms) : VERSION_MS);
     begin_answer(ctx, job);
@@ -649,8 +651,8 @@ void hm_store_resume_waiting(struct hm_module_ctx *ctx, struct hm_store_dataset 
         *at = job->next;
         if (job->files != dataset->files) { /* the local replica was removed or replaced */
             hm_store_forward_job(ctx, job);
-        } else if (hm_vector_covers(&dataset->has, &job->needs)) {
-            hm_vector_copy(&job->has, &dataset->has);
+        } else if (hm_vector_covers(&dataset->vector, &job->needs)) {
+            hm_vector_copy(&job->vector, &dataset->vector);
             if (job->message.store_read.sql.size) {
                 read_slowly(ctx, job);
             } else {
@@ -659,7 +661,7 @@ void hm_store_resume_waiting(struct hm_module_ctx *ctx, struct hm_store_dataset 
         } else {
             job->status = HM_TIMEOUT;
             hm_buf_append_text(&job->why, "the replica has not received that version yet");
-            hm_store_end(ctx, job);
+            hm_store_end_job(ctx, job);
         }
     }
 }

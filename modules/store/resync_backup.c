@@ -16,7 +16,7 @@
 static void print_later(struct hm_store_replica *replica, const struct hm_store_row *row,
                         struct hm_bytes key, const struct hm_store_vector *has, struct hm_buf *out)
 {
-    struct hm_store_row later = hm_row_lacked(row, has, &replica->arena);
+    struct hm_store_row later = hm_row_missing_cells(row, has, &replica->arena);
     bool has_head = later.cells_count && later.cells[0].name.size == 0;
     /* If `is_put` is false, a patch created the row. */
     bool is_put = has_head && later.cells[0].row == later.cells[0].time;
@@ -62,7 +62,7 @@ static int sync_file(FILE *file, const char *name)
 
 int hm_store_quarantine(struct hm_store_replica *replica, struct hm_store_vector has)
 {
-    has.stable = hm_min(has.ended, replica->has.stable);
+    has.stable = hm_min(has.ended, replica->vector.stable);
     HM_LOCAL(hm_buf, name);
     HM_LOCAL(hm_buf, line);
     FILE *file = NULL;
@@ -90,13 +90,13 @@ int hm_store_quarantine(struct hm_store_replica *replica, struct hm_store_vector
     return error;
 }
 
-void hm_store_keep_rows(struct hm_store_replica *replica)
+void hm_store_back_up_rows(struct hm_store_replica *replica)
 {
     HM_LOCAL(hm_buf, name);
     HM_LOCAL(hm_buf, line);
     struct stat about;
     struct statvfs disk;
-    hm_buf_printf(&name, "%s.%s", replica->path, HM_STORE_BEFORE);
+    hm_buf_printf(&name, "%s.%s", replica->path, HM_STORE_BACKUP_SUFFIX);
     bool has_room =
         stat(replica->path, &about) == 0 && statvfs(replica->path, &disk) == 0 &&
         (uint64_t)disk.f_bavail * disk.f_frsize > 2 * (uint64_t)about.st_size + SPARE_BYTES;

@@ -12,4 +12,4 @@ int hm_store_quarantine(struct hm_store_replica *replica, struct hm_store_vector
 /* Writes all rows to PATH.before, as lines for `hivemind store import`, if there is enough disk
  * space. Version vectors cannot distinguish a row that the peers deleted from a row that they
  * lost in a rollback or restore, so PATH.aside may omit the last copy of a row. */
-void hm_store_keep_rows(struct hm_store_replica *replica);
+void hm_store_back_up_rows(struct hm_store_replica *replica);

@@ -54,8 +54,8 @@ bool hm_row_merge(struct hm_store_row *row, const struct hm_store_row *changes, 
     return changed;
 }
 
-struct hm_store_row hm_row_lacked(const struct hm_store_row *row, const struct hm_store_vector *has,
-                                  struct hm_arena *arena)
+struct hm_store_row hm_row_missing_cells(const struct hm_store_row *row,
+                                         const struct hm_store_vector *has, struct hm_arena *arena)
 {
     struct hm_store_row lacked = {.key = row->key};
     lacked.cells = hm_arena_alloc(arena, row->cells_count, sizeof *lacked.cells);
@@ -90,7 +90,7 @@ bool hm_row_exists(const struct hm_store_row *row)
     return head_of(row) && head_of(row)->value.size;
 }
 
-int64_t hm_until_ms(const json_t *value)
+int64_t hm_expiry_ms(const json_t *value)
 {
     double until = json_number_value(value);
     return until > 0 && until < 1e12 ? (int64_t)(until * 1000) + 1 : INT64_MAX;
@@ -110,7 +110,7 @@ json_t *hm_row_value(const struct hm_store_row *row, struct hm_bytes name)
 int64_t hm_row_ends_ms(const struct hm_store_row *row)
 {
     json_auto_t *until = hm_row_value(row, hm_bytes_of_text("\"until\""));
-    return hm_row_exists(row) ? hm_until_ms(until) : 0;
+    return hm_row_exists(row) ? hm_expiry_ms(until) : 0;
 }
 
 uint64_t hm_row_time(const struct hm_store_row *row)

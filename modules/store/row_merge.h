@@ -14,8 +14,8 @@ bool hm_row_merge(struct hm_store_row *row, const struct hm_store_row *changes, 
                   struct hm_arena *arena);
 /* Returns the cells of `row` that are not covered by the version vector `has`, allocated in
  * `arena`. */
-struct hm_store_row hm_row_lacked(const struct hm_store_row *row, const struct hm_store_vector *has,
-                                  struct hm_arena *arena);
+struct hm_store_row hm_row_missing_cells(const struct hm_store_row *row,
+                                         const struct hm_store_vector *has, struct hm_arena *arena);
 /* Returns true if `row` contains this version of a cell, or a change that supersedes it. */
 bool hm_row_includes(const struct hm_store_row *row, const struct hm_store_cell *cell);
 /* Returns true if the row exists and is not deleted. It may have expired. */
@@ -24,7 +24,7 @@ bool hm_row_exists(const struct hm_store_row *row);
  * string. */
 json_t *hm_row_value(const struct hm_store_row *row, struct hm_bytes name);
 /* Converts the value of an `until` field to Unix milliseconds. INT64_MAX means no expiry. */
-int64_t hm_until_ms(const json_t *value);
+int64_t hm_expiry_ms(const json_t *value);
 /* Returns the row's expiry time in Unix milliseconds: 0 if the row does not exist, INT64_MAX if
  * it never expires. */
 int64_t hm_row_ends_ms(const struct hm_store_row *row);

@@ -11,7 +11,7 @@
 #define ANSWER_BYTES_MAX (900u << 10)
 /* Maximum rows per response; an entry takes more than 20 bytes. */
 #define ANSWER_ROWS_MAX (ANSWER_BYTES_MAX / 20)
-#define BETWEEN_MS      3000 /* allowance for the gap between two polls, plus one expiry check */
+#define POLL_GAP_MS     3000 /* allowance for the gap between two polls, plus one expiry check */
 
 /* Appends a row, preceded by a comma if needed. The caller adds the closing brace. */
 static void add_row(struct hm_buf *out, struct hm_bytes key, struct hm_bytes row)
@@ -146,7 +146,7 @@ static void add_ended(struct hm_store_file *file, const struct hm_store_read *re
     }
     uint64_t after_ms = HM_STORE_MS(after);
     if (read->wait_ms) {
-        after_ms = hm_max(after_ms, (uint64_t)now_ms - read->wait_ms - BETWEEN_MS);
+        after_ms = hm_max(after_ms, (uint64_t)now_ms - read->wait_ms - POLL_GAP_MS);
     }
     sqlite3_stmt *statement = hm_store_sql(
         file, "SELECT key FROM kept WHERE ends > ? AND ends <= ? AND ends < 9223372036854775807",
@@ -183,7 +183,7 @@ static enum hm_status answer_changes(struct hm_store_file *file, const struct hm
         if (!hm_bytes_has_prefix(key, read->key) ||
             hm_store_decode(hm_store_column(statement, 1), HM_KIND_store_row, &arena, &message) !=
                 HM_OK ||
-            !hm_row_lacked(&message.store_row, since, &arena).cells_count) {
+            !hm_row_missing_cells(&message.store_row, since, &arena).cells_count) {
             continue;
         }
         add_row(out, key, hm_store_column(statement, 2));

@@ -8,7 +8,8 @@
 #include "modules/store/write_order.h"
 #include <hivemind/ordered_request.h>
 
-#define HM_STORE_PASSED 16384u /* number of forwarded writes remembered for deduplication */
+#define HM_STORE_FORWARDED_MAX 16384u /* number of forwarded writes remembered for deduplication \
+                                       */
 
 /* The files of a replica. The struct outlives the open files, because jobs may still refer to
  * it. */
@@ -22,9 +23,9 @@ struct hm_store_files {
     bool is_full;                    /* the disk has space only for deletions */
     /* Changes from a peer were dropped in this batch, because the disk is full. */
     bool lacks_changes;
-    bool is_undone;   /* this batch was rolled back, because the file was closed */
-    uint64_t *room;   /* points to hm_store.room */
-    bool is_finished; /* the files were already committed in this batch */
+    bool is_undone;       /* this batch was rolled back, because the file was closed */
+    uint64_t *free_bytes; /* points to hm_store.free_bytes */
+    bool is_finished;     /* the files were already committed in this batch */
     char path[];
 };
 
@@ -54,8 +55,8 @@ struct hm_store_dataset {
     struct hm_store_message record; /* the dataset's record, decoded into `arena` */
     size_t own;                     /* index of the local replica in the record */
     struct hm_store_files *files; /* files of the local replica; NULL if this node has no replica */
-    struct hm_store_vector has;   /* version vector of the local replica at its last commit */
-    uint64_t seen;         /* timestamp of the latest write that local clients may have seen */
+    struct hm_store_vector vector; /* version vector of the local replica at its last commit */
+    uint64_t seen_time;    /* timestamp of the latest write that local clients may have seen */
     bool is_ready;         /* the replica serves clients */
     enum hm_status status; /* HM_OK, or why the replica cannot be used */
     bool is_refused;       /* peers reject the local replica because of clock skew */
@@ -108,8 +109,8 @@ struct hm_store_job {
     void (*answered)(struct hm_module_ctx *ctx, struct hm_store_job *job,
                      const struct hm_reply *reply);
     size_t peer;
-    uint64_t list;              /* log index of the record that lists the replicas */
-    struct hm_store_vector has; /* a copy of a version vector, owned by the job */
+    uint64_t list;                 /* log index of the record that lists the replicas */
+    struct hm_store_vector vector; /* a copy of a version vector, owned by the job */
     /* For a write and its push. */
     uint64_t time;
     uint8_t wanted; /* number of required acknowledgments */
@@ -125,12 +126,12 @@ struct hm_store_job {
     struct hm_ordered_request remote; /* without its body; the marks are in `remote_arena` */
     struct hm_arena remote_arena;
     /* For a forwarded request. */
-    bool is_delayed;    /* a read was refused or has timed out, possibly behind slow queries */
-    uint32_t repeats;   /* number of times that the request was repeated to the current replica */
-    bool is_peer_1_0;   /* the current replica does not support store_ordered_write */
-    uint32_t tries;     /* number of replicas tried or skipped */
-    bool may_be_made;   /* an unresponsive replica may have applied the write */
-    bool samples_clock; /* the request was sent without a deadline, to sample the peer's clock */
+    bool is_delayed;     /* a read was refused or has timed out, possibly behind slow queries */
+    uint32_t repeats;    /* number of times that the request was repeated to the current replica */
+    bool is_peer_1_0;    /* the current replica does not support store_ordered_write */
+    uint32_t tries;      /* number of replicas tried or skipped */
+    bool may_be_applied; /* an unresponsive replica may have applied the write */
+    bool samples_clock;  /* the request was sent without a deadline, to sample the peer's clock */
     /* The last peer tried may apply the write until this time; 0: it cannot apply the write. */
     hm_ms ends_at;
     /* For a pull. */
@@ -152,7 +153,7 @@ struct hm_store_job {
 struct hm_store {
     const char *directory;
     struct hm_worker writer;
-    uint64_t room; /* writer thread: disk bytes left for this batch; 0: not measured */
+    uint64_t free_bytes; /* writer thread: disk bytes left for this batch; 0: not measured */
     struct hm_worker reader;
     struct hm_worker slow;                   /* runs reads that are too slow for `reader` */
     struct hm_worker queries;                /* runs SQL queries */
@@ -160,7 +161,7 @@ struct hm_store {
     struct hm_store_files *files;            /* files of all replicas, including closed files */
     struct hm_store_job *called;             /* jobs that wait for a response */
     struct hm_store_job *until_newer_record; /* commands to retry after a conflict */
-    uint64_t passed[HM_STORE_PASSED];        /* hashes of forwarded writes received */
+    uint64_t forwarded_hashes[HM_STORE_FORWARDED_MAX]; /* hashes of forwarded writes received */
 };
 
 /* ---- store_role.c ---- */
@@ -174,7 +175,7 @@ void hm_store_job_free(struct hm_store_job *job);
 /* Queues a job on the writer thread. */
 void hm_store_add_job(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Replies to the job's request with its status, `why` and `answer`, and frees the job. */
-void hm_store_end(struct hm_module_ctx *ctx, struct hm_store_job *job);
+void hm_store_end_job(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Sends a request to the replica with index `job->peer`. `answered` is always called, possibly
  * before this function returns. */
 void hm_store_call(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t number,
@@ -249,7 +250,7 @@ void hm_store_on_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Executes a store_manage request, or forwards it to a replica that can decide on it. */
 void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Retries commands that failed with a write conflict. */
-void hm_store_manage_again(struct hm_module_ctx *ctx);
+void hm_store_retry_commands(struct hm_module_ctx *ctx);
 /* Replaces replicas that have been offline for a long time. */
 void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
 /* True if this node waits to become a replica of the dataset again, and `file` is its old file. */

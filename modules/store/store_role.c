@@ -80,7 +80,7 @@ void hm_store_job_free(struct hm_store_job *job)
     hm_buf_fini(&job->why);
     hm_arena_fini(&job->arena);
     hm_arena_fini(&job->remote_arena);
-    hm_vector_fini(&job->has);
+    hm_vector_fini(&job->vector);
     hm_vector_fini(&job->order.bases);
     hm_vector_fini(&job->receipt.bases);
     hm_free(job);
@@ -91,7 +91,7 @@ void hm_store_add_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
     hm_worker_add(&((struct hm_store *)hm_module_state(ctx))->writer, job);
 }
 
-void hm_store_end(struct hm_module_ctx *ctx, struct hm_store_job *job)
+void hm_store_end_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     if (job->wants_receipt) {
         struct hm_buf wrapped = {0};
@@ -196,7 +196,7 @@ static void reply_with_status(struct hm_module_ctx *ctx, struct hm_store_job *jo
          hm_store_look_up(hm_module_state(ctx), &job->message.store_manage.dataset, job))) {
         hm_store_report_status(ctx, &job->answer);
     }
-    hm_store_end(ctx, job);
+    hm_store_end_job(ctx, job);
 }
 
 static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
@@ -248,7 +248,7 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
 static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_store *store = hm_module_state(ctx);
-    hm_store_manage_again(ctx);
+    hm_store_retry_commands(ctx);
     for (struct hm_store_dataset *dataset = store->datasets; dataset; dataset = dataset->next) {
         if (dataset->index == 0) { /* the replica's file must be opened again */
             hm_store_follow_record(ctx, hm_name_bytes(&dataset->name));
@@ -312,7 +312,7 @@ static void on_fini(struct hm_module_ctx *ctx)
         free_list(dataset->until_ready);
         free_list(dataset->missed);
         free_list(dataset->saving);
-        hm_vector_fini(&dataset->has);
+        hm_vector_fini(&dataset->vector);
         hm_write_history_fini(&dataset->history);
         hm_arena_fini(&dataset->arena);
         hm_free(dataset);
@@ -381,7 +381,7 @@ static void report_fault(struct hm_module_ctx *ctx, const struct hm_store_datase
 
 /* The fix that doctor suggests for a leftover file; `read` is a command that prints its rows. It
  * uses no pipe, so that the file is not deleted if `read` fails or is not installed. */
-#define LEFT_FILE(read)                                                                            \
+#define LEFTOVER_FILE_FIX(read)                                                                    \
     "a leftover file may contain rows that were never replicated. Importing them overwrites "      \
     "newer rows with the "                                                                         \
     "same "                                                                                        \
@@ -412,9 +412,10 @@ static void report_leftover_files(struct hm_module_ctx *ctx)
             bool is_quarantined = strcmp(strrchr(file, '.'), "." HM_STORE_QUARANTINE) == 0;
             hm_module_status_field(
                 ctx, key,
-                is_quarantined ? LEFT_FILE("cat \"$f\"")
-                               : LEFT_FILE("sqlite3 -readonly \"$f\" \"SELECT json_object('put', "
-                                           "key, 'row', json(row)) FROM rows\""),
+                is_quarantined
+                    ? LEFTOVER_FILE_FIX("cat \"$f\"")
+                    : LEFTOVER_FILE_FIX("sqlite3 -readonly \"$f\" \"SELECT json_object('put', "
+                                        "key, 'row', json(row)) FROM rows\""),
                 path, name_size, file, name_size, file);
         }
     }

@@ -12,7 +12,7 @@
 #define WRITERS_MAX 16384u
 #define BASE64      sodium_base64_VARIANT_URLSAFE_NO_PADDING
 /* Never set in a replica number. A dataset's only replica sets this bit in `stable`. */
-#define ALONE_BIT 0x80u
+#define SOLE_REPLICA_BIT 0x80u
 
 struct hm_store_known *hm_vector_find(const struct hm_store_vector *vector, uint64_t writer)
 {
@@ -65,7 +65,7 @@ static bool acted_as_sole_replica(const struct hm_store_vector *vector,
                                   const struct hm_store_vector *other)
 {
     uint8_t own = HM_STORE_NUMBER(vector->writer);
-    return HM_STORE_NUMBER(vector->stable) == (own | ALONE_BIT) && other->stable &&
+    return HM_STORE_NUMBER(vector->stable) == (own | SOLE_REPLICA_BIT) && other->stable &&
            other->stable < vector->stable &&
            !HM_FIND(vector->writers, vector->writers_count, known,
                     HM_STORE_NUMBER(known->writer) != own && known->known >= other->stable);
@@ -139,7 +139,7 @@ uint64_t hm_vector_stable(const struct hm_store_vector *const *replicas, size_t 
             }
         }
     }
-    return count == 1 ? low | ALONE_BIT : low;
+    return count == 1 ? low | SOLE_REPLICA_BIT : low;
 }
 
 /* ---- updates ---- */

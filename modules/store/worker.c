@@ -48,16 +48,16 @@ static void *run_worker(void *argument)
     struct hm_worker *worker = argument;
     hm_ms turn_ends = 0;
     pthread_mutex_lock(&worker->lock);
-    while (worker->jobs.first || worker->of_hosts.first || !worker->ends) {
+    while (worker->jobs.first || worker->host_jobs.first || !worker->is_stopping) {
         bool is_hosts_turn =
-            worker->of_hosts.first && (!worker->jobs.first || hm_now_ms() < turn_ends);
-        struct hm_store_job *jobs = is_hosts_turn ? worker->of_hosts.first : worker->jobs.first;
+            worker->host_jobs.first && (!worker->jobs.first || hm_now_ms() < turn_ends);
+        struct hm_store_job *jobs = is_hosts_turn ? worker->host_jobs.first : worker->jobs.first;
         if (!jobs) {
             pthread_cond_wait(&worker->changed, &worker->lock);
             continue;
         }
         if (is_hosts_turn) {
-            worker->of_hosts.first = jobs->next;
+            worker->host_jobs.first = jobs->next;
             jobs->next = NULL;
         } else {
             worker->jobs.first = NULL;
@@ -90,7 +90,7 @@ enum hm_status hm_worker_start(struct hm_worker *worker, struct hm_module_ctx *c
 void hm_worker_add(struct hm_worker *worker, struct hm_store_job *job)
 {
     struct hm_job_queue *queue =
-        job->is_of_host && !worker->finish ? &worker->of_hosts : &worker->jobs;
+        job->is_of_host && !worker->finish ? &worker->host_jobs : &worker->jobs;
     job->next = NULL;
     HM_SCOPED_LOCK(&worker->lock);
     *(queue->first ? &queue->last->next : &queue->first) = job;
@@ -102,7 +102,7 @@ void hm_worker_stop(struct hm_worker *worker)
 {
     if (worker->ctx) {
         pthread_mutex_lock(&worker->lock);
-        worker->ends = true;
+        worker->is_stopping = true;
         pthread_cond_signal(&worker->changed);
         pthread_mutex_unlock(&worker->lock);
         (void)pthread_join(worker->thread, NULL);

@@ -22,8 +22,9 @@ struct hm_worker {
     pthread_mutex_t lock; /* protects the following fields */
     pthread_cond_t changed;
     struct hm_job_queue jobs;
-    struct hm_job_queue of_hosts; /* jobs requested by host-only nodes; unused if `finish` is set */
-    bool ends;
+    /* Jobs requested by host-only nodes; unused if `finish` is set. */
+    struct hm_job_queue host_jobs;
+    bool is_stopping;
     /* Called after a batch has run, before any job's `done`. May be NULL. */
     void (*finish)(struct hm_worker *worker, struct hm_store_job *jobs);
 };

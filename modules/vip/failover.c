@@ -89,7 +89,7 @@ static void visit_instance(void *context, const struct hm_module_instance *insta
                                          hm_name_equal(&vip->service, instance->service));
         uint64_t quarters = instance->suspect ? 0 : holds_another ? 1 : 2;
         uint64_t rank = is_subject ? 1 : score / 4 + quarters * (UINT64_MAX / 4);
-        if (can_have && rank < ranking->below && rank >= ranking->rank) {
+        if (can_have && rank < ranking->rank_limit && rank >= ranking->rank) {
             ranking->first = host;
             ranking->rank = rank;
         }
@@ -107,7 +107,7 @@ struct hm_vip_ranking hm_vip_rank_hosts(struct hm_module_ctx *ctx, const struct 
 {
     struct hm_bytes ip = {vip->ip, sizeof vip->ip};
     struct ranking_pass pass = {
-        .ranking = {.ctx = ctx, .seed = hm_hash(0, ip), .host = host, .below = below}};
+        .ranking = {.ctx = ctx, .seed = hm_hash(0, ip), .host = host, .rank_limit = below}};
     read_members(&pass);
     if (hm_name_is(service, HM_SITES_SERVICE)) {
         hm_module_instances(ctx, service, visit_fitness, &pass);

@@ -10,11 +10,11 @@
 #define ANNOUNCE_MS 4000u
 #define REPEAT_MS   250u /* interval between announcements during ANNOUNCE_MS */
 /* Interval between later announcements, in case neighbors missed the first announcements. */
-#define REFRESH_MS 5000u
-#define LEAVES_MS  5000u /* how long a holder is suspected after its shutdown notice */
-#define REROUTE_MS 300000u
-#define RUNS_MAX   4    /* maximum concurrent runs of the command, since a run may hang */
-#define GONE_MS    200u /* time for the holder of a removed VIP to release it */
+#define REFRESH_MS            5000u
+#define SHUTDOWN_SUSPICION_MS 5000u /* how long a holder is suspected after its shutdown notice */
+#define REROUTE_MS            300000u
+#define RUNS_MAX              4 /* maximum concurrent runs of the command, since a run may hang */
+#define GONE_MS               200u /* time for the holder of a removed VIP to release it */
 #define PACKETS_MAX                                                              \
     1000 /* maximum packets read per call, so that a flood cannot stall the node \
           */
@@ -92,7 +92,7 @@ static bool has_network_moved(struct hm_vip *vip, hm_ms now)
     }
     vip->interface_checked_at = now;
     return hm_vip_find_link(&vip->addr, false, &link) && link.index != vip->link.index &&
-           link.bits >= vip->link.bits && !link.is_tied;
+           link.bits >= vip->link.bits && !link.is_ambiguous;
 }
 
 /* Rereads the interface, whose MAC address may change, as a bridge's does when a VM starts. If
@@ -210,8 +210,8 @@ void hm_vip_on_claims(void *user, int)
         }
         snprintf(text, sizeof text, "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3],
                  mac[4], mac[5]);
-        if (received.leaves) {
-            vip->leaves_until = hm_module_now(ctx) + LEAVES_MS;
+        if (received.is_shutdown) {
+            vip->leaves_until = hm_module_now(ctx) + SHUTDOWN_SUSPICION_MS;
             hm_module_wake(ctx, hm_module_now(ctx));
         } else if (vip->token && !vip->index && !vip->write && !vip->probed_at) {
             vip->takeover_at = vip->is_claimed ? vip->takeover_at : hm_module_now(ctx) + GONE_MS;

@@ -108,12 +108,13 @@ static void consider_interface(const struct local_address *local, const struct h
     if (!(is_better || is_tied) || !hm_vip_read_link(&(struct hm_vip_link){local->index})) {
         return;
     }
-    best->is_tied = !is_better;
+    best->is_ambiguous = !is_better;
     if (is_better) {
         best->index = local->index;
         best->bits = bits;
         /* Point-to-point networks have no reserved addresses (RFC 3021, RFC 6164). */
-        best->is_edge = bits && (is_first || is_last) && bits + 1 < 8 * hm_addr_ip_bytes(vip);
+        best->is_reserved_address =
+            bits && (is_first || is_last) && bits + 1 < 8 * hm_addr_ip_bytes(vip);
     }
 }
 
@@ -291,9 +292,9 @@ static bool receive_arp(int fd, struct hm_vip_received *out)
             const uint8_t zero_ip[4] = {0};
             *out =
                 (struct hm_vip_received){.vip.family = 4, .interface = (unsigned)from.sll_ifindex};
-            out->leaves =
+            out->is_shutdown =
                 arp.ea_hdr.ar_op == htons(ARPOP_REPLY) && !memcmp(arp.arp_spa, zero_ip, 4);
-            memcpy(out->vip.ip, out->leaves ? arp.arp_tpa : arp.arp_spa, 4);
+            memcpy(out->vip.ip, out->is_shutdown ? arp.arp_tpa : arp.arp_spa, 4);
             memcpy(out->mac, arp.arp_sha, ETH_ALEN);
             return true;
         }
@@ -323,7 +324,7 @@ static bool receive_advertisement(int fd, struct hm_vip_received *out)
         if (got == sizeof packet && packet.option.nd_opt_type == ND_OPT_TARGET_LINKADDR &&
             hops == NEIGHBOUR_HOPS) {
             *out = (struct hm_vip_received){.vip.family = 6, .interface = info.ipi6_ifindex};
-            out->leaves = packet.head.nd_na_flags_reserved == 0;
+            out->is_shutdown = packet.head.nd_na_flags_reserved == 0;
             memcpy(out->vip.ip, &packet.head.nd_na_target, 16);
             memcpy(out->mac, packet.mac, ETH_ALEN);
             return true;

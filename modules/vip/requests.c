@@ -117,7 +117,7 @@ static void acquire_vip(struct hm_module_ctx *ctx, uint64_t token, const struct 
         hm_vip_reply(ctx, &token, HM_DENIED, "",
                      "%s is outside the networks of node %s, or the link to that network is down",
                      vip->text, own);
-    } else if (link.is_edge && !vip->index) {
+    } else if (link.is_reserved_address && !vip->index) {
         hm_vip_reply(ctx, &token, HM_BAD_ARGUMENT, "",
                      "%s is the first or last address of its network (%s) and cannot be assigned: "
                      "choose an address between the two",

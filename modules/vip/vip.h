@@ -39,8 +39,8 @@ struct hm_vip_link {
     bool is_own;        /* the address is a regular local address, and is never changed */
     /* Prefix length of the interface's network; 0 if the VIP is outside that network. */
     unsigned bits;
-    bool is_edge; /* the VIP is the network's first or last (reserved) address */
-    bool is_tied; /* another interface is in the same network */
+    bool is_reserved_address; /* the VIP is the network's first or last (reserved) address */
+    bool is_ambiguous;        /* another interface is in the same network */
 };
 
 /* Finds the interface whose network contains `vip`, ignoring interfaces without a carrier. If
@@ -100,7 +100,7 @@ struct hm_vip_received {
     struct hm_addr vip;
     uint8_t mac[6];
     unsigned interface;
-    bool leaves; /* a shutdown notice instead of a claim */
+    bool is_shutdown; /* a shutdown notice instead of a claim */
 };
 /* Returns true if a local interface has this MAC address. Slow with many interfaces. */
 bool hm_vip_is_own_mac(const uint8_t mac[6]);
@@ -214,8 +214,8 @@ struct hm_vip_ranking {
     bool is_outside; /* `host` is excluded because its nginx is not a member */
     unsigned before; /* number of eligible hosts that are ranked before `host` */
     /* Only ranks below this value count; suspected hosts rank low, and `host` lowest. */
-    uint64_t below;
-    struct hm_name first; /* best eligible host under `below`; empty if none */
+    uint64_t rank_limit;
+    struct hm_name first; /* best eligible host under `rank_limit`; empty if none */
     uint64_t rank;        /* rank of `first` */
     struct hm_name last;  /* the previous host that was ranked */
     /* Best nginx fitness of all hosts (flags such as HM_VIP_AT_PORT_80); hosts with a lower

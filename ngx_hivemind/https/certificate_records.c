@@ -607,7 +607,7 @@ void hm_https_start(struct hm_https *https, struct hm_module_ctx *ctx)
                                                           HM_EXPOSED_SECRETS_PREFIX HM_NGINX_ROLE,
                                                       .number = HM_NGINX_REQUEST_SECRET,
                                                       .fingerprint = make_public_half,
-                                                      .misses = misses_added};
+                                                      .lacks_secret = misses_added};
     *https = (struct hm_https){.ctx = ctx,
                                .secret = {.kind = &kind, .wanted = https->uses_certificates},
                                .writer = https->writer,

@@ -12,14 +12,14 @@ static void print_addr(const char *name, const struct hm_addr *addr)
     printf(", \"%s\": \"%s\"", name, hm_addr_format(addr, text));
 }
 
-static void print_enrolled(const struct hm_enrolled *enrolled)
+static void print_enrolled(const struct hm_enroll_result *enrolled)
 {
     char text[HM_ADDR_TEXT_BYTES];
     printf("{\"key_id\": \"%08x\", \"control_total\": %u, \"becomes_control\": %s",
            hm_key_id(&enrolled->key), enrolled->control_total,
            enrolled->becomes_control ? "true" : "false");
     print_addr("member", &enrolled->member);
-    print_addr("seen", &enrolled->seen);
+    print_addr("seen", &enrolled->observed_addr);
     printf(", \"controls\": [");
     for (size_t i = 0; i < enrolled->control_count; i++) {
         printf("%s\"%s\"", i ? ", " : "", hm_addr_format(&enrolled->controls[i], text));
@@ -35,7 +35,7 @@ int main(int argc, char **argv)
 {
     char text[1024] = "";
     struct hm_token token;
-    struct hm_enrolled enrolled;
+    struct hm_enroll_result enrolled;
     struct hm_buf error = {0};
     struct hm_key secret = {{1, argc > 2 && strcmp(argv[2], "--other") == 0}};
     struct hm_enroll_options request = {

@@ -144,7 +144,7 @@ static void init_keys(struct hm_dns *dns)
                                                           HM_EXPOSED_SECRETS_PREFIX HM_DNS_ROLE,
                                                       .number = HM_DNS_REQUEST_SECRET,
                                                       .fingerprint = hash_secret,
-                                                      .misses = misses_key};
+                                                      .lacks_secret = misses_key};
     dns->sealed_keys->secret.kind = &kind;
 }
 

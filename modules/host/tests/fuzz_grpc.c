@@ -22,7 +22,7 @@ static enum hm_grpc_progress read_pieces(struct hm_bytes bytes, size_t piece)
     }
     HM_ASSERT(progress != HM_GRPC_MORE || bytes.size < HM_GRPC_RECEIVED_BYTES_MAX);
     HM_ASSERT(output.size <= 2 * HM_GRPC_RECEIVED_BYTES_MAX);
-    why = hm_grpc_call_why(call);
+    why = hm_grpc_call_failure_reason(call);
     HM_ASSERT((*why != '\0') == (progress == HM_GRPC_FAILED) && strlen(why) <= 200);
     for (; *why; why++) {
         HM_ASSERT(*why >= ' ' && *why <= '~' && *why != '"');

@@ -63,7 +63,7 @@ static void expect_result(const struct hm_buf *server, const char *why)
             progress =
                 hm_grpc_call_read(call, (struct hm_bytes){server->data + at, *piece}, &output);
         }
-        assert_string_equal(hm_grpc_call_why(call), why ? why : "");
+        assert_string_equal(hm_grpc_call_failure_reason(call), why ? why : "");
         assert_int_equal(progress, why ? HM_GRPC_FAILED : HM_GRPC_SERVING);
         assert_true(output.size <= 2 * HM_GRPC_RECEIVED_BYTES_MAX);
         hm_grpc_call_free(call);

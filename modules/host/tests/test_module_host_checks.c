@@ -194,7 +194,7 @@ TEST(a_label_has_no_check_on_the_loopback_address)
     for (uint32_t i = 0; i < 2; i++) {
         struct hm_service service = {.tags = &tags[i], .tags_count = 2 - i};
         struct hm_check_plan plan = hm_check_plan_of_tags(&service, NULL);
-        assert_int_equal((plan.next ? plan.next : &plan)->here, i);
+        assert_int_equal((plan.next ? plan.next : &plan)->on_loopback, i);
         hm_check_plan_fini(&plan);
     }
 }
@@ -246,7 +246,8 @@ TEST(a_command_that_times_out_fails_once)
                        "command: sleep 9}}]\n");
     const struct hm_host *host = hm_module_state(&ctx);
     fixture_advance(&ctx, ctx.now + 300);
-    assert_string_equal(hm_check_why(host->settings.services.items[0]->check), "timed out");
+    assert_string_equal(hm_check_failure_reason(host->settings.services.items[0]->check),
+                        "timed out");
     fixture_fini(&ctx);
 }
 

@@ -13,7 +13,7 @@
 #define BYTES       HM_SHARED_SECRET_BYTES
 #define ALL_BYTES   (BYTES * HM_SHARED_SECRETS_MAX)
 #define REQUEST_MS  2000
-#define AGAIN_MS    2000  /* interval between rounds of requests */
+#define RETRY_MS    2000  /* interval between rounds of requests */
 #define SILENT_MS   30000 /* after this, an unresponsive node is assumed to lack the secret */
 #define WRITE_MS    5000
 /* Time for all nodes to fetch a new secret; longer than two rounds of requests. */
@@ -146,20 +146,20 @@ bool hm_shared_secret_tick(struct hm_shared_secret *secret, struct hm_module_ctx
         !(lacks && !is_past && complete && query_next_node(secret, ctx))) {
         /* A secret that this node lacks may be replaced only while no record needs it, and after a
          * delay: the node that created it may not know yet that it was committed. */
-        hm_ms wait_ms = secret->is_unsure ? SILENT_MS : AGAIN_MS;
+        hm_ms wait_ms = secret->is_unsure ? SILENT_MS : RETRY_MS;
         bool replaces = secret->missing_at && now >= secret->missing_at + wait_ms &&
-                        !secret->kind->misses(secret, ctx);
+                        !secret->kind->lacks_secret(secret, ctx);
         secret->is_unsure = false;
         /* A node without all records has not queried any peer yet. */
         secret->missing_at = lacks && complete && !secret->missing_at ? now : secret->missing_at;
         bool may_replace = !lacks || is_past || replaces;
         /* A write may be committed before its record is known here. */
-        bool has_recent_write = secret->written_at && now < secret->written_at + AGAIN_MS;
+        bool has_recent_write = secret->written_at && now < secret->written_at + RETRY_MS;
         if (complete && secret->wanted && may_replace && !has_recent_write) {
             secret->written_at = now;
             write_fingerprint(secret, ctx, record);
         } else if (record || secret->wanted) {
-            secret->next_check_at = now + AGAIN_MS;
+            secret->next_check_at = now + RETRY_MS;
         }
     }
     return secret->is_ready != was_ready;
@@ -198,7 +198,7 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
             role);
     }
     if (count < 2 && secret->is_ready &&
-        secret->kind->misses(&(struct hm_shared_secret){.count = 0}, ctx)) {
+        secret->kind->lacks_secret(&(struct hm_shared_secret){.count = 0}, ctx)) {
         hm_module_status_field(
             ctx, HM_STATUS_FIELD_UNREPLICATED,
             "only this machine has the secret of role %s, and the keys that it encrypts "

@@ -32,7 +32,7 @@ struct hm_shared_secret_kind {
     void (*fingerprint)(const uint8_t secret[HM_SHARED_SECRET_BYTES],
                         uint8_t out[HM_SHARED_SECRET_BYTES]);
     /* Returns true if an irreplaceable record cannot be decrypted with `has`. */
-    bool (*misses)(const struct hm_shared_secret *has, const struct hm_module_ctx *ctx);
+    bool (*lacks_secret)(const struct hm_shared_secret *has, const struct hm_module_ctx *ctx);
 };
 
 /* Zero-initialize and set `kind`. The first lookup is then due immediately. */

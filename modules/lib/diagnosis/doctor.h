@@ -38,19 +38,19 @@ void hm_doctor_fix(struct hm_doctor *doctor, const char *format, ...)
 #define hm_doctor_fix_on(doctor, node, ...)                              \
     ((doctor)->problems.items[(doctor)->problems.count - 1].on = (node), \
      hm_doctor_fix(doctor, __VA_ARGS__))
-/* Like hm_doctor_fix, but without quoting. Quote the arguments with hm_doctor_word. */
+/* Like hm_doctor_fix, but without quoting. Quote the arguments with hm_doctor_shell_quote. */
 void hm_doctor_fix_composed(struct hm_doctor *doctor, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* True if the check of this name has a finding. */
 bool hm_doctor_has_problem(const struct hm_doctor *doctor, const char *check);
 /* Quotes a word for the shell if necessary. The result is valid until hm_doctor_fini. */
-const char *hm_doctor_word(struct hm_doctor *doctor, const char *word);
+const char *hm_doctor_shell_quote(struct hm_doctor *doctor, const char *word);
 
 /* ---- the examined node ---- */
 
 /* Another node, and which packets pass between it and this machine. */
-enum hm_way { HM_WAY_UNKNOWN, HM_WAY_OPEN, HM_WAY_CLOSED };
-enum hm_packets { HM_PACKETS_UDP, HM_PACKETS_TCP, HM_PACKETS_FULL, HM_PACKETS_KINDS };
+enum hm_reachability { HM_REACHABILITY_UNKNOWN, HM_REACHABILITY_OPEN, HM_REACHABILITY_CLOSED };
+enum hm_packet_kind { HM_PACKETS_UDP, HM_PACKETS_TCP, HM_PACKETS_FULL, HM_PACKETS_KINDS };
 
 struct hm_neighbour {
     struct hm_name name; /* empty: unknown */
@@ -61,7 +61,7 @@ struct hm_neighbour {
     struct hm_id id;          /* valid if `dial` is HM_CONNECTION_GREETED */
     uint32_t rejected_key_id; /* its first cluster key, if the examined node lacks it; else 0 */
     bool lacks_second_key;    /* it does not accept the examined node's second cluster key */
-    enum hm_way outbound[HM_PACKETS_KINDS], inbound[HM_PACKETS_KINDS];
+    enum hm_reachability outbound[HM_PACKETS_KINDS], inbound[HM_PACKETS_KINDS];
     int64_t clock_ms; /* how far its clock is ahead of this machine's */
     bool has_clock;
 };
@@ -159,7 +159,7 @@ void hm_doctor_fix_no_node(struct hm_doctor *doctor);
 /* Adds the fix for a clone of a machine that `init` or `join` set up with nginx, where both
  * nodes need new identities. Returns false, and adds nothing, for any other machine. With
  * `may_be_original`, such as when only nginx is rejected, the command is printed as a comment. */
-bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original);
+bool hm_doctor_fix_clone(struct hm_doctor *doctor, bool may_be_original);
 /* Adds commands that open a port in this machine's firewall, for incoming or outgoing packets.
  * False: the firewall drops nothing, or this user cannot read its rules, which is noted. */
 bool hm_doctor_fix_firewall(struct hm_doctor *doctor, const char *protocol, uint16_t port,

@@ -37,7 +37,7 @@ bool hm_doctor_has_problem(const struct hm_doctor *doctor, const char *check)
                    strcmp(finding->check, check) == 0) != NULL;
 }
 
-const char *hm_doctor_word(struct hm_doctor *doctor, const char *word)
+const char *hm_doctor_shell_quote(struct hm_doctor *doctor, const char *word)
 {
     HM_LOCAL(hm_buf, quoted);
     hm_text_put_word(&quoted, word);

@@ -92,7 +92,7 @@ void hm_doctor_fix_no_node(struct hm_doctor *doctor)
                           "run `hivemind join -` instead");
 }
 
-bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original)
+bool hm_doctor_fix_clone(struct hm_doctor *doctor, bool may_be_original)
 {
     bool has_two_nodes = strcmp(doctor->file, HM_SETUP_FILE) == 0 && hm_control_find_nginx(NULL);
     if (has_two_nodes) {

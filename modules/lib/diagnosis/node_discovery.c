@@ -428,8 +428,8 @@ bool hm_doctor_inspect(struct hm_doctor *doctor, const char *file)
     if (!doctor->answers && *doctor->file) {
         doctor->pid = find_pid_by_file(doctor);
     }
-    doctor->file_word = hm_doctor_word(doctor, doctor->file);
-    doctor->data_word = hm_doctor_word(
+    doctor->file_word = hm_doctor_shell_quote(doctor, doctor->file);
+    doctor->data_word = hm_doctor_shell_quote(
         doctor, doctor->has_settings ? (const char *)doctor->location.data.data : "");
     find_unit(doctor);
     find_user(doctor);

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #define HEADER_BYTES 12
-#define AGAIN_MS     250 /* interval at which the query is repeated */
+#define RETRY_MS     250 /* interval at which the query is repeated */
 
 /* ---- messages ---- */
 
@@ -83,7 +83,7 @@ static enum hm_status exchange_query(int fd, struct hm_bytes question, uint32_t 
             if (send(fd, question.data, question.size, MSG_NOSIGNAL) < 0) {
                 return HM_UNREACHABLE;
             }
-            again = now + AGAIN_MS;
+            again = now + RETRY_MS;
         }
         struct pollfd wait = {.fd = fd, .events = POLLIN};
         (void)poll(&wait, 1, (int)((again < end ? again : end) - now));

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ABOUT "# Forwards the cluster zones to the Hivemind DNS server.\n"
+#define FILE_COMMENT "# Forwards the cluster zones to the Hivemind DNS server.\n"
 
 /* ---- finding the resolver ---- */
 
@@ -31,7 +31,7 @@ struct hm_addr hm_resolver_parse(struct hm_bytes resolv_conf)
 enum hm_resolver_kind hm_resolver_kind_of(const char *program, const char *unit)
 {
     /* The kernel cuts names at 15 bytes, so systemd-resolved is called "systemd-resolve". */
-    static const struct known {
+    static const struct known_resolver {
         const char *program;
         enum hm_resolver_kind kind;
     } known[] = {{"systemd-resolve", HM_RESOLVER_RESOLVED},
@@ -41,8 +41,8 @@ enum hm_resolver_kind hm_resolver_kind_of(const char *program, const char *unit)
     if (strcmp(program, "dnsmasq") == 0 && strcmp(unit, "NetworkManager.service") == 0) {
         return HM_RESOLVER_NETWORK_MANAGER;
     }
-    const struct known *found = HM_FIND(known, HM_COUNT(known), one,
-                                        strncmp(program, one->program, strlen(one->program)) == 0);
+    const struct known_resolver *found = HM_FIND(
+        known, HM_COUNT(known), one, strncmp(program, one->program, strlen(one->program)) == 0);
     return found ? found->kind : HM_RESOLVER_OTHER;
 }
 
@@ -72,10 +72,10 @@ void hm_resolver_find(struct hm_local_resolver *out)
 
 /* ---- forwarding configuration ---- */
 
-const struct hm_resolver_way *hm_resolver_way(enum hm_resolver_kind kind)
+const struct hm_resolver_setup *hm_resolver_setup(enum hm_resolver_kind kind)
 {
     /* Keep these directories in sync with modules/setup/resolver.sh. */
-    static const struct hm_resolver_way ways[] = {
+    static const struct hm_resolver_setup ways[] = {
         [HM_RESOLVER_NONE] = {"none", NULL, NULL},
         [HM_RESOLVER_REMOTE] = {"the network's resolver", NULL, NULL},
         [HM_RESOLVER_OTHER] = {"another resolver", NULL, NULL},
@@ -169,9 +169,9 @@ static void write_unbound(const char *const *zones, size_t count, const struct h
 void hm_resolver_write(enum hm_resolver_kind kind, const char *const *zones, size_t zone_count,
                        const struct hm_addr *servers, size_t server_count, struct hm_buf *out)
 {
-    HM_ASSERT(hm_resolver_way(kind)->file != NULL);
+    HM_ASSERT(hm_resolver_setup(kind)->file != NULL);
     HM_ASSERT(server_count >= 1 && server_count <= hm_resolver_servers_max(kind));
-    hm_buf_append_text(out, ABOUT);
+    hm_buf_append_text(out, FILE_COMMENT);
     if (kind == HM_RESOLVER_RESOLVED) {
         write_resolved(zones, zone_count, servers, server_count, out);
     } else if (kind == HM_RESOLVER_UNBOUND) {

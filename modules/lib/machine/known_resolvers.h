@@ -26,7 +26,7 @@ struct hm_local_resolver {
 };
 
 /* How to make a resolver forward a zone: the file to write, and the unit to restart after that. */
-struct hm_resolver_way {
+struct hm_resolver_setup {
     const char *name; /* "systemd-resolved" */
     const char *file; /* NULL: it cannot be configured */
     const char *unit; /* the unit to restart afterwards */
@@ -41,7 +41,7 @@ struct hm_addr hm_resolver_parse(struct hm_bytes resolv_conf);
 /* The kind of a resolver, from the names of its program and unit ("": unknown). */
 enum hm_resolver_kind hm_resolver_kind_of(const char *program, const char *unit);
 
-const struct hm_resolver_way *hm_resolver_way(enum hm_resolver_kind kind);
+const struct hm_resolver_setup *hm_resolver_setup(enum hm_resolver_kind kind);
 /* Returns how many DNS servers the resolver's file may list; at most HM_RESOLVER_SERVERS_MAX. */
 size_t hm_resolver_servers_max(enum hm_resolver_kind kind);
 /* Appends the content of the resolver's file that forwards `zones` to at least one server. */

@@ -29,7 +29,7 @@ static void write_peers(const struct hm_setup_plan *plan, struct hm_buf *out)
             hm_buf_printf(out, " 127.0.0.1:%u", own.port);
         }
     }
-    bool uses_file = plan->configured && !plan->returns;
+    bool uses_file = plan->configured && !plan->is_rejoining;
     const char *const *join =
         uses_file ? (const char *const *)plan->settings.join : plan->request->join;
     size_t count = uses_file ? plan->settings.join_count : plan->request->join_count;

@@ -146,7 +146,7 @@ size_t hm_setup_read_nginx_node(const char *directive, char (*out)[HM_SETUP_WORD
     return count;
 }
 
-bool hm_setup_read_present(struct hm_setup_plan *plan)
+bool hm_setup_read_existing_node(struct hm_setup_plan *plan)
 {
     HM_LOCAL(hm_buf, error);
     char name[HM_SETUP_WORD_BYTES];
@@ -344,7 +344,7 @@ static void choose_roles(struct hm_setup_plan *plan)
     plan->roles = request->roles;
     if (request->roles == 0) {
         bool control = request->control || request->join_count == 0;
-        plan->roles = request->former ? request->former : HM_SETUP_DNS | HM_SETUP_HOST;
+        plan->roles = request->former_roles ? request->former_roles : HM_SETUP_DNS | HM_SETUP_HOST;
         plan->roles &= ~(unsigned)HM_SETUP_NGINX; /* choose_nginx() adds it where nginx can run */
         plan->roles |= control ? HM_SETUP_CONTROL | HM_SETUP_HTTP : 0u;
     }
@@ -469,7 +469,7 @@ static struct hm_addr choose_public_address(const struct hm_setup *request)
 static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *error)
 {
     unsigned request = plan->request->roles;
-    unsigned chosen = request ? request : plan->request->former;
+    unsigned chosen = request ? request : plan->request->former_roles;
     bool found = hm_nginx_find(&plan->nginx);
     bool able = found && (plan->nginx.module[0] || plan->nginx.enabled[0]);
     plan->http_port = plan->request->http_port ? plan->request->http_port
@@ -619,16 +619,16 @@ enum hm_status hm_setup_plan_make(const struct hm_setup *request, struct hm_setu
     }
     if (status == HM_OK && out->configured) {
         status = compare_with_config(out, error);
-        out->adds = request->backup ? (request->former | HM_SETUP_CONTROL) &
+        out->adds = request->backup ? (request->former_roles | HM_SETUP_CONTROL) &
                                           ~(out->roles | (unsigned)HM_SETUP_NGINX)
                                     : 0;
         out->roles |= out->adds;
         find_busy(out);
         for (size_t i = 0; i < request->join_count; i++) {
-            out->returns |= !HM_FIND(out->settings.join, out->settings.join_count, one,
-                                     strcmp(*one, request->join[i]) == 0);
+            out->is_rejoining |= !HM_FIND(out->settings.join, out->settings.join_count, one,
+                                          strcmp(*one, request->join[i]) == 0);
         }
-        out->lost = out->lost && !out->returns && !request->backup;
+        out->lost = out->lost && !out->is_rejoining && !request->backup;
     }
     if (status == HM_OK) {
         status = choose_nginx(out, error);

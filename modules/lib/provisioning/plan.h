@@ -32,11 +32,11 @@ unsigned hm_setup_role_of(const struct hm_name *name);
 
 struct hm_setup_plan {
     const struct hm_setup *request;
-    bool configured;  /* HM_SETUP_FILE exists, and decides everything below */
-    bool lost;        /* configured, but has no cluster and no member to contact */
-    bool returns;     /* configured, and rejoining through members that its files lack */
-    uint64_t cluster; /* last cluster of the node, from its data; 0: none */
-    bool votes;       /* the node has control data of that cluster, and keeps it */
+    bool configured;   /* HM_SETUP_FILE exists, and decides everything below */
+    bool lost;         /* configured, but has no cluster and no member to contact */
+    bool is_rejoining; /* configured, and rejoining through members that its files lack */
+    uint64_t cluster;  /* last cluster of the node, from its data; 0: none */
+    bool votes;        /* the node has control data of that cluster, and keeps it */
     struct hm_loader loader;
     struct hm_settings settings;
     struct hm_node_location location; /* location of the daemon */
@@ -69,7 +69,7 @@ HM_MUST_USE enum hm_status hm_setup_plan_make(const struct hm_setup *request,
 void hm_setup_plan_fini(struct hm_setup_plan *plan);
 /* Reads the name, roles and paths of the daemon or, without a daemon, of the nginx node into an
  * empty plan. Returns false if the machine is not set up or its configuration is invalid. */
-bool hm_setup_read_present(struct hm_setup_plan *plan);
+bool hm_setup_read_existing_node(struct hm_setup_plan *plan);
 
 /* Returns true if an earlier run has written the file that makes nginx a cluster member. */
 bool hm_setup_has_nginx_node(void);

@@ -48,13 +48,13 @@ struct hm_setup_service {
 
 /* What to set up. The pointers must stay valid during the call. */
 struct hm_setup {
-    const char *command; /* such as "hivemind join"; written to the generated files */
-    char *again;         /* the command line that resumes the setup; a restore removes --replace */
-    const char *name;    /* name of the node; NULL: the host name */
-    unsigned roles;      /* bits of enum hm_setup_role; 0: the defaults for this machine */
-    unsigned former;     /* with a backup: the roles that this machine had; 0: unknown */
-    bool keeps_roles;    /* without `roles`, do not add nginx to a configured machine */
-    bool control;        /* the cluster has too few control nodes */
+    const char *command;  /* such as "hivemind join"; written to the generated files */
+    char *resume_command; /* the command line that resumes the setup; a restore removes --replace */
+    const char *name;     /* name of the node; NULL: the host name */
+    unsigned roles;       /* bits of enum hm_setup_role; 0: the defaults for this machine */
+    unsigned former_roles;    /* with a backup: the roles that this machine had; 0: unknown */
+    bool keeps_roles;         /* without `roles`, do not add nginx to a configured machine */
+    bool control;             /* the cluster has too few control nodes */
     const char *const *zones; /* none: the configured zones, else the cluster's, else home.arpa */
     size_t zone_count;
     const char *const *join; /* members, such as "10.0.0.1:9610"; none: bootstrap a cluster */
@@ -94,7 +94,7 @@ HM_MUST_USE enum hm_status hm_setup_parse_address(const char *text, struct hm_ad
 bool hm_setup_is_member(struct hm_buf *who);
 
 /* The existing node of a machine: its daemon or, without a daemon, its nginx node. */
-struct hm_setup_present {
+struct hm_setup_existing_node {
     struct hm_name
         name;         /* name of the machine; empty: it is not set up, or its file has an error */
     unsigned roles;   /* bits of enum hm_setup_role */
@@ -104,10 +104,10 @@ struct hm_setup_present {
     bool runs;
     /* The node is a member and reaches a control node. A member that does not trust a restored
      * control node reaches none, although it may report itself as healthy. */
-    bool is_inside;
+    bool reaches_control;
 };
 /* Reads this machine's files and queries its node. Takes up to 6 s. */
-struct hm_setup_present hm_setup_inspect_node(void);
+struct hm_setup_existing_node hm_setup_inspect_node(void);
 
 /* True if the cluster has revoked the key of a node that runs on this machine. */
 bool hm_setup_is_revoked(void);

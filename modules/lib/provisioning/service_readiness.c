@@ -180,17 +180,17 @@ static bool reaches_control(const char *socket)
     return reaches;
 }
 
-struct hm_setup_present hm_setup_inspect_node(void)
+struct hm_setup_existing_node hm_setup_inspect_node(void)
 {
     HM_LOCAL(hm_setup_plan, plan);
     HM_LOCAL(hm_buf, text);
-    if (!hm_setup_read_present(&plan)) {
-        return (struct hm_setup_present){0};
+    if (!hm_setup_read_existing_node(&plan)) {
+        return (struct hm_setup_existing_node){0};
     }
     const char *socket = hm_buf_text(&plan.location.control);
     enum hm_status status = query_summary_at(socket, &text, NULL);
     bool is_joining = status == HM_NOT_FOUND || status == HM_DENIED || status == HM_NAME_TAKEN;
-    return (struct hm_setup_present){
+    return (struct hm_setup_existing_node){
         .name = plan.name,
         .roles = plan.roles,
         .has_trusted =
@@ -198,7 +198,7 @@ struct hm_setup_present hm_setup_inspect_node(void)
         .has_endorsement =
             hm_text_read_in(hm_buf_text(&plan.location.data), HM_NODE_ENDORSEMENT_FILE, &text),
         .runs = status != HM_UNREACHABLE && status != HM_REMOVED,
-        .is_inside = !is_joining && status != HM_REMOVED && reaches_control(socket)};
+        .reaches_control = !is_joining && status != HM_REMOVED && reaches_control(socket)};
 }
 
 /* Appends the last line that the node has logged. */

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define ASIDES_MAX 100
-#define MOVE_MS    600000
+#define QUARANTINES_MAX 100
+#define MOVE_MS         600000
 
 const struct hm_file_owner hm_setup_root_file = {0, 0, 0644};
 
@@ -25,41 +25,43 @@ void hm_setup_print(struct hm_setup_steps *steps, const char *format, ...)
     steps->changes++;
 }
 
-int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm_buf *text,
-                 struct hm_setup_file *out)
+int hm_setup_write_file(struct hm_setup_steps *steps, const char *path, const struct hm_buf *text,
+                        struct hm_setup_file *out)
 {
     HM_LOCAL(hm_buf, sealed);
     struct hm_buf error = {0};
     hm_generated_file_seal(steps->plan->request->command, hm_buf_view(text), &sealed);
-    *out = (struct hm_setup_file){.path = path,
-                                  .was = hm_generated_file_check(path, hm_buf_view(&sealed))};
+    *out = (struct hm_setup_file){
+        .path = path, .previous_state = hm_generated_file_check(path, hm_buf_view(&sealed))};
     enum hm_status status = HM_OK;
-    if (out->was == HM_GENERATED_EDITED) {
+    if (out->previous_state == HM_GENERATED_EDITED) {
         printf("  kept %s because you edited it; --dry-run shows the generated version\n", path);
-    } else if (out->was != HM_GENERATED_SAME) {
-        if (out->was == HM_GENERATED_STALE) {
+    } else if (out->previous_state != HM_GENERATED_SAME) {
+        if (out->previous_state == HM_GENERATED_STALE) {
             (void)hm_text_read(path, &out->before);
         }
         status = hm_file_write(path, hm_buf_view(&sealed), &hm_setup_root_file, true, &error);
     }
-    if (status == HM_OK && hm_setup_was_put(out)) {
-        hm_setup_print(steps, "%s %s", out->was == HM_GENERATED_STALE ? "updated" : "wrote", path);
+    if (status == HM_OK && hm_setup_file_was_written(out)) {
+        hm_setup_print(steps, "%s %s",
+                       out->previous_state == HM_GENERATED_STALE ? "updated" : "wrote", path);
     }
     (void)hm_succeeded_or_report(status, &error);
     return hm_status_exit_code(status);
 }
 
-bool hm_setup_was_put(const struct hm_setup_file *file)
+bool hm_setup_file_was_written(const struct hm_setup_file *file)
 {
-    return file->was == HM_GENERATED_MISSING || file->was == HM_GENERATED_STALE;
+    return file->previous_state == HM_GENERATED_MISSING ||
+           file->previous_state == HM_GENERATED_STALE;
 }
 
 void hm_setup_revert(const struct hm_setup_file *file)
 {
     struct hm_buf error = {0};
-    if (file->path && file->was == HM_GENERATED_MISSING) {
+    if (file->path && file->previous_state == HM_GENERATED_MISSING) {
         unlink(file->path);
-    } else if (file->was == HM_GENERATED_STALE) {
+    } else if (file->previous_state == HM_GENERATED_STALE) {
         (void)hm_succeeded_or_report(hm_file_write(file->path, hm_buf_view(&file->before),
                                                    &hm_setup_root_file, true, &error),
                                      &error);
@@ -84,7 +86,7 @@ int hm_setup_quarantine(const char *directory)
         return EXIT_OK;
     }
     snprintf(quarantine, sizeof quarantine, "%s.old", directory);
-    for (unsigned number = 1; access(quarantine, F_OK) == 0 && number < ASIDES_MAX; number++) {
+    for (unsigned number = 1; access(quarantine, F_OK) == 0 && number < QUARANTINES_MAX; number++) {
         snprintf(quarantine, sizeof quarantine, "%s.old%u", directory, number);
     }
     if (!hm_program_succeeds(move, MOVE_MS)) {

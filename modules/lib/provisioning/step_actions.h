@@ -11,9 +11,9 @@ struct hm_setup_steps {
     const struct hm_admin_modules *modules;
     uid_t uid; /* the daemon's user */
     gid_t gid;
-    unsigned changes;     /* number of changes that were printed */
-    bool waits;           /* without systemd: the user must start something */
-    struct hm_buf advice; /* lines about what the user must do elsewhere */
+    unsigned changes;        /* number of changes that were printed */
+    bool needs_manual_start; /* without systemd: the user must start something */
+    struct hm_buf advice;    /* lines about what the user must do elsewhere */
 };
 
 /* Prints a line about a change, and counts it. */
@@ -29,13 +29,13 @@ extern const struct hm_file_owner hm_setup_root_file;
 /* A generated file, with its previous content, to undo the change. */
 struct hm_setup_file {
     const char *path;
-    enum hm_generated_file_state was;
+    enum hm_generated_file_state previous_state;
     struct hm_buf before;
 };
 /* Writes the file, unless it is up to date, or was edited by the user (which is printed). Returns
  * the exit code. */
-int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm_buf *text,
-                 struct hm_setup_file *out);
-bool hm_setup_was_put(const struct hm_setup_file *file);
+int hm_setup_write_file(struct hm_setup_steps *steps, const char *path, const struct hm_buf *text,
+                        struct hm_setup_file *out);
+bool hm_setup_file_was_written(const struct hm_setup_file *file);
 void hm_setup_revert(const struct hm_setup_file *file);
 void hm_setup_file_fini(struct hm_setup_file *file);

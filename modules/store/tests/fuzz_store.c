@@ -130,7 +130,7 @@ static void take_step(struct hm_store_replica *replica, uint8_t kind, struct hm_
             }
             break;
         case HM_KIND_store_read:
-            (void)!hm_reader_answer(&replica->file, &replica->has, &message.store_read,
+            (void)!hm_reader_answer(&replica->file, &replica->vector, &message.store_read,
                                     &(struct hm_store_vector){0}, (int64_t)NOW_MS, &out);
             break;
         default:

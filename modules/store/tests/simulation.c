@@ -266,7 +266,7 @@ static void restart(struct store_world *world, struct node *node, bool sets_back
         mark_lost(world);
     }
     trace(world, "%zu starts%s, writer %llx", number_of(world, node),
-          sets_back ? " from an older image" : "", (unsigned long long)node->replica.has.writer);
+          sets_back ? " from an older image" : "", (unsigned long long)node->replica.vector.writer);
 }
 
 /* ---- messages ---- */
@@ -322,7 +322,7 @@ static void receive(struct store_world *world, struct node *node, size_t from, s
         hm_store_decode_next((struct hm_reader[]){hm_reader_of(body)}, &arena, &message);
     HM_ASSERT(status == HM_OK);
     if (message.kind == HM_KIND_store_push) {
-        bool is_new = hm_vector_known(&node->replica.has, message.store_push.writer) <
+        bool is_new = hm_vector_known(&node->replica.vector, message.store_push.writer) <
                       message.store_push.time;
         status = hm_store_replica_apply_push(&node->replica, now_ms, &message.store_push);
         node->must_pull |= status == HM_CONFLICT;
@@ -336,9 +336,9 @@ static void receive(struct store_world *world, struct node *node, size_t from, s
     } else if (message.kind == HM_KIND_store_pull) {
         status = hm_store_replica_answer(&node->replica, now_ms, &message.store_pull, &answer);
         if (world->loud && !message.store_pull.copies &&
-            hm_vector_needs_copy(&node->replica.has, &message.store_pull.has)) {
+            hm_vector_needs_copy(&node->replica.vector, &message.store_pull.has)) {
             trace(world, "%zu requests %zu to copy", number_of(world, node), from);
-            sim_store_print_vector(START_MS, "has", &node->replica.has);
+            sim_store_print_vector(START_MS, "has", &node->replica.vector);
             sim_store_print_vector(START_MS, "asker", &message.store_pull.has);
         }
     } else {
@@ -347,10 +347,10 @@ static void receive(struct store_world *world, struct node *node, size_t from, s
         if (copied) {
             memset(node->held, 0, sizeof node->held);
         } else {
-            hm_vector_copy(&had, &node->replica.has);
+            hm_vector_copy(&had, &node->replica.vector);
         }
         bool refused = !node->replica.must_copy &&
-                       hm_vector_needs_copy(&node->replica.has, &message.store_pulled.has);
+                       hm_vector_needs_copy(&node->replica.vector, &message.store_pulled.has);
         node->must_pull = hm_store_replica_apply_pull(&node->replica, node->replica.list, now_ms,
                                                       &message.store_pulled);
         trace(world, "%zu %s %u rows of %zu%s", number_of(world, node),
@@ -419,7 +419,7 @@ static uint64_t find_forgotten_deletion(const struct store_world *world, const s
     uint64_t forgotten = 0;
     uint64_t incarnation = 0;
     for (size_t i = 0; i < REPLICAS; i++) {
-        forgotten = hm_max(forgotten, world->nodes[i].replica.has.forgotten);
+        forgotten = hm_max(forgotten, world->nodes[i].replica.vector.forgotten);
     }
     for (size_t i = 0; i < world->write_count && world->sets_back; i++) {
         const struct written *written = &world->writes[i];
@@ -521,8 +521,8 @@ static void follow_rows(struct store_world *world, struct node *node)
     struct hm_store_read read = {.since = hm_buf_view(&follower->version)};
     bool knows = read.since.size == 0 || hm_vector_read(read.since, &arena, &since);
     HM_ASSERT(knows);
-    enum hm_status status = hm_reader_answer(&node->replica.file, &node->replica.has, &read, &since,
-                                             (int64_t)world->now_ms, &answer);
+    enum hm_status status = hm_reader_answer(&node->replica.file, &node->replica.vector, &read,
+                                             &since, (int64_t)world->now_ms, &answer);
     if (status == HM_COMPACTED) {
         hm_buf_clear(&follower->version);
     } else if (read.since.size || !node->replica.must_copy) {
@@ -720,8 +720,8 @@ static void check_end(struct store_world *world)
             trace(world, "%zu:\n%.*s", i, (int)rows.size, (const char *)rows.data);
             fail(world, "replica %zu has other rows than follow from the writes", i);
         }
-        const struct hm_store_vector *has = &world->nodes[i].replica.has;
-        const struct hm_store_vector *first = &world->nodes[0].replica.has;
+        const struct hm_store_vector *has = &world->nodes[i].replica.vector;
+        const struct hm_store_vector *first = &world->nodes[0].replica.vector;
         if (hm_vector_covers(has, first) && hm_vector_covers(first, has) &&
             has->sum != first->sum) {
             fail(world, "replicas %zu and 0 have the same changes, and other sums", i);
@@ -733,7 +733,7 @@ static void check_end(struct store_world *world)
     }
     for (size_t i = 0; i < REPLICAS && world->failed && world->loud; i++) {
         trace(world, "cells of %zu, sum %llx:", i,
-              (unsigned long long)world->nodes[i].replica.has.sum);
+              (unsigned long long)world->nodes[i].replica.vector.sum);
         sim_store_print_cells(&world->nodes[i].replica.file);
     }
     hm_buf_fini(&truth);
@@ -772,10 +772,10 @@ static void begin(struct store_world *world)
  * a rolled-back replica, which the checksums detect. */
 static void check_sums(struct store_world *world, const struct node *node)
 {
-    for (size_t i = 0; i < node->replica.other_count && !world->sets_back; i++) {
-        if (node->replica.others[i].differs) {
+    for (size_t i = 0; i < node->replica.peer_count && !world->sets_back; i++) {
+        if (node->replica.peers[i].differs) {
             fail(world, "replicas %zu and %u have the same changes, and other rows",
-                 number_of(world, node), node->replica.others[i].number);
+                 number_of(world, node), node->replica.peers[i].number);
         }
     }
 }

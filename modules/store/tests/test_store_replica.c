@@ -102,7 +102,7 @@ static void expect_row(struct pair *pair, const char *row)
         struct hm_store_replica *replica = &pair->replicas[i];
         struct hm_store_read read = {.single = true, .key = hm_bytes_of_text("row")};
         enum hm_status status =
-            hm_reader_answer(&replica->file, &replica->has, &read, &(struct hm_store_vector){0},
+            hm_reader_answer(&replica->file, &replica->vector, &read, &(struct hm_store_vector){0},
                              (int64_t)pair->now_ms, &answer);
         assert_int_equal(status, row ? HM_OK : HM_NOT_FOUND);
         if (row && !strstr(hm_buf_text(&answer), row)) {
@@ -110,7 +110,7 @@ static void expect_row(struct pair *pair, const char *row)
         }
         hm_buf_fini(&answer);
     }
-    assert_int_equal(pair->replicas[0].has.sum, pair->replicas[1].has.sum);
+    assert_int_equal(pair->replicas[0].vector.sum, pair->replicas[1].vector.sum);
 }
 
 static bool has_row(struct hm_store_replica *replica, const char *key)
@@ -160,7 +160,7 @@ TEST(test_both_begin_a_row)
         struct pair pair;
         begin_pair(&pair);
         if (way == ONE_HAS_FORGOTTEN) { /* deletions, up to a later step */
-            pair.replicas[1].has.forgotten = UINT64_C(1) << 39;
+            pair.replicas[1].vector.forgotten = UINT64_C(1) << 39;
         } else if (way != NEVER_EXISTED) {
             patch(&pair, 0, "{\"old\":0,\"until\":1800000001}");
             exchange(&pair);
@@ -177,7 +177,7 @@ TEST(test_both_begin_a_row)
         patch(&pair, 0, "{\"a\":1}");
         pair.now_ms += 100;
         if (way == ENDED_AND_DELETED_BY_ONE) {
-            pair.replicas[1].has.stable = HM_STORE_TIME(START_MS + 2000);
+            pair.replicas[1].vector.stable = HM_STORE_TIME(START_MS + 2000);
             assert_true(hm_store_replica_last_end(&pair.replicas[1], pair.now_ms) > 0);
             hm_store_replica_tick(&pair.replicas[1], pair.now_ms); /* replica 0 is offline */
             assert_int_equal(hm_store_replica_last_end(&pair.replicas[1], pair.now_ms), 0);
@@ -199,7 +199,7 @@ TEST(test_forged_changes_are_bounded)
     HM_LOCAL(hm_arena, arena);
     begin_pair(&pair);
     struct hm_store_replica *replica = &pair.replicas[0];
-    uint64_t writer = pair.replicas[1].has.writer;
+    uint64_t writer = pair.replicas[1].vector.writer;
     struct hm_store_pulled pulled = {.has = {.writer = writer, .writers_count = 65536}};
     pulled.has.writers = hm_arena_alloc(&arena, 65536, sizeof *pulled.has.writers);
     for (uint64_t i = 0; i < 65536; i++) {
@@ -207,7 +207,7 @@ TEST(test_forged_changes_are_bounded)
     }
     hm_store_replica_build_pull(replica, pair.now_ms, &pair.pushes[0]);
     assert_false(hm_store_replica_apply_pull(replica, 1, pair.now_ms, &pulled));
-    assert_int_equal(replica->has.writers_count, 1);
+    assert_int_equal(replica->vector.writers_count, 1);
 
     struct hm_store_row row = {.key = hm_bytes_of_text("row"), .cells_count = 33000};
     row.cells = hm_arena_alloc(&arena, row.cells_count, sizeof *row.cells);
@@ -401,10 +401,10 @@ TEST(test_a_copy_of_a_replica_that_began_empty)
             exchange(&pair);
         }
         pair.now_ms += 2 * HM_STORE_FORGET_MS;
-        other->has.stable = replica->has.stable = HM_STORE_TIME(pair.now_ms);
+        other->vector.stable = replica->vector.stable = HM_STORE_TIME(pair.now_ms);
         if (kind == WRITER_HAS_ENDED) {
-            const struct hm_store_vector *all[] = {&other->has, &other->has};
-            assert_true(hm_vector_trim(&other->has, all, 2, 0));
+            const struct hm_store_vector *all[] = {&other->vector, &other->vector};
+            assert_true(hm_vector_trim(&other->vector, all, 2, 0));
         }
         replica->must_copy = true;
         replica->path = file;
@@ -455,14 +455,14 @@ TEST(test_full_disk_keeps_all_or_nothing)
     struct pair pair;
     begin_pair(&pair);
     struct hm_store_replica *replica = &pair.replicas[0];
-    uint64_t sum = replica->has.sum;
+    uint64_t sum = replica->vector.sum;
     limit_file(replica, 3);
     put(replica, "before", 1);
     put(replica, "large", 100000);
     assert_true(sqlite3_get_autocommit(replica->file.db)); /* SQLite has rolled back */
     put(replica, "after", 1);
     assert_int_equal(hm_store_replica_commit(replica, START_MS), HM_NO_SPACE);
-    assert_int_equal(replica->has.sum, sum);
+    assert_int_equal(replica->vector.sum, sum);
     assert_false(has_row(replica, "before") || has_row(replica, "large") ||
                  has_row(replica, "after"));
     limit_file(replica, -1);
@@ -491,7 +491,7 @@ TEST(test_full_disk_within_an_answer)
         assert_int_equal(hm_store_replica_commit(replica, START_MS), HM_OK);
     }
     assert_true(has_row(replica, "a") && has_row(replica, "b"));
-    assert_int_equal(replica->has.sum, pair.replicas[0].has.sum);
+    assert_int_equal(replica->vector.sum, pair.replicas[0].vector.sum);
     end_pair(&pair);
 }
 
@@ -534,10 +534,10 @@ TEST(test_a_clock_that_was_ahead)
     struct hm_store_replica *replica = &pair.replicas[1];
     pair.now_ms = START_MS + 600000;
     patch(&pair, 1, "{\"a\":1}");
-    replica->others[0].reported = replica->last;
+    replica->peers[0].reported = replica->last;
     hm_store_replica_refused(replica, START_MS);
     assert_false(replica->must_copy);
-    replica->others[0].reported = 0;
+    replica->peers[0].reported = 0;
     hm_store_replica_refused(replica, START_MS);
     assert_true(replica->must_copy);
     pair.now_ms = START_MS + 1000;
@@ -589,14 +589,14 @@ TEST(test_a_row_for_a_time_at_a_slow_clock)
 static void become_odd(struct hm_store_replica *replica)
 {
     for (uint8_t i = 0; i < 2; i++) {
-        hm_vector_fini(&replica->others[i].has);
-        replica->others[i] =
-            (struct hm_store_replica_other){.number = (uint8_t)(2 * i), .differs = true};
+        hm_vector_fini(&replica->peers[i].vector);
+        replica->peers[i] =
+            (struct hm_store_replica_peer){.number = (uint8_t)(2 * i), .differs = true};
     }
-    replica->other_count = 2;
+    replica->peer_count = 2;
     hm_store_replica_tick(replica, START_MS);
     assert_true(replica->must_copy);
-    replica->other_count = 1;
+    replica->peer_count = 1;
 }
 
 /* A replica starts a full copy while an incremental reply is in flight. The incremental reply
@@ -741,7 +741,7 @@ TEST(test_a_file_that_cannot_be_read)
     struct pair pair;
     begin_pair(&pair);
     struct hm_store_replica *replica = &pair.replicas[0];
-    replica->other_count = 0;
+    replica->peer_count = 0;
     put(replica, "before", 1);
     assert_int_equal(hm_store_replica_commit(replica, START_MS), HM_OK);
     sqlite3_busy_timeout(replica->file.db, 0);
@@ -793,7 +793,7 @@ TEST(test_a_push_that_is_not_stored_is_not_acknowledged)
         HM_LOCAL(hm_buf, json);
         begin_pair(&pair);
         assert_false(pull(&pair, NULL));
-        pair.replicas[1].has.stable = HM_STORE_TIME(pair.now_ms + 100);
+        pair.replicas[1].vector.stable = HM_STORE_TIME(pair.now_ms + 100);
         hm_buf_printf(&json, "{\"a\":\"%*s\"}", *size, "");
         patch(&pair, 0, hm_buf_text(&json));
         assert_int_equal(deliver_push(&pair), HM_CONFLICT);
@@ -840,7 +840,7 @@ TEST(test_every_row_of_an_announcement_is_verified)
         patch(&pair, 0, hm_buf_text(&json));
         pair.now_ms += 50;
         change_row(&pair, 1, &change);
-        pair.replicas[1].has.stable = HM_STORE_TIME(pair.now_ms);
+        pair.replicas[1].vector.stable = HM_STORE_TIME(pair.now_ms);
         assert_int_equal(deliver_push(&pair), HM_CONFLICT);
         end_pair(&pair);
     }

@@ -176,7 +176,7 @@ TEST(knows_resolvers)
     assert_int_equal(hm_resolver_kind_of("dnsmasq", "NetworkManager.service"),
                      HM_RESOLVER_NETWORK_MANAGER);
     assert_int_equal(hm_resolver_kind_of("named", "named.service"), HM_RESOLVER_OTHER);
-    assert_null(hm_resolver_way(HM_RESOLVER_REMOTE)->file);
+    assert_null(hm_resolver_setup(HM_RESOLVER_REMOTE)->file);
 }
 
 static void expect_forward(enum hm_resolver_kind kind, const char *server, const char *want)

@@ -75,7 +75,7 @@ static void count_seen(struct node *node)
 {
     for (size_t i = 0; i < REPLICAS; i++) {
         const struct node *other = &nodes[i];
-        uint64_t known = hm_vector_known(&node->replica.has, other->replica.has.writer);
+        uint64_t known = hm_vector_known(&node->replica.vector, other->replica.vector.writer);
         while (other != node && node->seen[i] < other->write_count &&
                other->writes[node->seen[i]].time <= known) {
             delays[now - other->writes[node->seen[i]++].at]++;

@@ -247,7 +247,7 @@ static void join(void *argument)
     struct joiner *joiner = argument;
     static const struct hm_key own = {{7}};
     struct hm_token token = token_of(&key, 3);
-    struct hm_enrolled enrolled;
+    struct hm_enroll_result enrolled;
     char address[32];
     snprintf(address, sizeof address, "127.0.0.1:%u", joiner->port);
     struct hm_enroll_options request = {.token = &token,
@@ -267,7 +267,7 @@ TEST(test_a_request_shows_no_name_to_the_network)
     struct hm_label role = {hm_name_of("autoscaler")};
     struct hm_token token = token_of(&key, 3);
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
-    struct hm_enrolled enrolled;
+    struct hm_enroll_result enrolled;
     HM_LOCAL(hm_buf, address);
     HM_LOCAL(hm_buf, error);
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0);
