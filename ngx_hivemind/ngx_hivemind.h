@@ -48,7 +48,8 @@ struct ngx_hivemind_conf {
     ngx_ssl_t *backend_tls;
     ngx_str_t local_items; /* the value of this node's record (local_config.h) */
     bool has_control;
-    int made; /* descriptor of the new control socket, until the cycle has started; -1: none */
+    /* Descriptor of the new control socket, until the cycle has started; -1: none. */
+    int new_control_fd;
 
     /* The first directive outside the block that needs it. */
     u_char *used_file;

@@ -70,8 +70,8 @@ ngx_int_t ngx_hivemind_add_control(ngx_conf_t *cf, struct ngx_hivemind_conf *con
     name.sun_family = AF_UNIX;
     ngx_memcpy(name.sun_path, conf->socket.data, conf->socket.len);
     if (!cycle_has_socket(cf->cycle->old_cycle, &name)) {
-        conf->made = make_socket(cf, name.sun_path);
-        if (conf->made < 0) {
+        conf->new_control_fd = make_socket(cf, name.sun_path);
+        if (conf->new_control_fd < 0) {
             return NGX_OK;
         }
     }
@@ -81,21 +81,21 @@ ngx_int_t ngx_hivemind_add_control(ngx_conf_t *cf, struct ngx_hivemind_conf *con
         return NGX_ERROR;
     }
     conf->has_control = true;
-    ls->fd = conf->made; /* opened here, because nginx would make it world-accessible */
+    ls->fd = conf->new_control_fd; /* opened here, because nginx would make it world-accessible */
     return NGX_OK;
 }
 
 void ngx_hivemind_keep_control(struct ngx_hivemind_conf *conf)
 {
-    conf->made = -1;
+    conf->new_control_fd = -1;
 }
 
 void ngx_hivemind_drop_control(struct ngx_hivemind_conf *conf)
 {
-    if (conf->made >= 0) {
+    if (conf->new_control_fd >= 0) {
         /* If the first start fails late, nginx has closed the descriptor already, and exits. */
-        close(conf->made);
+        close(conf->new_control_fd);
         unlink((char *)conf->socket.data);
-        conf->made = -1;
+        conf->new_control_fd = -1;
     }
 }

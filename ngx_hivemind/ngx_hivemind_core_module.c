@@ -43,7 +43,7 @@ static void *create_conf(ngx_cycle_t *cycle)
         ngx_array_init(&conf->join, cycle->pool, 4, sizeof(char *)) != NGX_OK) {
         return NULL;
     }
-    conf->made = -1;
+    conf->new_control_fd = -1;
     conf->sites = NGX_CONF_UNSET;
     conf->cycle = cycle;
     cleanup->handler = clean_up;

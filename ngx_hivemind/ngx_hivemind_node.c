@@ -21,7 +21,7 @@
 /* After waiting this long, log that a second nginx probably uses the same "state". An upgrade
  * may also take longer. */
 #define EXTRA_WAIT_MS 10000
-#define SELDOM_MS     1000
+#define SLOW_POLL_MS  1000
 /* Interval of retries after an error, which may be fixed meanwhile. */
 #define RETRY_MS 10000
 /* Timeout and retry interval for leaving the cluster. */
@@ -448,7 +448,7 @@ static hm_ms wait_for_other(const struct ngx_hivemind_conf *conf)
     }
     /* During an upgrade the node of the old binary still follows the cluster, and writes the file:
      * the new binary's table gets the changes from there. */
-    if (node.writer.table && now - node.table_reloaded_at >= SELDOM_MS) {
+    if (node.writer.table && now - node.table_reloaded_at >= SLOW_POLL_MS) {
         node.table_reloaded_at = now;
         (void)!ngx_hivemind_read_table(conf, &node.file, &node.writer);
         hm_route_keys_fini(&node.writer.changes);
@@ -465,7 +465,7 @@ static hm_ms wait_for_other(const struct ngx_hivemind_conf *conf)
                       "another directory with the \"state\" directive",
                       &conf->state);
     }
-    return SELDOM_MS;
+    return SLOW_POLL_MS;
 }
 
 /* Starts the node as soon as the previous one has ended. */

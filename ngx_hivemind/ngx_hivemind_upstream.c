@@ -8,7 +8,7 @@
 
 /* A connection attempt that takes longer makes other requests avoid the endpoint. One lost
  * packet stays below this limit, because TCP retransmits after a second. */
-#define LATE_MS 1500
+#define SLOW_CONNECT_MS 1500
 
 /* Interval at which a worker checks the requests that have been in flight for longer than this. */
 #define WATCH_MS 500
@@ -89,7 +89,7 @@ bool ngx_hivemind_set_parameter(struct ngx_hivemind_upstream *upstream, ngx_str_
         return has_variables(upstream->hash);
     }
     if (ngx_strcmp(argument.data, "close=failing") == 0) {
-        upstream->closes = true;
+        upstream->closes_failing = true;
         return true;
     }
     return ngx_hivemind_read_time(argument, "fail_timeout=", &upstream->fail_timeout) ||
@@ -202,34 +202,34 @@ static ngx_int_t format_endpoint(ngx_peer_connection_t *pc, struct ngx_hivemind_
 void ngx_hivemind_begin_try(struct ngx_hivemind_peer *peer)
 {
     ngx_queue_insert_tail(&active_requests, &peer->queue);
-    peer->under_way = true;
+    peer->is_in_flight = true;
     peer->since = ngx_current_msec;
     peer->generation = 0;
-    peer->questioned = false;
-    if (watch.timer_set && watch.cancelable && peer->waits) {
+    peer->has_keepalive = false;
+    if (watch.timer_set && watch.cancelable && peer->awaits_endpoint) {
         ngx_del_timer(&watch); /* nginx ignores a timer change of less than 0.3 s */
     }
     if (!watch.timer_set) {
-        watch.cancelable = !peer->waits;
-        ngx_add_timer(&watch, peer->waits ? WAKE_MS : WATCH_MS);
+        watch.cancelable = !peer->awaits_endpoint;
+        ngx_add_timer(&watch, peer->awaits_endpoint ? WAKE_MS : WATCH_MS);
     }
 }
 
-enum hm_balance_end ngx_hivemind_classify_connect_failure(const struct ngx_hivemind_peer *peer)
+enum hm_try_outcome ngx_hivemind_classify_connect_failure(const struct ngx_hivemind_peer *peer)
 {
 #if (NGX_SSL || NGX_COMPAT)
     /* nginx sets up TLS only after the TCP connection was accepted. */
-    if (peer->pc->connection && peer->pc->connection->ssl && !peer->tries.late) {
+    if (peer->pc->connection && peer->pc->connection->ssl && !peer->tries.is_slow) {
         return HM_BALANCE_HANDSHAKE_FAILED;
     }
 #endif
     return HM_BALANCE_REFUSED;
 }
 
-void ngx_hivemind_end_try(struct ngx_hivemind_peer *peer, enum hm_balance_end end)
+void ngx_hivemind_end_try(struct ngx_hivemind_peer *peer, enum hm_try_outcome end)
 {
     ngx_queue_remove(&peer->queue);
-    peer->under_way = false;
+    peer->is_in_flight = false;
     hm_balance_ended(&ngx_hivemind_balance, &peer->target, &peer->tries, end, ngx_current_msec);
 }
 
@@ -272,7 +272,7 @@ void ngx_hivemind_log_no_endpoint(const struct ngx_hivemind_peer *peer, enum hm_
 
 bool ngx_hivemind_is_late(const struct ngx_hivemind_peer *peer)
 {
-    return ngx_current_msec - peer->since >= LATE_MS;
+    return ngx_current_msec - peer->since >= SLOW_CONNECT_MS;
 }
 
 /* Returns true if the peer no longer acknowledges TCP segments. An instance that is merely slow
@@ -282,8 +282,8 @@ static bool is_silent(struct ngx_hivemind_peer *peer, ngx_connection_t *connecti
     struct tcp_info info;
     socklen_t size = sizeof info;
     const int on = 1, second = 1;
-    if (!peer->questioned) {
-        peer->questioned = true;
+    if (!peer->has_keepalive) {
+        peer->has_keepalive = true;
         (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_KEEPIDLE, &second, sizeof second);
         (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_KEEPINTVL, &second, sizeof second);
         (void)setsockopt(connection->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
@@ -313,8 +313,8 @@ static struct hm_balance_target current_target(const struct ngx_hivemind_peer *p
  * there. */
 static bool is_out_of_rotation(const struct ngx_hivemind_peer *peer)
 {
-    return peer->standing == HM_BALANCE_GONE ||
-           (peer->standing != HM_BALANCE_USABLE &&
+    return peer->endpoint_status == HM_BALANCE_GONE ||
+           (peer->endpoint_status != HM_BALANCE_USABLE &&
             hm_balance_has_passing(&ngx_hivemind_balance, &ngx_hivemind_table, current_target(peer),
                                    ngx_current_msec));
 }
@@ -324,24 +324,25 @@ void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connecte
     const struct hm_table_details table = hm_table_details(&ngx_hivemind_table);
     ngx_connection_t *connection = peer->pc->connection;
     bool late = !is_connected && ngx_hivemind_is_late(peer);
-    if (late && !peer->tries.late) {
-        hm_balance_late(&ngx_hivemind_balance, &peer->target, &peer->tries, ngx_current_msec);
+    if (late && !peer->tries.is_slow) {
+        hm_balance_note_slow(&ngx_hivemind_balance, &peer->target, &peer->tries, ngx_current_msec);
     }
     if (peer->generation != table.generation) {
         const struct hm_balance_target target = current_target(peer);
         peer->generation = table.generation;
-        peer->standing = hm_balance_standing(&ngx_hivemind_table, &target,
-                                             &peer->tries.tried[peer->tries.count - 1]);
+        peer->endpoint_status = hm_balance_status(&ngx_hivemind_table, &target,
+                                                  &peer->tries.tried[peer->tries.count - 1]);
     }
     if (connection == NULL || !table.current) {
         return;
     }
-    if (peer->conf->closes && is_out_of_rotation(peer)) {
+    if (peer->conf->closes_failing && is_out_of_rotation(peer)) {
         ngx_log_error(NGX_LOG_ERR, peer->pool->log, 0,
                       "hivemind: instance %V was removed from service \"%s\", closing the "
                       "connection (close=failing)",
                       peer->pc->name, peer->target.service.text);
-    } else if (peer->standing < HM_BALANCE_BRAKED || !(late || is_silent(peer, connection))) {
+    } else if (peer->endpoint_status < HM_BALANCE_BRAKED ||
+               !(late || is_silent(peer, connection))) {
         return;
     }
     ngx_event_t *event = reads ? connection->read : connection->write;
@@ -358,8 +359,8 @@ static void poll_active_requests(ngx_event_t *event)
     event->cancelable = 1; /* only waiting requests delay the exit of an old worker */
     for (ngx_queue_t *at = ngx_queue_head(&active_requests); at != end; at = ngx_queue_next(at)) {
         struct ngx_hivemind_peer *peer = ngx_queue_data(at, struct ngx_hivemind_peer, queue);
-        event->cancelable &= !peer->waits;
-        if (peer->waits || ngx_current_msec - peer->since >= WATCH_MS) {
+        event->cancelable &= !peer->awaits_endpoint;
+        if (peer->awaits_endpoint || ngx_current_msec - peer->since >= WATCH_MS) {
             peer->watch(peer);
         }
     }
@@ -370,7 +371,7 @@ static void poll_active_requests(ngx_event_t *event)
 
 ngx_int_t ngx_hivemind_init_worker(ngx_cycle_t *cycle)
 {
-    static struct hm_balance_known own; /* fallback without shared memory */
+    static struct hm_failure_cache own; /* fallback without shared memory */
     /* nginx expects a connection for every event. */
     static ngx_connection_t dummy_connection = {.fd = (ngx_socket_t)-1};
     hm_balance_init(&ngx_hivemind_balance, ngx_hivemind_counts ? &ngx_hivemind_counts->known : &own,

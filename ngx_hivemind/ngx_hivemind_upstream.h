@@ -31,7 +31,7 @@ struct ngx_hivemind_upstream {
     ngx_str_t tag;
     ngx_str_t hash;
     /* close=failing: close connections to endpoints that have failed or were deregistered. */
-    bool closes;
+    bool closes_failing;
     ngx_uint_t max_fails;
     ngx_msec_t fail_timeout;
     ngx_msec_t wait;
@@ -75,13 +75,13 @@ struct ngx_hivemind_peer {
         has_path_route; /* `target` is the service of a route, not the virtual host's own service */
     uint64_t kind;      /* distinguishes reusable connections to the same endpoint */
     struct hm_balance_tries tries;
-    bool under_way;
-    bool waits;                        /* the request is waiting for an endpoint */
-    bool questioned;                   /* TCP keepalive probes are enabled */
-    ngx_queue_t queue;                 /* link in the in-flight list */
-    ngx_msec_t since;                  /* when the request was sent to the current endpoint */
-    enum hm_balance_standing standing; /* cached state of the current endpoint */
-    uint64_t generation;               /* table generation of `standing` */
+    bool is_in_flight;
+    bool awaits_endpoint;                   /* the request is waiting for an endpoint */
+    bool has_keepalive;                     /* TCP keepalive probes are enabled */
+    ngx_queue_t queue;                      /* link in the in-flight list */
+    ngx_msec_t since;                       /* when the request was sent to the current endpoint */
+    enum hm_balance_status endpoint_status; /* cached state of the current endpoint */
+    uint64_t generation;                    /* table generation of `endpoint_status` */
 };
 
 /* This worker's balancer. */
@@ -98,9 +98,9 @@ HM_MUST_USE enum hm_status ngx_hivemind_choose(struct ngx_hivemind_peer *peer,
 void ngx_hivemind_log_no_endpoint(const struct ngx_hivemind_peer *peer, enum hm_status status);
 /* Adds a request to the in-flight list, whether it has an endpoint or is waiting for one. */
 void ngx_hivemind_begin_try(struct ngx_hivemind_peer *peer);
-void ngx_hivemind_end_try(struct ngx_hivemind_peer *peer, enum hm_balance_end end);
+void ngx_hivemind_end_try(struct ngx_hivemind_peer *peer, enum hm_try_outcome end);
 /* Returns the outcome of a try that failed before any data of the client was sent. */
-enum hm_balance_end ngx_hivemind_classify_connect_failure(const struct ngx_hivemind_peer *peer);
+enum hm_try_outcome ngx_hivemind_classify_connect_failure(const struct ngx_hivemind_peer *peer);
 
 /* Returns true if a pending connection attempt is taking too long. */
 bool ngx_hivemind_is_late(const struct ngx_hivemind_peer *peer);

@@ -10,7 +10,7 @@
 
 /* This worker's cache of parsed certificates, by site hash. Parsing takes a third as long as a
  * handshake. */
-static struct loaded {
+static struct cached_certificate {
     /* Generation of the table when the entry was loaded; 0: the entry is empty. */
     uint64_t generation;
     hm_ms until; /* Unix time at which the choice must be reevaluated */
@@ -32,7 +32,7 @@ static const struct hm_certificate *find_certificate(const char *name, ngx_log_t
         return &fallback;
     }
     uint64_t generation = hm_table_details(&ngx_hivemind_certificates).generation + 1;
-    struct loaded *slot = &loaded[site.hash % HM_COUNT(loaded)];
+    struct cached_certificate *slot = &loaded[site.hash % HM_COUNT(loaded)];
     hm_ms now = hm_wall_ms();
     if (slot->generation != generation || now >= slot->until || slot->site.size != site.size ||
         ngx_memcmp(slot->site.name, site.name, site.size) != 0) {

@@ -40,7 +40,7 @@ static bool has_healthy_endpoint(const struct hm_endpoint_index *index, uint64_t
 
 static struct service_summary summarize_service(const struct hm_balance_target *target)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     struct hm_route_key key;
     if (!hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&target->service))) {
         return (struct service_summary){0};
@@ -107,7 +107,7 @@ static struct hm_counter_slot *find_service_slot(const struct ngx_hivemind_peer 
         return slot;
     }
     if (!is_known_service(peer)) {
-        return &table->others;
+        return &table->overflow_slot;
     }
     struct hm_name service = hm_name_lower(&peer->target.service);
     return hm_counter_table_allocate(table, hm_counter_key(hash), &service, &(struct hm_addr){0},

@@ -99,7 +99,7 @@ static bool is_connected(const struct request *request)
 }
 
 /* Ends a try, and counts it for the metrics if the endpoint answered or failed. */
-static void end_try(struct request *request, enum hm_balance_end end)
+static void end_try(struct request *request, enum hm_try_outcome end)
 {
     struct ngx_hivemind_peer *peer = &request->peer;
     const ngx_http_upstream_state_t *state = request->upstream->state;
@@ -117,7 +117,8 @@ static void end_try(struct request *request, enum hm_balance_end end)
 
 static bool may_wait(const struct ngx_hivemind_peer *peer)
 {
-    return hm_balance_waits(&ngx_hivemind_balance, &peer->target, &peer->tries, ngx_current_msec);
+    return hm_balance_should_wait(&ngx_hivemind_balance, &peer->target, &peer->tries,
+                                  ngx_current_msec);
 }
 
 static ngx_log_t silent; /* discards uninteresting messages */
@@ -134,15 +135,15 @@ static bool begin_wait(ngx_peer_connection_t *pc, struct request *request)
         (pc->connection = ngx_get_connection(NO_SOCKET, pc->log)) == NULL) {
         return false;
     }
-    if (ngx_hivemind_counts && !peer->tries.tests) { /* count only the request's first wait */
-        (void)__atomic_fetch_add(&ngx_hivemind_counts->waits, 1, __ATOMIC_RELAXED);
+    if (ngx_hivemind_counts && !peer->tries.may_retest) { /* count only the request's first wait */
+        (void)__atomic_fetch_add(&ngx_hivemind_counts->wait_count, 1, __ATOMIC_RELAXED);
     }
     pc->connection->shared = 1;        /* there is nothing to close */
     pc->connection->read->channel = 1; /* exempt from `worker_shutdown_timeout` */
     pc->cached = 0;
     pc->sockaddr = &placeholder_addr;
     request->tries_left = pc->tries;
-    peer->waits = true;
+    peer->awaits_endpoint = true;
     ngx_hivemind_begin_try(peer);
     return true;
 }
@@ -188,8 +189,9 @@ static void wake_waiting_request(struct ngx_hivemind_peer *peer)
             follow_path_route((struct request *)peer);
         }
     }
-    if (status != HM_BUSY && hm_balance_wakes(&ngx_hivemind_balance, &ngx_hivemind_table,
-                                              &peer->target, &peer->tries, ngx_current_msec)) {
+    if (status != HM_BUSY &&
+        hm_balance_should_wake(&ngx_hivemind_balance, &ngx_hivemind_table, &peer->target,
+                               &peer->tries, ngx_current_msec)) {
         connection->log = &silent;
         ngx_post_event(connection->write, &ngx_posted_events);
     }
@@ -198,7 +200,7 @@ static void wake_waiting_request(struct ngx_hivemind_peer *peer)
 static void end_wait(ngx_peer_connection_t *pc, struct request *request)
 {
     ngx_queue_remove(&request->peer.queue);
-    request->peer.under_way = request->peer.waits = false;
+    request->peer.is_in_flight = request->peer.awaits_endpoint = false;
     pc->tries = request->tries_left;
     pc->start_time = ngx_current_msec; /* restart `proxy_next_upstream_timeout` */
 }
@@ -332,7 +334,7 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
     /* nginx passes on a status listed in `proxy_next_upstream`, such as 503, only on the last
      * try. Without another endpoint, it would otherwise become a 502. */
     request->tries_left = pc->tries;
-    pc->tries = peer->tries.others ? pc->tries : 1;
+    pc->tries = peer->tries.has_untried ? pc->tries : 1;
     request->session = request->upstream->ssl ? peer->kind ^ hm_hash_addr(&endpoint.addr) : 0;
     pc->cached = 0;
     pc->connection = NULL;
@@ -369,7 +371,7 @@ static void poll_active_request(struct ngx_hivemind_peer *peer)
 {
     const struct request *request = (struct request *)peer;
     const ngx_http_upstream_t *upstream = request->upstream;
-    if (peer->waits) {
+    if (peer->awaits_endpoint) {
         wake_waiting_request(peer);
         return;
     }
@@ -379,7 +381,7 @@ static void poll_active_request(struct ngx_hivemind_peer *peer)
         set_websocket_timeout(request->r, timeout);
     }
     if (peer->target.router.counts && upstream->state->header_time != (ngx_msec_t)-1) {
-        hm_balance_streams(&ngx_hivemind_balance, &peer->tries);
+        hm_balance_note_stream(&ngx_hivemind_balance, &peer->tries);
     }
     ngx_hivemind_check_attempt(peer, is_connected(request),
                                upstream->request_body_sent || upstream->header_sent);
@@ -400,10 +402,10 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
 {
     struct request *request = data;
     struct ngx_hivemind_peer *peer = &request->peer;
-    if (peer->waits) {
+    if (peer->awaits_endpoint) {
         end_wait(pc, request);
     }
-    if (!peer->under_way) {
+    if (!peer->is_in_flight) {
         return;
     }
     ngx_http_hivemind_record_attempt(&request->outcome, request->upstream->state,
@@ -696,7 +698,7 @@ static bool set_router(ngx_conf_t *cf, struct upstream_conf *upstream, ngx_str_t
     struct hm_router *router = &upstream->router;
     const char *text = (char *)argument.data;
     upstream->is_routed = true;
-    for (size_t i = 0; i < HM_FIGURES; i++) {
+    for (size_t i = 0; i < HM_SCORE_INPUTS; i++) {
         char rest;
         if (sscanf(text, factors[i], &router->factors[i], &rest) == 1) {
             return router->factors[i] >= 0 && router->factors[i] < 1e9;

@@ -43,7 +43,7 @@ static ngx_int_t get_proof(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
         hm_buf_printf(&name, " %.*s:%.*s.", HM_TEXT(site), (int)(path.size - begin.size),
                       (const char *)path.data + begin.size);
         (void)!hm_certificate_find(&ngx_hivemind_certificates, HM_ROUTE_VHOST,
-                                   hm_bytes_of_text(HM_PROOFS), &proofs);
+                                   hm_bytes_of_text(HM_ACME_RESPONSES_KEY), &proofs);
         found = strstr(hm_buf_text(&proofs), hm_buf_text(&name));
     }
     ngx_str_t answer = ngx_null_string;

@@ -55,7 +55,7 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
 {
     const struct session *session = data;
     struct ngx_hivemind_peer *peer = data;
-    if (!peer->under_way) {
+    if (!peer->is_in_flight) {
         return;
     }
     /* The end of a TCP session proves nothing: the endpoint may have failed since the session

@@ -176,7 +176,7 @@ void hm_certificate_names(const struct hm_certificate *certificate,
 bool hm_certificate_find(const struct hm_table *table, enum hm_route_kind kind,
                          struct hm_bytes site, struct hm_buf *text)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     struct hm_route route;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
         bool found = hm_table_find_domain(&reading, kind, site, &route);

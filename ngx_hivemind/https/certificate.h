@@ -51,7 +51,7 @@ void hm_certificate_names(const struct hm_certificate *certificate,
                           struct hm_certificate_names *out);
 
 /* The HM_ROUTE_VHOST key under which the certificate table holds the ACME challenge responses. */
-#define HM_PROOFS "proofs"
+#define HM_ACME_RESPONSES_KEY "proofs"
 
 /* Copies a site's entry from the certificate table to `text`. Returns false if there is none. */
 HM_MUST_USE bool hm_certificate_find(const struct hm_table *table, enum hm_route_kind kind,

@@ -28,8 +28,8 @@
 #define PROGRAM  "/usr/bin/uacme"
 #define ORDER_MS 300000u /* time limit of an order; after it, another node may take over */
 /* Once this much of ORDER_MS is left, a lagging DNS server fails the order. */
-#define LATE_MS        240000u
-#define PROPAGATION_MS 2000u /* time for a challenge to propagate to all nginx nodes */
+#define ORDER_RESERVE_MS 240000u
+#define PROPAGATION_MS   2000u /* time for a challenge to propagate to all nginx nodes */
 /* Time for a challenge to propagate to other data centers. */
 #define FEDERATED_PROPAGATION_MS 5000u
 
@@ -93,7 +93,7 @@ hm_ms hm_orders_read(struct hm_bytes value, unsigned *count, struct hm_buf *word
 /* Returns the retry time after `orders` failures. The first retry is early, because the CA may
  * have reached a newly joined nginx node without the account, or a DNS server without the new
  * site's address. */
-static hm_ms next_try(const struct hm_order *order, size_t orders)
+static hm_ms next_try(const struct hm_acme_order *order, size_t orders)
 {
     static const hm_ms pauses[] = {0, 60000, 900000, 3600000, 14400000, DAY_MS};
     return hm_wall_ms() + hm_min(pauses[hm_min(orders, HM_COUNT(pauses) - 1)], order->pause_max);
@@ -230,7 +230,7 @@ const struct hm_module_record *hm_orders_authority(const struct hm_https *https,
     return found || !is_public(site) ? found : hm_https_find(https, ON, (struct hm_bytes){0});
 }
 
-bool hm_orders_miss_program(const struct hm_https *https, struct hm_bytes site)
+bool hm_orders_lack_uacme(const struct hm_https *https, struct hm_bytes site)
 {
     return access(PROGRAM, X_OK) != 0 && !is_covered(https, site) &&
            hm_orders_authority(https, site);
@@ -461,7 +461,7 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     HM_LOCAL_KEY(input);
     HM_LOCAL_KEY(binding);
     HM_LOCAL(hm_buf, current);
-    struct hm_order *order = &https->order;
+    struct hm_acme_order *order = &https->order;
     if (write != order->write) {
         return;
     }
@@ -518,7 +518,7 @@ static bool publish_challenge(struct hm_https *https)
 {
     HM_LOCAL(hm_buf, proof);
     HM_LOCAL(hm_buf, words);
-    struct hm_order *order = &https->order;
+    struct hm_acme_order *order = &https->order;
     const struct hm_module_record *record =
         hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(order->site));
     hm_ms now = hm_module_now(https->ctx);
@@ -539,7 +539,7 @@ static bool publish_challenge(struct hm_https *https)
     return order->propagated_at && now >= order->propagated_at;
 }
 
-static void answer_uacme(struct hm_order *order, struct hm_bytes how)
+static void answer_uacme(struct hm_acme_order *order, struct hm_bytes how)
 {
     HM_AUTO_CLOSE int file =
         openat(order->opened, "proved", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -553,7 +553,7 @@ static void answer_uacme(struct hm_order *order, struct hm_bytes how)
 static void send_dns_step(struct hm_https *https, bool is_over)
 {
     HM_LOCAL(hm_buf, body);
-    struct hm_order *order = &https->order;
+    struct hm_acme_order *order = &https->order;
     struct hm_outgoing_request request = {.role = "dns", .number = HM_DNS_REQUEST_CHALLENGE};
     hm_buf_append_text(&body, is_over ? "remove " : "add ");
     bool is_wanted = hm_text_read_at(order->opened, "proof", &body);
@@ -576,13 +576,14 @@ static void send_dns_step(struct hm_https *https, bool is_over)
 
 bool hm_orders_answered(struct hm_https *https, uint64_t request_id, const struct hm_reply *reply)
 {
-    struct hm_order *order = &https->order;
+    struct hm_acme_order *order = &https->order;
     if (request_id != order->request_id) {
         return hm_clock_answered(&https->clock, https->ctx, request_id, reply);
     }
     order->request_id = 0;
     bool succeeded = reply->status == HM_OK;
-    bool is_late = order->published && hm_module_now(https->ctx) + LATE_MS < order->deadline;
+    bool is_late =
+        order->published && hm_module_now(https->ctx) + ORDER_RESERVE_MS < order->deadline;
     if (!order->directory[0] || (!succeeded && is_late) ||
         (succeeded && order->published && !publish_challenge(https))) {
         return true; /* the record was removed, or the check is repeated */
@@ -601,7 +602,7 @@ bool hm_orders_answered(struct hm_https *https, uint64_t request_id, const struc
 static void end_order(struct hm_https *https)
 {
     HM_LOCAL_KEY(result);
-    struct hm_order *order = &https->order;
+    struct hm_acme_order *order = &https->order;
     hm_buf_reserve(&result, RESULT_BYTES); /* avoid stray copies of the key */
     bool is_silent = hm_text_read_at(order->opened, "silence", &result);
     if (!is_silent && !hm_text_read_at(order->opened, "result", &result) &&
@@ -641,7 +642,7 @@ static void end_order(struct hm_https *https)
 
 void hm_orders_stop(struct hm_https *https)
 {
-    struct hm_order *order = &https->order;
+    struct hm_acme_order *order = &https->order;
     const char *const command[] = {"/bin/rm", "-rf", order->directory, NULL};
     pid_t pid;
     hm_module_runner_free(order->runner);
@@ -686,7 +687,7 @@ static void forget_site(const struct hm_https *https)
  * not starve the others. */
 static void claim_order(struct hm_https *https)
 {
-    struct hm_order *order = &https->order;
+    struct hm_acme_order *order = &https->order;
     const struct hm_module_record *authority, *record;
     struct hm_bytes site, chosen = {0};
     uint64_t seed = randombytes_random(), chance, least = UINT64_MAX;

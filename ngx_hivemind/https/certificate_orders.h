@@ -31,7 +31,7 @@ void hm_orders_export_account(const struct hm_https *https, struct hm_buf *out);
  * Returns false if a binding exists but cannot be decrypted. */
 bool hm_orders_read_binding(const struct hm_https *https, struct hm_bytes url, struct hm_buf *out);
 /* Returns true if the site uses automatic certificates, but uacme is not installed on this node. */
-bool hm_orders_miss_program(const struct hm_https *https, struct hm_bytes site);
+bool hm_orders_lack_uacme(const struct hm_https *https, struct hm_bytes site);
 /* Returns the record with the CA for a site (longest matching zone), or NULL. */
 const struct hm_module_record *hm_orders_authority(const struct hm_https *https,
                                                    struct hm_bytes site);

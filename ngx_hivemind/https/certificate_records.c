@@ -175,7 +175,7 @@ static void show_proofs(const struct hm_https *https)
         append_challenges(record, TEXT_BYTES_MAX / 2, &proofs);
     }
     if (proofs.size < TEXT_BYTES_MAX &&
-        hm_route_key_set(&key, HM_ROUTE_VHOST, hm_bytes_of_text(HM_PROOFS))) {
+        hm_route_key_set(&key, HM_ROUTE_VHOST, hm_bytes_of_text(HM_ACME_RESPONSES_KEY))) {
         hm_route_put_certificate(&route, &key, &(struct hm_name){0}, hm_buf_view(&proofs));
         (void)!hm_writer_put(https->writer, hm_buf_view(&route));
     }
@@ -232,7 +232,7 @@ static void show_site(const struct hm_https *https, struct hm_bytes site,
 }
 
 /* Brings the table up to date with the records. */
-static void show_sites(struct hm_https *https, const struct hm_table_reading *reading)
+static void show_sites(struct hm_https *https, const struct hm_table_reader *reading)
 {
     const struct hm_module_record *record;
     struct hm_route route;
@@ -260,7 +260,7 @@ void hm_https_tick(struct hm_https *https)
     const struct hm_name scopes[] = {hm_name_of(SCOPE), hm_name_of(HM_SCOPE_VHOSTS),
                                      hm_name_of(HM_HTTPS_CHALLENGES_SCOPE),
                                      hm_name_of(REMOTE_CHALLENGES)};
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     bool complete = hm_module_has_state(https->ctx);
     hm_ms now = hm_module_now(https->ctx);
     if (https->secret.next_check_at <= now &&

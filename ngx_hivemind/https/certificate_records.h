@@ -15,7 +15,7 @@
 #include <hivemind/federation.h>
 
 /* The ACME order that this node has claimed. */
-struct hm_order {
+struct hm_acme_order {
     struct hm_module_runner *runner;
     char directory[40]; /* uacme's in-memory directory; empty: no order is running */
     int opened; /* descriptor of `directory`; anyone could recreate the path after its removal */
@@ -53,7 +53,7 @@ struct hm_https {
     uint64_t write; /* id of the pending write; 0: none */
     uint64_t token;
     struct hm_buf reply_text;
-    struct hm_order order;
+    struct hm_acme_order order;
     struct hm_clock_check clock; /* a node with a skewed clock orders no certificates */
 };
 

@@ -95,7 +95,7 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
             is_healthy = is_healthy && hm_https_find(https, HM_HTTPS_ORDER, site) &&
                          hm_orders_authority(https, site);
         }
-        codes.lacks_uacme = !is_healthy && hm_orders_miss_program(https, site);
+        codes.lacks_uacme = !is_healthy && hm_orders_lack_uacme(https, site);
         list_site(list, site, details.issuer, details.until_ms, &state,
                   is_healthy          ? ""
                   : codes.lacks_uacme ? install
@@ -113,7 +113,7 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
     }
     for (size_t cursor = 0; hm_https_next(https, HM_HTTPS_VHOST, &cursor, &site);) {
         HM_LOCAL(hm_buf, state);
-        bool misses = hm_orders_miss_program(https, site);
+        bool misses = hm_orders_lack_uacme(https, site);
         hm_buf_append_text(&state, misses
                                        ? "not requested: uacme is not installed on this machine"
                                        : "not requested: a wildcard requires the DNS-01 challenge");

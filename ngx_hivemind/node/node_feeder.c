@@ -26,7 +26,7 @@
 #define ROLE HM_NGINX_ROLE
 
 /* After this time without a ready node the reason is logged as an error. */
-#define LATE_MS 10000u
+#define NOT_READY_MS 10000u
 
 /* A reload or upgrade restarts the node within this time. A stopped nginx must not stay in DNS
  * answers for longer. */
@@ -53,7 +53,7 @@ struct hm_feeder {
     uv_loop_t *loop;
     struct hm_feeder_sink sink;
     /* Watches for changes of this node's address; NULL until it is open. */
-    struct hm_address_monitor *roaming;
+    struct hm_address_monitor *address_monitor;
     struct hm_node_config node;
     struct hm_timer *publish_timer; /* due when the catalog has changed; batches the changes */
     bool is_awaited;                /* the next tick publishes instead; see on_serves */
@@ -145,8 +145,9 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
 static void publish_routes(void *user)
 {
     struct hm_feeder *feeder = user;
-    const struct hm_node *node =
-        feeder->ready && feeder->roaming ? hm_address_monitor_node(feeder->roaming) : NULL;
+    const struct hm_node *node = feeder->ready && feeder->address_monitor
+                                     ? hm_address_monitor_node(feeder->address_monitor)
+                                     : NULL;
     const struct hm_catalog *catalog = node ? hm_node_catalog(node) : NULL;
     hm_ms now = uv_now(feeder->loop);
     if (!catalog || hm_route_builder_is_idle(&feeder->builder)) {
@@ -426,14 +427,14 @@ static void on_starts(void *context)
     feeder->ready = false;
     feeder->is_awaited = false;
     hm_writer_current(feeder->sink.writer, false);
-    hm_timer_set(feeder->not_ready_timer, LATE_MS);
+    hm_timer_set(feeder->not_ready_timer, NOT_READY_MS);
 }
 
-/* The node waits for something; after LATE_MS that is logged. */
+/* The node waits for something; after NOT_READY_MS that is logged. */
 static void on_waits(void *context, const char *why)
 {
     struct hm_feeder *feeder = context;
-    hm_timer_set(feeder->not_ready_timer, why || !feeder->ready ? LATE_MS : HM_NEVER);
+    hm_timer_set(feeder->not_ready_timer, why || !feeder->ready ? NOT_READY_MS : HM_NEVER);
 }
 
 static void on_ready(void *context)
@@ -465,13 +466,13 @@ static void report_not_ready(void *user)
     if (feeder->stopped) {
         exit(1); /* nginx respawns the process, which retries */
     }
-    struct hm_node *node = hm_address_monitor_node(feeder->roaming);
-    snprintf(how, sizeof how, "%s", hm_address_monitor_waits_for(feeder->roaming));
+    struct hm_node *node = hm_address_monitor_node(feeder->address_monitor);
+    snprintf(how, sizeof how, "%s", hm_address_monitor_waits_for(feeder->address_monitor));
     if (node) {
         (void)hm_node_health_summary(node, how, sizeof how);
     }
     hm_buf_printf(&line, "not ready after %u s, still using the last routing table: %s",
-                  LATE_MS / 1000, how);
+                  NOT_READY_MS / 1000, how);
     on_log(feeder, HM_LOG_ERROR, hm_buf_view(&line));
 }
 
@@ -482,7 +483,7 @@ static void on_stopped(void *context, enum hm_status status, const char *why)
     if (feeder->left && status == HM_OK) {
         feeder->left();
     }
-    hm_timer_set(feeder->not_ready_timer, status == HM_OK ? HM_NEVER : LATE_MS);
+    hm_timer_set(feeder->not_ready_timer, status == HM_OK ? HM_NEVER : NOT_READY_MS);
     if (!feeder->ending) {
         HM_LOCAL(hm_buf, line);
         hm_buf_printf(&line, "the node has %s: %s",
@@ -551,14 +552,15 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
         roaming.advertise = listen;
     }
     /* A failure needs no cleanup, because the process exits then. */
-    hm_timer_set(feeder->not_ready_timer, LATE_MS);
-    feeder->stopped = hm_address_monitor_open(loop, &roaming, &feeder->roaming, error) != HM_OK;
+    hm_timer_set(feeder->not_ready_timer, NOT_READY_MS);
+    feeder->stopped =
+        hm_address_monitor_open(loop, &roaming, &feeder->address_monitor, error) != HM_OK;
     return feeder->stopped ? NULL : feeder;
 }
 
 bool hm_feeder_leave(struct hm_feeder *feeder, void (*left)(void))
 {
-    struct hm_node *node = hm_address_monitor_node(feeder->roaming);
+    struct hm_node *node = hm_address_monitor_node(feeder->address_monitor);
     HM_LOCAL(hm_buf, request);
     if (feeder->stopped || (node && !hm_node_has_cluster(node))) {
         return false; /* not a member; the next node may need the port */
@@ -577,7 +579,8 @@ void hm_feeder_stop(struct hm_feeder *feeder)
 {
     feeder->ending = true;
     if (!feeder->stopped) {
-        hm_address_monitor_stop(feeder->roaming);
+        hm_address_monitor_stop(feeder->address_monitor);
     }
-    hm_address_monitor_close(feeder->roaming); /* also notifies the cluster that the node stops */
+    /* Also notifies the cluster that the node stops. */
+    hm_address_monitor_close(feeder->address_monitor);
 }

@@ -83,7 +83,7 @@ struct hm_counter_slot *hm_counter_table_allocate(struct hm_counter_table *table
         }
     }
     __atomic_store_n(&table->overflowed_at, now, __ATOMIC_RELAXED);
-    return &table->others;
+    return &table->overflow_slot;
 }
 
 uint32_t hm_counter_table_size(const struct hm_counter_table *table)

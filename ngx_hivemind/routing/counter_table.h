@@ -35,7 +35,7 @@ struct hm_counter_slot {
 struct hm_counter_table {
     uint32_t used;                        /* number of allocated slots */
     hm_ms overflowed_at;                  /* when a key last found no slot; 0: never */
-    struct hm_counter_slot others;        /* total for the keys without a slot */
+    struct hm_counter_slot overflow_slot; /* total for the keys without a slot */
     uint16_t cells[HM_COUNTER_SLOTS_MAX]; /* the number of a slot plus 1; 0: free */
     struct hm_counter_slot slots[HM_COUNTER_SLOTS_MAX];
 };
@@ -48,8 +48,8 @@ static inline uint64_t hm_counter_key(uint64_t hash)
 
 /* Returns the slot of a key, or NULL. */
 struct hm_counter_slot *hm_counter_table_find(struct hm_counter_table *table, uint64_t key);
-/* Allocates a slot for a key that has none. Returns `others` if there is no room. Workers that race
- * can each allocate a slot for the same key. */
+/* Allocates a slot for a key that has none. Returns `overflow_slot` if there is no room. Workers
+ * that race can each allocate a slot for the same key. */
 struct hm_counter_slot *hm_counter_table_allocate(struct hm_counter_table *table, uint64_t key,
                                                   const struct hm_name *service,
                                                   const struct hm_addr *addr, hm_ms now);

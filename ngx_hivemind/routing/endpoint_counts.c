@@ -4,7 +4,7 @@
 
 /* Half-life of an idle endpoint's response time and of the weight of its averages. The endpoint
  * may have recovered. */
-#define HALF_MS 5000u
+#define HALF_LIFE_MS 5000u
 
 #define SAMPLE_MS 10000u
 
@@ -33,7 +33,7 @@ struct hm_counter_slot *hm_endpoint_counts_find(struct hm_endpoint_counts *count
 uint32_t hm_endpoint_count_age(const struct hm_counter_slot *count, hm_ms now)
 {
     uint64_t used_at = load_number(&count->used_at);
-    return now > used_at ? (uint32_t)hm_min((now - used_at) / HALF_MS, 63) : 0;
+    return now > used_at ? (uint32_t)hm_min((now - used_at) / HALF_LIFE_MS, 63) : 0;
 }
 
 uint64_t *hm_endpoint_counts_delay(struct hm_endpoint_counts *counts, const char *dataset,
@@ -75,7 +75,7 @@ void hm_endpoint_counts_sample(struct hm_endpoint_counts *counts, hm_ms now)
 {
     uint32_t oldest = 0;
     for (uint32_t i = 0; i < HM_COUNTER_SAMPLES; i++) {
-        if (counts->sampled_at[i] && hm_known_elapsed(counts->sampled_at[i], now) < SAMPLE_MS) {
+        if (counts->sampled_at[i] && hm_elapsed_ms(counts->sampled_at[i], now) < SAMPLE_MS) {
             return;
         }
         oldest = counts->sampled_at[i] < counts->sampled_at[oldest] ? i : oldest;
@@ -90,7 +90,7 @@ uint32_t hm_endpoint_counts_find_window(const struct hm_endpoint_counts *counts,
 {
     hm_ms window_ms = 0;
     for (uint32_t i = 0; i < HM_COUNTER_SAMPLES; i++) {
-        hm_ms age_ms = counts->sampled_at[i] ? hm_known_elapsed(counts->sampled_at[i], now) : 0;
+        hm_ms age_ms = counts->sampled_at[i] ? hm_elapsed_ms(counts->sampled_at[i], now) : 0;
         if (age_ms > window_ms && age_ms <= HM_COUNTER_SAMPLES * SAMPLE_MS) {
             window_ms = age_ms;
             *sample = i;
@@ -161,10 +161,10 @@ static void report_table(const struct hm_counter_table *table, struct hm_metrics
             add_metrics(metrics, &sum);
         }
     }
-    if (table->others.counts.requests) {
+    if (table->overflow_slot.counts.requests) {
         add_metrics(metrics, &(struct hm_counter_reading){.service = hm_name_of(OTHER_LABEL),
-                                                          .counts = table->others.counts,
-                                                          .time_ms = table->others.time_ms});
+                                                          .counts = table->overflow_slot.counts,
+                                                          .time_ms = table->overflow_slot.time_ms});
     }
 }
 
@@ -173,7 +173,7 @@ void hm_endpoint_counts_report(const struct hm_endpoint_counts *counts, struct h
     metrics->is_unlimited = true; /* the number of slots is the limit */
     report_table(&counts->endpoints, metrics, add_endpoint_metrics);
     report_table(&counts->services, metrics, add_service_metrics);
-    hm_metrics_add(metrics, &waits, NULL, 0, counts->waits);
+    hm_metrics_add(metrics, &waits, NULL, 0, counts->wait_count);
     hm_metrics_add_histogram(metrics, &times, NULL, 0,
                              &(struct hm_metric_histogram){.bounds = time_bounds_ms,
                                                            .counts = counts->times,

@@ -17,7 +17,7 @@ struct hm_endpoint_counts {
     hm_ms sampled_at[HM_COUNTER_SAMPLES]; /* the times of the tables' samples; 0: not taken */
     uint64_t times[HM_RESPONSE_TIME_STEPS + 1];
     uint64_t time_ms;
-    uint64_t waits; /* requests that had to wait for an endpoint */
+    uint64_t wait_count; /* requests that had to wait for an endpoint */
     /* Router inputs, which the node publishes every second while workers request them. */
     bool wants_location, wants_delays;
     bool is_located;
@@ -27,7 +27,7 @@ struct hm_endpoint_counts {
      * accurate. */
     uint64_t delays[HM_DATASET_DELAYS];
     uint64_t round;
-    struct hm_balance_known known;
+    struct hm_failure_cache known;
 };
 
 /* Returns the key of an endpoint in `endpoints`. `hash` is the hash of the service name. */

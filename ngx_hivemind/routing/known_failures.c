@@ -15,7 +15,7 @@ static void *find_mark(void *marks, size_t size, uint64_t hash, bool take)
 #pragma GCC unroll 4
     for (size_t i = 0; i < HM_BALANCE_WAYS; i++) {
         struct hm_balance_mark *mark = (void *)(set + i * size);
-        if (mark->who == hash) {
+        if (mark->owner_hash == hash) {
             return mark;
         }
     }
@@ -28,12 +28,13 @@ static void *find_mark(void *marks, size_t size, uint64_t hash, bool take)
         oldest = mark->used_at < oldest->used_at ? mark : oldest;
     }
     memset(oldest, 0, size);
-    oldest->who = hash;
+    oldest->owner_hash = hash;
     return oldest;
 }
 
-struct hm_balance_failures *hm_known_failures(struct hm_balance_known *known, uint64_t service,
-                                              const struct hm_addr *addr, bool take)
+struct hm_balance_failures *hm_failure_cache_endpoint(struct hm_failure_cache *known,
+                                                      uint64_t service, const struct hm_addr *addr,
+                                                      bool take)
 {
     struct hm_balance_failures *failures =
         find_mark(known->failures, sizeof *known->failures, service ^ hm_hash_addr(addr), take);
@@ -43,12 +44,13 @@ struct hm_balance_failures *hm_known_failures(struct hm_balance_known *known, ui
     if (!take) {
         return NULL;
     }
-    *failures = (struct hm_balance_failures){.mark.who = failures->mark.who, .service = service};
+    *failures = (struct hm_balance_failures){.mark.owner_hash = failures->mark.owner_hash,
+                                             .service = service};
     return failures;
 }
 
-struct hm_balance_service *hm_known_service(struct hm_balance_known *known, uint64_t hash,
-                                            bool take)
+struct hm_balance_service *hm_failure_cache_service(struct hm_failure_cache *known, uint64_t hash,
+                                                    bool take)
 {
     return find_mark(known->services, sizeof *known->services, hash, take);
 }
@@ -60,17 +62,18 @@ static void add_failures(struct hm_balance *balance, const struct hm_balance_tar
 {
     const struct hm_addr *addr = &tries->tried[tries->count - 1];
     struct hm_balance_failures *failures =
-        hm_known_failures(balance->known, tries->hash, addr, true);
-    struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
+        hm_failure_cache_endpoint(balance->known, tries->hash, addr, true);
+    struct hm_balance_service *service =
+        hm_failure_cache_service(balance->known, tries->service, true);
     if (tries->since < failures->back_at) {
         return;
     }
-    if (hm_known_elapsed(failures->mark.used_at, now) >= target->fail_timeout) {
+    if (hm_elapsed_ms(failures->mark.used_at, now) >= target->fail_timeout) {
         failures->count = 0;
     }
     failures->count += count;
     failures->streak = refused ? 0 : (uint16_t)hm_min(failures->streak + 1u, UINT16_MAX);
-    failures->silent = tries->late;
+    failures->silent = tries->is_slow;
     failures->refused = refused;
     failures->mark.used_at = now;
     if (hm_addr_equal(&service->answered, addr)) {
@@ -78,11 +81,11 @@ static void add_failures(struct hm_balance *balance, const struct hm_balance_tar
     }
 }
 
-void hm_balance_late(struct hm_balance *balance, const struct hm_balance_target *target,
-                     struct hm_balance_tries *tries, hm_ms now)
+void hm_balance_note_slow(struct hm_balance *balance, const struct hm_balance_target *target,
+                          struct hm_balance_tries *tries, hm_ms now)
 {
     HM_ASSERT(tries->count > 0);
-    tries->late = true;
+    tries->is_slow = true;
     add_failures(balance, target, tries, target->max_fails, true, now);
 }
 
@@ -90,14 +93,15 @@ void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_tri
                          hm_ms now)
 {
     const struct hm_addr *addr = &tries->tried[tries->count - 1];
-    struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
+    struct hm_balance_service *service =
+        hm_failure_cache_service(balance->known, tries->service, true);
     struct hm_balance_failures *failures =
-        hm_known_failures(balance->known, tries->hash, addr, false);
+        hm_failure_cache_endpoint(balance->known, tries->hash, addr, false);
     if (failures) {
         *failures = (struct hm_balance_failures){0};
     }
     if (hm_addr_is_none(&service->answered) ||
-        hm_known_elapsed(service->answered_at, now) >= HM_KNOWN_NOTE_MS) {
+        hm_elapsed_ms(service->answered_at, now) >= HM_KNOWN_NOTE_MS) {
         service->answered = *addr;
         service->answered_at = now;
     }
@@ -109,16 +113,17 @@ void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_tri
 }
 
 void hm_balance_ended(struct hm_balance *balance, const struct hm_balance_target *target,
-                      struct hm_balance_tries *tries, enum hm_balance_end end, hm_ms now)
+                      struct hm_balance_tries *tries, enum hm_try_outcome end, hm_ms now)
 {
-    hm_balance_streams(balance, tries);
+    hm_balance_note_stream(balance, tries);
     tries->streams = false;
     if (end == HM_BALANCE_UNTRIED) {
         tries->count--;
     } else if (end != HM_BALANCE_ANSWERED) {
         tries->refused[tries->count - 1] = end == HM_BALANCE_REFUSED;
         add_failures(balance, target, tries, 1, end == HM_BALANCE_REFUSED, now);
-        struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
+        struct hm_balance_service *service =
+            hm_failure_cache_service(balance->known, tries->service, true);
         if (end != HM_BALANCE_FAILED && service->lost_at == 0) {
             service->lost_at = now;
         }
@@ -128,30 +133,31 @@ void hm_balance_ended(struct hm_balance *balance, const struct hm_balance_target
     tries->probing = false;
 }
 
-void hm_balance_lost(struct hm_balance_known *known, uint64_t hash, hm_ms now)
+void hm_balance_note_outage(struct hm_failure_cache *known, uint64_t hash, hm_ms now)
 {
-    struct hm_balance_service *service = hm_known_service(known, hash, true);
+    struct hm_balance_service *service = hm_failure_cache_service(known, hash, true);
     service->lost_at = service->mark.used_at = now;
 }
 
-void hm_balance_changed(struct hm_balance_known *known, uint64_t hash,
+void hm_balance_changed(struct hm_failure_cache *known, uint64_t hash,
                         const struct hm_route *before, const struct hm_route *after, hm_ms now)
 {
     bool had = before->counts[HM_TABLE_PASSING], has = after->counts[HM_TABLE_PASSING];
-    struct hm_balance_service *service = has && !had ? hm_known_service(known, hash, false) : NULL;
+    struct hm_balance_service *service =
+        has && !had ? hm_failure_cache_service(known, hash, false) : NULL;
     if (had && !has) {
-        hm_balance_lost(known, hash, now);
+        hm_balance_note_outage(known, hash, now);
     } else if (service) {
         service->lost_at = 0;
         service->mark.used_at = now;
     }
     for (uint32_t i = 0; i < after->counts[HM_TABLE_PASSING]; i++) {
         struct hm_addr addr = hm_route_address(after, i);
-        struct hm_balance_failures *failures = hm_known_failures(known, hash, &addr, false);
+        struct hm_balance_failures *failures = hm_failure_cache_endpoint(known, hash, &addr, false);
         struct hm_table_endpoint endpoint, old;
         if (failures && hm_route_endpoint(after, i, &endpoint) &&
             !(hm_route_find(before, &addr, &old) && old.state == HM_TABLE_PASSING &&
-              old.unseen <= endpoint.unseen)) {
+              old.is_port_unseen <= endpoint.is_port_unseen)) {
             failures->count = 0;
             failures->streak = 0;
             failures->back_at = now;

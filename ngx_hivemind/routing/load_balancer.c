@@ -12,7 +12,7 @@
 #define DRAWS_MAX 8
 /* An endpoint that is picked twice wins without a comparison, which keeps the weights exact.
  * Above this many in-flight requests it may be hanging, so another endpoint is picked. */
-#define ALONE_MAX 4
+#define UNCOMPARED_LOAD_MAX 4
 /* Limit of a linear search. If this many endpoints are down, the request becomes a probe. */
 #define SEARCH_STEPS_MAX 1024u
 
@@ -27,12 +27,12 @@ struct candidates {
 };
 
 /* The failure mark of an endpoint, from best to worst. */
-enum mark {
-    ALIVE,          /* no mark */
-    BROKE,          /* a request failed after connecting */
-    KEEPS_BREAKING, /* several requests in a row failed after connecting */
-    REFUSES,        /* the connection failed */
-    SILENT,         /* the connection was neither accepted nor refused in time */
+enum failure_mark {
+    ALIVE,             /* no mark */
+    FAILED_ONCE,       /* a request failed after connecting */
+    FAILED_REPEATEDLY, /* several requests in a row failed after connecting */
+    REFUSES,           /* the connection failed */
+    SILENT,            /* the connection was neither accepted nor refused in time */
 };
 
 struct choice {
@@ -53,13 +53,13 @@ struct choice {
     const struct hm_balance_tries *tries;
     struct hm_balance_service *known;
     hm_ms now;
-    enum mark worst; /* the worst mark that a chosen endpoint may have */
+    enum failure_mark worst; /* the worst mark that a chosen endpoint may have */
     /* The result. */
     struct hm_table_endpoint endpoint;
-    bool others; /* another endpoint is not marked down */
+    bool has_alternative; /* another endpoint is not marked down */
 };
 
-void hm_balance_init(struct hm_balance *balance, struct hm_balance_known *known, uint64_t seed)
+void hm_balance_init(struct hm_balance *balance, struct hm_failure_cache *known, uint64_t seed)
 {
     *balance = (struct hm_balance){.known = known};
     hm_random_init(&balance->random, seed);
@@ -75,12 +75,12 @@ static struct hm_balance_failures *fatal_failures_of(const struct choice *choice
                                                      const struct hm_addr *addr)
 {
     struct hm_balance_failures *failures =
-        hm_known_failures(choice->balance->known, choice->hash, addr, false);
+        hm_failure_cache_endpoint(choice->balance->known, choice->hash, addr, false);
     uint32_t max = choice->target->max_fails;
     return failures && max > 0 && failures->count >= max ? failures : NULL;
 }
 
-static enum mark mark_of(const struct hm_balance_failures *failures, uint32_t max_fails)
+static enum failure_mark mark_of(const struct hm_balance_failures *failures, uint32_t max_fails)
 {
     if (failures->silent) {
         return SILENT;
@@ -88,7 +88,8 @@ static enum mark mark_of(const struct hm_balance_failures *failures, uint32_t ma
     if (failures->refused) {
         return REFUSES;
     }
-    return failures->streak >= hm_max(HM_BALANCE_STREAK, max_fails) ? KEEPS_BREAKING : BROKE;
+    return failures->streak >= hm_max(HM_BALANCE_STREAK, max_fails) ? FAILED_REPEATEDLY
+                                                                    : FAILED_ONCE;
 }
 
 /* Returns true if the endpoint is marked down with a worse failure than `choice->worst` allows. */
@@ -96,7 +97,7 @@ static bool is_dead(const struct choice *choice, const struct hm_addr *addr)
 {
     const struct hm_balance_failures *failures = fatal_failures_of(choice, addr);
     return failures &&
-           hm_known_elapsed(failures->mark.used_at, choice->now) < choice->target->fail_timeout &&
+           hm_elapsed_ms(failures->mark.used_at, choice->now) < choice->target->fail_timeout &&
            failures->mark.used_at > choice->known->probe_answered_at &&
            choice->worst < mark_of(failures, choice->target->max_fails);
 }
@@ -208,14 +209,14 @@ static bool choose_by_draws(struct choice *choice, const struct candidates *cand
     for (int i = 0; i < DRAWS_MAX; i++) {
         struct hm_table_endpoint picked;
         uint32_t at = pick_candidate(choice, candidates);
-        if (at == first && (count == 1 || busy <= ALONE_MAX)) {
+        if (at == first && (count == 1 || busy <= UNCOMPARED_LOAD_MAX)) {
             return true;
         }
         if (at == first || !read_eligible(choice, candidates, number_of(candidates, at), &picked)) {
             continue;
         }
         if (first < count) {
-            choice->others = !hm_addr_equal(&picked.addr, &choice->endpoint.addr);
+            choice->has_alternative = !hm_addr_equal(&picked.addr, &choice->endpoint.addr);
             if (busy && is_less_busy(choice, &picked, &choice->endpoint)) {
                 choice->endpoint = picked;
             }
@@ -306,7 +307,7 @@ static bool choose_by_method(struct choice *choice, uint32_t first, uint32_t end
         if (candidates.count == 0) {
             continue;
         }
-        for (choice->worst = ALIVE; choice->worst <= BROKE; choice->worst++) {
+        for (choice->worst = ALIVE; choice->worst <= FAILED_ONCE; choice->worst++) {
             bool found = target->hash_key        ? choose_by_hash(choice, &candidates)
                          : target->router.counts ? choose_by_score(choice, &candidates)
                                                  : choose_by_draws(choice, &candidates);
@@ -348,7 +349,7 @@ static bool can_keep_session(const struct choice *choice, const struct hm_table_
                              enum session_level level)
 {
     bool is_usable = !endpoint->failing && !endpoint->removed;
-    bool is_last_resort = endpoint->state == HM_TABLE_SUSPECT || endpoint->unseen;
+    bool is_last_resort = endpoint->state == HM_TABLE_SUSPECT || endpoint->is_port_unseen;
     uint32_t group_count = level == WITH_SHARE ? choice->share_count : choice->group_count;
     if (endpoint->is_backup && level < BACKUP) {
         return false;
@@ -364,7 +365,7 @@ static bool choose_by_cookie(struct choice *choice, uint64_t cookie, enum sessio
 {
     struct hm_table_endpoint endpoint;
     bool found = false, is_exact = false;
-    choice->worst = KEEPS_BREAKING;
+    choice->worst = FAILED_REPEATEDLY;
     for (uint32_t number = hm_endpoint_index_first_of_cookie(&choice->index, cookie);
          !is_exact && hm_route_endpoint(&choice->service, number, &endpoint);
          number = hm_endpoint_index_next_of_cookie(&choice->index, number)) {
@@ -432,7 +433,7 @@ static bool has_reachable_share(const struct choice *choice)
     }
     struct choice reachable = *choice;
     reachable.tries = &refusals;
-    reachable.worst = KEEPS_BREAKING;
+    reachable.worst = FAILED_REPEATEDLY;
     return choose_any(&reachable, HM_TIER_PASSING);
 }
 
@@ -459,9 +460,9 @@ static bool choose_backup(struct choice *choice)
  * for the whole `fail_timeout`. */
 static bool choose_broken_passing(struct choice *choice)
 {
-    choice->worst = KEEPS_BREAKING;
+    choice->worst = FAILED_REPEATEDLY;
     bool found = choice->service.counts[HM_TABLE_SUSPECT] && choose_any(choice, HM_TIER_BACKUP);
-    choice->worst = found ? KEEPS_BREAKING : ALIVE;
+    choice->worst = found ? FAILED_REPEATEDLY : ALIVE;
     return found;
 }
 
@@ -482,7 +483,7 @@ static bool has_others(const struct choice *choice)
     if (choice->service.endpoint_count == 1) {
         return false;
     }
-    if (choice->tries->count + 1 == HM_BALANCE_TRIES || choice->others) {
+    if (choice->tries->count + 1 == HM_BALANCE_TRIES || choice->has_alternative) {
         return choice->tries->count + 1 < HM_BALANCE_TRIES;
     }
     struct hm_balance_tries tries = *choice->tries;
@@ -498,14 +499,14 @@ static bool choose_probe(struct choice *choice)
 {
     const struct hm_balance_service *known = choice->known;
     bool waits_for_other_probe =
-        !choice->tries->tests &&
-        hm_known_elapsed(known->tested_at, choice->now) < HM_BALANCE_TEST_MS &&
-        hm_known_elapsed(known->lost_at, choice->now) < choice->target->wait_ms;
+        !choice->tries->may_retest &&
+        hm_elapsed_ms(known->tested_at, choice->now) < HM_BALANCE_TEST_MS &&
+        hm_elapsed_ms(known->lost_at, choice->now) < choice->target->wait_ms;
     if (waits_for_other_probe) {
         return false;
     }
     bool may_time_out = !choice->tries->waited &&
-                        hm_known_elapsed(known->probed_at, choice->now) >= HM_BALANCE_PROBE_MS;
+                        hm_elapsed_ms(known->probed_at, choice->now) >= HM_BALANCE_PROBE_MS;
     for (choice->worst = REFUSES; choice->worst <= (may_time_out ? SILENT : REFUSES);
          choice->worst++) {
         if (choose_any(choice, HM_TIER_SUSPECT)) {
@@ -535,11 +536,11 @@ static bool choose_endpoint(struct choice *choice)
         return false;
     }
     choice->worst = ALIVE;
-    choice->others = false;
+    choice->has_alternative = false;
 #pragma GCC unroll 16 /* makes the calls direct */
     for (size_t i = 0; i < HM_COUNT(policy_steps); i++) {
         if (policy_steps[i](choice)) {
-            choice->others = has_others(choice);
+            choice->has_alternative = has_others(choice);
             return true;
         }
     }
@@ -549,7 +550,7 @@ static bool choose_endpoint(struct choice *choice)
 enum hm_status hm_balance_find_vhost(const struct hm_table *table, enum hm_route_kind kind,
                                      struct hm_bytes name, struct hm_name *service, uint32_t *site)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
         struct hm_route route;
         bool is_found = hm_table_find_domain(&reading, kind, name, &route);
@@ -567,7 +568,7 @@ enum hm_status hm_balance_find_vhost(const struct hm_table *table, enum hm_route
 }
 
 /* Finds the route of the target's service. Caches the last key to avoid rehashing. */
-static bool find_service(const struct hm_table_reading *reading, struct choice *choice)
+static bool find_service(const struct hm_table_reader *reading, struct choice *choice)
 {
     struct hm_balance *balance = choice->balance;
     const struct hm_name *name = &choice->target->service;
@@ -579,11 +580,11 @@ static bool find_service(const struct hm_table_reading *reading, struct choice *
     return name->size && hm_table_find(reading, &balance->key, &choice->service);
 }
 
-enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
-                                             const struct hm_balance_target *target,
-                                             const struct hm_addr *addr)
+enum hm_balance_status hm_balance_status(const struct hm_table *table,
+                                         const struct hm_balance_target *target,
+                                         const struct hm_addr *addr)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
         struct hm_route_key key;
         struct hm_route route;
@@ -677,8 +678,8 @@ static enum hm_status choose_in_service(struct choice *choice)
         !hm_route_open_index(service, &choice->index) || !select_pools(choice)) {
         return HM_NOT_FOUND;
     }
-    choice->known = hm_known_service(choice->balance->known, choice->selection, true);
-    if (hm_known_elapsed(choice->known->mark.used_at, choice->now) >= HM_KNOWN_NOTE_MS) {
+    choice->known = hm_failure_cache_service(choice->balance->known, choice->selection, true);
+    if (hm_elapsed_ms(choice->known->mark.used_at, choice->now) >= HM_KNOWN_NOTE_MS) {
         choice->known->mark.used_at = choice->now;
     }
     return choose_endpoint(choice) ? HM_OK : has_endpoints(choice) ? HM_UNREACHABLE : HM_NOT_FOUND;
@@ -687,7 +688,7 @@ static enum hm_status choose_in_service(struct choice *choice)
 /* Makes a choice without recording an attempt. */
 static enum hm_status find_choice(const struct hm_table *table, struct choice *choice)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
         enum hm_status status =
             find_service(&reading, choice) ? choose_in_service(choice) : HM_NOT_FOUND;
@@ -714,11 +715,11 @@ enum hm_status hm_balance_choose(struct hm_balance *balance, const struct hm_tab
     struct hm_balance_failures *failures = fatal_failures_of(&choice, addr);
     HM_ASSERT(tries->count < HM_BALANCE_TRIES);
     tries->tried[tries->count++] = *addr;
-    tries->others = choice.others;
+    tries->has_untried = choice.has_alternative;
     tries->probing = choice.worst > ALIVE;
     tries->waited |= choice.worst == SILENT;
     tries->since = now;
-    tries->late = false;
+    tries->is_slow = false;
     ++*busy_at(balance, addr);
     choice.known->tested_at = tries->probing ? now : choice.known->tested_at;
     if (choice.worst == SILENT) {
@@ -749,30 +750,33 @@ bool hm_balance_has_passing(struct hm_balance *balance, const struct hm_table *t
     return find_choice(table, &choice) == HM_OK && choice.endpoint.state == HM_TABLE_PASSING;
 }
 
-bool hm_balance_waits(const struct hm_balance *balance, const struct hm_balance_target *target,
-                      const struct hm_balance_tries *tries, hm_ms now)
+bool hm_balance_should_wait(const struct hm_balance *balance,
+                            const struct hm_balance_target *target,
+                            const struct hm_balance_tries *tries, hm_ms now)
 {
-    struct hm_balance_service *service = hm_known_service(balance->known, tries->service, false);
+    struct hm_balance_service *service =
+        hm_failure_cache_service(balance->known, tries->service, false);
     return tries->service && service && target->wait_ms &&
-           (service->lost_at == 0 || hm_known_elapsed(service->lost_at, now) < target->wait_ms);
+           (service->lost_at == 0 || hm_elapsed_ms(service->lost_at, now) < target->wait_ms);
 }
 
-bool hm_balance_wakes(struct hm_balance *balance, const struct hm_table *table,
-                      const struct hm_balance_target *target, struct hm_balance_tries *tries,
-                      hm_ms now)
+bool hm_balance_should_wake(struct hm_balance *balance, const struct hm_table *table,
+                            const struct hm_balance_target *target, struct hm_balance_tries *tries,
+                            hm_ms now)
 {
     *tries = (struct hm_balance_tries){.service = tries->service};
-    tries->tests = hm_balance_has_more(balance, table, target, tries, now);
-    struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
-    if (tries->tests) {
+    tries->may_retest = hm_balance_has_more(balance, table, target, tries, now);
+    struct hm_balance_service *service =
+        hm_failure_cache_service(balance->known, tries->service, true);
+    if (tries->may_retest) {
         service->tested_at = now; /* the other requests wait for the outcome of this test */
     } else if (service->lost_at == 0) {
         service->lost_at = now;
     }
-    return tries->tests || !hm_balance_waits(balance, target, tries, now);
+    return tries->may_retest || !hm_balance_should_wait(balance, target, tries, now);
 }
 
-void hm_balance_streams(struct hm_balance *balance, struct hm_balance_tries *tries)
+void hm_balance_note_stream(struct hm_balance *balance, struct hm_balance_tries *tries)
 {
     HM_ASSERT(tries->count > 0);
     if (!tries->streams) {

@@ -41,7 +41,7 @@
 #define HM_BALANCE_FAIL_TIMEOUT_MS 10000
 
 struct hm_balance {
-    struct hm_balance_known *known;
+    struct hm_failure_cache *known;
     struct hm_random random;
     /* In-flight requests, by endpoint hash. Collisions only make the choice slightly less
      * accurate. */
@@ -56,17 +56,17 @@ struct hm_balance {
     size_t score_count;
 };
 
-void hm_balance_init(struct hm_balance *balance, struct hm_balance_known *known, uint64_t seed);
+void hm_balance_init(struct hm_balance *balance, struct hm_failure_cache *known, uint64_t seed);
 
 /* Handles a change of the route with key hash `hash`. Records whether the service lost its last
  * endpoint. Clears the failures of endpoints that have started passing, or that were announced
  * early and have started listening. A zeroed route means that the route does not exist. */
-void hm_balance_changed(struct hm_balance_known *known, uint64_t hash,
+void hm_balance_changed(struct hm_failure_cache *known, uint64_t hash,
                         const struct hm_route *before, const struct hm_route *after, hm_ms now);
 
 /* Records that the service with key hash `hash` lost its last endpoint at `now`, so requests
  * wait. */
-void hm_balance_lost(struct hm_balance_known *known, uint64_t hash, hm_ms now);
+void hm_balance_note_outage(struct hm_failure_cache *known, uint64_t hash, hm_ms now);
 
 /* Looks up a virtual host or certificate route by exact name, then by the nearest wildcard, and
  * stores its hm_route_service in `service`. `site`, if not NULL, receives its hm_route_site.
@@ -92,16 +92,16 @@ struct hm_balance_target {
 };
 
 /* The current catalog state of a previously chosen endpoint, from best to worst. */
-enum hm_balance_standing {
+enum hm_balance_status {
     HM_BALANCE_USABLE, /* the endpoint is usable; includes draining endpoints and suspected hosts */
     HM_BALANCE_FAILING, /* the endpoint's check fails, or nothing listens on its port */
     HM_BALANCE_BRAKED, /* the endpoint's host failed; only the removal brake retains the endpoint */
     HM_BALANCE_GONE,   /* the endpoint no longer belongs to the service or to the target's site */
 };
 
-enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
-                                             const struct hm_balance_target *target,
-                                             const struct hm_addr *addr);
+enum hm_balance_status hm_balance_status(const struct hm_table *table,
+                                         const struct hm_balance_target *target,
+                                         const struct hm_addr *addr);
 
 /* The attempts of one request. Zero-initialize at the start of the request. */
 struct hm_balance_tries {
@@ -113,10 +113,10 @@ struct hm_balance_tries {
     hm_ms since;      /* when the endpoint in flight was chosen */
     bool probing;     /* the endpoint in flight is marked down */
     bool waited;      /* the request has already probed an unresponsive endpoint */
-    bool others;      /* an untried endpoint that is not marked down remains */
-    bool late;        /* hm_balance_late was called for the endpoint in flight */
-    bool streams;     /* hm_balance_streams was called */
-    bool tests;       /* the request has waited, and may now retest down endpoints */
+    bool has_untried; /* an untried endpoint that is not marked down remains */
+    bool is_slow;     /* hm_balance_note_slow was called for the endpoint in flight */
+    bool streams;     /* hm_balance_note_stream was called */
+    bool may_retest;  /* the request has waited, and may now retest down endpoints */
     /* For each entry of `tried`, whether the connection failed. */
     bool refused[HM_BALANCE_TRIES];
 };
@@ -143,29 +143,30 @@ bool hm_balance_has_passing(struct hm_balance *balance, const struct hm_table *t
                             struct hm_balance_target target, hm_ms now);
 
 /* True if a request for which there is no endpoint should wait for one. */
-bool hm_balance_waits(const struct hm_balance *balance, const struct hm_balance_target *target,
-                      const struct hm_balance_tries *tries, hm_ms now);
+bool hm_balance_should_wait(const struct hm_balance *balance,
+                            const struct hm_balance_target *target,
+                            const struct hm_balance_tries *tries, hm_ms now);
 /* Returns true if a waiting request should choose again, because an endpoint may be available or
  * the wait has expired. */
-bool hm_balance_wakes(struct hm_balance *balance, const struct hm_table *table,
-                      const struct hm_balance_target *target, struct hm_balance_tries *tries,
-                      hm_ms now);
+bool hm_balance_should_wake(struct hm_balance *balance, const struct hm_table *table,
+                            const struct hm_balance_target *target, struct hm_balance_tries *tries,
+                            hm_ms now);
 
 /* Reports that the connection attempt is slow. Other requests then avoid the endpoint, while
  * this request keeps waiting. */
-void hm_balance_late(struct hm_balance *balance, const struct hm_balance_target *target,
-                     struct hm_balance_tries *tries, hm_ms now);
+void hm_balance_note_slow(struct hm_balance *balance, const struct hm_balance_target *target,
+                          struct hm_balance_tries *tries, hm_ms now);
 
 /* Stops counting a long-running response as in flight, because an open event stream causes
  * little load. */
-void hm_balance_streams(struct hm_balance *balance, struct hm_balance_tries *tries);
+void hm_balance_note_stream(struct hm_balance *balance, struct hm_balance_tries *tries);
 
 /* Clears the failures of the endpoint in flight. hm_balance_ended calls this after a response. A
  * TCP session calls it on connect, because the session may last for days. */
 void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_tries *tries,
                          hm_ms now);
 
-enum hm_balance_end {
+enum hm_try_outcome {
     HM_BALANCE_ANSWERED,
     HM_BALANCE_FAILED, /* the request failed after it was sent */
     /* The TLS handshake failed. The client may have chosen the server name, so the mark is that of
@@ -176,4 +177,4 @@ enum hm_balance_end {
 };
 
 void hm_balance_ended(struct hm_balance *balance, const struct hm_balance_target *target,
-                      struct hm_balance_tries *tries, enum hm_balance_end end, hm_ms now);
+                      struct hm_balance_tries *tries, enum hm_try_outcome end, hm_ms now);

@@ -48,7 +48,7 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
 static void add_all(struct hm_route_builder *builder, const struct hm_table *table,
                     const struct hm_catalog *catalog, const struct hm_view *view)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     struct hm_route route;
     uint64_t at = 0;
     bool begun = hm_table_begin(table, &reading);
@@ -163,7 +163,7 @@ struct batch {
     struct hm_writer *writer;
     const struct hm_catalog *catalog;
     const struct hm_view *view;
-    struct hm_balance_known *known;
+    struct hm_failure_cache *known;
     hm_ms now;
     struct job *jobs; /* one for each key in builder->outdated */
     size_t job_count;
@@ -186,7 +186,7 @@ struct variant {
 /* A service that is being rebuilt. */
 struct service {
     struct batch *batch;
-    struct hm_draft draft;
+    struct hm_route_draft draft;
     struct variant *variants;
     size_t variant_count;
     struct hm_name name; /* in the letter case that the first host uses */
@@ -252,7 +252,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
                                                            : HM_TABLE_PASSING,
         .removed = instance->host->braked,
         .failing = !instance->healthy,
-        .unseen = instance->service->health == HM_HEALTH_UNKNOWN,
+        .is_port_unseen = instance->service->health == HM_HEALTH_UNKNOWN,
         .is_backup = variant->is_backup,
         .host = instance->host->name,
         .sites = variant->sites,
@@ -262,12 +262,13 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
     if (service->name.size == 0) {
         service->name = instance->service->name;
     }
-    hm_draft_add_tagged(&service->draft, &endpoint, variant->tags, variant->config->tags_count);
+    hm_route_draft_add_tagged(&service->draft, &endpoint, variant->tags,
+                              variant->config->tags_count);
 }
 
 static void free_service(struct service *service)
 {
-    hm_draft_fini(&service->draft);
+    hm_route_draft_fini(&service->draft);
     hm_free(service->variants);
     hm_rules_draft_fini(&service->rules);
     hm_index_fini(&service->seen);
@@ -281,7 +282,7 @@ static void add_site_rules(struct service *service, const struct hm_service *ins
 {
     const struct batch *batch = service->batch;
     const struct hm_table *table = batch->writer->table;
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     if (!hm_table_details(table).has_rules || !hm_table_begin(table, &reading)) {
         return;
     }
@@ -399,17 +400,17 @@ static void make_site(const struct batch *batch, struct hm_rules_draft *draft,
 /* Makes requests wait if a site moves to a service that has no endpoint yet. The site's route is
  * written first, and the grant can also arrive before the instance. */
 static void wait_for_new_service(const struct hm_table *table, const struct hm_route *before,
-                                 const struct hm_route *after, struct hm_balance_known *known,
+                                 const struct hm_route *after, struct hm_failure_cache *known,
                                  hm_ms now)
 {
     struct hm_name old = hm_route_service(before), successor = hm_route_service(after);
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     struct hm_route_key key;
     struct hm_route route;
     if (!hm_name_equal(&old, &successor) && successor.size && hm_table_begin(table, &reading) &&
         hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&successor)) &&
         !(hm_table_find(&reading, &key, &route) && route.counts[HM_TABLE_PASSING])) {
-        hm_balance_lost(known, key.hash, now);
+        hm_balance_note_outage(known, key.hash, now);
     }
 }
 
@@ -418,7 +419,7 @@ static void wait_for_new_service(const struct hm_table *table, const struct hm_r
 /* Returns the current route of a key, or a zeroed route. */
 static struct hm_route find_route(const struct hm_table *table, const struct hm_route_key *key)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     struct hm_route route;
     return hm_table_begin(table, &reading) && hm_table_find(&reading, key, &route)
                ? route
@@ -571,7 +572,7 @@ static void add_due_routes(struct hm_route_builder *builder, const struct hm_tab
 
 size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writer *writer,
                                 const struct hm_catalog *catalog, const struct hm_view *view,
-                                struct hm_balance_known *known, hm_ms now)
+                                struct hm_failure_cache *known, hm_ms now)
 {
     struct batch batch = {builder, writer, catalog, view, known, now};
     if (hm_retained_sites_must_wait(&builder->retained, view, now)) {

@@ -61,6 +61,6 @@ struct hm_name hm_route_builder_refused(const struct hm_route_builder *builder);
  * become DRAINING. Failures of recovered instances are cleared from `known`, which may be NULL. */
 size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writer *writer,
                                 const struct hm_catalog *catalog, const struct hm_view *view,
-                                struct hm_balance_known *known, hm_ms now);
+                                struct hm_failure_cache *known, hm_ms now);
 
 void hm_route_builder_fini(struct hm_route_builder *builder);

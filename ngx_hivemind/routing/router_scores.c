@@ -4,9 +4,9 @@
 #define SUM_MIN 1e-3
 
 /* A broken application page fails on every instance, and must not shift traffic. Each error rate
- * therefore starts from a prior of ERRORS_BEFORE requests at the mean rate of all instances. The
+ * therefore starts from a prior of PRIOR_REQUESTS requests at the mean rate of all instances. The
  * mean is capped, so that the others look better if the only instance with traffic mostly fails. */
-#define ERRORS_BEFORE   128.0
+#define PRIOR_REQUESTS  128.0
 #define ERRORS_MEAN_MAX 0.1
 
 /* Errors are fast, so a failing instance could win on response time. An instance is avoided if
@@ -27,7 +27,7 @@ static double delay_of(struct hm_endpoint_counts *counts, const char *dataset, c
 }
 
 /* Replaces unknown values (-1): a delay with the largest delay, any other figure with the mean. */
-static void fill_unknown(struct hm_score *scores, size_t count, enum hm_figure figure)
+static void fill_unknown(struct hm_score *scores, size_t count, enum hm_score_input figure)
 {
     double sum = 0, known = 0, largest = 0;
     for (size_t i = 0; i < count; i++) {
@@ -56,7 +56,8 @@ static void expect_errors(struct hm_score *scores, size_t count)
     for (size_t i = 0; i < count; i++) {
         double own = scores[i].requests, *part = &scores[i].figures[HM_ERRORS];
         bool fails = own >= FAILS_REQUESTS && *part > mean + FAILURE_FRACTION;
-        *part = fails ? FAILS_ERRORS : (own * *part + ERRORS_BEFORE * mean) / (own + ERRORS_BEFORE);
+        *part =
+            fails ? FAILS_ERRORS : (own * *part + PRIOR_REQUESTS * mean) / (own + PRIOR_REQUESTS);
     }
 }
 

@@ -8,7 +8,7 @@
 #define HM_SCORES_MAX 64u
 
 /* The inputs of a score. An unknown input is 0. */
-enum hm_figure { HM_DELAY_MS, HM_RESPONSE_MS, HM_DISTANCE_KM, HM_ERRORS, HM_FIGURES };
+enum hm_score_input { HM_DELAY_MS, HM_RESPONSE_MS, HM_DISTANCE_KM, HM_ERRORS, HM_SCORE_INPUTS };
 
 /* The default weight of each input. */
 #define HM_ROUTER_FACTORS   \
@@ -19,7 +19,7 @@ enum hm_figure { HM_DELAY_MS, HM_RESPONSE_MS, HM_DISTANCE_KM, HM_ERRORS, HM_FIGU
 /* The upstream's scoring parameters and the client's location. */
 struct hm_router {
     const char *dataset; /* name of the router's dataset; "": none */
-    double factors[HM_FIGURES];
+    double factors[HM_SCORE_INPUTS];
     struct hm_endpoint_counts *counts; /* endpoint statistics; NULL: there is no router */
     bool is_located; /* the client's location is known; false: use the location of nginx */
     struct hm_location client;
@@ -29,7 +29,7 @@ struct hm_score {
     struct hm_table_endpoint endpoint;
     uint32_t busy;     /* in-flight requests of this worker */
     uint32_t requests; /* sample size of the error rate, across all workers */
-    double figures[HM_FIGURES];
+    double figures[HM_SCORE_INPUTS];
     double score;
 };
 

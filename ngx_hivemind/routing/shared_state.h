@@ -9,15 +9,15 @@
 /* The header of a cache entry for an endpoint or service. Entries are identified by hash, in a
  * set-associative LRU cache with HM_BALANCE_WAYS entries per set. */
 struct hm_balance_mark {
-    uint64_t who; /* hash that identifies the slot's owner; 0: the slot is free */
+    uint64_t owner_hash; /* hash that identifies the slot's owner; 0: the slot is free */
     hm_ms used_at;
 };
 
 /* The failures of one address as an endpoint of one service. */
 struct hm_balance_failures {
     struct hm_balance_mark mark; /* `used_at` is the time of the last failure */
-    /* The route key hash of the service. `mark.who` is not enough, because a host can choose an
-     * address with any hash. */
+    /* The route key hash of the service. `mark.owner_hash` is not enough, because a host can choose
+     * an address with any hash. */
     uint64_t service;
     hm_ms back_at;   /* when the endpoint returned to the catalog; earlier attempts are ignored */
     uint32_t count;  /* failures since the last response, without a pause of fail_timeout */
@@ -39,7 +39,7 @@ struct hm_balance_service {
 
 /* The shared failure state; zeroed means empty. Workers write without locks, so a race can lose
  * a failure, or attribute it to another endpoint until fail_timeout expires. */
-struct hm_balance_known {
+struct hm_failure_cache {
     struct hm_balance_failures failures[HM_BALANCE_MARKS];
     struct hm_balance_service services[HM_BALANCE_MARKS];
 };
@@ -50,13 +50,14 @@ struct hm_balance_known {
 /* Return the entry for an endpoint of a service, or for a service, by its route key hash. If there
  * is none, they return NULL or, with `take`, a new entry that evicts the least recently used entry.
  */
-struct hm_balance_failures *hm_known_failures(struct hm_balance_known *known, uint64_t service,
-                                              const struct hm_addr *addr, bool take);
-struct hm_balance_service *hm_known_service(struct hm_balance_known *known, uint64_t hash,
-                                            bool take);
+struct hm_balance_failures *hm_failure_cache_endpoint(struct hm_failure_cache *known,
+                                                      uint64_t service, const struct hm_addr *addr,
+                                                      bool take);
+struct hm_balance_service *hm_failure_cache_service(struct hm_failure_cache *known, uint64_t hash,
+                                                    bool take);
 
 /* Returns the elapsed time, clamped to 0 because worker clocks can differ by a few milliseconds. */
-static inline hm_ms hm_known_elapsed(hm_ms since, hm_ms now)
+static inline hm_ms hm_elapsed_ms(hm_ms since, hm_ms now)
 {
     return now > since ? now - since : 0;
 }

@@ -7,11 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REDIRECT "\n" HM_REDIRECT_TAG
-#define ONLY     HM_RULE_ALLOWLIST
-#define ROUTE    "\n" HM_PATH_ROUTE_TAG
-#define STRIP    "\n" HM_STRIP_PREFIX_TAG
-#define HISTORY  "\nhistory="
+#define REDIRECT  "\n" HM_REDIRECT_TAG
+#define ALLOWLIST HM_RULE_ALLOWLIST
+#define ROUTE     "\n" HM_PATH_ROUTE_TAG
+#define STRIP     "\n" HM_STRIP_PREFIX_TAG
+#define HISTORY   "\nhistory="
 /* Reserves space for an empty list and the other lines. */
 #define LISTS_BYTES_MAX (HM_SITE_LISTS_BYTES - 512)
 
@@ -29,11 +29,11 @@ static bool has_line(struct hm_buf *text, struct hm_buf *line)
 void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list)
 {
     HM_LOCAL(hm_buf, line);
-    hm_buf_printf(&line, ONLY "%.*s", HM_TEXT(list));
-    list = hm_bytes_of_text(hm_buf_text(&line) + strlen(ONLY));
+    hm_buf_printf(&line, ALLOWLIST "%.*s", HM_TEXT(list));
+    list = hm_bytes_of_text(hm_buf_text(&line) + strlen(ALLOWLIST));
     bool is_valid = hm_networks_find(list, NULL) != HM_MATCH_INVALID_LIST;
     if (!is_valid || (!has_line(text, &line) && text->size + line.size > LISTS_BYTES_MAX)) {
-        line.size = strlen(ONLY);
+        line.size = strlen(ALLOWLIST);
     }
     hm_buf_append(text, line.data, has_line(text, &line) ? 0 : line.size);
 }
@@ -41,9 +41,9 @@ void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list)
 void hm_rules_add_lists(struct hm_buf *text, struct hm_bytes rules)
 {
     char copy[HM_SITE_RULES_BYTES];
-    for (const char *at = hm_text_copy(rules, copy, sizeof copy) ? copy : ONLY;
-         (at = strstr(at, ONLY));) {
-        at += strlen(ONLY);
+    for (const char *at = hm_text_copy(rules, copy, sizeof copy) ? copy : ALLOWLIST;
+         (at = strstr(at, ALLOWLIST));) {
+        at += strlen(ALLOWLIST);
         hm_rules_add_networks(text, (struct hm_bytes){(const uint8_t *)at, strcspn(at, "\n")});
     }
 }
@@ -92,11 +92,12 @@ struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *histor
     char text[HM_SITE_RULES_BYTES];
     const char *line = hm_text_copy(rules, text, sizeof text) ? strstr(text, HISTORY) : NULL;
     uint64_t then = line ? strtoull(line + strlen(HISTORY), NULL, 10) : *history;
-    if (then == *history || strstr(text, ONLY) != text) {
+    if (then == *history || strstr(text, ALLOWLIST) != text) {
         return (struct hm_bytes){0};
     }
     *history = then;
-    return (struct hm_bytes){rules.data + strlen(ONLY), strcspn(text + strlen(ONLY), "\n")};
+    return (struct hm_bytes){rules.data + strlen(ALLOWLIST),
+                             strcspn(text + strlen(ALLOWLIST), "\n")};
 }
 
 struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
@@ -133,7 +134,7 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
         site->name_size == name.size && memcmp(site->name, name.data, name.size) == 0) {
         return site;
     }
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     site->status = HM_BUSY;
     for (int i = 0;
          i < HM_TABLE_ATTEMPTS && site->status == HM_BUSY && hm_table_begin(table, &reading); i++) {
@@ -164,14 +165,14 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
 
 bool hm_site_is_closed(const struct hm_site *site)
 {
-    return site->status == HM_BUSY || strstr(site->rules, ONLY);
+    return site->status == HM_BUSY || strstr(site->rules, ALLOWLIST);
 }
 
 bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool by_itself)
 {
     bool allows = site->status != HM_BUSY;
-    for (const char *at = site->rules; allows && (at = strstr(at, ONLY));) {
-        at += strlen(ONLY);
+    for (const char *at = site->rules; allows && (at = strstr(at, ALLOWLIST));) {
+        at += strlen(ALLOWLIST);
         struct hm_bytes list = {(const uint8_t *)at, strcspn(at, "\n")};
         allows = hm_networks_find(list, addr) >= (by_itself ? HM_MATCH_ADDRESS : HM_MATCH_NETWORK);
     }

@@ -6,7 +6,7 @@
 
 /* ---- applications ---- */
 
-static bool find_service(const struct hm_table_reading *reading, const struct hm_name *name,
+static bool find_service(const struct hm_table_reader *reading, const struct hm_name *name,
                          struct hm_route *out)
 {
     struct hm_route_key key;
@@ -21,7 +21,7 @@ static bool has_failed_instances(const struct hm_route *service)
                                 strlen(HM_RULE_FAILED_INSTANCES));
 }
 
-static enum hm_application_match compare_endpoints(const struct hm_table_reading *reading,
+static enum hm_application_match compare_endpoints(const struct hm_table_reader *reading,
                                                    const struct hm_name services[2])
 {
     struct hm_route first, second;
@@ -69,7 +69,7 @@ static enum hm_application_match compare_applications(const struct hm_stripped_r
         hm_name_equal(&slot->services[1], &result.services[1])) {
         return slot->match;
     }
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(request->table, &reading); i++) {
         result.match = compare_endpoints(&reading, result.services);
         if (hm_table_end(&reading)) {

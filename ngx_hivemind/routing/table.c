@@ -67,7 +67,7 @@ void hm_table_close(struct hm_table *table)
     *table = (struct hm_table){.fd = -1};
 }
 
-bool hm_table_begin(const struct hm_table *table, struct hm_table_reading *reading)
+bool hm_table_begin(const struct hm_table *table, struct hm_table_reader *reading)
 {
     if (!table->map) {
         return false;
@@ -77,7 +77,7 @@ bool hm_table_begin(const struct hm_table *table, struct hm_table_reading *readi
     return true;
 }
 
-bool hm_table_end(const struct hm_table_reading *reading)
+bool hm_table_end(const struct hm_table_reader *reading)
 {
     __atomic_thread_fence(__ATOMIC_ACQUIRE);
     return __atomic_load_n(&header_of(reading->table)->reuses, __ATOMIC_RELAXED) == reading->reuses;
@@ -122,13 +122,13 @@ uint64_t *hm_table_slot(const struct hm_table *table, const struct hm_route_key 
     return NULL;
 }
 
-bool hm_table_find(const struct hm_table_reading *reading, const struct hm_route_key *key,
+bool hm_table_find(const struct hm_table_reader *reading, const struct hm_route_key *key,
                    struct hm_route *out)
 {
     return hm_table_slot(reading->table, key, out) != NULL;
 }
 
-bool hm_table_find_domain(const struct hm_table_reading *reading, enum hm_route_kind kind,
+bool hm_table_find_domain(const struct hm_table_reader *reading, enum hm_route_kind kind,
                           struct hm_bytes name, struct hm_route *out)
 {
     struct hm_route_key key;
@@ -149,7 +149,7 @@ bool hm_table_find_domain(const struct hm_table_reading *reading, enum hm_route_
     return may_exist;
 }
 
-bool hm_table_next(const struct hm_table_reading *reading, uint64_t *cursor, struct hm_route *out)
+bool hm_table_next(const struct hm_table_reader *reading, uint64_t *cursor, struct hm_route *out)
 {
     uint64_t count = 0;
     const uint64_t *slots = hm_table_slots(reading->table, &count);
@@ -171,7 +171,7 @@ struct hm_table_details hm_table_details(const struct hm_table *table)
         details.bytes = __atomic_load_n(&header->size, __ATOMIC_RELAXED);
         details.is_complete = __atomic_load_n(&header->is_complete, __ATOMIC_RELAXED);
         details.current = __atomic_load_n(&header->current, __ATOMIC_ACQUIRE);
-        details.has_rules = __atomic_load_n(&header->ruled, __ATOMIC_ACQUIRE) != 0;
+        details.has_rules = __atomic_load_n(&header->routes_with_rules, __ATOMIC_ACQUIRE) != 0;
     }
     return details;
 }

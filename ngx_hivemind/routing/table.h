@@ -28,28 +28,28 @@ HM_MUST_USE bool hm_table_map(struct hm_table *table, bool writable);
 void hm_table_close(struct hm_table *table);
 
 /* One read of the table, from hm_table_begin to hm_table_end. */
-struct hm_table_reading {
+struct hm_table_reader {
     const struct hm_table *table;
     uint64_t reuses;
 };
 
 /* False when there is no table. */
-HM_MUST_USE bool hm_table_begin(const struct hm_table *table, struct hm_table_reading *reading);
+HM_MUST_USE bool hm_table_begin(const struct hm_table *table, struct hm_table_reader *reading);
 /* False: no such route. */
-HM_MUST_USE bool hm_table_find(const struct hm_table_reading *reading,
+HM_MUST_USE bool hm_table_find(const struct hm_table_reader *reading,
                                const struct hm_route_key *key, struct hm_route *out);
 /* Finds the route for a domain name, or else the nearest wildcard route. A wildcard certificate
  * matches only one label. */
-HM_MUST_USE bool hm_table_find_domain(const struct hm_table_reading *reading,
+HM_MUST_USE bool hm_table_find_domain(const struct hm_table_reader *reading,
                                       enum hm_route_kind kind, struct hm_bytes name,
                                       struct hm_route *out);
 /* Iterates over the routes, from *cursor = 0; false at the end. If the table changes meanwhile, a
  * route may be seen twice or missed. */
-HM_MUST_USE bool hm_table_next(const struct hm_table_reading *reading, uint64_t *cursor,
+HM_MUST_USE bool hm_table_next(const struct hm_table_reader *reading, uint64_t *cursor,
                                struct hm_route *out);
 /* True if everything that was read since hm_table_begin is valid. Otherwise discard it and begin
  * again. */
-HM_MUST_USE bool hm_table_end(const struct hm_table_reading *reading);
+HM_MUST_USE bool hm_table_end(const struct hm_table_reader *reading);
 
 /* Reads to attempt before giving up. For all of them to fail, the writer must reuse memory during
  * each. */

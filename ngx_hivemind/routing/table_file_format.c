@@ -186,7 +186,7 @@ static enum hm_status write_out(int fd, struct hm_buf *buf)
 
 static void copy_table(struct hm_table_file *file, const struct hm_table *table)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     struct hm_route route;
     uint64_t cursor = 0;
     bool begun = hm_table_begin(table, &reading);
@@ -242,7 +242,7 @@ static enum hm_status rewrite_file(struct hm_table_file *file)
  * save an instance without the rules of its site. */
 static void copy_changes(struct hm_table_file *file, const struct hm_writer *writer)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     bool begun = hm_table_begin(writer->table, &reading);
     for (int kind = HM_ROUTE_KINDS - 1; begun && kind >= HM_ROUTE_SERVICE; kind--) {
         HM_EACH(writer->changes.items, writer->changes.count, key) {

@@ -57,7 +57,7 @@ static bool put_route(struct hm_buf *out, const struct hm_route *route, bool fir
 static bool copy_next_route(const struct hm_table *table, enum hm_route_kind kind, uint64_t *cursor,
                             struct hm_buf *copy)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
         struct hm_route route;
         uint64_t next = *cursor;
@@ -120,7 +120,7 @@ void hm_scores_json(const struct hm_score *scores, size_t count, struct hm_buf *
     for (size_t i = 0; i < count; i++) {
         hm_buf_append_text(out, i ? "," : "");
         put_endpoint(out, &scores[i].endpoint);
-        for (size_t figure = 0; figure < HM_FIGURES; figure++) {
+        for (size_t figure = 0; figure < HM_SCORE_INPUTS; figure++) {
             hm_buf_printf(out, ",\"%s\":%.4g", names[figure], scores[i].figures[figure]);
         }
         hm_buf_printf(out, ",\"requests\":%" PRIu32 ",\"score\":%.4g}", scores[i].busy,

@@ -18,7 +18,7 @@ struct hm_table_header {
     uint64_t current;
     /* Number of routes with rules; raised before such a route appears, and lowered after it is
      * removed. */
-    uint64_t ruled;
+    uint64_t routes_with_rules;
 };
 
 /* A slot of the index: the upper half of the key's hash, and the offset of the route. */

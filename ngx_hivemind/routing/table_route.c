@@ -88,14 +88,15 @@ uint64_t hm_endpoint_cookie(const struct hm_table_endpoint *endpoint)
 
 /* ---- writing ---- */
 
-struct hm_draft_endpoint {
+struct hm_route_draft_endpoint {
     struct hm_table_endpoint endpoint;
     const uint64_t *tags;
     uint32_t tag_count;
 };
 
-void hm_draft_add_tagged(struct hm_draft *draft, const struct hm_table_endpoint *endpoint,
-                         const uint64_t *tags, uint32_t tag_count)
+void hm_route_draft_add_tagged(struct hm_route_draft *draft,
+                               const struct hm_table_endpoint *endpoint, const uint64_t *tags,
+                               uint32_t tag_count)
 {
     HM_ASSERT((unsigned)endpoint->state < HM_TABLE_STATES);
     if (hm_addr_is_none(&endpoint->addr) || endpoint->addr.port == 0) {
@@ -108,23 +109,23 @@ void hm_draft_add_tagged(struct hm_draft *draft, const struct hm_table_endpoint 
     if (found == HM_INDEX_END) {
         hm_index_add(&draft->by_addr, hash, (uint32_t)draft->count);
     }
-    struct hm_draft_endpoint *added = found == HM_INDEX_END
-                                          ? &HM_APPEND(draft->endpoints, draft->count)
-                                          : &draft->endpoints[found];
-    *added = (struct hm_draft_endpoint){*endpoint, tags, tag_count};
+    struct hm_route_draft_endpoint *added = found == HM_INDEX_END
+                                                ? &HM_APPEND(draft->endpoints, draft->count)
+                                                : &draft->endpoints[found];
+    *added = (struct hm_route_draft_endpoint){*endpoint, tags, tag_count};
     added->endpoint.weight = hm_max(1, hm_min(endpoint->weight, HM_TABLE_WEIGHT_MAX));
 }
 
-void hm_draft_add(struct hm_draft *draft, const struct hm_table_endpoint *endpoint)
+void hm_route_draft_add(struct hm_route_draft *draft, const struct hm_table_endpoint *endpoint)
 {
-    hm_draft_add_tagged(draft, endpoint, NULL, 0);
+    hm_route_draft_add_tagged(draft, endpoint, NULL, 0);
 }
 
-void hm_draft_fini(struct hm_draft *draft)
+void hm_route_draft_fini(struct hm_route_draft *draft)
 {
     hm_free(draft->endpoints);
     hm_index_fini(&draft->by_addr);
-    *draft = (struct hm_draft){0};
+    *draft = (struct hm_route_draft){0};
 }
 
 /* A route that is being written: `start` is its offset in `out`. */
@@ -184,8 +185,9 @@ static void put_endpoint(const struct encoder *encoder, size_t number,
     memcpy(words + ENDPOINT_IP, endpoint->addr.ip, sizeof endpoint->addr.ip);
     words[ENDPOINT_PORT] = endpoint->addr.port | (uint32_t)endpoint->addr.family << 16 |
                            (uint32_t)endpoint->removed << 20 |
-                           (uint32_t)endpoint->is_located << 21 | (uint32_t)endpoint->unseen << 22 |
-                           (uint32_t)(sites != 0) << 23 | (uint32_t)endpoint->state << 24;
+                           (uint32_t)endpoint->is_located << 21 |
+                           (uint32_t)endpoint->is_port_unseen << 22 | (uint32_t)(sites != 0) << 23 |
+                           (uint32_t)endpoint->state << 24;
     words[ENDPOINT_WEIGHT] =
         endpoint->weight | (uint32_t)endpoint->failing << 16 | (uint32_t)endpoint->is_backup << 17;
     words[ENDPOINT_BEFORE] = *words_at(encoder, ROUTE_WEIGHTS + endpoint->state);
@@ -217,7 +219,7 @@ static void find_order_keys(const struct hm_table_endpoint *endpoint, uint64_t k
 
 /* Returns an array whose values are the indexes of the draft's endpoints, in their order in the
  * route. The caller frees the array. */
-static struct hm_sort_item *sort_endpoints(const struct hm_draft *draft)
+static struct hm_sort_item *sort_endpoints(const struct hm_route_draft *draft)
 {
     struct hm_sort_item *order = hm_resize(NULL, draft->count + 1, sizeof *order);
     HM_AUTO_FREE uint64_t *keys = hm_resize(NULL, draft->count + 1, ORDER_PARTS * sizeof *keys);
@@ -235,7 +237,7 @@ static struct hm_sort_item *sort_endpoints(const struct hm_draft *draft)
 }
 
 /* Writes the endpoints in their order, and describes each of them in `indexed`. */
-static void put_endpoints(const struct encoder *encoder, const struct hm_draft *draft,
+static void put_endpoints(const struct encoder *encoder, const struct hm_route_draft *draft,
                           struct hm_indexed_endpoint *indexed)
 {
     /* The sum of the weights must fit into 32 bits: limit each weight when there are very many
@@ -247,7 +249,7 @@ static void put_endpoints(const struct encoder *encoder, const struct hm_draft *
         HM_FIND(draft->endpoints, draft->count, one,
                 !hm_bytes_equal(one->endpoint.sites, draft->endpoints->endpoint.sites));
     for (size_t i = 0; i < draft->count; i++) {
-        const struct hm_draft_endpoint *next = &draft->endpoints[order[i].value];
+        const struct hm_route_draft_endpoint *next = &draft->endpoints[order[i].value];
         struct hm_table_endpoint endpoint = next->endpoint;
         endpoint.weight = hm_min(endpoint.weight, heaviest);
         put_endpoint(encoder, i, &endpoint, has_other_sites);
@@ -262,7 +264,7 @@ static void put_endpoints(const struct encoder *encoder, const struct hm_draft *
 }
 
 void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
-                          const struct hm_draft *draft)
+                          const struct hm_route_draft *draft)
 {
     struct encoder encoder = begin_words(out, ROUTE_WORDS + draft->count * ENDPOINT_WORDS);
     HM_AUTO_FREE struct hm_indexed_endpoint *indexed =
@@ -419,7 +421,7 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
     out->is_backup = weight >> 17 & 1;
     out->state = (enum hm_table_state)state;
     out->removed = port >> 20 & 1;
-    out->unseen = port >> 22 & 1;
+    out->is_port_unseen = port >> 22 & 1;
     out->host = (struct hm_name){.size = (uint8_t)host_size};
     out->is_located = location_size > 0;
     out->location = (struct hm_location){0};
@@ -497,7 +499,7 @@ bool hm_route_upgrade(const struct hm_route *route, struct hm_buf *out)
         !hm_name_set(&name, (const char *)text.data, text.size)) {
         return false;
     }
-    struct hm_draft draft = {.rules = hm_route_rules(route)};
+    struct hm_route_draft draft = {.rules = hm_route_rules(route)};
     struct hm_table_endpoint endpoint;
     size_t sites_bytes = 0;
     for (uint32_t i = 0; hm_route_endpoint(route, i, &endpoint); i++) {
@@ -505,9 +507,9 @@ bool hm_route_upgrade(const struct hm_route *route, struct hm_buf *out)
         if (sites_bytes > route->size) { /* corrupt: endpoints share their text */
             break;
         }
-        hm_draft_add(&draft, &endpoint);
+        hm_route_draft_add(&draft, &endpoint);
     }
     hm_route_put_service(out, &name, &draft);
-    hm_draft_fini(&draft);
+    hm_route_draft_fini(&draft);
     return true;
 }

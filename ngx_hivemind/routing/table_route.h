@@ -26,7 +26,7 @@ struct hm_table_endpoint {
     enum hm_table_state state;
     bool removed;        /* the endpoint's host failed, and the removal brake keeps it as suspect */
     bool failing;        /* the endpoint's check has not passed, or nothing listens on its port */
-    bool unseen;         /* the host has not yet seen the endpoint's port open */
+    bool is_port_unseen; /* the host has not yet seen the endpoint's port open */
     bool is_backup;      /* the endpoint gets requests only while no other endpoint works */
     struct hm_name host; /* the host that announced the endpoint */
     bool is_located;
@@ -75,8 +75,8 @@ HM_MUST_USE bool hm_route_key_set(struct hm_route_key *key, enum hm_route_kind k
 /* ---- writing ---- */
 
 /* The endpoints of a service. All zero is a valid empty draft. */
-struct hm_draft {
-    struct hm_draft_endpoint *endpoints;
+struct hm_route_draft {
+    struct hm_route_draft_endpoint *endpoints;
     size_t count;
     struct hm_index by_addr;
     struct hm_bytes rules;              /* the route's rules (site_rules.h); not owned */
@@ -86,18 +86,19 @@ struct hm_draft {
 
 /* Adds an endpoint, or replaces the one with the same address. Clamps the weight to its range.
  * Ignores an address without family or port. */
-void hm_draft_add(struct hm_draft *draft, const struct hm_table_endpoint *endpoint);
-/* Like hm_draft_add, for an endpoint with tags. `tags` has their hm_pool_of_tag, and must remain
- * valid as long as the draft. */
-void hm_draft_add_tagged(struct hm_draft *draft, const struct hm_table_endpoint *endpoint,
-                         const uint64_t *tags, uint32_t tag_count);
+void hm_route_draft_add(struct hm_route_draft *draft, const struct hm_table_endpoint *endpoint);
+/* Like hm_route_draft_add, for an endpoint with tags. `tags` has their hm_pool_of_tag, and must
+ * remain valid as long as the draft. */
+void hm_route_draft_add_tagged(struct hm_route_draft *draft,
+                               const struct hm_table_endpoint *endpoint, const uint64_t *tags,
+                               uint32_t tag_count);
 /* Frees the draft and leaves it empty. */
-void hm_draft_fini(struct hm_draft *draft);
+void hm_route_draft_fini(struct hm_route_draft *draft);
 
 /* Appends the route of a service. `out` must be aligned to 4, and stays so. The name is not
  * empty. */
 void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
-                          const struct hm_draft *draft);
+                          const struct hm_route_draft *draft);
 /* Appends the route of a virtual host. `name` has 1 to HM_TABLE_VHOST_MAX bytes, and is lowered.
  * `rules`: see site_rules.h. */
 void hm_route_put_vhost(struct hm_buf *out, struct hm_bytes name, const struct hm_name *service,

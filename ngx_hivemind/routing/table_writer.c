@@ -39,7 +39,7 @@ static void reuse_freed(struct hm_writer *writer)
     for (unsigned class = 0; class < HM_WRITER_CLASSES; class ++) {
         struct hm_free_blocks *freed = &writer->freed[class];
         for (size_t i = 0; i < freed->count; i++) {
-            add_free_block(&writer->free[class], freed->items[i]);
+            add_free_block(&writer->free_blocks[class], freed->items[i]);
         }
         freed->count = 0;
     }
@@ -49,16 +49,16 @@ static void reuse_freed(struct hm_writer *writer)
 static uint64_t allocate_free_block(struct hm_writer *writer, unsigned class)
 {
     unsigned from = class;
-    while (from < HM_WRITER_CLASSES && writer->free[from].count == 0) {
+    while (from < HM_WRITER_CLASSES && writer->free_blocks[from].count == 0) {
         from++;
     }
     if (from == HM_WRITER_CLASSES) {
         return 0;
     }
-    uint64_t unit_offset = writer->free[from].items[--writer->free[from].count];
+    uint64_t unit_offset = writer->free_blocks[from].items[--writer->free_blocks[from].count];
     while (from > class) {
         from--;
-        add_free_block(&writer->free[from], unit_offset + (1ull << from));
+        add_free_block(&writer->free_blocks[from], unit_offset + (1ull << from));
     }
     return unit_offset;
 }
@@ -93,7 +93,7 @@ static uint64_t allocate_block(struct hm_writer *writer, uint64_t bytes)
     if (class >= HM_WRITER_CLASSES) {
         return 0;
     }
-    if (writer->free[class].count == 0 && writer->freed[class].count > 0) {
+    if (writer->free_blocks[class].count == 0 && writer->freed[class].count > 0) {
         reuse_freed(writer);
     }
     uint64_t unit_offset = allocate_free_block(writer, class);
@@ -146,7 +146,7 @@ static void find_memory(struct hm_writer *writer)
     used[0].units = 1ull << class_of(count * sizeof *slots);
     for (uint64_t i = 0; i < count; i++) {
         struct hm_route route;
-        writer->taken += slots[i] != SLOT_FREE;
+        writer->used_slots += slots[i] != SLOT_FREE;
         if (slots[i] != SLOT_FREE && slots[i] != SLOT_GONE &&
             hm_table_route(writer->table, slots[i], &route)) {
             writer->routes++;
@@ -155,7 +155,7 @@ static void find_memory(struct hm_writer *writer)
             used[used_count++].units = 1ull << class_of(route.size);
         }
     }
-    __atomic_store_n(&header_of(writer->table)->ruled, ruled, __ATOMIC_RELEASE);
+    __atomic_store_n(&header_of(writer->table)->routes_with_rules, ruled, __ATOMIC_RELEASE);
     HM_SORT(used, used_count, compare_extents);
     uint64_t at = HEADER_BYTES / UNIT;
     for (size_t i = 0; i < used_count; i++) {
@@ -192,7 +192,7 @@ enum hm_status hm_writer_open(struct hm_writer *writer, struct hm_table *table)
 void hm_writer_close(struct hm_writer *writer)
 {
     for (unsigned class = 0; class < HM_WRITER_CLASSES; class ++) {
-        hm_free(writer->free[class].items);
+        hm_free(writer->free_blocks[class].items);
         hm_free(writer->freed[class].items);
     }
     hm_route_keys_fini(&writer->changes);
@@ -214,7 +214,8 @@ static void set_slot(struct hm_writer *writer, uint64_t *at, uint64_t slot)
 
 static void count_ruled(struct hm_writer *writer, int more)
 {
-    (void)__atomic_fetch_add(&header_of(writer->table)->ruled, (uint64_t)more, __ATOMIC_RELEASE);
+    (void)__atomic_fetch_add(&header_of(writer->table)->routes_with_rules, (uint64_t)more,
+                             __ATOMIC_RELEASE);
 }
 
 static uint64_t *free_slot(uint64_t *slots, uint64_t count, uint64_t hash)
@@ -252,7 +253,7 @@ static bool renew_index(struct hm_writer *writer)
     uint64_t old_block = (uint64_t)((const uint8_t *)old - writer->table->map) / UNIT;
     __atomic_store_n(&header_of(writer->table)->index, unit_offset << 8 | log, __ATOMIC_RELEASE);
     free_block(writer, old_block, count * sizeof *old);
-    writer->taken = writer->routes;
+    writer->used_slots = writer->routes;
     return true;
 }
 
@@ -261,14 +262,14 @@ static uint64_t *new_slot(struct hm_writer *writer, uint64_t hash)
 {
     uint64_t count = 0;
     uint64_t *slots = hm_table_slots(writer->table, &count);
-    if ((writer->taken + 1) * 4 > count * 3) {
+    if ((writer->used_slots + 1) * 4 > count * 3) {
         /* One slot must stay free, because it ends a search. */
-        if (!renew_index(writer) && writer->taken + 2 > count) {
+        if (!renew_index(writer) && writer->used_slots + 2 > count) {
             return NULL;
         }
         slots = hm_table_slots(writer->table, &count);
     }
-    HM_ASSERT(writer->taken < count);
+    HM_ASSERT(writer->used_slots < count);
     return free_slot(slots, count, hash);
 }
 
@@ -327,7 +328,7 @@ enum hm_status hm_writer_put(struct hm_writer *writer, struct hm_bytes bytes)
             return HM_FULL;
         }
         set_slot(writer, slot, slot_of(key.hash, unit_offset));
-        writer->taken++;
+        writer->used_slots++;
         writer->routes++;
     }
     hm_route_keys_add(&writer->changes, &key);

@@ -16,10 +16,10 @@ struct hm_free_blocks {
 
 struct hm_writer {
     struct hm_table *table;
-    uint64_t end;                                  /* offset from which the memory was never used */
-    uint64_t taken;                                /* number of index slots that are not free */
-    uint64_t routes;                               /* number of index slots with a route */
-    struct hm_free_blocks free[HM_WRITER_CLASSES]; /* memory that no reader can see */
+    uint64_t end;        /* offset from which the memory was never used */
+    uint64_t used_slots; /* number of index slots that are not free */
+    uint64_t routes;     /* number of index slots with a route */
+    struct hm_free_blocks free_blocks[HM_WRITER_CLASSES]; /* memory that no reader can see */
     struct hm_free_blocks freed[HM_WRITER_CLASSES]; /* memory of removed routes, which a reader may
                                                   still read */
     /* The routes that were changed or removed since hm_route_keys_fini, for the table's file. */

@@ -71,7 +71,7 @@ static void make_file(unsigned kind, struct hm_bytes bytes, struct hm_buf *out)
 /* Chooses endpoints of a service in every way that uses the route's index. */
 static void use_service(const struct hm_table *table, const struct hm_route *route)
 {
-    static struct hm_balance_known known;
+    static struct hm_failure_cache known;
     static struct hm_balance balance;
     struct hm_balance_target targets[] = {{.site = 7},
                                           {.tag = hm_pool_of_tag(hm_bytes_of_text("v1"))},
@@ -91,7 +91,7 @@ static void use_service(const struct hm_table *table, const struct hm_route *rou
 /* Checks that every route can be found by name and decoded. Returns the number of routes. */
 static size_t check_routes(const struct hm_table *table, const struct hm_table *other)
 {
-    struct hm_table_reading reading, other_reading;
+    struct hm_table_reader reading, other_reading;
     struct hm_route route, same;
     struct hm_route_key key;
     uint64_t cursor = 0;

@@ -13,7 +13,7 @@ struct nginx {
     struct hm_writer writer;
     struct hm_table_file file;
     struct hm_route_builder builder;
-    struct hm_balance_known known;
+    struct hm_failure_cache known;
     hm_ms save_at; /* the end of the pause after the last write of the file */
     bool is_ready; /* the catalog is complete */
 };

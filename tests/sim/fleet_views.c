@@ -138,7 +138,7 @@ static void read_source(const struct fleet_view *view, const struct fleet_servic
         }
         return;
     }
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     struct hm_route_key key;
     struct hm_route route;
     struct hm_table_endpoint endpoint;

@@ -32,7 +32,7 @@ struct client {
     struct hm_buf input;
     /* The table that is being received. */
     struct hm_name names[SERVICES_MAX];
-    struct hm_draft services[SERVICES_MAX];
+    struct hm_route_draft services[SERVICES_MAX];
     struct hm_buf vhosts; /* encoded routes */
     uv_write_t write;
 };
@@ -41,7 +41,7 @@ static void forget(struct client *client)
 {
     for (size_t i = 0; i < SERVICES_MAX; i++) {
         client->names[i] = (struct hm_name){0};
-        hm_draft_fini(&client->services[i]);
+        hm_route_draft_fini(&client->services[i]);
     }
     hm_buf_fini(&client->vhosts);
 }
@@ -106,7 +106,7 @@ static enum hm_status add(struct client *client, char *line)
         }
     }
     client->names[slot] = service;
-    hm_draft_add(&client->services[slot], &endpoint);
+    hm_route_draft_add(&client->services[slot], &endpoint);
     return HM_OK;
 }
 
@@ -133,7 +133,7 @@ static bool is_wanted(const struct client *client, const struct hm_route *route)
 static enum hm_status show(struct client *client)
 {
     struct hm_feeder_sink *sink = &client->feeder->sink;
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     struct hm_route route;
     enum hm_status status = HM_OK;
     uint64_t cursor = 0;

@@ -4,25 +4,25 @@
 #include "ngx_hivemind/routing/table_writer.h"
 #include "tests/unit/test.h"
 
-static inline void draft_endpoint(struct hm_draft *draft, const char *addr, uint32_t weight,
+static inline void draft_endpoint(struct hm_route_draft *draft, const char *addr, uint32_t weight,
                                   enum hm_table_state state)
 {
     struct hm_table_endpoint endpoint = {
         .weight = weight, .state = state, .host = hm_name_of("host-1")};
     assert_true(hm_addr_parse(addr, 0, &endpoint.addr));
-    hm_draft_add(draft, &endpoint);
+    hm_route_draft_add(draft, &endpoint);
 }
 
 /* Publishes the service with the draft's content, and clears the draft. */
 static inline enum hm_status put_service(struct hm_writer *writer, const char *name,
-                                         struct hm_draft *draft)
+                                         struct hm_route_draft *draft)
 {
     struct hm_name service = hm_name_of(name);
     struct hm_buf route = {0};
     hm_route_put_service(&route, &service, draft);
     enum hm_status status = hm_writer_put(writer, hm_buf_view(&route));
     hm_buf_fini(&route);
-    hm_draft_fini(draft);
+    hm_route_draft_fini(draft);
     return status;
 }
 
@@ -46,7 +46,7 @@ static inline struct hm_route_key key_of(enum hm_route_kind kind, const char *na
 static inline bool find_route(const struct hm_table *table, enum hm_route_kind kind,
                               const char *name, struct hm_route *out)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     struct hm_route_key key = key_of(kind, name);
     assert_true(hm_table_begin(table, &reading));
     return hm_table_find(&reading, &key, out);

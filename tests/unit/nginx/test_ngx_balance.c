@@ -13,7 +13,7 @@
 struct fixture {
     struct hm_table table;
     struct hm_writer writer;
-    struct hm_balance_known known;
+    struct hm_failure_cache known;
     struct hm_balance balance;
     struct hm_balance_target target;
     hm_ms now;
@@ -23,7 +23,7 @@ struct fixture {
 /* Resets the balancer to a worker with no history. */
 static void start_anew(struct fixture *fixture, uint64_t seed)
 {
-    fixture->known = (struct hm_balance_known){0};
+    fixture->known = (struct hm_failure_cache){0};
     hm_balance_init(&fixture->balance, &fixture->known, seed);
 }
 
@@ -52,7 +52,7 @@ static int tear_down(void **state)
 /* Offers passing endpoints from 10.0.0.1 on, and suspects from 10.0.1.1 on. */
 static void offer(struct fixture *fixture, unsigned passing, unsigned suspects)
 {
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     for (unsigned i = 0; i < passing + suspects; i++) {
         unsigned number = i < passing ? i : i - passing;
         struct hm_table_endpoint endpoint = {
@@ -61,7 +61,7 @@ static void offer(struct fixture *fixture, unsigned passing, unsigned suspects)
                      .port = 80},
             .weight = 1,
             .state = i < passing ? HM_TABLE_PASSING : HM_TABLE_SUSPECT};
-        hm_draft_add(&draft, &endpoint);
+        hm_route_draft_add(&draft, &endpoint);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
 }
@@ -74,7 +74,7 @@ static enum hm_status choose(struct fixture *fixture, struct hm_balance_tries *t
                              fixture->now, chosen);
 }
 
-static void ended(struct fixture *fixture, struct hm_balance_tries *tries, enum hm_balance_end end)
+static void ended(struct fixture *fixture, struct hm_balance_tries *tries, enum hm_try_outcome end)
 {
     hm_balance_ended(&fixture->balance, &fixture->target, tries, end, fixture->now);
 }
@@ -101,7 +101,7 @@ static int request(struct fixture *fixture, unsigned alive, bool suspects)
 TEST(shares_follow_the_weights, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     draft_endpoint(&draft, "10.0.0.1:80", 1, HM_TABLE_PASSING);
     draft_endpoint(&draft, "10.0.0.2:80", 3, HM_TABLE_PASSING);
     draft_endpoint(&draft, "10.0.0.3:80", 9, HM_TABLE_SUSPECT);
@@ -220,21 +220,21 @@ TEST(a_single_endpoint_is_always_tried, set_up, tear_down)
 
 static void offer_numbers(struct fixture *fixture, const uint32_t *numbers, size_t count)
 {
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     for (size_t i = 0; i < count; i++) {
         uint32_t n = numbers[i];
-        hm_draft_add(&draft,
-                     &(struct hm_table_endpoint){
-                         .addr = {.family = 4,
-                                  .ip = {10, (uint8_t)(n >> 16), (uint8_t)(n >> 8), (uint8_t)n},
-                                  .port = 80},
-                         .weight = 1,
-                         .state = HM_TABLE_PASSING});
+        hm_route_draft_add(
+            &draft, &(struct hm_table_endpoint){
+                        .addr = {.family = 4,
+                                 .ip = {10, (uint8_t)(n >> 16), (uint8_t)(n >> 8), (uint8_t)n},
+                                 .port = 80},
+                        .weight = 1,
+                        .state = HM_TABLE_PASSING});
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
 }
 
-static bool tries_first(struct fixture *fixture, uint8_t last, enum hm_balance_end end)
+static bool tries_first(struct fixture *fixture, uint8_t last, enum hm_try_outcome end)
 {
     struct hm_balance_tries tries = {0};
     struct hm_table_endpoint chosen;
@@ -265,12 +265,12 @@ TEST(failures_of_others_do_not_count, set_up, tear_down)
 static void offer_alone(struct fixture *fixture, uint32_t number)
 {
     char name[16];
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     snprintf(name, sizeof name, "s%u", number);
-    hm_draft_add(&draft, &(struct hm_table_endpoint){
-                             .addr = {.family = 4,
-                                      .ip = {10, 1, (uint8_t)(number >> 8), (uint8_t)number},
-                                      .port = 80}});
+    hm_route_draft_add(&draft, &(struct hm_table_endpoint){
+                                   .addr = {.family = 4,
+                                            .ip = {10, 1, (uint8_t)(number >> 8), (uint8_t)number},
+                                            .port = 80}});
     assert_int_equal(put_service(&fixture->writer, name, &draft), HM_OK);
     fixture->target.service = hm_name_of(name);
 }
@@ -286,7 +286,7 @@ TEST(silence_is_that_of_one_endpoint, set_up, tear_down)
         for (int waiting = 0; waiting < 2; waiting++) {
             struct hm_balance_tries tries = {0};
             assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
-            hm_balance_late(&fixture->balance, &fixture->target, &tries, fixture->now);
+            hm_balance_note_slow(&fixture->balance, &fixture->target, &tries, fixture->now);
         }
     }
     for (uint32_t i = 1000; i < 3000; i++) {
@@ -307,10 +307,10 @@ TEST(an_unresponsive_service_is_probed_each_second, set_up, tear_down)
     struct hm_table_endpoint chosen;
     offer(fixture, 2, 0);
     assert_int_equal(choose(fixture, &first, &chosen), HM_OK);
-    hm_balance_late(&fixture->balance, &fixture->target, &first, fixture->now);
+    hm_balance_note_slow(&fixture->balance, &fixture->target, &first, fixture->now);
     assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
     assert_false(tries.probing); /* the second endpoint */
-    hm_balance_late(&fixture->balance, &fixture->target, &tries, fixture->now);
+    hm_balance_note_slow(&fixture->balance, &fixture->target, &tries, fixture->now);
     for (int second = 0; second < 5; second++) {
         struct hm_balance_tries probe = {0}, other = {0};
         assert_int_equal(choose(fixture, &probe, &chosen), HM_OK);
@@ -341,7 +341,7 @@ TEST(reports_whether_others_are_left, set_up, tear_down)
             assert_true(hm_balance_has_more(&fixture->balance, &fixture->table, &fixture->target,
                                             &tries, fixture->now));
             assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
-            assert_int_equal(tries.others, left > 1);
+            assert_int_equal(tries.has_untried, left > 1);
             ended(fixture, &tries, HM_BALANCE_FAILED);
         }
         assert_false(hm_balance_has_more(&fixture->balance, &fixture->table, &fixture->target,
@@ -355,7 +355,7 @@ TEST(reports_whether_others_are_left, set_up, tear_down)
     ended(fixture, &tries, HM_BALANCE_FAILED);
     tries = (struct hm_balance_tries){0};
     assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
-    assert_false(tries.others);
+    assert_false(tries.has_untried);
     ended(fixture, &tries, HM_BALANCE_FAILED);
     assert_true(hm_balance_has_more(&fixture->balance, &fixture->table, &fixture->target, &tries,
                                     fixture->now));
@@ -364,21 +364,21 @@ TEST(reports_whether_others_are_left, set_up, tear_down)
 TEST(knows_what_was_removed, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     for (unsigned i = 0; i < 600; i++) {
         unsigned n = i * 7 % 600; /* in any order */
         struct hm_table_endpoint endpoint = {
             .addr = {.family = 4, .ip = {10, 0, (uint8_t)(n >> 8), (uint8_t)n}, .port = 80},
             .state = (enum hm_table_state)(n % HM_TABLE_STATES),
             .removed = n % 10 == 1};
-        hm_draft_add(&draft, &endpoint);
+        hm_route_draft_add(&draft, &endpoint);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     for (unsigned n = 0; n < 700; n++) {
         struct hm_addr addr = {
             .family = 4, .ip = {10, 0, (uint8_t)(n >> 8), (uint8_t)n}, .port = 80};
         unsigned expected_standing = n % 10 == 1 ? HM_BALANCE_BRAKED : HM_BALANCE_USABLE;
-        assert_int_equal(hm_balance_standing(&fixture->table, &fixture->target, &addr),
+        assert_int_equal(hm_balance_status(&fixture->table, &fixture->target, &addr),
                          n >= 600 ? HM_BALANCE_GONE : expected_standing);
     }
 }
@@ -455,7 +455,7 @@ TEST(a_recovered_backend_gets_requests, set_up, tear_down)
     fixture->now += 1000;
     offer_again(fixture, 2, 1); /* a different endpoint has changed */
     assert_int_equal(choices_of_first(fixture), 0);
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     draft_endpoint(&draft, "10.0.0.1:80", 1, HM_TABLE_PASSING);
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK); /* it was taken out */
     offer_again(fixture, 2, 0);
@@ -469,11 +469,11 @@ TEST(a_recovered_backend_gets_requests, set_up, tear_down)
 /* Offers two endpoints. If `unseen`, the first was never seen listening. */
 static void offer_unseen(struct fixture *fixture, bool unseen)
 {
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     for (uint8_t i = 0; i < 2; i++) {
         struct hm_table_endpoint endpoint = {.addr = {.family = 4, .ip = {10, 0, 0, i}, .port = 80},
-                                             .unseen = unseen && i == 0};
-        hm_draft_add(&draft, &endpoint);
+                                             .is_port_unseen = unseen && i == 0};
+        hm_route_draft_add(&draft, &endpoint);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
 }
@@ -505,13 +505,13 @@ static bool waits(struct fixture *fixture, struct hm_balance_tries *tries)
     while (choose(fixture, tries, &chosen) == HM_OK) {
         ended(fixture, tries, HM_BALANCE_REFUSED);
     }
-    return hm_balance_waits(&fixture->balance, &fixture->target, tries, fixture->now);
+    return hm_balance_should_wait(&fixture->balance, &fixture->target, tries, fixture->now);
 }
 
 static bool wakes(struct fixture *fixture, struct hm_balance_tries *tries)
 {
-    return hm_balance_wakes(&fixture->balance, &fixture->table, &fixture->target, tries,
-                            fixture->now);
+    return hm_balance_should_wake(&fixture->balance, &fixture->table, &fixture->target, tries,
+                                  fixture->now);
 }
 
 TEST(requests_wait_for_an_endpoint, set_up, tear_down)
@@ -611,7 +611,7 @@ static int share_of_first(struct fixture *fixture, const uint32_t weights[2], si
 {
     struct hm_balance_tries under_way[100] = {0};
     struct hm_table_endpoint chosen;
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     start_anew(fixture, 11);
     draft_endpoint(&draft, "10.0.0.1:80", weights[0], HM_TABLE_PASSING);
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
@@ -679,10 +679,10 @@ static struct hm_table_endpoint located(uint8_t number)
 
 static void offer_located_endpoints(struct fixture *fixture, struct hm_endpoint_counts *counts)
 {
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     for (uint8_t i = 1; i <= 3; i++) {
         struct hm_table_endpoint endpoint = located(i);
-        hm_draft_add(&draft, &endpoint);
+        hm_route_draft_add(&draft, &endpoint);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     fixture->target.router = (struct hm_router){.dataset = "blog",
@@ -745,7 +745,7 @@ TEST(the_score_is_of_four_figures, set_up, tear_down)
     assert_near(score->figures[HM_RESPONSE_MS], 30, 1e-6);
     assert_near(score->figures[HM_ERRORS], 0.1, 1e-6);
     /* A long-running streamed response does not count as load. */
-    hm_balance_streams(&fixture->balance, &tries);
+    hm_balance_note_stream(&fixture->balance, &tries);
     assert_int_equal(score_of(fixture, FAR)->busy, 0);
     ended(fixture, &tries, HM_BALANCE_ANSWERED);
     /* If the client has no location, nginx's own location is used. */
@@ -763,12 +763,12 @@ TEST(the_near_one_is_the_best_of_suspected_ones, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_endpoint_counts *counts = calloc(1, sizeof *counts);
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     offer_located_endpoints(fixture, counts);
     for (uint8_t i = 1; i <= 3; i++) {
         struct hm_table_endpoint endpoint = located(i);
         endpoint.state = HM_TABLE_SUSPECT;
-        hm_draft_add(&draft, &endpoint);
+        hm_route_draft_add(&draft, &endpoint);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     for (int i = 0; i < 20; i++) {

@@ -65,11 +65,11 @@ TEST(test_slots_are_released)
     for (uint32_t i = 0; i < 20000; i++) {
         count_request(counts, i, 1000);
     }
-    uint64_t others = counts->endpoints.others.counts.requests;
+    uint64_t others = counts->endpoints.overflow_slot.counts.requests;
     for (uint32_t i = 0; i < 100; i++) {
         count_request(counts, 20000 + i, 1000 + HM_COUNTER_IDLE_MS + 1);
     }
-    assert_int_equal(counts->endpoints.others.counts.requests, others);
+    assert_int_equal(counts->endpoints.overflow_slot.counts.requests, others);
     (void)reported(counts, &requests);
     hm_free(counts);
 }

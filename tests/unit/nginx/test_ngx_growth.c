@@ -20,7 +20,7 @@ struct fleet {
     struct hm_route_builder builder;
     struct hm_table table;
     struct hm_writer writer;
-    struct hm_balance_known known;
+    struct hm_failure_cache known;
     struct hm_balance balance;
     uint64_t version;
     uint16_t weights[2]; /* of "all" and of the first small service, for the next host config */

@@ -137,8 +137,8 @@ TEST(states_follow_checks_and_drains, set_up, tear_down)
     assert_int_equal(service.counts[HM_TABLE_DRAINING], 2);
     struct hm_table_endpoint endpoint;
     char text[HM_ADDR_TEXT_BYTES];
-    assert_true(hm_route_endpoint(&service, 0, &endpoint) && endpoint.unseen);
-    assert_true(hm_route_endpoint(&service, 1, &endpoint) && !endpoint.unseen);
+    assert_true(hm_route_endpoint(&service, 0, &endpoint) && endpoint.is_port_unseen);
+    assert_true(hm_route_endpoint(&service, 1, &endpoint) && !endpoint.is_port_unseen);
     assert_true(hm_route_endpoint(&service, 2, &endpoint));
     assert_true(hm_name_is(&endpoint.host, "failing"));
     assert_string_equal(hm_addr_format(&endpoint.addr, text), "10.0.0.3:8080");
@@ -205,7 +205,7 @@ TEST(only_the_local_host_routes_to_a_local_network, set_up, tear_down)
 /* Returns the hosts that receive requests for a virtual host, as a bit mask of host numbers. */
 static unsigned hosts_of(struct fixture *fixture, const char *vhost)
 {
-    struct hm_balance_known *known = hm_alloc(1, sizeof *known);
+    struct hm_failure_cache *known = hm_alloc(1, sizeof *known);
     struct hm_balance *balance = hm_alloc(1, sizeof *balance);
     struct hm_balance_target target = {.max_fails = 1, .fail_timeout = 1000};
     unsigned hosts = 0;
@@ -362,7 +362,7 @@ TEST(all_may_have_changed, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     struct hm_route route;
     draft_endpoint(&draft, "10.0.0.9:80", 1, HM_TABLE_PASSING);
     assert_int_equal(put_service(&fixture->writer, "old", &draft), HM_OK);
@@ -530,7 +530,7 @@ TEST(malformed_retained_rules_are_ignored, set_up, tear_down)
 TEST(clients_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
-    static struct hm_balance_known known;
+    static struct hm_failure_cache known;
     static struct hm_balance balance;
     struct hm_balance_target target = {.service = hm_name_of("green"), .wait_ms = 10000};
     struct hm_table_endpoint endpoint;
@@ -546,8 +546,8 @@ TEST(clients_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
         assert_int_equal(
             hm_balance_choose(&balance, &fixture->table, &target, &tries, now, &endpoint),
             HM_NOT_FOUND);
-        assert_true(hm_balance_waits(&balance, &target, &tries, now + 9999));
-        assert_false(hm_balance_waits(&balance, &target, &tries, now + 10000));
+        assert_true(hm_balance_should_wait(&balance, &target, &tries, now + 9999));
+        assert_false(hm_balance_should_wait(&balance, &target, &tries, now + 10000));
     }
 }
 
@@ -712,7 +712,7 @@ static enum hm_rank expect_best_rank(struct fixture *fixture, struct hm_balance 
 TEST(the_balancer_chooses_from_the_best_rank)
 {
     static const char *const vhosts[] = {"", "a.example", "b.example", "unclaimed.example"};
-    HM_AUTO_FREE struct hm_balance_known *known = hm_alloc(1, sizeof *known);
+    HM_AUTO_FREE struct hm_failure_cache *known = hm_alloc(1, sizeof *known);
     HM_AUTO_FREE struct hm_balance *balance = hm_alloc(1, sizeof *balance);
     unsigned cases_by_rank[HM_RANK_NONE + 1] = {0};
     hm_balance_init(balance, known, 1);

@@ -14,7 +14,7 @@
 struct fixture {
     struct hm_table table;
     struct hm_writer writer;
-    struct hm_balance_known known;
+    struct hm_failure_cache known;
     struct hm_balance balance;
     struct hm_balance_target target;
     struct hm_table_endpoint endpoints[ENDPOINTS_MAX];
@@ -81,16 +81,16 @@ static void fail_check(struct fixture *fixture, uint32_t number)
 
 static void publish(struct fixture *fixture)
 {
-    struct hm_draft draft = {.shares = fixture->shares, .share_count = fixture->share_count};
+    struct hm_route_draft draft = {.shares = fixture->shares, .share_count = fixture->share_count};
     for (uint32_t i = 0; i < fixture->count; i++) {
-        hm_draft_add_tagged(&draft, &fixture->endpoints[i], &fixture->tags[i], 1);
+        hm_route_draft_add_tagged(&draft, &fixture->endpoints[i], &fixture->tags[i], 1);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
 }
 
 /* Makes one attempt, and returns the number of its endpoint, or NOBODY. */
 static uint32_t attempt(struct fixture *fixture, struct hm_balance_tries *tries,
-                        enum hm_balance_end end)
+                        enum hm_try_outcome end)
 {
     struct hm_table_endpoint chosen;
     if (hm_balance_choose(&fixture->balance, &fixture->table, &fixture->target, tries, fixture->now,
@@ -204,9 +204,9 @@ TEST(retries_follow_the_split, set_up, tear_down)
     publish(fixture);
     struct hm_balance_tries tries = {0};
     assert_int_equal(attempt(fixture, &tries, HM_BALANCE_REFUSED), 2);
-    assert_false(tries.others); /* an error page of "new" would go to the client */
+    assert_false(tries.has_untried); /* an error page of "new" would go to the client */
     assert_int_equal(attempt(fixture, &tries, HM_BALANCE_REFUSED), 1);
-    assert_false(tries.others);
+    assert_false(tries.has_untried);
     assert_int_equal(attempt(fixture, &tries, HM_BALANCE_REFUSED), NOBODY);
 }
 
@@ -259,14 +259,14 @@ TEST(a_tag_overrides_the_split_and_the_session_but_not_health, set_up, tear_down
 TEST(an_unknown_tag_does_not_wait, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
-    static const struct hm_balance_known untouched;
+    static const struct hm_failure_cache untouched;
     struct hm_balance_tries tries = {0};
     add_endpoints(fixture, 1, "v1");
     publish(fixture);
     fixture->target.wait_ms = 10000;
     fixture->target.tag = pool_of("V1");
     assert_int_equal(attempt(fixture, &tries, HM_BALANCE_ANSWERED), NOBODY);
-    assert_false(hm_balance_waits(&fixture->balance, &fixture->target, &tries, 1000));
+    assert_false(hm_balance_should_wait(&fixture->balance, &fixture->target, &tries, 1000));
     assert_memory_equal(&fixture->known, &untouched, sizeof untouched);
 }
 
@@ -319,7 +319,7 @@ TEST(a_backup_is_used_only_while_no_other_instance_works, set_up, tear_down)
 }
 
 /* Sends a request whose tries all end with `end`. Returns the set of its endpoints, as bits. */
-static unsigned fail_request(struct fixture *fixture, enum hm_balance_end end)
+static unsigned fail_request(struct fixture *fixture, enum hm_try_outcome end)
 {
     struct hm_balance_tries tries = {0};
     unsigned tried = 0;
@@ -407,9 +407,9 @@ TEST(one_reachable_instance_keeps_a_zero_share_inactive, set_up, tear_down)
 TEST(a_service_cannot_mark_the_instances_of_another_service, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     add_endpoints(fixture, 2, "v1");
-    hm_draft_add(&draft, &fixture->endpoints[0]);
+    hm_route_draft_add(&draft, &fixture->endpoints[0]);
     assert_int_equal(put_service(&fixture->writer, "shop", &draft), HM_OK);
     publish(fixture);
     fixture->target.service = hm_name_of("shop");
@@ -420,8 +420,8 @@ TEST(a_service_cannot_mark_the_instances_of_another_service, set_up, tear_down)
 
     const struct hm_addr *own = &fixture->endpoints[0].addr, *victim = &fixture->endpoints[1].addr;
     uint64_t colliding_service = 1 ^ hm_hash_addr(own) ^ hm_hash_addr(victim);
-    assert_non_null(hm_known_failures(&fixture->known, colliding_service, own, true));
-    assert_null(hm_known_failures(&fixture->known, 1, victim, false));
+    assert_non_null(hm_failure_cache_endpoint(&fixture->known, colliding_service, own, true));
+    assert_null(hm_failure_cache_endpoint(&fixture->known, 1, victim, false));
 }
 
 TEST(keys_follow_the_weights, set_up, tear_down)

@@ -10,7 +10,7 @@
 struct fixture {
     struct hm_table table;
     struct hm_writer writer;
-    struct hm_balance_known known;
+    struct hm_failure_cache known;
     struct hm_balance balance;
     struct hm_balance_target target;
     struct hm_table_endpoint endpoint;
@@ -20,7 +20,7 @@ static int set_up(void **state)
 {
     static const uint32_t site = SITE;
     struct fixture *fixture = calloc(1, sizeof *fixture);
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     assert_int_equal(hm_table_create(&fixture->table), HM_OK);
     assert_int_equal(hm_writer_open(&fixture->writer, &fixture->table), HM_OK);
     hm_balance_init(&fixture->balance, &fixture->known, 1);
@@ -29,7 +29,7 @@ static int set_up(void **state)
                                                    .state = HM_TABLE_DRAINING,
                                                    .failing = true,
                                                    .sites = {(const uint8_t *)&site, sizeof site}};
-    hm_draft_add(&draft, &fixture->endpoint);
+    hm_route_draft_add(&draft, &fixture->endpoint);
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     *state = fixture;
     return 0;
@@ -59,7 +59,7 @@ TEST(a_service_that_lost_its_site_is_removed, set_up, tear_down)
     struct fixture *fixture = *test_state;
     for (fixture->target.site = SITE; fixture->target.site <= SITE + 1; fixture->target.site++) {
         assert_int_equal(
-            hm_balance_standing(&fixture->table, &fixture->target, &fixture->endpoint.addr),
+            hm_balance_status(&fixture->table, &fixture->target, &fixture->endpoint.addr),
             fixture->target.site == SITE ? HM_BALANCE_FAILING : HM_BALANCE_GONE);
     }
 }

@@ -56,12 +56,12 @@ static void next_writer(struct fixture *fixture)
 static enum hm_status put_many(struct hm_writer *writer, const char *name, uint32_t count,
                                uint32_t weight)
 {
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     for (uint32_t i = 0; i < count; i++) {
         struct hm_table_endpoint endpoint = {
             .addr = {.family = 4, .ip = {10, 0, (uint8_t)(i >> 8), (uint8_t)i}, .port = 80},
             .weight = weight};
-        hm_draft_add(&draft, &endpoint);
+        hm_route_draft_add(&draft, &endpoint);
     }
     return put_service(writer, name, &draft);
 }
@@ -69,7 +69,7 @@ static enum hm_status put_many(struct hm_writer *writer, const char *name, uint3
 TEST(shows_what_was_put, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     struct hm_route web, route;
     struct hm_table_endpoint endpoint;
     char text[HM_ADDR_TEXT_BYTES];
@@ -110,7 +110,7 @@ TEST(every_endpoint_of_a_large_service_is_found, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     static struct hm_table_endpoint endpoints[500];
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     struct hm_random random;
     struct hm_route route;
     hm_random_init(&random, 1);
@@ -118,7 +118,7 @@ TEST(every_endpoint_of_a_large_service_is_found, set_up, tear_down)
         struct hm_addr addr = {.family = i % 2 ? 6 : 4, .port = (uint16_t)(1000 - i)};
         addr.ip[hm_random_below(&random, hm_addr_ip_bytes(&addr))] = (uint8_t)(1 + i % 5 * 60);
         endpoints[i] = (struct hm_table_endpoint){.addr = addr, .state = i % HM_TABLE_STATES};
-        hm_draft_add(&draft, &endpoints[i]);
+        hm_route_draft_add(&draft, &endpoints[i]);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "web", &route));
@@ -132,7 +132,7 @@ TEST(every_endpoint_of_a_large_service_is_found, set_up, tear_down)
 TEST(a_reader_notices_that_it_was_overtaken, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     put_many(&fixture->writer, "web", 10, 1);
     assert_true(hm_table_begin(&fixture->table, &reading));
     put_many(&fixture->writer, "web", 10, 2); /* written next to the old version */
@@ -244,7 +244,7 @@ static void put_round(struct hm_writer *writer, uint32_t round)
 /* Returns 0 for a consistent read, 1 if the table could not be read, and 2 for a torn read. */
 static int check_round(const struct hm_table *table)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     struct hm_route_key key = key_of(HM_ROUTE_SERVICE, "web");
     for (int attempt = 0; attempt < HM_TABLE_ATTEMPTS * 10; attempt++) {
         struct hm_route route = {0};
@@ -361,12 +361,12 @@ TEST(any_bytes_are_survived, set_up, tear_down)
     const uint64_t tags[] = {hm_pool_of_tag(hm_bytes_of_text("v1")),
                              hm_pool_of_tag(hm_bytes_of_text("v2"))};
     const struct hm_pool_share shares[] = {{tags[0], 0}, {tags[1], 100}};
-    struct hm_draft draft = {.shares = shares, .share_count = HM_COUNT(shares)};
+    struct hm_route_draft draft = {.shares = shares, .share_count = HM_COUNT(shares)};
     for (uint8_t i = 0; i < 20; i++) {
         struct hm_table_endpoint endpoint = {
             .addr = {.family = 4, .ip = {10, 0, 0, i}, .port = 80},
             .sites = {(const uint8_t *)&sites[i % 3 != 0], i % 5 ? sizeof *sites : 0}};
-        hm_draft_add_tagged(&draft, &endpoint, &tags[i % 2], 1);
+        hm_route_draft_add_tagged(&draft, &endpoint, &tags[i % 2], 1);
     }
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     put_vhost(&fixture->writer, "shop.example", "web");
@@ -399,7 +399,7 @@ TEST(reports_as_json, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_buf out = {0};
-    struct hm_draft draft = {0};
+    struct hm_route_draft draft = {0};
     draft_endpoint(&draft, "10.0.0.1:80", 2, HM_TABLE_SUSPECT);
     assert_int_equal(put_service(&fixture->writer, "w\"b\n", &draft), HM_OK);
     put_vhost(&fixture->writer, "shop.example", "web");
@@ -493,7 +493,7 @@ static const char table_of_1_0[] =
 TEST(a_file_of_release_1_0_is_loaded, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
-    static struct hm_balance_known known;
+    static struct hm_failure_cache known;
     static struct hm_balance balance;
     struct hm_table_file file = {.path = fixture->path};
     struct hm_balance_target target = {.service = hm_name_of("web"), .site = 7};
@@ -512,7 +512,7 @@ TEST(a_file_of_release_1_0_is_loaded, set_up, tear_down)
     assert_int_equal(hm_balance_choose(&balance, &fixture->table, &target, &tries, 1, &endpoint),
                      HM_OK);
     assert_string_equal(HM_ADDR_TEXT(&endpoint.addr), "10.0.0.2:80");
-    assert_false(tries.others);
+    assert_false(tries.has_untried);
 }
 
 TEST(a_corrupt_file_yields_its_valid_entries, set_up, tear_down)
@@ -580,7 +580,7 @@ TEST(a_missing_directory_for_the_file_is_harmless, set_up, tear_down)
 
 static bool has_domain(const struct hm_table *table, enum hm_route_kind kind, const char *name)
 {
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     struct hm_route route;
     assert_true(hm_table_begin(table, &reading));
     return hm_table_find_domain(&reading, kind, hm_bytes_of_text(name), &route);
@@ -606,7 +606,7 @@ TEST(a_wildcard_has_names, set_up, tear_down)
     assert_true(has_domain(&fixture->table, HM_ROUTE_VHOST, "a.b.shop.example"));
     assert_false(has_domain(&fixture->table, HM_ROUTE_CERTIFICATE, "a.b.shop.example"));
     assert_false(has_domain(&fixture->table, HM_ROUTE_CERTIFICATE, "*.b.shop.example"));
-    struct hm_table_reading reading;
+    struct hm_table_reader reading;
     struct hm_route found;
     assert_true(hm_table_begin(&fixture->table, &reading) && hm_table_find(&reading, &key, &found));
     assert_memory_equal(hm_route_text(&found).data, "its text", strlen("its text"));
