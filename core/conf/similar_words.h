@@ -3,6 +3,6 @@
 
 #include <hivemind/base.h>
 
-/* The edit distance (insert, delete, replace, swap neighbours), ignoring case. SIZE_MAX for words
+/* The edit distance (insert, delete, replace, swap neighbors), ignoring case. SIZE_MAX for words
  * of more than 63 bytes. */
 size_t hm_conf_edit_distance(const char *a, const char *b);

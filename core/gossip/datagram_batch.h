@@ -1,11 +1,11 @@
-/* Batches the messages that one event loop iteration sends to the same neighbour into as few
+/* Batches the messages that one event loop iteration sends to the same neighbor into as few
  * datagrams as possible. A mass join produces many such messages, and the fixed cost of
  * encrypting, sending and receiving a datagram exceeds the cost of its payload. */
 #pragma once
 
 #include "core/effects/effect.h"
 
-/* Concatenated messages for one neighbour: as many as fit in a datagram, or one oversized
+/* Concatenated messages for one neighbor: as many as fit in a datagram, or one oversized
  * message. */
 struct hm_datagram_batch {
     struct hm_peer to;

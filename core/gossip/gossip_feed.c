@@ -17,7 +17,7 @@
 /* A feed_news due within this time is sent early, to save a wake-up. */
 #define ANNOUNCE_EARLY_MS 10u
 #define RING_FIRST        8u /* initial capacity of the ring, in events */
-/* Longest range that is forwarded, in events; neighbours must pull longer ranges. */
+/* Longest range that is forwarded, in events; neighbors must pull longer ranges. */
 #define FORWARD_RANGE_MAX 16u
 
 /* ---- setting up ---- */
@@ -85,7 +85,7 @@ void hm_feed_start(struct hm_feed *feed, struct hm_feed_position cursor)
     feed->first_held = cursor.position + 1;
     feed->base_epoch = cursor.epoch;
     feed->history = (struct hm_id){0};
-    feed->pull_at = 0; /* neighbours may already be known to have later events */
+    feed->pull_at = 0; /* neighbors may already be known to have later events */
     feed->pull_until = HM_NEVER;
     feed->announce_at = HM_NEVER;
     forget_tries(feed);
@@ -299,7 +299,7 @@ static void drop_out_of_order_event(struct hm_feed *feed, uint64_t position)
     }
 }
 
-/* Delivers and retains the next event. If `forward`, pushes it to the neighbours except
+/* Delivers and retains the next event. If `forward`, pushes it to the neighbors except
  * `except`. */
 static void deliver_next(struct hm_feed *feed, hm_ms now, const struct hm_event *event,
                          const struct hm_id *except, bool forward)
@@ -740,7 +740,7 @@ static enum hm_status handle_message(struct hm_feed *feed, hm_ms now, const stru
         return HM_BAD_ARGUMENT;
     }
     if (!feed->started) {
-        /* Record the sender's position, so that hm_feed_start can pull from neighbours that are
+        /* Record the sender's position, so that hm_feed_start can pull from neighbors that are
          * ahead. */
         if (message->kind == HM_MSG_feed_event) {
             raise_link_position(hm_feed_link_for(feed, from),

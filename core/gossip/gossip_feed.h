@@ -1,6 +1,6 @@
 /* A feed is a stream of log events that gossip broadcasts to all members (based on Leitao,
- * Pereira, Rodrigues, Epidemic Broadcast Trees, SRDS 2007). For each node, one neighbour pushes
- * events eagerly and a second neighbour announces them after a short delay. The node pulls any
+ * Pereira, Rodrigues, Epidemic Broadcast Trees, SRDS 2007). For each node, one neighbor pushes
+ * events eagerly and a second neighbor announces them after a short delay. The node pulls any
  * events that it missed. Events are delivered exactly once, in order and without gaps, so a feed
  * position (struct hm_feed_position: epoch and position) fully describes a node's progress.
  *
@@ -9,10 +9,10 @@
  *            ==> B --------> C
  *
  * C receives event 18 from A. If A has failed, C receives the announcement from B and pulls the
- * event from B, which becomes C's eager neighbour. Each event thus crosses each link of a tree
+ * event from B, which becomes C's eager neighbor. Each event thus crosses each link of a tree
  * once, and a broken link delays the downstream nodes by about 30 ms.
  *
- * SEND: neighbours are identified by id only. APPLY: `number` is the position and `message` is a
+ * SEND: neighbors are identified by id only. APPLY: `number` is the position and `message` is a
  * feed_event. A source (a control node, which takes events from Raft) only forwards events and
  * gets no APPLY. NOTIFY: enum hm_feed_notice. */
 #pragma once
@@ -32,7 +32,7 @@ struct hm_feed_config {
 };
 
 enum hm_feed_notice {
-    /* No neighbour retains the missing events, or the histories have diverged. The caller must
+    /* No neighbor retains the missing events, or the histories have diverged. The caller must
      * resync from a control node and call hm_feed_start. `number` is this node's position.
      * Notified at most once per hm_feed_start. */
     HM_FEED_BEHIND = 1,
@@ -45,17 +45,17 @@ enum hm_feed_link_mode {
     HM_FEED_SILENT,
 };
 
-/* A neighbour in this feed. */
+/* A neighbor in this feed. */
 struct hm_feed_link {
-    struct hm_feed_position cursor; /* the neighbour has at least the events up to here */
+    struct hm_feed_position cursor; /* the neighbor has at least the events up to here */
     struct hm_id id;
-    hm_ms requested_at; /* when this node last asked the neighbour to change `peer_mode` */
-    /* How the neighbour announces events; at most one link has HM_FEED_ANNOUNCES. */
+    hm_ms requested_at; /* when this node last asked the neighbor to change `peer_mode` */
+    /* How the neighbor announces events; at most one link has HM_FEED_ANNOUNCES. */
     uint8_t peer_mode;
-    uint8_t own_mode;   /* how this node announces events to the neighbour */
+    uint8_t own_mode;   /* how this node announces events to the neighbor */
     bool first;         /* the eager link, which pushes events to this node; at most one */
-    bool tried;         /* the neighbour did not answer the last pull */
-    bool lacks_history; /* the neighbour no longer has the events that this node misses */
+    bool tried;         /* the neighbor did not answer the last pull */
+    bool lacks_history; /* the neighbor no longer has the events that this node misses */
 };
 
 /* An encoded feed_event with its position. bytes.data is NULL in an unused slot. */
@@ -86,9 +86,9 @@ struct hm_feed {
     size_t held_bytes;
     /* Out-of-order events, a ring indexed by position; may be NULL. */
     struct hm_feed_buffered_event *early;
-    struct hm_feed_link *links; /* `count` neighbours, then the latest non-neighbour sender */
+    struct hm_feed_link *links; /* `count` neighbors, then the latest non-neighbor sender */
     size_t count;
-    struct hm_addr unknown_peer; /* address of the latest non-neighbour sender */
+    struct hm_addr unknown_peer; /* address of the latest non-neighbor sender */
     struct hm_id puller;         /* recipient of the latest pull */
     hm_ms pull_at; /* time of the next pull; HM_NEVER: a pull is unanswered, or no pull is needed */
     hm_ms pull_until;  /* timeout of the pending pull, or HM_NEVER */
@@ -111,9 +111,9 @@ void hm_feed_set_history(struct hm_feed *feed, const struct hm_id *history);
  * which means that Raft installed a snapshot, the feed restarts just before this event. */
 void hm_feed_publish(struct hm_feed *feed, hm_ms now, const struct hm_event *event);
 
-/* Replaces the neighbours, preserving the link state of those that remain. `peers` must not
+/* Replaces the neighbors, preserving the link state of those that remain. `peers` must not
  * contain duplicates, and is copied. */
-void hm_feed_set_neighbours(struct hm_feed *feed, const struct hm_peer *peers, size_t count);
+void hm_feed_set_neighbors(struct hm_feed *feed, const struct hm_peer *peers, size_t count);
 
 /* Handles a feed_event, feed_pull, feed_range, feed_quiet, feed_news or feed_behind. Returns
  * HM_NOT_STARTED, HM_BAD_ARGUMENT (not for this feed) or HM_STALE (nothing new). Callers may

@@ -1,6 +1,6 @@
-/* Builds the broadcast tree of a feed. Initially all neighbours push. The neighbour whose event
- * arrives first keeps pushing. Of the neighbours that send duplicates, one is switched to
- * announcements and the rest are muted. A pull switches a neighbour back to pushing, which
+/* Builds the broadcast tree of a feed. Initially all neighbors push. The neighbor whose event
+ * arrives first keeps pushing. Of the neighbors that send duplicates, one is switched to
+ * announcements and the rest are muted. A pull switches a neighbor back to pushing, which
  * repairs the tree. */
 #include "core/gossip/gossip_feed_links.h"
 
@@ -14,7 +14,7 @@ struct hm_feed_link *hm_feed_link_of(const struct hm_feed *feed, const struct hm
     return HM_FIND(feed->links, feed->count + 1, link, hm_id_equal(&link->id, id));
 }
 
-void hm_feed_set_neighbours(struct hm_feed *feed, const struct hm_peer *peers, size_t count)
+void hm_feed_set_neighbors(struct hm_feed *feed, const struct hm_peer *peers, size_t count)
 {
     struct hm_feed_link *links = hm_alloc(count + 1, sizeof *links);
     for (size_t i = 0; i < count; i++) {
@@ -114,7 +114,7 @@ static void make_link_eager(struct hm_feed *feed, struct hm_feed_link *link)
 {
     struct hm_feed_link *before = first_link(feed);
     if (hm_feed_is_unknown_peer(feed, link)) {
-        return; /* only a neighbour can be the eager link */
+        return; /* only a neighbor can be the eager link */
     }
     if (before) {
         before->first = false;

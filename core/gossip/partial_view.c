@@ -441,7 +441,7 @@ size_t hm_partial_view_observers(const struct hm_partial_view *slice, struct hm_
     return count;
 }
 
-size_t hm_partial_view_neighbours(const struct hm_partial_view *slice, struct hm_peer *out)
+size_t hm_partial_view_neighbors(const struct hm_partial_view *slice, struct hm_peer *out)
 {
     size_t count = 0;
     add_nearest(slice, 0, out, &count);

@@ -28,7 +28,7 @@ struct hm_partial_view_config {
 };
 
 enum hm_partial_view_notice {
-    /* No neighbour can supply the missing members. The caller must query a control node and call
+    /* No neighbor can supply the missing members. The caller must query a control node and call
      * hm_partial_view_start. Repeated about once a second until then. */
     HM_PARTIAL_VIEW_LOST = 1,
 };
@@ -71,10 +71,10 @@ void hm_partial_view_init(struct hm_partial_view *slice,
                           const struct hm_partial_view_config *config, uint64_t seed);
 void hm_partial_view_fini(struct hm_partial_view *slice);
 
-/* Initializes the slice at a position of the `members` feed. `peers` must include all neighbours
+/* Initializes the slice at a position of the `members` feed. `peers` must include all neighbors
  * of this node; the node itself is skipped. `others` is the number of members other than this
  * node. If `is_complete` is false, the list may be incomplete, so the slice ignores it and requests
- * its neighbours. */
+ * its neighbors. */
 void hm_partial_view_start(struct hm_partial_view *slice, hm_ms now, uint64_t position,
                            uint64_t others, const struct hm_peer *peers, size_t count,
                            bool is_complete);
@@ -98,10 +98,10 @@ hm_ms hm_partial_view_deadline(const struct hm_partial_view *slice);
 
 /* Write the distinct subjects (successors), observers (predecessors), or both (successors
  * first), in ring order, and return the count. `out` must hold HM_RINGS_MAX entries, or twice
- * that for hm_partial_view_neighbours. */
+ * that for hm_partial_view_neighbors. */
 size_t hm_partial_view_subjects(const struct hm_partial_view *slice, struct hm_peer *out);
 size_t hm_partial_view_observers(const struct hm_partial_view *slice, struct hm_peer *out);
-size_t hm_partial_view_neighbours(const struct hm_partial_view *slice, struct hm_peer *out);
+size_t hm_partial_view_neighbors(const struct hm_partial_view *slice, struct hm_peer *out);
 /* Writes the known members of one side, nearest first, and returns the count. `out` must hold
  * HM_RINGS_DEPTH entries. */
 size_t hm_partial_view_side_peers(const struct hm_partial_view *slice, uint32_t ring, bool forward,

@@ -1,6 +1,6 @@
 /* The rings are K pseudo-random orderings of all members, by a hash of the ring number and node
  * id (Rapid, ATC'18, section 4.1). Control nodes store the complete rings; other nodes store
- * only their neighbours (see partial_view.h). Members are small integers that the caller maps to
+ * only their neighbors (see partial_view.h). Members are small integers that the caller maps to
  * ids. */
 #pragma once
 

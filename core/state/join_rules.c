@@ -140,7 +140,7 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
     struct hm_role_set roles;
     const struct hm_members *members = &state->view.members;
     const struct hm_member *holder = hm_members_find_name(members, &requester->name);
-    const struct hm_member *neighbour = hm_members_find_addr(members, &requester->addr);
+    const struct hm_member *neighbor = hm_members_find_addr(members, &requester->addr);
     struct hm_lite lite;
     char text[HM_ADDR_TEXT_BYTES];
     if (request->cluster && request->cluster != state->view.cluster) {
@@ -167,9 +167,9 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
     } else if (hm_view_lite(&state->view, &requester->name, &lite)) {
         hm_state_refuse(out, HM_NAME_TAKEN, "name %s is in use by the lite client at %s",
                         requester->name.text, hm_addr_format(&lite.addr, text));
-    } else if (neighbour && !hm_id_equal(&neighbour->id, &requester->id)) {
+    } else if (neighbor && !hm_id_equal(&neighbor->id, &requester->id)) {
         hm_state_refuse(out, HM_EXISTS, "address %s is in use by member %s",
-                        hm_addr_format(&requester->addr, text), neighbour->name.text);
+                        hm_addr_format(&requester->addr, text), neighbor->name.text);
     } else if (hm_members_find(members, &requester->id)) {
         decide_rejoin(state, hm_members_find(members, &requester->id), requester, out);
     } else {

@@ -5,14 +5,14 @@
 
 /* Tests connections to the nodes in `join` and to the examined node's known peers. */
 void hm_doctor_probe_neighbors(struct hm_doctor *doctor);
-/* Determines the cluster keys of the neighbours that have accepted a test connection. */
+/* Determines the cluster keys of the neighbors that have accepted a test connection. */
 void hm_doctor_probe_keys(struct hm_doctor *doctor);
 /* Reports the results of hm_doctor_probe_keys. */
 void hm_doctor_report_rotation(struct hm_doctor *doctor);
 /* Returns the name of a peer's machine or, if the name is unknown, its address. */
-struct hm_name hm_neighbour_name(const struct hm_neighbour *neighbour);
+struct hm_name hm_neighbor_name(const struct hm_neighbor *neighbor);
 /* Appends a peer's name and address to a comma-separated list. */
-void hm_neighbour_append(const struct hm_neighbour *neighbour, struct hm_buf *out);
+void hm_neighbor_append(const struct hm_neighbor *neighbor, struct hm_buf *out);
 
 /* docs/reference/doctor.md describes each check. */
 hm_doctor_run hm_check_links, hm_check_site_settings;

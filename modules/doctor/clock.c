@@ -25,21 +25,21 @@ static void fix_clock(struct hm_doctor *doctor)
 
 void hm_check_clock(struct hm_doctor *doctor)
 {
-    const struct hm_neighbour *worst = NULL;
+    const struct hm_neighbor *worst = NULL;
     size_t measured = 0;
     size_t off = 0;
     HM_LOCAL(hm_buf, who);
-    HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        measured += neighbour->has_clock;
-        if (neighbour->has_clock && llabs(neighbour->clock_ms) > CLOCK_MS) {
-            hm_neighbour_append(neighbour, &who);
+    HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
+        measured += neighbor->has_clock;
+        if (neighbor->has_clock && llabs(neighbor->clock_ms) > CLOCK_MS) {
+            hm_neighbor_append(neighbor, &who);
             off++;
-            worst = worst ? worst : neighbour;
+            worst = worst ? worst : neighbor;
         }
     }
     if (worst) {
         bool is_ours = 2 * off > measured;
-        struct hm_name on = hm_neighbour_name(worst);
+        struct hm_name on = hm_neighbor_name(worst);
         hm_doctor_problem(doctor, "the clock of %s is %lld s %s the clock of %.*s",
                           is_ours ? "this machine" : on.text, llabs(worst->clock_ms) / 1000,
                           (worst->clock_ms > 0) == is_ours ? "behind" : "ahead of",

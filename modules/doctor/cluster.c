@@ -93,14 +93,14 @@ static void report_unanswered(struct hm_doctor *doctor)
         [HM_CONNECTION_SILENT] = "does not respond",
         [HM_CONNECTION_NO_ROUTE] = "is unreachable (no route)",
     };
-    const struct hm_neighbour *worst = NULL;
+    const struct hm_neighbor *worst = NULL;
     HM_LOCAL(hm_buf, text);
     hm_buf_append_text(&text, doctor->verdict);
-    HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        hm_buf_printf(&text, "; %s %s", HM_ADDR_TEXT(&neighbour->addr), results[neighbour->dial]);
+    HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
+        hm_buf_printf(&text, "; %s %s", HM_ADDR_TEXT(&neighbor->addr), results[neighbor->dial]);
         bool worse =
-            neighbour->dial != HM_CONNECTION_GREETED && (!worst || neighbour->dial > worst->dial);
-        worst = worse ? neighbour : worst;
+            neighbor->dial != HM_CONNECTION_GREETED && (!worst || neighbor->dial > worst->dial);
+        worst = worse ? neighbor : worst;
     }
     hm_doctor_problem(doctor, "%s", hm_buf_text(&text));
     if (worst && worst->dial == HM_CONNECTION_SILENT &&
@@ -109,13 +109,13 @@ static void report_unanswered(struct hm_doctor *doctor)
     }
     if (worst) {
         hm_doctor_fix_on(
-            doctor, hm_neighbour_name(worst),
+            doctor, hm_neighbor_name(worst),
             "hivemind doctor  # if no node has that address, correct `join` on the joining node: "
             "use `addr` from a member's `hivemind status`, or run `hivemind join TOKEN`");
     } else if (strcmp(doctor->file, HM_SETUP_FILE) == 0 &&
                (doctor->conditions & HM_NODE_NEEDS_JOIN)) {
         hm_doctor_fix(doctor, HM_DOCTOR_JOIN);
-    } else if (doctor->neighbour_count == 0) {
+    } else if (doctor->neighbor_count == 0) {
         hm_doctor_fix(doctor, "${EDITOR:-vi} %s  # add the address of a cluster member to `join`",
                       doctor->file);
         hm_doctor_fix_restart(doctor); /* a reload would delay the next attempt */
@@ -269,48 +269,48 @@ static void check_voter_count(struct hm_doctor *doctor)
 }
 
 /* Returns true if the path test has a result for datagrams from this peer to the examined node. */
-static bool has_inbound_result(const struct hm_neighbour *neighbour)
+static bool has_inbound_result(const struct hm_neighbor *neighbor)
 {
-    return neighbour->inbound[HM_PACKETS_UDP] != HM_REACHABILITY_UNKNOWN;
+    return neighbor->inbound[HM_PACKETS_UDP] != HM_REACHABILITY_UNKNOWN;
 }
 
 /* Reports a control node that is unresponsive or is not participating. */
-static void check_control_node(struct hm_doctor *doctor, const struct hm_neighbour *neighbour)
+static void check_control_node(struct hm_doctor *doctor, const struct hm_neighbor *neighbor)
 {
     bool quorum = !doctor->has_control || doctor->control.status == HM_OK;
     const struct hm_control_node *seen = /* as the leader sees it */
         HM_FIND(doctor->control.nodes, doctor->control.nodes_count, node,
-                node->known && hm_addr_equal(&node->addr, &neighbour->addr));
-    bool is_reached = neighbour->dial < HM_CONNECTION_REFUSED;
-    bool hangs = neighbour->dial == HM_CONNECTION_ACCEPTED && doctor->has_key;
+                node->known && hm_addr_equal(&node->addr, &neighbor->addr));
+    bool is_reached = neighbor->dial < HM_CONNECTION_REFUSED;
+    bool hangs = neighbor->dial == HM_CONNECTION_ACCEPTED && doctor->has_key;
     /* A member with the same key would have responded to the path test. */
     bool is_outside = (seen ? seen->responsive : !quorum) &&
-                      neighbour->dial == HM_CONNECTION_GREETED && doctor->paths.paths_count &&
-                      !has_inbound_result(neighbour);
-    if (hm_phrase_reports_revoked_voter(doctor->control.verdict, HM_ADDR_TEXT(&neighbour->addr))) {
+                      neighbor->dial == HM_CONNECTION_GREETED && doctor->paths.paths_count &&
+                      !has_inbound_result(neighbor);
+    if (hm_phrase_reports_revoked_voter(doctor->control.verdict, HM_ADDR_TEXT(&neighbor->addr))) {
         hm_doctor_problem(doctor,
                           "control node %s (%s) was revoked. Join another machine to replace it",
-                          hm_neighbour_name(neighbour).text, HM_ADDR_TEXT(&neighbour->addr));
+                          hm_neighbor_name(neighbor).text, HM_ADDR_TEXT(&neighbor->addr));
         hm_doctor_fix(doctor,
                       "hivemind token create  # then run `hivemind join TOKEN` on the new machine");
         return;
     }
-    bool has_other_key = neighbour->dial == HM_CONNECTION_OTHER_KEY || neighbour->rejected_key_id;
-    if (!neighbour->is_control || has_other_key ||
+    bool has_other_key = neighbor->dial == HM_CONNECTION_OTHER_KEY || neighbor->rejected_key_id;
+    if (!neighbor->is_control || has_other_key ||
         (is_reached ? (seen ? seen->responsive : !hangs) && !is_outside
-                    : has_inbound_result(neighbour))) {
+                    : has_inbound_result(neighbor))) {
         return;
     }
-    struct hm_name on = hm_neighbour_name(neighbour);
+    struct hm_name on = hm_neighbor_name(neighbor);
     const char *state =
         is_outside && seen ? "is a voter, but has not been admitted as a member"
         : is_outside
             ? "is running, but does not participate in the control plane; it may have lost its data"
         : is_reached ? "accepts connections, but does not participate in the control plane"
-        : neighbour->dial == HM_CONNECTION_REFUSED ? "refuses connections"
-                                                   : "does not respond";
+        : neighbor->dial == HM_CONNECTION_REFUSED ? "refuses connections"
+                                                  : "does not respond";
     hm_doctor_problem(
-        doctor, "control node %s (%s) %s%s", on.text, HM_ADDR_TEXT(&neighbour->addr), state,
+        doctor, "control node %s (%s) %s%s", on.text, HM_ADDR_TEXT(&neighbor->addr), state,
         is_reached && quorum ? ""
         : !doctor->has_control && doctor->status.status != HM_OK
             ? ". If the cluster was restored at another address, add that address to `join` on "
@@ -360,10 +360,9 @@ void hm_check_voters(struct hm_doctor *doctor)
         check_voter_count(doctor);
     }
     report_excluded(doctor);
-    size_t silent =
-        HM_SUM(doctor->neighbours, doctor->neighbour_count, neighbour,
-               neighbour->dial >= HM_CONNECTION_SILENT && !has_inbound_result(neighbour));
-    if (silent > 1 && silent == doctor->neighbour_count && is_member(doctor)) {
+    size_t silent = HM_SUM(doctor->neighbors, doctor->neighbor_count, neighbor,
+                           neighbor->dial >= HM_CONNECTION_SILENT && !has_inbound_result(neighbor));
+    if (silent > 1 && silent == doctor->neighbor_count && is_member(doctor)) {
         hm_doctor_problem(
             doctor,
             "none of the %zu other nodes responds: either this machine is isolated, or they are "
@@ -373,8 +372,8 @@ void hm_check_voters(struct hm_doctor *doctor)
                       "ip -br link; ip route  # check the cable, the interface and the routes");
         return;
     }
-    for (size_t i = 0; i < doctor->neighbour_count; i++) {
-        check_control_node(doctor, &doctor->neighbours[i]);
+    for (size_t i = 0; i < doctor->neighbor_count; i++) {
+        check_control_node(doctor, &doctor->neighbors[i]);
     }
 }
 

@@ -89,16 +89,16 @@ void hm_check_configuration(struct hm_doctor *doctor)
 /* Finds a machine that has the key, in the form that `scp` takes. False: none is known. */
 static bool find_member(const struct hm_doctor *doctor, char *out, size_t size)
 {
-    const struct hm_neighbour *found = NULL;
+    const struct hm_neighbor *found = NULL;
     if (doctor->settings.join_count) {
         const char *from = doctor->settings.join[0];
         const char *end = strrchr(from, ':');
         snprintf(out, size, "%.*s", end ? (int)(end - from) : (int)strlen(from), from);
         return true;
     }
-    HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        bool better = !found || (neighbour->is_control && !found->is_control);
-        found = better && !hm_route_is_own(&neighbour->addr) ? neighbour : found;
+    HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
+        bool better = !found || (neighbor->is_control && !found->is_control);
+        found = better && !hm_route_is_own(&neighbor->addr) ? neighbor : found;
     }
     if (found) {
         const char *text = HM_IP_TEXT(&found->addr);

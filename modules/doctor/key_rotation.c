@@ -27,13 +27,13 @@ void hm_doctor_probe_keys(struct hm_doctor *doctor)
 {
     HM_AUTO(hm_key_wipe) struct hm_key keys = doctor->key;
     HM_AUTO(hm_key_wipe) struct hm_key second = {0};
-    struct hm_key_probe probes[HM_NEIGHBOURS_MAX] = {0};
-    struct hm_neighbour *probed[HM_NEIGHBOURS_MAX];
+    struct hm_key_probe probes[HM_NEIGHBORS_MAX] = {0};
+    struct hm_neighbor *probed[HM_NEIGHBORS_MAX];
     size_t count = 0;
-    HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        if (neighbour->dial == HM_CONNECTION_GREETED) {
-            probes[count] = (struct hm_key_probe){.id = neighbour->id, .addr = neighbour->addr};
-            probed[count++] = neighbour;
+    HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
+        if (neighbor->dial == HM_CONNECTION_GREETED) {
+            probes[count] = (struct hm_key_probe){.id = neighbor->id, .addr = neighbor->addr};
+            probed[count++] = neighbor;
         }
     }
     /* The greeting has shown that these nodes accept the first key, so the order is reversed. */
@@ -73,11 +73,11 @@ void hm_doctor_report_rotation(struct hm_doctor *doctor)
 {
     HM_LOCAL(hm_buf, senders);
     HM_LOCAL(hm_buf, without_second);
-    HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        if (doctor->missing_key_id && neighbour->rejected_key_id == doctor->missing_key_id) {
-            hm_neighbour_append(neighbour, &senders);
-        } else if (neighbour->lacks_second_key) {
-            hm_neighbour_append(neighbour, &without_second);
+    HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
+        if (doctor->missing_key_id && neighbor->rejected_key_id == doctor->missing_key_id) {
+            hm_neighbor_append(neighbor, &senders);
+        } else if (neighbor->lacks_second_key) {
+            hm_neighbor_append(neighbor, &without_second);
         }
     }
     if (senders.size) {

@@ -118,12 +118,12 @@ static void check_dead_names(struct hm_doctor *doctor)
     const struct hm_conf_node *line = hm_conf_first(doctor->settings.root, "join");
     const char *phase = hm_doctor_status_field(doctor, "phase");
     size_t named = 0;
-    HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        if (neighbour->joined_by &&
-            (neighbour->dial < HM_CONNECTION_REFUSED || neighbour->is_control)) {
+    HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
+        if (neighbor->joined_by &&
+            (neighbor->dial < HM_CONNECTION_REFUSED || neighbor->is_control)) {
             return; /* an offline control node is reported separately, and may return */
         }
-        named += neighbour->joined_by != NULL;
+        named += neighbor->joined_by != NULL;
     }
     if (phase && strcmp(phase, "ready") == 0 && named && line) {
         hm_doctor_note(

@@ -10,7 +10,7 @@ module = {
     'limits.c',
     'local_endpoints.c',
     'neighbor_table.c',
-    'neighbours.c',
+    'neighbors.c',
     'network.c',
     'pauses.c',
     'process.c',

@@ -5,30 +5,30 @@
 #include <string.h>
 #include <unistd.h>
 
-/* ---- lists of neighbours ---- */
+/* ---- lists of neighbors ---- */
 
-void hm_neighbour_append(const struct hm_neighbour *neighbour, struct hm_buf *out)
+void hm_neighbor_append(const struct hm_neighbor *neighbor, struct hm_buf *out)
 {
-    const char *addr = HM_ADDR_TEXT(&neighbour->addr);
-    hm_buf_printf(out, neighbour->name.size ? "%s%s (%s)" : "%s%s%s", out->size ? ", " : "",
-                  neighbour->name.text, addr);
+    const char *addr = HM_ADDR_TEXT(&neighbor->addr);
+    hm_buf_printf(out, neighbor->name.size ? "%s%s (%s)" : "%s%s%s", out->size ? ", " : "",
+                  neighbor->name.text, addr);
 }
 
 /* Appends the peers for which packets are lost in one direction, as NUL-terminated text. Returns
  * the first such peer, or NULL. Sets `*all` if several paths fail and none works. */
-static const struct hm_neighbour *list_lost(const struct hm_doctor *doctor,
-                                            enum hm_packet_kind packets, bool is_inbound,
-                                            struct hm_buf *out, bool *all)
+static const struct hm_neighbor *list_lost(const struct hm_doctor *doctor,
+                                           enum hm_packet_kind packets, bool is_inbound,
+                                           struct hm_buf *out, bool *all)
 {
-    const struct hm_neighbour *first = NULL;
+    const struct hm_neighbor *first = NULL;
     size_t lost = 0;
     size_t open = 0;
-    HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        enum hm_reachability way = (is_inbound ? neighbour->inbound : neighbour->outbound)[packets];
+    HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
+        enum hm_reachability way = (is_inbound ? neighbor->inbound : neighbor->outbound)[packets];
         open += way == HM_REACHABILITY_OPEN;
         if (way == HM_REACHABILITY_CLOSED) {
-            hm_neighbour_append(neighbour, out);
-            first = lost++ ? first : neighbour;
+            hm_neighbor_append(neighbor, out);
+            first = lost++ ? first : neighbor;
         }
     }
     hm_put_u8(out, 0);
@@ -36,9 +36,9 @@ static const struct hm_neighbour *list_lost(const struct hm_doctor *doctor,
     return first;
 }
 
-struct hm_name hm_neighbour_name(const struct hm_neighbour *neighbour)
+struct hm_name hm_neighbor_name(const struct hm_neighbor *neighbor)
 {
-    return neighbour->name.size ? neighbour->name : hm_name_of(HM_IP_TEXT(&neighbour->addr));
+    return neighbor->name.size ? neighbor->name : hm_name_of(HM_IP_TEXT(&neighbor->addr));
 }
 
 /* ---- UDP and TCP, in both directions ---- */
@@ -52,7 +52,7 @@ struct hm_name hm_neighbour_name(const struct hm_neighbour *neighbour)
  * `hivemind doctor` must run on the other machine. `other` NULL: packets of all machines are lost,
  * so the cause is here or close to here. */
 static void suggest_firewall_fix(struct hm_doctor *doctor, const char *protocol, uint16_t port,
-                                 bool out, const struct hm_neighbour *other)
+                                 bool out, const struct hm_neighbor *other)
 {
     if (hm_doctor_fix_firewall(doctor, protocol, port, out)) {
         return;
@@ -65,7 +65,7 @@ static void suggest_firewall_fix(struct hm_doctor *doctor, const char *protocol,
                       "firewall, such as your provider's",
                       protocol, port);
     } else if (other->addr.port == HM_DAEMON_PORT || !other->name.size) {
-        hm_doctor_fix_on(doctor, hm_neighbour_name(other), "hivemind doctor" CHECK_ALL_FIREWALLS);
+        hm_doctor_fix_on(doctor, hm_neighbor_name(other), "hivemind doctor" CHECK_ALL_FIREWALLS);
     } else { /* for example an nginx node, which doctor examines only with --socket */
         hm_doctor_fix_on(doctor, other->name,
                          "hivemind doctor --socket /run/hivemind/%s.sock" CHECK_ALL_FIREWALLS,
@@ -81,8 +81,8 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packet_kind packets
     HM_LOCAL(hm_buf, outbound);
     HM_LOCAL(hm_buf, back);
     bool all;
-    const struct hm_neighbour *to = list_lost(doctor, packets, false, &outbound, &all);
-    const struct hm_neighbour *from = list_lost(doctor, packets, true, &back, &all);
+    const struct hm_neighbor *to = list_lost(doctor, packets, false, &outbound, &all);
+    const struct hm_neighbor *from = list_lost(doctor, packets, true, &back, &all);
     if (doctor->conditions & HM_NODE_MISSED_RESTORE) {
         return; /* other nodes ignore a node that is not admitted */
     }
@@ -103,8 +103,8 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packet_kind packets
         hm_doctor_problem(
             doctor, "%s are blocked between port %u of this machine and the control plane: %s",
             what, port, doctor->verdict);
-        if (doctor->neighbour_count && !hm_doctor_fix_firewall(doctor, protocol, port, false)) {
-            to = &doctor->neighbours[0];
+        if (doctor->neighbor_count && !hm_doctor_fix_firewall(doctor, protocol, port, false)) {
+            to = &doctor->neighbors[0];
             suggest_firewall_fix(doctor, protocol, to->addr.port, true, to);
         }
     }
@@ -122,14 +122,14 @@ void hm_check_tcp(struct hm_doctor *doctor)
 
 /* ---- full-size packets ---- */
 
-static bool loses_full_size_packets(const struct hm_neighbour *neighbour)
+static bool loses_full_size_packets(const struct hm_neighbor *neighbor)
 {
-    return neighbour->outbound[HM_PACKETS_FULL] == HM_REACHABILITY_CLOSED ||
-           neighbour->inbound[HM_PACKETS_FULL] == HM_REACHABILITY_CLOSED;
+    return neighbor->outbound[HM_PACKETS_FULL] == HM_REACHABILITY_CLOSED ||
+           neighbor->inbound[HM_PACKETS_FULL] == HM_REACHABILITY_CLOSED;
 }
 
 /* Returns the largest common MTU at which packets arrive. */
-static uint32_t find_mtu(const struct hm_doctor *doctor, const struct hm_neighbour *to)
+static uint32_t find_mtu(const struct hm_doctor *doctor, const struct hm_neighbor *to)
 {
     static const uint32_t usual[] = {1492, 1450, 1420, 1400, 1280, 1000};
     size_t i = loses_full_size_packets(to) ? 5 : 0; /* even a datagram of 1,200 bytes was lost */
@@ -139,7 +139,7 @@ static uint32_t find_mtu(const struct hm_doctor *doctor, const struct hm_neighbo
     return usual[i];
 }
 
-static bool is_lost_here(const struct hm_doctor *doctor, const struct hm_neighbour *to)
+static bool is_lost_here(const struct hm_doctor *doctor, const struct hm_neighbor *to)
 {
     return to->outbound[HM_PACKETS_FULL] == HM_REACHABILITY_CLOSED ||
            (to->dial == HM_CONNECTION_GREETED &&
@@ -147,25 +147,24 @@ static bool is_lost_here(const struct hm_doctor *doctor, const struct hm_neighbo
             !hm_connection_probe_packet_size(&to->addr, &doctor->key, 0));
 }
 
-static void report_mtu(struct hm_doctor *doctor, const struct hm_neighbour *neighbour,
-                       bool is_local)
+static void report_mtu(struct hm_doctor *doctor, const struct hm_neighbor *neighbor, bool is_local)
 {
     struct hm_addr own = hm_doctor_address(doctor);
     HM_LOCAL(hm_buf, who);
-    hm_neighbour_append(neighbour, &who);
+    hm_neighbor_append(neighbor, &who);
     hm_doctor_problem(
         doctor,
         "full-size packets %s %s are lost, but small packets arrive: a link on the path "
         "has a lower MTU, and path MTU discovery is not working",
         is_local ? "from this machine to" : "to this machine from", hm_buf_text(&who));
-    uint32_t mtu = find_mtu(doctor, neighbour);
+    uint32_t mtu = find_mtu(doctor, neighbor);
     if (is_local) {
         hm_doctor_fix(
             doctor,
             "ip link set mtu %u dev $(ip -o route get %s | sed 's/.* dev \\([^ ]*\\).*/\\1/')", mtu,
-            HM_IP_TEXT(&neighbour->addr));
+            HM_IP_TEXT(&neighbor->addr));
     } else { /* a route and not the interface: other routes of that machine may allow more */
-        hm_doctor_fix_on(doctor, hm_neighbour_name(neighbour),
+        hm_doctor_fix_on(doctor, hm_neighbor_name(neighbor),
                          "ip route replace $(ip -o route get %s | sed 's/ uid .*//') mtu %u",
                          HM_IP_TEXT(&own), mtu);
     }
@@ -173,15 +172,15 @@ static void report_mtu(struct hm_doctor *doctor, const struct hm_neighbour *neig
 
 void hm_check_mtu(struct hm_doctor *doctor)
 {
-    for (size_t i = 0; i < doctor->neighbour_count; i++) {
-        if (is_lost_here(doctor, &doctor->neighbours[i])) {
-            report_mtu(doctor, &doctor->neighbours[i], true);
+    for (size_t i = 0; i < doctor->neighbor_count; i++) {
+        if (is_lost_here(doctor, &doctor->neighbors[i])) {
+            report_mtu(doctor, &doctor->neighbors[i], true);
             return; /* one finding is enough, because the interface is the same for all */
         }
     }
-    for (size_t i = 0; i < doctor->neighbour_count; i++) {
-        if (doctor->neighbours[i].inbound[HM_PACKETS_FULL] == HM_REACHABILITY_CLOSED) {
-            report_mtu(doctor, &doctor->neighbours[i], false);
+    for (size_t i = 0; i < doctor->neighbor_count; i++) {
+        if (doctor->neighbors[i].inbound[HM_PACKETS_FULL] == HM_REACHABILITY_CLOSED) {
+            report_mtu(doctor, &doctor->neighbors[i], false);
         }
     }
 }
@@ -193,7 +192,7 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
     const char *obstacle = hm_doctor_status_field(doctor, "joining.obstacle");
     const char *path = doctor->has_settings ? hm_conf_text(doctor->settings.root, "key_file") : "";
     bool is_in = doctor->status.status == HM_OK;
-    const struct hm_neighbour *other = NULL;
+    const struct hm_neighbor *other = NULL;
     size_t same = 0;
     size_t others = 0;
     HM_LOCAL(hm_buf, who);
@@ -201,17 +200,17 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
     if (doctor->missing_key_id) {
         return;
     }
-    HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        same += neighbour->dial == HM_CONNECTION_GREETED;
-        if (neighbour->dial == HM_CONNECTION_OTHER_KEY && is_in && !neighbour->name.size) {
+    HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
+        same += neighbor->dial == HM_CONNECTION_GREETED;
+        if (neighbor->dial == HM_CONNECTION_OTHER_KEY && is_in && !neighbor->name.size) {
             hm_doctor_note(doctor,
                            "%s is not a member and has a different cluster key; it may have been "
                            "revoked. Remove it from `join`",
-                           HM_ADDR_TEXT(&neighbour->addr));
-        } else if (neighbour->dial == HM_CONNECTION_OTHER_KEY) {
-            hm_neighbour_append(neighbour, &who);
+                           HM_ADDR_TEXT(&neighbor->addr));
+        } else if (neighbor->dial == HM_CONNECTION_OTHER_KEY) {
+            hm_neighbor_append(neighbor, &who);
             others++;
-            other = other ? other : neighbour;
+            other = other ? other : neighbor;
         }
     }
     bool is_ours = others > same || (others && others == same && obstacle);
@@ -237,7 +236,7 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
         hm_doctor_problem(
             doctor, "the cluster key of %s differs from the key of this node and %zu other nodes",
             hm_buf_text(&who), same);
-        hm_doctor_fix_on(doctor, hm_neighbour_name(other), "hivemind doctor");
+        hm_doctor_fix_on(doctor, hm_neighbor_name(other), "hivemind doctor");
     } else if (same && obstacle && strcmp(obstacle, "key") == 0) {
         hm_doctor_problem(
             doctor,

@@ -16,7 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define NEIGHBOUR_HOPS 255 /* hop limit of neighbor discovery messages */
+#define NEIGHBOR_HOPS 255 /* hop limit of neighbor discovery messages */
 
 /* ---- interfaces ---- */
 
@@ -221,7 +221,7 @@ bool hm_vip_is_own_mac(const uint8_t mac[6])
 }
 
 /* A neighbor solicitation or advertisement with a link-layer address option. */
-struct neighbour {
+struct neighbor {
     struct nd_neighbor_advert head;
     struct nd_opt_hdr option;
     uint8_t mac[6];
@@ -231,7 +231,7 @@ bool hm_vip_open_neighbor_sockets(int fds[2], bool receives)
 {
     /* An address reserved for documentation (RFC 5737). */
     const struct hm_addr test_addr = {.family = 4, .ip = {192, 0, 2, 1}};
-    const int hops = NEIGHBOUR_HOPS;
+    const int hops = NEIGHBOR_HOPS;
     const int on = 1;
     struct icmp6_filter filter;
     if (receives) {
@@ -268,7 +268,7 @@ void hm_vip_broadcast(const int fds[2], const struct hm_vip_link *link, const st
         (void)!sendto(fds[0], &arp, sizeof arp, 0, (const struct sockaddr *)&to, sizeof to);
     } else {
         struct sockaddr_in6 to = {.sin6_family = AF_INET6, .sin6_scope_id = link->index};
-        struct neighbour packet = {
+        struct neighbor packet = {
             .head = {.nd_na_hdr = {.icmp6_type =
                                        is_probe ? ND_NEIGHBOR_SOLICIT : ND_NEIGHBOR_ADVERT}},
             .option = {is_probe ? ND_OPT_SOURCE_LINKADDR : ND_OPT_TARGET_LINKADDR, 1}};
@@ -306,7 +306,7 @@ static bool receive_arp(int fd, struct hm_vip_received *out)
  * local link (RFC 4861, section 7.1.2), and the kernel does not check that for raw sockets. */
 static bool receive_advertisement(int fd, struct hm_vip_received *out)
 {
-    struct neighbour packet;
+    struct neighbor packet;
     struct iovec part = {&packet, sizeof packet};
     _Alignas(struct cmsghdr) uint8_t about[128];
     struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = about};
@@ -322,7 +322,7 @@ static bool receive_advertisement(int fd, struct hm_vip_received *out)
             }
         }
         if (got == sizeof packet && packet.option.nd_opt_type == ND_OPT_TARGET_LINKADDR &&
-            hops == NEIGHBOUR_HOPS) {
+            hops == NEIGHBOR_HOPS) {
             *out = (struct hm_vip_received){.vip.family = 6, .interface = info.ipi6_ifindex};
             out->is_shutdown = packet.head.nd_na_flags_reserved == 0;
             memcpy(out->vip.ip, &packet.head.nd_na_target, 16);

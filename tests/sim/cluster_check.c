@@ -122,7 +122,7 @@ static void check_slice(struct cluster_node *node, const struct hm_view *view)
             }
             limit = distance(side / 2, side % 2 == 0, &node->id, expected);
             if (!hm_members_find(&view->members, &known[i].id)) {
-                sim_fail(&node->cluster->world, "%s: has no record of a neighbour",
+                sim_fail(&node->cluster->world, "%s: has no record of a neighbor",
                          node->config.name.text);
             }
         }

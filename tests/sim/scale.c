@@ -179,9 +179,9 @@ static void watch(struct scale *scale, struct scale_node *node)
     struct hm_peer peers[2 * HM_RINGS_MAX];
     size_t count = hm_partial_view_subjects(&node->slice, peers);
     hm_swim_watch(&node->swim, scale->now, peers, count);
-    count = hm_partial_view_neighbours(&node->slice, peers);
+    count = hm_partial_view_neighbors(&node->slice, peers);
     hm_swim_set_helpers(&node->swim, peers, count);
-    hm_feed_set_neighbours(&node->feed, peers, count);
+    hm_feed_set_neighbors(&node->feed, peers, count);
 }
 
 static void want_fresh(struct scale *scale, uint32_t number)

@@ -108,11 +108,11 @@ class Namespace:
 
     def lose(self, to):
         """Nothing that is sent from here arrives there."""
-        _run(*self.inside, "ip", "neighbour", "replace", to.address, "lladdr", UNUSED_MAC, "dev", "eth0",
+        _run(*self.inside, "ip", "neighbor", "replace", to.address, "lladdr", UNUSED_MAC, "dev", "eth0",
              "nud", "permanent")
 
     def heal(self):
-        _run(*self.inside, "ip", "neighbour", "flush", "dev", "eth0", "nud", "permanent")
+        _run(*self.inside, "ip", "neighbor", "flush", "dev", "eth0", "nud", "permanent")
 
 
 class Net:

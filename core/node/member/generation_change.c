@@ -142,7 +142,7 @@ bool hm_generation_change_on_refusal(struct hm_node *node, const struct hm_sende
 /* Lists the known members other than control nodes. A member that joined after the backup was
  * made is unknown to the new control plane, so this node must notify that member of the
  * recovery. */
-static size_t list_neighbours(const struct hm_node *node, struct hm_peer *out)
+static size_t list_neighbors(const struct hm_node *node, struct hm_peer *out)
 {
     const struct hm_members *members = &node->view->members;
     size_t count = 0;
@@ -157,20 +157,19 @@ static size_t list_neighbours(const struct hm_node *node, struct hm_peer *out)
     return count;
 }
 
-static void notify_forgotten(struct hm_node *node, const struct hm_peer *neighbours, size_t count)
+static void notify_forgotten(struct hm_node *node, const struct hm_peer *neighbors, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (!hm_members_find(&node->view->members, &neighbours[i].id)) {
-            hm_generation_notify(node, &neighbours[i]);
+        if (!hm_members_find(&node->view->members, &neighbors[i].id)) {
+            hm_generation_notify(node, &neighbors[i]);
         }
     }
 }
 
 static void follow_generation(struct hm_node *node, const struct hm_joined *digest)
 {
-    HM_AUTO_FREE struct hm_peer *neighbours =
-        hm_alloc(node->view->members.count, sizeof *neighbours);
-    size_t count = list_neighbours(node, neighbours);
+    HM_AUTO_FREE struct hm_peer *neighbors = hm_alloc(node->view->members.count, sizeof *neighbors);
+    size_t count = list_neighbors(node, neighbors);
     hm_io_queue_log(
         node, HM_LOG_WARN, "control plane recovered",
         "epoch=%llu next=\"reloading the cluster state, and serving the previous state meanwhile\"",
@@ -178,7 +177,7 @@ static void follow_generation(struct hm_node *node, const struct hm_joined *dige
     node->generation_change->first_call = node->generation_change->retry_at = 0;
     node->stale = true;
     hm_joining_adopt(node, digest);
-    notify_forgotten(node, neighbours, count);
+    notify_forgotten(node, neighbors, count);
 }
 
 static bool was_requested(const struct hm_generation_change *following, uint64_t call)

@@ -332,15 +332,15 @@ static void refresh_slices(struct hm_node *node)
     }
     size_t count = hm_partial_view_subjects(&node->slice, peers);
     hm_swim_watch(&node->swim, node->now, peers, count);
-    count = hm_partial_view_neighbours(&node->slice, peers);
+    count = hm_partial_view_neighbors(&node->slice, peers);
     hm_swim_set_helpers(&node->swim, peers, count);
     /* Nodes that follow feed `state` also accept membership events only from each other. */
     count = node->carries_state ? add_state_links(node, peers, count) : count;
-    hm_feed_set_neighbours(&node->feeds[HM_FEED_MEMBERS], peers, count);
+    hm_feed_set_neighbors(&node->feeds[HM_FEED_MEMBERS], peers, count);
     hold_subjects(node);
     if (node->carries_state) {
         count = add_state_links(node, peers, 0);
-        hm_feed_set_neighbours(&node->feeds[HM_FEED_STATE], peers, count);
+        hm_feed_set_neighbors(&node->feeds[HM_FEED_STATE], peers, count);
     }
     refresh_consumers(node);
     if (node->phase == HM_PHASE_MEMBER) {

@@ -10,7 +10,7 @@
 #define STEPS_MAX 4096u
 #define BYTES_MAX (8u << 20)
 
-/* Size of an image without the parts that it shares with its neighbours. */
+/* Size of an image without the parts that it shares with its neighbors. */
 #define STEP_BYTES 1024u
 
 #define SOA_MAX (2 * HM_DNS_NAME_MAX + 20)

@@ -52,7 +52,7 @@ const char *hm_doctor_shell_quote(struct hm_doctor *doctor, const char *word);
 enum hm_reachability { HM_REACHABILITY_UNKNOWN, HM_REACHABILITY_OPEN, HM_REACHABILITY_CLOSED };
 enum hm_packet_kind { HM_PACKETS_UDP, HM_PACKETS_TCP, HM_PACKETS_FULL, HM_PACKETS_KINDS };
 
-struct hm_neighbour {
+struct hm_neighbor {
     struct hm_name name; /* empty: unknown */
     struct hm_addr addr;
     bool is_control;
@@ -66,7 +66,7 @@ struct hm_neighbour {
     bool has_clock;
 };
 
-#define HM_NEIGHBOURS_MAX 24u
+#define HM_NEIGHBORS_MAX 24u
 
 struct hm_doctor {
     const struct hm_options *options;
@@ -105,11 +105,11 @@ struct hm_doctor {
     struct hm_instances_reply services;
 
     const char *nginx_fault; /* why nginx rejects its configuration; NULL: valid, or not tested */
-    struct hm_neighbour neighbours[HM_NEIGHBOURS_MAX];
-    size_t neighbour_count;
+    struct hm_neighbor neighbors[HM_NEIGHBORS_MAX];
+    size_t neighbor_count;
     bool has_key; /* `key_file` is set */
     struct hm_key key;
-    uint32_t missing_key_id; /* the `rejected_key_id` of a neighbour; 0: there is none */
+    uint32_t missing_key_id; /* the `rejected_key_id` of a neighbor; 0: there is none */
 
     const char *check; /* the name of the running check */
     struct hm_findings problems;

@@ -51,7 +51,7 @@ static struct {
     uint64_t index;      /* log index of the VIP's record */
     struct hm_buf value; /* value of the VIP's record */
     unsigned commits;
-    uint8_t neighbour; /* the MAC address that neighbors have cached for the VIP */
+    uint8_t neighbor; /* the MAC address that neighbors have cached for the VIP */
 } world;
 
 static struct machine *machine_of(const struct hm_module_ctx *ctx)
@@ -238,7 +238,7 @@ void hm_vip_broadcast(const int fds[2], const struct hm_vip_link *link, const st
             say(world.current, vip, other->mac);
         }
     }
-    world.neighbour = word == HM_VIP_CLAIM ? link->mac[0] : world.neighbour;
+    world.neighbor = word == HM_VIP_CLAIM ? link->mac[0] : world.neighbor;
 }
 
 bool hm_vip_receive(const int fds[2], struct hm_vip_received *out)
@@ -359,7 +359,7 @@ static void set_up(void)
     }
     give_to("w0");
     run_for(3000);
-    assert_true(has_vip(&world.machines[0]) && world.neighbour == 1 && world.commits == 1);
+    assert_true(has_vip(&world.machines[0]) && world.neighbor == 1 && world.commits == 1);
 }
 
 static void tear_down(void)
@@ -432,7 +432,7 @@ TEST(test_a_restart_without_a_quorum)
         world.has_no_quorum = false;
         hm_vip_module.change(&holder->ctx, &(struct hm_change_note){.kind = HM_CHANGE_ALL});
         run_for(3000);
-        assert_true(has_vip(holder) && world.neighbour == 1 && world.commits == 1);
+        assert_true(has_vip(holder) && world.neighbor == 1 && world.commits == 1);
         tear_down();
     }
 }
@@ -493,10 +493,10 @@ TEST(test_another_mac_address)
     run_for(7000); /* skip the initial burst of announcements */
     world.machines[0].mac = 77;
     run_for(1100);
-    assert_int_equal(world.neighbour, 77);
-    world.neighbour = 0; /* a restarted switch has an empty table */
+    assert_int_equal(world.neighbor, 77);
+    world.neighbor = 0; /* a restarted switch has an empty table */
     run_for(10000);
-    assert_int_equal(world.neighbour, 77);
+    assert_int_equal(world.neighbor, 77);
     tear_down();
 }
 

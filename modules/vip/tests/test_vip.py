@@ -113,8 +113,8 @@ def test_holder_fails():
             silence, both = observer.since(start)
             print(f"{what.__name__}: silent for {silence:.2f} s, two have it for {both:.2f} s")
             assert silence < max_silence and both < 4, (silence, both)
-            until("the neighbours were told", lambda: new.mac in subprocess.run(
-                ["ip", "neighbour", "show", VIP], capture_output=True, text=True, check=True).stdout)
+            until("the neighbors were told", lambda: new.mac in subprocess.run(
+                ["ip", "neighbor", "show", VIP], capture_output=True, text=True, check=True).stdout)
             return new
 
         with socket.socket() as client:
@@ -176,7 +176,7 @@ def test_cut_off():
         observer.claim()
         control.kill()
         start = time.monotonic()
-        until("it still tells the neighbours", lambda: any(when > start + 4 and mac == first.mac for when, mac in observer.claims))
+        until("it still tells the neighbors", lambda: any(when > start + 4 and mac == first.mac for when, mac in observer.claims))
         control.start()
         until("all are in", lambda: len(control.members()) == 4 and first.is_healthy())
 
@@ -211,7 +211,7 @@ def test_cut_off():
         before.start()
         start = time.monotonic()
         until("it answers", lambda: before.cli("vip list").stdout + before.cli("vip list").stderr)
-        until("the address has outlived its lifetime, and its holder still tells the neighbours", lambda: any(
+        until("the address has outlived its lifetime, and its holder still tells the neighbors", lambda: any(
             when > start + 4 and mac == second.mac for when, mac in observer.claims))
         assert {mac for when, mac in observer.answers if when > start} == {second.mac}, "nobody else claims it"
         observer.claim()
@@ -328,7 +328,7 @@ def test_requests():
             for hops, mac in (254, b"\x66"), (255, b"\x69"), (255, b"\x68"):
                 observer.claim_ipv6("fd09::100", "fd09::2", hops, b"\2\0\0\0\0" + mac)
             return one.logged("addr=fd09::100 mac=02:00:00:00:00:68")
-        until("the neighbour's claim counts", claims_count)
+        until("the neighbor's claim counts", claims_count)
         start = time.monotonic()
         # While the host settles an earlier claim, as by the address that w2 had, it notes no other one.
         until("the claim is noted", lambda: observer.claim() or one.logged(f"another machine\" module=vip addr={VIP} mac={observer.mac}"))
@@ -349,7 +349,7 @@ def test_requests():
         remove(one, "10.7.7.100")
 
         subprocess.run([*one.inside, "ip", "link", "set", "eth0", "address", "02:00:00:00:00:77"], check=True)
-        until("the neighbours learn it", lambda: any(mac == "02:00:00:00:00:77" for _, mac in observer.claims))
+        until("the neighbors learn it", lambda: any(mac == "02:00:00:00:00:77" for _, mac in observer.claims))
 
         one.stop()
         able, one.inside = one.inside, [*one.inside, "setpriv", "--bounding-set=-net_raw"]

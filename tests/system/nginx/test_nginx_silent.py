@@ -42,11 +42,11 @@ class Machine:
 
     def cut(self):
         """What is sent to it is lost without a word."""
-        subprocess.run(["ip", "neighbour", "replace", self.netns.address, "lladdr", namespaces.UNUSED_MAC,
+        subprocess.run(["ip", "neighbor", "replace", self.netns.address, "lladdr", namespaces.UNUSED_MAC,
                         "dev", "bridge0", "nud", "permanent"], check=True)
 
     def heal(self):
-        subprocess.run(["ip", "neighbour", "delete", self.netns.address, "dev", "bridge0"], check=True)
+        subprocess.run(["ip", "neighbor", "delete", self.netns.address, "dev", "bridge0"], check=True)
 
 
 class Person(threading.Thread):

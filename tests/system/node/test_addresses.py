@@ -134,7 +134,7 @@ def test_its_successor():
         old.leave()
         before.kill()
         new.move(address)
-        subprocess.run([*one.inside, "ip", "neighbour", "flush", "all"], check=True)
+        subprocess.run([*one.inside, "ip", "neighbor", "flush", "all"], check=True)
         after = add("h2", new, "host", f"join: [{one.address}]\n").start()
         until("the second is in", after.is_healthy, 15)
 
@@ -151,7 +151,7 @@ def test_a_voter_at_the_address_of_a_dead_one():
         address = net.namespaces[2].address
         net.namespaces[2].leave()
         net.namespaces[1].move(address)
-        subprocess.run([*net.namespaces[0].inside, "ip", "neighbour", "flush", "all"], check=True)
+        subprocess.run([*net.namespaces[0].inside, "ip", "neighbor", "flush", "all"], check=True)
         two.start()
         until("it is known there", lambda: address_of(one, "c2") == address, 30)
 

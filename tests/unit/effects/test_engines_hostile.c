@@ -111,7 +111,7 @@ TEST(test_feed)
         struct hm_peer peers[4] = {peer_of(1), peer_of(2), peer_of(3), peer_of(4)};
         hm_ms now = 1;
         hm_feed_init(&feed, &(struct hm_feed_config){.ring_events = 16, .source = source}, 1);
-        hm_feed_set_neighbours(&feed, peers, 4);
+        hm_feed_set_neighbors(&feed, peers, 4);
         for (int i = 0; i < ROUNDS; i++) {
             struct hm_event events[3] = {0};
             uint64_t first = below(9) ? feed.cursor.position + below(4) : number();
@@ -137,7 +137,7 @@ TEST(test_feed)
             if (below(2000) == 0 || i == 10) {
                 hm_feed_start(&feed, (struct hm_feed_position){below(3), below(12)});
             } else if (below(500) == 0) {
-                hm_feed_set_neighbours(&feed, peers + below(2), 1 + below(3));
+                hm_feed_set_neighbors(&feed, peers + below(2), 1 + below(3));
             }
         }
         hm_feed_fini(&feed);

@@ -9,7 +9,7 @@ enum { FEED_MEMBERS = 0, FEED_STATE = 1 };
 
 #define NODES   50u
 #define SOURCES 3u
-#define RINGS   2u /* about four neighbours */
+#define RINGS   2u /* about four neighbors */
 #define PING_MS 250u
 
 struct node {
@@ -39,7 +39,7 @@ static const struct hm_id *id_of(const void *context, uint32_t member)
 }
 
 /* Finds the node's neighbors on all rings, without duplicates. */
-static void find_neighbours(const struct hm_rings *rings, size_t number, struct node *node)
+static void find_neighbors(const struct hm_rings *rings, size_t number, struct node *node)
 {
     uint32_t around[HM_RINGS_SLICE_MAX];
     for (uint32_t side = 0; side < 2 * RINGS; side++) {
@@ -70,12 +70,12 @@ static struct world *found(uint64_t seed, uint32_t loss_permille, uint32_t ring_
     }
     for (size_t i = 0; i < NODES; i++) {
         struct node *node = &world->nodes[i];
-        find_neighbours(&rings, i, node);
+        find_neighbors(&rings, i, node);
         hm_feed_init(&node->feed,
                      &(struct hm_feed_config){
                          .feed = FEED_STATE, .ring_events = ring_events, .source = i < SOURCES},
                      hm_random_u64(&world->net.random));
-        hm_feed_set_neighbours(&node->feed, node->peers, node->peer_count);
+        hm_feed_set_neighbors(&node->feed, node->peers, node->peer_count);
         hm_feed_start(&node->feed, (struct hm_feed_position){1, 0});
     }
     hm_rings_fini(&rings);
@@ -280,7 +280,7 @@ TEST(test_a_long_range_is_announced)
     }
     message.feed_range = (struct hm_feed_range){FEED_STATE, {1, 0}, events, 20, {1, 20}};
     hm_feed_init(&feed, &(struct hm_feed_config){.feed = FEED_STATE}, 1);
-    hm_feed_set_neighbours(&feed, peers, 2);
+    hm_feed_set_neighbors(&feed, peers, 2);
     hm_feed_start(&feed, (struct hm_feed_position){1, 0});
     assert_int_equal(hm_feed_input(&feed, 1, &peers[0], &message), HM_OK);
     while (hm_outbox_pop(&feed.outbox, &effect)) {
@@ -393,7 +393,7 @@ TEST(test_one_peer_pushes_and_one_announces)
     struct hm_message sent;
     struct hm_peer peers[] = {net_peer(1), net_peer(2), net_peer(3)};
     hm_feed_init(&feed, &(struct hm_feed_config){.feed = FEED_STATE}, 1);
-    hm_feed_set_neighbours(&feed, peers, 3);
+    hm_feed_set_neighbors(&feed, peers, 3);
     hm_feed_start(&feed, (struct hm_feed_position){1, 0});
     hm_feed_tick(&feed, 1000);
     assert_int_equal(push(&feed, 1000, 1, 1, &sent), 0);

@@ -23,7 +23,7 @@ struct world {
     hm_ms now;
     size_t lost; /* number of "lost" notices */
     size_t query_count;
-    bool silent;                /* neighbours do not answer */
+    bool silent;                /* neighbors do not answer */
     struct hm_message reported; /* the reply that is held back meanwhile */
     struct hm_peer reporter;
     struct hm_member members[HM_RINGS_DEPTH];
@@ -113,18 +113,18 @@ static void change(struct world *world, uint32_t i)
 }
 
 /* Replies as the neighbor, from the current rings. */
-static void answer(struct world *world, const struct hm_peer *neighbour,
+static void answer(struct world *world, const struct hm_peer *neighbor,
                    const struct hm_neighbors_query *query)
 {
     uint32_t beyond[HM_RINGS_DEPTH];
-    size_t count = hm_rings_neighbors(&world->rings, query->ring, &neighbour->id, query->forward,
+    size_t count = hm_rings_neighbors(&world->rings, query->ring, &neighbor->id, query->forward,
                                       beyond, HM_RINGS_DEPTH);
     assert_int_equal(query->position, world->position);
     for (size_t i = 0; i < count; i++) {
         world->members[i].id = world->all[beyond[i]].id;
         world->members[i].addr = world->all[beyond[i]].addr;
     }
-    world->reporter = *neighbour;
+    world->reporter = *neighbor;
     world->reported = (struct hm_message){.kind = HM_MSG_neighbors_reply};
     world->reported.neighbors_reply = (struct hm_neighbors_reply){.ring = query->ring,
                                                                   .forward = query->forward,
@@ -150,10 +150,10 @@ static void tick(struct world *world)
         world->query_count++;
         assert_int_equal(
             hm_message_decode_only(effect.message, HM_MSG_neighbors_query, &arena, &query), HM_OK);
-        struct hm_peer neighbour = effect.peer;
+        struct hm_peer neighbor = effect.peer;
         struct hm_neighbors_query question = query.neighbors_query;
         if (!world->silent) {
-            answer(world, &neighbour, &question);
+            answer(world, &neighbor, &question);
         }
         hm_arena_fini(&arena);
     }
@@ -197,7 +197,7 @@ TEST(test_events_repair_it)
     }
 }
 
-TEST(test_unresponsive_neighbours_are_dropped)
+TEST(test_unresponsive_neighbors_are_dropped)
 {
     struct world *world = found(8, MEMBERS);
     struct hm_peer first[HM_RINGS_DEPTH];
@@ -265,11 +265,11 @@ TEST(test_moved_and_unvouched)
     assert_false(hm_partial_view_move(&world->slice, &world->all[moved]));
     check(world);
     size_t observers = hm_partial_view_observers(&world->slice, out);
-    assert_true(hm_partial_view_neighbours(&world->slice, out) <= subjects + observers);
+    assert_true(hm_partial_view_neighbors(&world->slice, out) <= subjects + observers);
     /* An unverified member list provides no information about the rings. */
     hm_partial_view_start(&world->slice, 0, world->position, MEMBERS - 1, world->all, MEMBERS,
                           false);
-    assert_int_equal(hm_partial_view_neighbours(&world->slice, out), 0);
+    assert_int_equal(hm_partial_view_neighbors(&world->slice, out), 0);
     assert_false(check(world));
     tick(world);
     assert_int_equal(world->lost, 1);

@@ -173,7 +173,7 @@ TEST(only_the_local_host_routes_to_a_local_network, set_up, tear_down)
     web.tags = translated;
     add_host(fixture, 4, "translating", &web);
     web.tags = nginx; /* behind its firewall */
-    add_host(fixture, 3, "neighbour", &web);
+    add_host(fixture, 3, "neighbor", &web);
     assert_int_equal(builder(fixture, "shop.example").endpoint_count, 0);
     assert_true(hm_route_builder_refused(&fixture->builder).size);
     web.tags = container;

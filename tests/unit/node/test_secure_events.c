@@ -107,7 +107,7 @@ TEST(test_true_events_are_passed_on_without_a_request_to_a_control_node)
     finish(&cluster);
 }
 
-/* All control nodes make wrong signatures, so the host refuses what its neighbours pass on. */
+/* All control nodes make wrong signatures, so the host refuses what its neighbors pass on. */
 TEST(test_a_host_pulls_refused_events_from_a_control_node)
 {
     struct cluster cluster;

@@ -439,7 +439,7 @@ static bool digest_counts(struct cluster *cluster, struct voice from, struct hm_
     return cluster->nodes[OTHER]->phase != HM_PHASE_JOINING;
 }
 
-TEST(test_a_neighbour_cannot_supply_a_digest)
+TEST(test_a_neighbor_cannot_supply_a_digest)
 {
     struct cluster cluster;
     begin(&cluster);

@@ -663,13 +663,13 @@ TEST(test_a_revoked_key_gets_no_entries_and_no_answers)
 
 /* Within a batch of events, a neighbor may have lost its role, or may be a voter that is not a
  * member. */
-TEST(test_no_record_goes_to_a_former_neighbour)
+TEST(test_no_record_goes_to_a_former_neighbor)
 {
     struct cluster cluster;
     begin(&cluster);
     struct hm_peer former = {id_of(&cluster, HOST), addr_of(HOST)};
     size_t before = cluster.datagrams[HOST];
-    hm_feed_set_neighbours(&cluster.nodes[DNS]->feeds[HM_FEED_STATE], &former, 1);
+    hm_feed_set_neighbors(&cluster.nodes[DNS]->feeds[HM_FEED_STATE], &former, 1);
     mislead(&cluster, DNS, voice_of(&cluster, 0), HM_FEED_STATE,
             &HM_MSG(record_changed, {.scope = hm_name_of("any"), .key = hm_bytes_of_text("k")}));
     assert_int_equal(cluster.datagrams[HOST], before);

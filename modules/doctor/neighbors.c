@@ -16,25 +16,25 @@
 
 /* ---- finding peers ---- */
 
-static struct hm_neighbour *find_neighbour(struct hm_doctor *doctor, const struct hm_addr *addr)
+static struct hm_neighbor *find_neighbor(struct hm_doctor *doctor, const struct hm_addr *addr)
 {
-    return HM_FIND(doctor->neighbours, doctor->neighbour_count, neighbour,
-                   hm_addr_equal(&neighbour->addr, addr));
+    return HM_FIND(doctor->neighbors, doctor->neighbor_count, neighbor,
+                   hm_addr_equal(&neighbor->addr, addr));
 }
 
-static struct hm_neighbour *add_neighbour(struct hm_doctor *doctor, const struct hm_addr *addr)
+static struct hm_neighbor *add_neighbor(struct hm_doctor *doctor, const struct hm_addr *addr)
 {
     struct hm_addr own = hm_doctor_address(doctor);
-    struct hm_neighbour *known = find_neighbour(doctor, addr);
+    struct hm_neighbor *known = find_neighbor(doctor, addr);
     if (known) {
         return known;
     }
-    if (hm_addr_equal(&own, addr) || doctor->neighbour_count == HM_NEIGHBOURS_MAX) {
+    if (hm_addr_equal(&own, addr) || doctor->neighbor_count == HM_NEIGHBORS_MAX) {
         return NULL;
     }
-    struct hm_neighbour *neighbour = &doctor->neighbours[doctor->neighbour_count++];
-    *neighbour = (struct hm_neighbour){.addr = *addr};
-    return neighbour;
+    struct hm_neighbor *neighbor = &doctor->neighbors[doctor->neighbor_count++];
+    *neighbor = (struct hm_neighbor){.addr = *addr};
+    return neighbor;
 }
 
 /* Adds an address from `join`. A local address with the node's own port is the node itself,
@@ -42,10 +42,10 @@ static struct hm_neighbour *add_neighbour(struct hm_doctor *doctor, const struct
 static void add_address(struct hm_doctor *doctor, const struct hm_addr *addr, const char *line)
 {
     struct hm_addr own = hm_doctor_address(doctor);
-    bool is_self = !find_neighbour(doctor, addr) && own.port == addr->port && hm_route_is_own(addr);
-    struct hm_neighbour *neighbour = is_self ? NULL : add_neighbour(doctor, addr);
-    if (neighbour) {
-        neighbour->joined_by = line;
+    bool is_self = !find_neighbor(doctor, addr) && own.port == addr->port && hm_route_is_own(addr);
+    struct hm_neighbor *neighbor = is_self ? NULL : add_neighbor(doctor, addr);
+    if (neighbor) {
+        neighbor->joined_by = line;
     }
 }
 
@@ -87,7 +87,7 @@ static enum hm_reachability way_of(bool open, bool would_show)
  * machine responds (`no_peer_responds`); otherwise the peer is probably not a member, for example
  * after data loss. */
 static void evaluate_path(const struct hm_doctor *doctor, const struct hm_path *path,
-                          struct hm_neighbour *to, bool no_peer_responds)
+                          struct hm_neighbor *to, bool no_peer_responds)
 {
     bool is_greeted = to->dial == HM_CONNECTION_GREETED ||
                       (to->dial == HM_CONNECTION_ACCEPTED && !doctor->has_key);
@@ -122,29 +122,29 @@ void hm_doctor_probe_neighbors(struct hm_doctor *doctor)
     (void)setenv("RES_OPTIONS", "timeout:2 attempts:1", 0);
     read_key(doctor);
     for (uint32_t i = 0; i < paths->paths_count; i++) {
-        struct hm_neighbour *neighbour = add_neighbour(doctor, &paths->paths[i].addr);
-        if (neighbour) {
-            neighbour->name = paths->paths[i].name;
-            neighbour->is_control = paths->paths[i].control;
+        struct hm_neighbor *neighbor = add_neighbor(doctor, &paths->paths[i].addr);
+        if (neighbor) {
+            neighbor->name = paths->paths[i].name;
+            neighbor->is_control = paths->paths[i].control;
         }
     }
     for (uint32_t i = 0; doctor->has_control && i < doctor->control.nodes_count; i++) {
         const struct hm_control_node *node = &doctor->control.nodes[i];
         bool is_self = hm_name_equal(&node->name, &doctor->location.name); /* may have moved */
-        struct hm_neighbour *neighbour = is_self ? NULL : add_neighbour(doctor, &node->addr);
-        if (neighbour) {
-            neighbour->name = node->name;
-            neighbour->is_control = true;
+        struct hm_neighbor *neighbor = is_self ? NULL : add_neighbor(doctor, &node->addr);
+        if (neighbor) {
+            neighbor->name = node->name;
+            neighbor->is_control = true;
         }
     }
     for (size_t i = 0; i < doctor->settings.join_count; i++) {
         add_joined(doctor, doctor->settings.join[i]);
     }
     bool is_cut_off = false; /* from a control node; a removed node gets no responses */
-    HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        neighbour->dial = hm_connection_probe_identify(
-            &neighbour->addr, doctor->has_key ? &doctor->key : NULL, &neighbour->id);
-        is_cut_off |= neighbour->is_control && neighbour->dial >= HM_CONNECTION_SILENT;
+    HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
+        neighbor->dial = hm_connection_probe_identify(
+            &neighbor->addr, doctor->has_key ? &doctor->key : NULL, &neighbor->id);
+        is_cut_off |= neighbor->is_control && neighbor->dial >= HM_CONNECTION_SILENT;
     }
     hm_doctor_probe_keys(doctor);
     struct hm_addr own = hm_doctor_address(doctor);
@@ -155,9 +155,9 @@ void hm_doctor_probe_neighbors(struct hm_doctor *doctor)
                             !HM_FIND(paths->paths, paths->paths_count, path,
                                      path->inbound && !hm_addr_same_ip(&path->addr, &own));
     for (uint32_t i = 0; i < paths->paths_count; i++) {
-        struct hm_neighbour *neighbour = find_neighbour(doctor, &paths->paths[i].addr);
-        if (neighbour) {
-            evaluate_path(doctor, &paths->paths[i], neighbour, no_peer_responds);
+        struct hm_neighbor *neighbor = find_neighbor(doctor, &paths->paths[i].addr);
+        if (neighbor) {
+            evaluate_path(doctor, &paths->paths[i], neighbor, no_peer_responds);
         }
     }
 }
