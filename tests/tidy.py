@@ -1,4 +1,4 @@
-"""The rules behind tests/tidy.sh. To change what is allowed, change a table below."""
+"""The rules of tests/tidy.sh. To change what is allowed, change a table below."""
 
 import collections
 import concurrent.futures
@@ -9,8 +9,8 @@ import shutil
 import subprocess
 import sys
 
-# Floors, lowest first: folder -> what it may include besides itself: folders, or a file. The longest
-# match counts.
+# LAYERS maps each folder to the other folders and files that it may include, lowest layer first. A file belongs to the
+# layer with the longest matching path.
 WIRE = ["core/base", "core/wire"]
 FOUNDATION = WIRE + ["core/service", "core/crypto"]
 LOG = WIRE + ["core/effects", "core/log"]
@@ -19,24 +19,24 @@ STATE = BELOW_STATE + ["core/state"]
 CORE = STATE + ["core/node"]
 ABI = "core/include"
 NODE = "core/node"
-# What every room of a node may include: what lies below the node, its face, and what its parts share.
+# Every subsystem of a node may include the layers below the node, the node's interface and the shared runtime.
 BELOW_NODE = STATE + [ABI, "core/conf", "core/private_api"]
-ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
+SUBSYSTEM_BASE = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
-# What a module may include of core/io: functions that are whole in their header, hm_disk_run_ops, and the machine's addresses.
+# The parts of core/io that a module may include: header-only functions, hm_disk_run_ops, and the machine's addresses.
 IO = ["core/io/os/library_loader.h", "core/io/disk/disk.h", "core/io/os/interface_addresses.h", "core/io/os/address_cache.h"]
 DNS_BELOW = FOUNDATION + [ABI, "core/conf", "core/private_api", "modules/lib/common", "modules/lib/dns_protocol"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "dnssec", "answers", "server", "settings", "role", "commands")]
 DNS_ADAPTER = "dns_processor/adapter"  # in the layer of role/, whose state it shares
 DNS_PLUGIN_ROWS = ["dns_processor/plugins.h", "dns_processor/plugin_rows.def"]
 BELOW_CLI = CORE + [ABI, "core/private_api", "core/output", "core/conf", "core/io", "core/machine"]
-# What the commands that administer a machine may include: the private headers of the program.
+# The commands that administer a machine may include the private headers of the program.
 ADMIN = BELOW_CLI + ["core/cli", "modules/lib"]
 RESTORE = ["modules/control/backup_reader.h", "modules/control/control_restore.h"]
 NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/private_api", "modules/lib/common", "modules/lib/nginx_config",
                       "modules/lib/nginx_protocol"]
 NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]
-FLOORS = {
+LAYERS = {
     "core/base": [],
     "core/wire": ["core/base"],
     "core/service": WIRE,
@@ -52,15 +52,15 @@ FLOORS = {
     "core/output": FOUNDATION + ["core/state", "core/conf", ABI],
     "core/conf": ["core/base"],
     "core/private_api": FOUNDATION + [ABI],
-    ABI: [],  # what a module is written with, and nothing else
+    ABI: [],  # the public headers include no private header
     CATALOG: STATE,
     "core/node/runtime": BELOW_NODE + ["core/node/node.h"],
-    "core/node/host": ROOM + [CATALOG],
-    "core/node/consumer": ROOM + [CATALOG],
-    "core/node/logs": ROOM,
-    "core/node/failure_handling": ROOM + ["core/node/logs"],
-    "core/node/control": ROOM + ["core/node/logs", "core/node/failure_handling"],
-    "core/node/member": ROOM + [CATALOG, "core/node/host", "core/node/consumer",
+    "core/node/host": SUBSYSTEM_BASE + [CATALOG],
+    "core/node/consumer": SUBSYSTEM_BASE + [CATALOG],
+    "core/node/logs": SUBSYSTEM_BASE,
+    "core/node/failure_handling": SUBSYSTEM_BASE + ["core/node/logs"],
+    "core/node/control": SUBSYSTEM_BASE + ["core/node/logs", "core/node/failure_handling"],
+    "core/node/member": SUBSYSTEM_BASE + [CATALOG, "core/node/host", "core/node/consumer",
                                 "core/node/failure_handling", "core/node/control"],
     "core/node": BELOW_NODE,
     "core/io/os": WIRE + [ABI],
@@ -80,7 +80,7 @@ FLOORS = {
     "modules/http": FOUNDATION + [ABI, "core/conf", "core/output",
                      "core/cli/framework/module_loader.h", "modules/lib/problems", "modules/lib/dns_protocol/messages.h",
                      "core/private_api/host_services.h", "modules/host/container_check.h"] + IO,
-    **{floor: NGINX_BELOW + NGINX[:i] for i, floor in enumerate(NGINX)},
+    **{layer: NGINX_BELOW + NGINX[:i] for i, layer in enumerate(NGINX)},
     "ngx_hivemind": NGINX_BELOW,
     "modules/setup": ADMIN + RESTORE,
     **{"modules/" + name: ADMIN for name in ("doctor", "dns_admin", "nginx")},
@@ -96,25 +96,25 @@ FLOORS = {
                      "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
     "modules/containers": FOUNDATION + [ABI, "core/cli", "core/io", "core/machine", "modules/host"],
     "modules/static": [ABI, "core/cli", "modules"],
-    "docs/examples": [],  # as somebody outside would write it: <hivemind/module.h>, <hivemind/log.h>
+    "docs/examples": [],  # only public headers, as in third-party code: <hivemind/module.h>, <hivemind/log.h>
     "tests": ["core", "modules", "dns_processor", "ngx_hivemind"],
-} | {floor: DNS_BELOW + DNS_PLUGIN_ROWS + DNS[:i] for i, floor in enumerate(DNS)}
-FLOORS[DNS_ADAPTER] = FLOORS["dns_processor/role"] + ["dns_processor/role"]
-FLOORS["dns_processor/role"] += [DNS_ADAPTER]
+} | {layer: DNS_BELOW + DNS_PLUGIN_ROWS + DNS[:i] for i, layer in enumerate(DNS)}
+LAYERS[DNS_ADAPTER] = LAYERS["dns_processor/role"] + ["dns_processor/role"]
+LAYERS["dns_processor/role"] += [DNS_ADAPTER]
 
 # Release 1.0.0 had 39,678 lines in dns_processor/. An optional feature belongs in modules/dns/.
 DNS_SERVER_LINES_MAX = 39678 - 11000
 ADAPTER_README_LINES_MAX = 60
 
-# In these folders a file calls what its floor may include and nothing else, whatever header declares
-# it; it includes the header of what it calls; and files do not call each other in circles.
-CALLS_DOWN = ["core/node"]
+# In these folders, a file calls only the layers that it may include, regardless of which header declares the function.
+# A file includes the header of each function that it calls, and the calls between files have no cycles.
+CALL_CHECKED_FOLDERS = ["core/node"]
 
 # These folders have several engines, which do not include each other. Any engine may include the common headers.
 ENGINE_FOLDERS = ["core/gossip", "core/push"]
 ENGINE_COMMON = ["core/gossip/rings.h"]
 
-# Banned calls: name of the group, where (folders), except (files), the functions.
+# Banned calls: (name of the group, checked folders, exempt files, functions).
 PURE = CORE + ["core/name_registry", "core/output"]
 BANNED = [
     ("clock", PURE, [], "time clock clock_gettime gettimeofday timespec_get nanosleep sleep usleep"),
@@ -123,7 +123,7 @@ BANNED = [
      " epoll_wait"),
     ("files", PURE, [], "open openat creat fopen fdopen freopen fread fwrite read write pread pwrite"
      " fsync fdatasync rename unlink mkdir opendir mmap getenv"),
-    ("chance", PURE, [], "rand srand rand_r random srandom drand48 lrand48 getrandom getentropy"
+    ("random", PURE, [], "rand srand rand_r random srandom drand48 lrand48 getrandom getentropy"
      " arc4random arc4random_buf arc4random_uniform randombytes_buf randombytes_random"
      " randombytes_uniform"),
     ("threads", PURE, [], "pthread_create thrd_create fork vfork system popen execve execvp"),
@@ -138,8 +138,8 @@ WITHOUT_LDNS = "dns_processor/server"
 LDNS_INCLUDE = re.compile(r'^\s*#\s*include\s+[<"]ldns/', re.M)
 LDNS_UNSAFE = re.compile(r"\bldns_(wire2pkt|buffer2pkt_wire|pkt_tsig_\w+|resolver_\w+|axfr_\w+)\b")
 
-# Numbers that stay in their header though one file alone uses them: they are one table with others.
-ROWS_OF_TABLES = ("HM_ROW_", "HM_DNS_REQUEST_", "HM_FEATURE_")
+# Constants with these prefixes form a table, so they stay in their header even if only one file uses them.
+TABLE_CONSTANT_PREFIXES = ("HM_ROW_", "HM_DNS_REQUEST_", "HM_FEATURE_")
 
 # Phrases that the manual and string literals must not contain: pattern -> what to write instead.
 DIALECT = {
@@ -222,6 +222,7 @@ README_HEADINGS = ["Description", "Configuration", "Commands", "Metrics", "Examp
 FUNCTION_LINES_MAX = 100  # aim at 70
 FILE_LINES_MAX = 900      # aim at 400
 UNFINISHED = re.compile(r"\b(TO" r"DO|FIX" r"ME|XX" r"X)\b")
+BRITISH_SPELLING = re.compile(r"(?<!<linux/)neighbo" r"ur", re.I)  # except in the name of a kernel header
 PRIVATE_PATH = re.compile(r"(?<![\w.$}~/-])/(work|home)/\w")
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
 DEFINITION = re.compile(r"^(?!static\b|typedef\b)[a-z][^;={}()#]*?\b(\w+)\([^;{}]*\)\n\{", re.M)
@@ -229,7 +230,7 @@ COMMENT_OR_TEXT = re.compile(r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|' r"'(?:\\
 
 
 def blank(match):
-    """Code without comments and literals, each line still where it was."""
+    """Returns the replacement for a comment or literal, which preserves the line numbers."""
     return " " + "\n" * match.group().count("\n")
 
 
@@ -251,7 +252,7 @@ class Tree:
                     with open(os.path.join(folder, name), encoding="utf-8") as file:
                         self.text[path] = file.read()
                 except (UnicodeDecodeError, FileNotFoundError):
-                    pass  # not text, or a dangling link: no rule is about it
+                    pass  # no rule applies to binary files and dangling links
         self.c = [p for p in self.text if p.endswith((".c", ".h"))]
         self.code = {p: COMMENT_OR_TEXT.sub(blank, self.text[p]) for p in self.c}
         self.includes = {p: INCLUDE.findall(self.text[p]) for p in self.c}
@@ -264,7 +265,7 @@ def line_of(text, at):
 
 
 def is_under(path, folder):
-    """A folder is under itself, and a file too."""
+    """Returns True if `path` is in or below `folder`, or equals `folder`."""
     return folder in ("", path) or path.startswith(folder + "/")
 
 
@@ -273,31 +274,31 @@ def is_test(path):
     return bool(re.match(r"(modules/(dns/)?\w+/)?tests/", path))
 
 
-def floor_of(path):
+def layer_of(path):
     if is_test(path):
         return "tests"
-    return max((f for f in FLOORS if is_under(path, f)), key=len, default=None)
+    return max((f for f in LAYERS if is_under(path, f)), key=len, default=None)
 
 
-def may_see(path, other):
-    floor = floor_of(path)
+def may_include(path, other):
+    layer = layer_of(path)
     if is_test(other):
         return is_test(path)
-    return is_under(other, floor) or any(is_under(other, below) for below in FLOORS[floor])
+    return is_under(other, layer) or any(is_under(other, below) for below in LAYERS[layer])
 
 
-def floors(tree):
+def layers(tree):
     for path in tree.c:
-        floor = floor_of(path)
-        if floor is None:
-            yield f"{path}: on no floor; FLOORS in tests/tidy.py lists them"
+        layer = layer_of(path)
+        if layer is None:
+            yield f"{path}: belongs to no layer; add the folder to LAYERS in tests/tidy.py"
             continue
         for include in tree.includes[path]:
             beside = os.path.normpath(os.path.join(os.path.dirname(path), include))
             if include not in tree.text and beside in tree.text:
                 yield f'{path}: write "{beside}": includes start at the root'
-            elif include in tree.text and not may_see(path, include):
-                yield f"{path}: {floor} may not include {include}"
+            elif include in tree.text and not may_include(path, include):
+                yield f"{path}: {layer} may not include {include}"
 
 
 def rank_of(path, modules):
@@ -308,13 +309,13 @@ def rank_of(path, modules):
 
 
 def upward_includes(tree):
-    """Reports the upward includes that FLOORS permits, so that no row of that table can make an exception."""
+    """Reports the upward includes that LAYERS permits, so that no row of that table can make an exception."""
     modules = re.findall(r"^  '(\w+)': \[", tree.text.get("modules/meson.build", ""), re.M)
     for path in tree.c:
-        if is_test(path) or floor_of(path) is None:
+        if is_test(path) or layer_of(path) is None:
             continue
         for include in tree.includes[path]:
-            if include not in tree.text or not may_see(path, include):
+            if include not in tree.text or not may_include(path, include):
                 continue
             is_module = is_under(include, "modules") and not is_under(include, "modules/lib")
             if is_module and path.startswith(("dns_processor/", "ngx_hivemind/")):
@@ -398,16 +399,16 @@ def engines(tree):
                 yield f"{path}: engine {engine_of(path)} may not include {include}"
 
 
-def circles_of(graph):
-    """Each circle of a graph, as text: file -> the files that it leads to."""
-    state = {}  # 1 while what it leads to is followed, 2 when done
+def cycles_of(graph):
+    """Yields the cycles of a graph as text. `graph` maps each file to the files that it depends on."""
+    state = {}  # 1 while the file's dependencies are being visited, 2 afterwards
 
     def follow(path, trail):
         state[path] = 1
         for other in graph.get(path, []):
             if state.get(other) == 1:
-                circle = trail[trail.index(other):] if other in trail else [path]
-                yield " -> ".join(circle + [other])
+                cycle = trail[trail.index(other):] if other in trail else [path]
+                yield " -> ".join(cycle + [other])
             elif other in graph and other not in state:
                 yield from follow(other, trail + [other])
         state[path] = 2
@@ -417,12 +418,12 @@ def circles_of(graph):
             yield from follow(path, [path])
 
 
-def circles(tree):
-    yield from circles_of({path: tree.includes[path] for path in tree.c})
+def cycles(tree):
+    yield from cycles_of({path: tree.includes[path] for path in tree.c})
 
 
 def calls_between(tree, folder):
-    """file -> {function that it calls: the file of that}, among the sources of a folder."""
+    """Returns {file: {called function: the file that defines the function}} for the sources of a folder."""
     files = [p for p in tree.c if is_under(p, folder) and p.endswith(".c")]
     home = {name: path for path in files for name in DEFINITION.findall(tree.code[path])}
     return {path: {name: home[name] for name in re.findall(r"\b(?<!struct )\w+", tree.code[path])
@@ -430,23 +431,23 @@ def calls_between(tree, folder):
 
 
 def calls(tree):
-    for folder in CALLS_DOWN:
+    for folder in CALL_CHECKED_FOLDERS:
         called = calls_between(tree, folder)
         for path, names in called.items():
             own = path[:-2] + ".h"
             seen = tree.includes[path] + tree.includes.get(own, [])
             for name, other in names.items():
                 header = other[:-2] + ".h"
-                if not may_see(path, other):
-                    yield f"{path}: {floor_of(path)} may not call {name}() of {other}"
+                if not may_include(path, other):
+                    yield f"{path}: {layer_of(path)} may not call {name}() of {other}"
                 elif header not in seen and re.search(rf"\b{name}\(", tree.code.get(header, "")):
                     yield f"{path}: calls {name}() without including {header}"
-        yield from circles_of({path: dict.fromkeys(names.values())
+        yield from cycles_of({path: dict.fromkeys(names.values())
                                for path, names in called.items()})
 
 
 def calls_in(code, names):
-    """(offset, name) of each call, leaving out members and what the file defines for itself."""
+    """Yields (offset, name) for each call, except calls of struct members and of the file's static functions."""
     own = set(re.findall(r"^static\b[^;={}()]*?\b(\w+)\(", code, re.M))
     for match in re.finditer(r"(?<![\w.>])(?<!\bstruct )(%s)\s*\(" % "|".join(names), code):
         if match.group(1) not in own:
@@ -484,8 +485,8 @@ def ldns(tree):
 
 
 def sleeps(tree):
-    """Tests wait for a condition: C never sleeps, scripts only in steps of less than a second. A
-    bench may let time pass, to count what happens in it."""
+    """Tests wait for conditions: C tests never sleep, and scripts poll at intervals below one second. Benchmarks are
+    exempt, because they measure over a period of time."""
     script = re.compile(r"(?<![\w./-])(?:time\.)?sleep(?:\s+|\()(?!\"?0?\.\d)[\w\"'$.]")
     for path, text in tree.text.items():
         if not is_test(path) or path.startswith("tests/tidy") or "tests/bench/" in path:
@@ -642,7 +643,7 @@ def read_dns_plugins(tree):
     return plugins
 
 
-def dns_plugin_floors(tree):
+def dns_plugin_layers(tree):
     """A DNS plugin may include the server and the plugins that it requires, so every other plugin can be deleted."""
     server = DNS_BELOW + DNS_PLUGIN_ROWS + DNS + [DNS_ADAPTER]
     return {f"modules/dns/{name}": server + [f"modules/dns/{other}" for other in requirements]
@@ -668,7 +669,7 @@ def dns_layout(tree):
 
 
 def long_functions(tree):
-    """The format puts a function's braces, and no others, in the first column."""
+    """clang-format puts a function's braces, and no others, in the first column."""
     for path in tree.c:
         start = None
         for number, line in enumerate(tree.text[path].split("\n"), 1):
@@ -681,15 +682,15 @@ def long_functions(tree):
 
 
 def vague_names(tree):
-    """A single word says nothing in a backtrace or a profile. Examples and tests are exempt, because they are short."""
+    """A one-word name is ambiguous in a backtrace or a profile. Examples and tests are exempt, because they are short."""
     for path in tree.c:
         if not is_test(path) and not is_under(path, "docs/examples"):
             for match in re.finditer(r"^static\b[^;={}()]*?\b([a-z0-9]+)\((?!\*)", tree.code[path], re.M):
-                yield f"{path}:{line_of(tree.code[path], match.start())}: {match[1]}(): say what, as in find_zone"
+                yield f"{path}:{line_of(tree.code[path], match.start())}: {match[1]}(): use a verb and an object, as in find_zone"
 
 
 def structs(tree):
-    """A name that stands for two things is looked up in vain. Tests have stand-ins."""
+    """A struct name with two definitions makes searches ambiguous. Tests are exempt, because they define stubs."""
     found = collections.defaultdict(list)
     for path in tree.c:
         if not is_test(path):
@@ -697,7 +698,7 @@ def structs(tree):
                 found[name].append(path)
     for name, paths in found.items():
         if len(paths) > 1:
-            yield f"{paths[1]}: struct {name} is another one in {paths[0]}"
+            yield f"{paths[1]}: struct {name} is also defined in {paths[0]}"
 
 
 def private_state(tree):
@@ -723,9 +724,8 @@ def private_state(tree):
 
 
 def numbers(tree):
-    """Who looks for a time or a limit opens the file that applies it. A header has what several
-    files use, or tests, what its own comments name, and the defaults of settings. A file limits.h has those of its
-    subject."""
+    """A timeout or limit is defined in the file that uses it. A header defines only the constants that several files or
+    tests use, that its comments mention, or that are defaults of settings. Files named limits.h are exempt."""
     users = collections.defaultdict(set)
     for path, text in tree.text.items():
         if path.endswith((".c", ".h", ".def")):
@@ -736,12 +736,12 @@ def numbers(tree):
                 not is_test(path) and not path.startswith(("docs/", ABI)):
             for name in re.findall(r"^#define ([A-Z]\w+)[ \t]+(?:\\\n *)?[\d(]", tree.code[path], re.M):
                 others = users[name] - {path}
-                if len(others) == 1 and not name.startswith(ROWS_OF_TABLES) and \
+                if len(others) == 1 and not name.startswith(TABLE_CONSTANT_PREFIXES) and \
                         len(re.findall(rf"\b{name}\b", tree.text[path])) == 1:
                     user = others.pop()
                     if user.endswith(".c") and not is_test(user) and \
                             not user.endswith(("settings.c", "options.c")):
-                        yield f"{path}: {name} belongs at the top of {user}, which alone uses it"
+                        yield f"{path}: {name} belongs at the top of {user}, the only file that uses it"
 
 
 def long_files(tree):
@@ -784,14 +784,14 @@ def shell(tree):
 
 
 RULES = [
-    ("floors", "#include points only down", floors),
+    ("layers", "#include points only down", layers),
     ("upward", "no module or adapter includes a higher layer", upward_includes),
     ("build-files", "a build file compiles its own folder; libraries are in modules/lib", build_files),
     ("admin-hooks", "modules register their doctor checks and setup steps", admin_hooks),
     ("nginx-layout", "only the top level of ngx_hivemind uses nginx's API", nginx_layout),
     ("engines", "engines do not include each other", engines),
-    ("circles", "no includes in circles", circles),
-    ("calls", "rooms call down and not in circles", calls),
+    ("cycles", "no include cycles", cycles),
+    ("calls", "a node's subsystems call only lower layers, without cycles", calls),
     *[(f"banned-{group[0]}", "not called here: " + " ".join(group[3].split()[:4]) + " ..",
        banned(group)) for group in BANNED],
     ("ldns", "no ldns in the query path, and no unsafe ldns calls", ldns),
@@ -799,9 +799,10 @@ RULES = [
     ("unregistered", "each test is run", unregistered),
     ("test-imports", "no file imports a Python test file", imported_tests),
     ("unfinished", "no notes of unfinished work", matches(UNFINISHED, "unfinished")),
-    ("paths", "no paths of one machine", matches(PRIVATE_PATH, "private path")),
+    ("paths", "no machine-specific paths", matches(PRIVATE_PATH, "private path")),
     ("dialect", "standard terms in the manual and in messages", dialect),
     ("core-readme", "the README of the core names every folder, and only existing files", core_readme),
+    ("spelling", 'one spelling of "neighbor"', matches(BRITISH_SPELLING, 'write "neighbor"')),
     ("plugin-words", "the core names no plugin and no foreign product", plugin_words),
     ("phrases", "program logic reads codes, not messages", phrase_searches),
     ("readmes", "each module has a README.md with the fixed headings", module_readmes),
@@ -810,7 +811,7 @@ RULES = [
     ("names", "static functions have a verb and an object", vague_names),
     ("structs", "a struct's name has one definition", structs),
     ("private-state", "a subsystem's struct is private to the subsystem", private_state),
-    ("numbers", "numbers stand in the file that applies them", numbers),
+    ("numbers", "constants are defined in the file that uses them", numbers),
     ("files", f"files of at most {FILE_LINES_MAX} lines", long_files),
     ("format", "clang-format changes nothing", formatting),
     ("shell", "shell scripts parse", shell),
@@ -819,7 +820,7 @@ RULES = [
 
 def main():
     tree = Tree(sys.argv[1])
-    FLOORS.update(dns_plugin_floors(tree))
+    LAYERS.update(dns_plugin_layers(tree))
     rules = [rule for rule in RULES if rule[0] in sys.argv[2:]] if sys.argv[2:] else RULES
     if unknown := set(sys.argv[2:]) - {rule[0] for rule in RULES}:
         sys.exit(f"tidy: unknown rule {min(unknown)}; the rules are: {' '.join(rule[0] for rule in RULES)}")
@@ -835,7 +836,7 @@ def main():
         print(f"{'FAIL' if found else 'ok':4} {name:16} {what}")
         for line in found:
             print(f"       {line}")
-    print(f"tidy: {len(rules) - failed - skipped} rules kept, {failed} broken, {len(tree.text)} files")
+    print(f"tidy: {len(rules) - failed - skipped} rules passed, {failed} failed, {len(tree.text)} files")
     sys.exit(1 if failed else 0)
 
 

@@ -94,15 +94,15 @@ if [ -n "$found" ]; then
     failed=1
 fi
 
-planted floors core/base/up.c '#include "core/wire/high.h"\n'
-planted floors core/log/raft/up.c '#include "core/gossip/swim.h"\n'
-planted floors core/conf/up.c '#include "core/wire/high.h"\n'
-planted floors core/wire/beside.c '#include "high.h"\n'
-planted floors core/unknown/file.c 'int x;\n'
-planted floors modules/good/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
-planted floors modules/lib/new/up.c '#include "modules/doctor/doctor.h"\n'
-planted floors modules/nginx/beside.c '#include "modules/doctor/doctor.h"\n'
-planted floors ngx_hivemind/routing/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
+planted layers core/base/up.c '#include "core/wire/high.h"\n'
+planted layers core/log/raft/up.c '#include "core/gossip/swim.h"\n'
+planted layers core/conf/up.c '#include "core/wire/high.h"\n'
+planted layers core/wire/beside.c '#include "high.h"\n'
+planted layers core/unknown/file.c 'int x;\n'
+planted layers modules/good/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
+planted layers modules/lib/new/up.c '#include "modules/doctor/doctor.h"\n'
+planted layers modules/nginx/beside.c '#include "modules/doctor/doctor.h"\n'
+planted layers ngx_hivemind/routing/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
 planted upward modules/good/up.c '#include "modules/doctor/doctor.h"\n'
 planted build-files core/wire/meson.build "files('../base/low.c')\n"
 planted build-files core/wire/meson.build "static_library('wire', base_sources)\n"
@@ -114,15 +114,15 @@ planted nginx-layout ngx_hivemind/README.md '\x60moved.c\x60\n'
 planted nginx-layout ngx_hivemind/README.md "$(seq 100)"
 planted core-readme core/README.md '`base/` has `base/missing.c`.\n'
 planted engines core/gossip/partial_view.c '#include "core/gossip/swim.h"\n'
-planted circles core/base/low.h '#include "core/base/other.h"\n'
-planted floors core/node/runtime/up.c '#include "core/node/member/member.h"\n'
+planted cycles core/base/low.h '#include "core/base/other.h"\n'
+planted layers core/node/runtime/up.c '#include "core/node/member/member.h"\n'
 planted calls core/node/runtime/up.c "$(call 'member()')"
 planted calls core/node/runtime/shared.c "$(call 'acts()')"
 planted calls core/node/runtime/blind.c "$(call 'shared()')"
 planted banned-clock core/log/raft/clock.c "$(call 'time(0)')"
 planted banned-network core/node/net.c "$(call 'socket(1, 2, 3)')"
 planted banned-files core/wire/file.c "$(call 'fopen(a, b)')"
-planted banned-chance core/state/chance.c "$(call 'rand()')"
+planted banned-random core/state/random.c "$(call 'rand()')"
 planted banned-threads core/node/thread.c "$(call 'pthread_create(a, b, c, d)')"
 planted banned-heap core/push/heap.c "$(call 'malloc(1)')"
 planted banned-unbounded modules/text.c "$(call 'sprintf(a, b)')"
@@ -140,6 +140,8 @@ planted test-imports tests/bench/cost.sh "python3 -c 'import os, test""_other'\n
 planted test-imports modules/good/tests/support.py "importlib.import_module('test""_other')\n"
 planted unfinished docs/page.md "TO""DO: later\n"
 planted paths build.sh "ls /""home/me\n"
+planted spelling docs/page.md "Neighbo""urs are probed.\n"
+planted spelling core/wire/peers.c "int hm_neighbo""ur_count;\n"
 planted dialect docs/page.md 'The node is lost for\ngood.\n'
 planted dialect README.md 'Start the node anew.\n'
 planted dialect core/wire/text.c 'char *text = "the node is away";\n'
@@ -152,10 +154,10 @@ planted plugin-words core/wire/advice.c 'char *text = "run hivemind store list";
 planted plugin-words core/state/below/key.c 'int nginx_key;\n'
 planted readmes modules/bare/meson.build 'module = {}\n'
 planted readmes modules/good/README.md '## Notes\n'
-planted floors modules/good/up.c '#include "modules/good/tests/fixture.h"\n'
+planted layers modules/good/up.c '#include "modules/good/tests/fixture.h"\n'
 planted unregistered modules/good/tests/test_alone.c '/* A test. */\n'
-planted floors modules/dns/low/up.c '#include "modules/dns/high/high.h"\n'
-planted floors dns_processor/server/up.c '#include "modules/dns/low/low.h"\n'
+planted layers modules/dns/low/up.c '#include "modules/dns/high/high.h"\n'
+planted layers dns_processor/server/up.c '#include "modules/dns/low/low.h"\n'
 planted dns-layout modules/dns/unlisted/filter.c 'int x;\n'
 planted dns-layout dns_processor/adapter/undescribed.c 'int x;\n'
 planted dns-layout dns_processor/large.txt "$(printf 'x\\n%.0s' {1..29000})"
@@ -183,5 +185,5 @@ for rule in $("$here/tidy.sh" "$tree" | awk '$1 == "ok" || $1 == "FAIL" {print $
         ;;
     esac
 done
-if [ "$failed" = 0 ]; then echo "every rule was seen red"; fi
+if [ "$failed" = 0 ]; then echo "every rule detected its planted violation"; fi
 exit "$failed"
