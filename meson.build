@@ -55,7 +55,7 @@ subdir('dns_processor')
 subdir('modules/dns')
 subdir('ngx_hivemind')
 if get_option('b_sanitize') == 'none' and not get_option('fuzz')
-  subdir('modules/static')
+  subdir('modules/static_binary')
 endif
 subdir('systemd')
 subdir('docs')

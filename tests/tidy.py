@@ -29,7 +29,7 @@ DNS_BELOW = FOUNDATION + [ABI, "core/conf", "core/private_api", "modules/lib/com
 DNS = ["dns_processor/" + f for f in ("wire", "records", "dnssec", "answers", "server", "settings", "role", "commands")]
 DNS_ADAPTER = "dns_processor/adapter"  # in the layer of role/, whose state it shares
 DNS_PLUGIN_ROWS = ["dns_processor/plugins.h", "dns_processor/plugin_rows.def"]
-BELOW_CLI = CORE + [ABI, "core/private_api", "core/output", "core/conf", "core/io", "core/machine"]
+BELOW_CLI = CORE + [ABI, "core/private_api", "core/output", "core/conf", "core/io", "core/local_system"]
 # The commands that administer a machine may include the private headers of the program.
 ADMIN = BELOW_CLI + ["core/cli", "modules/lib"]
 RESTORE = ["modules/control/backup_reader.h", "modules/control/control_restore.h"]
@@ -57,11 +57,11 @@ LAYERS = {
     "core/node/runtime": BELOW_NODE + ["core/node/node.h"],
     "core/node/host": SUBSYSTEM_BASE + [CATALOG],
     "core/node/consumer": SUBSYSTEM_BASE + [CATALOG],
-    "core/node/logs": SUBSYSTEM_BASE,
-    "core/node/failure_handling": SUBSYSTEM_BASE + ["core/node/logs"],
-    "core/node/control": SUBSYSTEM_BASE + ["core/node/logs", "core/node/failure_handling"],
+    "core/node/log_management": SUBSYSTEM_BASE,
+    "core/node/cluster_repair": SUBSYSTEM_BASE + ["core/node/log_management"],
+    "core/node/control": SUBSYSTEM_BASE + ["core/node/log_management", "core/node/cluster_repair"],
     "core/node/member": SUBSYSTEM_BASE + [CATALOG, "core/node/host", "core/node/consumer",
-                                "core/node/failure_handling", "core/node/control"],
+                                "core/node/cluster_repair", "core/node/control"],
     "core/node": BELOW_NODE,
     "core/io/os": WIRE + [ABI],
     "core/io/disk": CORE + [ABI, "core/io/os"],
@@ -69,7 +69,7 @@ LAYERS = {
     "core/io/control_socket": WIRE + [ABI, "core/service", "core/io/os"],
     "core/io/daemon": CORE + [ABI, "core/conf", "core/io"],
     "core/libhivemind": LOG + [ABI, "core/crypto", "core/name_registry", "core/io"],
-    "core/machine": FOUNDATION + ["core/io"],
+    "core/local_system": FOUNDATION + ["core/io"],
     "core/cli/framework": BELOW_CLI,
     "core/cli": BELOW_CLI,
     "core/lite": FOUNDATION + ["core/io"],
@@ -88,14 +88,14 @@ LAYERS = {
     "modules/lib/common": FOUNDATION + [ABI, "core/io"],
     "modules/lib/nginx_config": [ABI, "core/base", "core/io"],
     "modules/control": ADMIN + ["modules/modules.h"],
-    **{"modules/lib/" + name: ADMIN for name in ("admin", "diagnosis", "machine", "problems", "provisioning")},
+    **{"modules/lib/" + name: ADMIN for name in ("admin", "diagnosis", "installed_software", "problems", "provisioning")},
     "modules/host/run_checks.c": ADMIN + ["modules/host/check_run.h"],
     "modules/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "modules/lib/nginx_protocol/local_config.h"],
     "modules/consul": FOUNDATION + [ABI, "core/conf", "core/output", "core/state", "modules/http"] + IO,
     "modules/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", "core/cli/framework/module_loader.h",
                      "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],
-    "modules/containers": FOUNDATION + [ABI, "core/cli", "core/io", "core/machine", "modules/host"],
-    "modules/static": [ABI, "core/cli", "modules"],
+    "modules/containers": FOUNDATION + [ABI, "core/cli", "core/io", "core/local_system", "modules/host"],
+    "modules/static_binary": [ABI, "core/cli", "modules"],
     "docs/examples": [],  # only public headers, as in third-party code: <hivemind/module.h>, <hivemind/log.h>
     "tests": ["core", "modules", "dns_processor", "ngx_hivemind"],
 } | {layer: DNS_BELOW + DNS_PLUGIN_ROWS + DNS[:i] for i, layer in enumerate(DNS)}
@@ -339,7 +339,7 @@ def build_files(tree):
         for name, owner in file_lists.items():
             if not is_under(owner, folder) and re.search(rf"\b{name}\b", text):
                 yield f"{path}: {name} lists files of {owner}; link a library of that folder"
-        if re.fullmatch(r"modules/(?!(lib|dns|static)$)\w+", folder):
+        if re.fullmatch(r"modules/(?!(lib|dns|static_binary)$)\w+", folder):
             if "library(" in text or not re.search(r"^module = ", text, re.M):
                 yield f"{path}: a library belongs in modules/lib"
 

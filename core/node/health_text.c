@@ -7,7 +7,7 @@
 #include "core/node/control/cluster_bootstrap.h"
 #include "core/node/control/member_removal.h"
 #include "core/node/control/recovery.h"
-#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/cluster_repair/failure_handling.h"
 #include "core/node/host/local_services.h"
 #include "core/node/member/feeds.h"
 #include "core/node/member/generation_change.h"

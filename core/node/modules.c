@@ -7,7 +7,7 @@
 #include "core/node/control/control_sides.h"
 #include "core/node/host/local_services.h"
 #include "core/node/host/propagation_report.h"
-#include "core/node/logs/named_logs.h"
+#include "core/node/log_management/named_logs.h"
 #include "core/node/member/feature_level.h"
 #include "core/node/request_table.h"
 #include "core/node/role_messages.h"

@@ -2,7 +2,7 @@
  * with the request's token. An outgoing request of a module is a call of this node. */
 #include "core/node/role_messages.h"
 
-#include "core/node/logs/named_logs.h"
+#include "core/node/log_management/named_logs.h"
 #include "core/node/request_table.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"

@@ -7,7 +7,7 @@
 #include "core/node/control/recovery.h"
 #include "core/node/control/root_key_transfer.h"
 #include "core/node/dispatch.h"
-#include "core/node/logs/named_logs.h"
+#include "core/node/log_management/named_logs.h"
 #include "core/node/member/joining.h"
 #include "core/node/modules.h"
 #include "core/node/runtime/data_directory.h"

@@ -7,7 +7,7 @@
 
 #include <hivemind/control.h>
 
-/* The named logs (core/node/logs/log_records.h). */
+/* The named logs (core/node/log_management/log_records.h). */
 #define HM_SCOPE_LOGS    "control.logs"
 #define HM_SCOPE_LOG_IDS "control.log_ids"
 

@@ -1,5 +1,5 @@
 /* The hooks of this module for `hivemind doctor` and `hivemind join --move`. */
-#include "core/machine/systemd.h"
+#include "core/local_system/systemd.h"
 #include "modules/containers/container_services.h"
 
 #include <hivemind/admin.h>

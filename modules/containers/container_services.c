@@ -5,7 +5,7 @@
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/io/os/port_lookup.h"
-#include "core/machine/program.h"
+#include "core/local_system/program.h"
 #include "core/service/check_tag.h"
 #include "modules/host/container_check.h"
 

@@ -1,7 +1,7 @@
 /* Reads and prints backup files, for the commands that use them. */
 #pragma once
 
-#include "core/node/logs/backup_check.h"
+#include "core/node/log_management/backup_check.h"
 
 /* Checks a complete file ("-": standard input), and prints an error. `keeps`: keep the content, for
  * a restore. Returns the exit code. The caller frees `check` with hm_backup_check_fini in any

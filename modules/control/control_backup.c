@@ -1,5 +1,5 @@
 /* `hivemind control backup`: writes a backup of the control plane to a file, or checks one. */
-#include "core/machine/generated_file.h"
+#include "core/local_system/generated_file.h"
 #include "modules/control/backup_reader.h"
 #include "modules/control/commands.h"
 

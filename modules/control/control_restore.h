@@ -4,7 +4,7 @@
 
 #include "core/cli/framework/cli.h"
 #include "core/conf/value.h"
-#include "core/node/logs/backup_check.h"
+#include "core/node/log_management/backup_check.h"
 
 #define HM_RESTORE_REPLACE_HELP                                                             \
     "Replace this node's control data, which is moved to a quarantine directory. Stop all " \

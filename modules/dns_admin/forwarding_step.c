@@ -2,10 +2,10 @@
  * role dns, and otherwise to DNS servers on other machines. */
 #include "core/cli/framework/cli.h"
 #include "core/io/os/interface_addresses.h"
-#include "core/machine/systemd.h"
+#include "core/local_system/systemd.h"
 #include "modules/dns_admin/admin.h"
 #include "modules/dns_admin/server_selection.h"
-#include "modules/lib/machine/dns_probe.h"
+#include "modules/lib/installed_software/dns_probe.h"
 #include "modules/lib/provisioning/service_readiness.h"
 
 #include <hivemind/system.h>

@@ -6,8 +6,8 @@
 #include "core/state/members.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/message.h"
-#include "modules/lib/machine/dns_probe.h"
-#include "modules/lib/machine/known_resolvers.h"
+#include "modules/lib/installed_software/dns_probe.h"
+#include "modules/lib/installed_software/known_resolvers.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/json.h>

@@ -3,7 +3,7 @@
 #include "core/base/hash.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/wire/message.h"
-#include "modules/lib/machine/dns_probe.h"
+#include "modules/lib/installed_software/dns_probe.h"
 #include "modules/lib/provisioning/nginx_generator.h"
 
 #include <string.h>

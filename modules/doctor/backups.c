@@ -1,6 +1,6 @@
 /* Check for the daily backup of a control node (modules/setup/backup.sh). */
 #include "core/io/os/text_file.h"
-#include "core/machine/systemd.h"
+#include "core/local_system/systemd.h"
 #include "modules/doctor/checks.h"
 #include "modules/lib/provisioning/request.h"
 

@@ -1,8 +1,8 @@
 /* Compares the clocks of this machine and other nodes. */
 #include "modules/doctor/checks.h"
 
-#include "core/machine/program.h"
-#include "modules/lib/machine/package_manager.h"
+#include "core/local_system/program.h"
+#include "modules/lib/installed_software/package_manager.h"
 
 #include <unistd.h>
 

@@ -6,7 +6,7 @@
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/limits.h"
 #include "modules/doctor/checks.h"
-#include "modules/lib/machine/package_manager.h"
+#include "modules/lib/installed_software/package_manager.h"
 #include "modules/lib/provisioning/request.h"
 
 #include <stdio.h>

@@ -3,8 +3,8 @@
 
 #include "core/base/release.h"
 #include "core/base/words.h"
-#include "core/machine/program.h"
-#include "modules/lib/machine/package_manager.h"
+#include "core/local_system/program.h"
+#include "modules/lib/installed_software/package_manager.h"
 
 #include <stdio.h>
 #include <stdlib.h>

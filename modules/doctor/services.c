@@ -3,7 +3,7 @@
 #include "modules/doctor/checks.h"
 
 #include "core/io/os/interface_addresses.h"
-#include "core/machine/systemd.h"
+#include "core/local_system/systemd.h"
 #include "core/service/availability.h"
 #include "core/service/lost_check.h"
 #include "core/service/tags.h"

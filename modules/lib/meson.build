@@ -3,7 +3,7 @@
 subdir('common')
 subdir('dns_protocol')
 subdir('nginx_config')
-subdir('machine')
+subdir('installed_software')
 subdir('problems')
 subdir('diagnosis')
 subdir('provisioning')

@@ -4,7 +4,7 @@
 #include "core/base/words.h"
 #include "core/cli/framework/module_commands.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/program.h"
+#include "core/local_system/program.h"
 #include "modules/lib/nginx_protocol/requests.h"
 
 #include <hivemind/json.h>

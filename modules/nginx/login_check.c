@@ -3,7 +3,7 @@
  * lets clients forge the identity that `auth_request` should supply. */
 #include "modules/nginx/admin.h"
 
-#include "modules/lib/machine/nginx_install.h"
+#include "modules/lib/installed_software/nginx_install.h"
 #include "modules/lib/nginx_config/config_tree.h"
 
 #include <string.h>

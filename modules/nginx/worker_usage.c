@@ -3,7 +3,7 @@
 #include "core/base/memory.h"
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"
-#include "modules/lib/machine/process_age.h"
+#include "modules/lib/installed_software/process_age.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/process.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/systemd.h"
+#include "core/local_system/systemd.h"
 #include "core/node/control/restore.h"
 #include "modules/lib/provisioning/node_keys.h"
 #include "modules/lib/provisioning/service_readiness.h"

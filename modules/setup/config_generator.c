@@ -4,7 +4,7 @@
 #include "core/conf/quoting.h"
 #include "core/io/daemon/daemon.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/generated_file.h"
+#include "core/local_system/generated_file.h"
 #include "modules/dns/enabled_plugins.h"
 
 #include <hivemind/sites.h>

@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/cli/framework/cli.h"
-#include "modules/lib/machine/nginx_install.h"
+#include "modules/lib/installed_software/nginx_install.h"
 
 #include <errno.h>
 #include <fcntl.h>

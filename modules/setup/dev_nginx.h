@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/base/ids.h"
-#include "core/machine/program.h"
+#include "core/local_system/program.h"
 
 #include <limits.h>
 #include <sys/types.h>

@@ -5,7 +5,7 @@
 #include "core/io/disk/key_file.h"
 #include "core/io/os/process.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/program.h"
+#include "core/local_system/program.h"
 #include "modules/control/control_restore.h"
 #include "modules/lib/provisioning/node_keys.h"
 #include "modules/setup/config_generator.h"

@@ -5,7 +5,7 @@
 #include "core/io/disk/key_file.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/generated_file.h"
+#include "core/local_system/generated_file.h"
 #include "core/state/authorization.h"
 #include "modules/lib/provisioning/nginx_generator.h"
 #include "modules/lib/provisioning/plan.h"

@@ -3,8 +3,8 @@
 #include "core/cli/framework/node_paths.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/systemd.h"
-#include "modules/lib/machine/nginx_install.h"
+#include "core/local_system/systemd.h"
+#include "modules/lib/installed_software/nginx_install.h"
 #include "modules/lib/nginx_config/config_tree.h"
 #include "modules/setup/setup.h"
 

@@ -2,9 +2,9 @@
 #include "core/base/words.h"
 #include "core/cli/framework/cli.h"
 #include "core/io/daemon/daemon.h"
-#include "core/machine/program.h"
-#include "core/machine/systemd.h"
-#include "modules/lib/machine/process_age.h"
+#include "core/local_system/program.h"
+#include "core/local_system/systemd.h"
+#include "modules/lib/installed_software/process_age.h"
 #include "modules/lib/provisioning/service_readiness.h"
 #include "modules/setup/steps.h"
 

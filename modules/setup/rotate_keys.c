@@ -4,8 +4,8 @@
  * with the round's result, so repeating a round completes an interrupted round. */
 #include "core/cli/framework/cli.h"
 #include "core/conf/error_list.h"
-#include "core/machine/systemd.h"
-#include "modules/lib/machine/process_age.h"
+#include "core/local_system/systemd.h"
+#include "modules/lib/installed_software/process_age.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/rotation_files.h"
 #include "modules/setup/rotation_peers.h"

@@ -5,7 +5,7 @@
 #include "core/io/disk/disk.h"
 #include "core/io/disk/key_file.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/generated_file.h"
+#include "core/local_system/generated_file.h"
 #include "core/node/node.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 #include "modules/setup/script_runner.h"
 
 #include "core/cli/framework/cli.h"
-#include "core/machine/program.h"
+#include "core/local_system/program.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "tests/sim/backup_restore.h"
 
 #include "core/node/control/restore.h"
-#include "core/node/logs/backup_check.h"
+#include "core/node/log_management/backup_check.h"
 #include "core/state/state.h"
 #include "tests/unit/backup_feed.h"
 

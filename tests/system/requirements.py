@@ -35,7 +35,7 @@ PRIVILEGE_PROBES = {
 # The privileges that root in a container lacks.
 EXTRA_PRIVILEGES = PRIVILEGE_PROBES.keys() - {"root"}
 # Files that only some builds contain.
-BUILD_RESULTS = {"nginx_module": NGINX_MODULE, "static_program": BUILD / "modules/static/hivemind-static"}
+BUILD_RESULTS = {"nginx_module": NGINX_MODULE, "static_program": BUILD / "modules/static_binary/hivemind-static"}
 
 
 @functools.cache

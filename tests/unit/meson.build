@@ -22,7 +22,7 @@ foreach subject : [
   'io/transport',
   'io/control_socket',
   'io/daemon',
-  'machine',
+  'local_system',
   'cli',
   'libhivemind',
   'dns',

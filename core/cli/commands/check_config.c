@@ -9,7 +9,7 @@
 #include "core/io/disk/token_file.h"
 #include "core/io/os/systemd_notify.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/systemd.h"
+#include "core/local_system/systemd.h"
 #include "core/node/node.h"
 #include "core/wire/legacy_phrases.h"
 

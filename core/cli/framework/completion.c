@@ -5,7 +5,7 @@
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/help_topics.h"
 #include "core/cli/framework/module_loader.h"
-#include "core/machine/program.h"
+#include "core/local_system/program.h"
 
 #include <stdio.h>
 #include <string.h>

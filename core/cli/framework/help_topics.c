@@ -6,7 +6,7 @@
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/markdown.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/program.h"
+#include "core/local_system/program.h"
 
 #include <ctype.h>
 #include <errno.h>

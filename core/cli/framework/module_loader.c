@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/io/os/directory_listing.h"
-#include "core/machine/program.h"
+#include "core/local_system/program.h"
 
 #include <dlfcn.h>
 #include <limits.h>

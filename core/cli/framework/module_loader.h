@@ -12,7 +12,7 @@
 #define HM_LOADER_MODULES_MAX 64
 
 /* Modules that are linked into the program; the last row's `name` is NULL. Only the static
- * program defines this table (modules/static/). */
+ * program defines this table (modules/static_binary/). */
 struct hm_builtin {
     const char *name;
     const struct hm_module *module;                 /* NULL: neither a role nor a middleware */

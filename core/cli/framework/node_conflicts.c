@@ -6,7 +6,7 @@
 #include "core/io/disk/disk.h"
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/port_owner.h"
+#include "core/local_system/port_owner.h"
 
 #include <libgen.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "core/node/control/control_sides.h"
 
-#include "core/node/logs/log_clock.h"
-#include "core/node/logs/named_logs.h"
+#include "core/node/log_management/log_clock.h"
+#include "core/node/log_management/named_logs.h"
 #include "core/state/authorization.h"
 #include "core/state/scopes.h"
 

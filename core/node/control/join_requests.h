@@ -4,7 +4,7 @@
 
 #include "core/gossip/join_batch.h"
 #include "core/node/control/join_reachability.h"
-#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/cluster_repair/failure_handling.h"
 #include "core/node/runtime/node_struct.h"
 
 void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *request);
@@ -12,7 +12,7 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
 void hm_join_requests_on_reached(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message);
 /* Handles the response from the process at a joining node's old address; see
- * failure_handling/clone_detection.c. */
+ * cluster_repair/clone_detection.c. */
 void hm_join_requests_on_moved_reply(struct hm_node *node, const struct hm_sender *sender,
                                      const struct hm_message *message);
 /* Handles the message `witness`. On the leader, the message reports that a member can reach a

@@ -7,8 +7,8 @@
 
 #include "core/base/assert.h"
 #include "core/node/control/control_status.h"
-#include "core/node/failure_handling/failure_handling.h"
-#include "core/node/logs/named_logs.h"
+#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/incoming_requests.h"

@@ -2,7 +2,7 @@
 
 #include "core/crypto/node_key.h"
 #include "core/log/format_file.h"
-#include "core/node/logs/named_logs.h"
+#include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/data_format.h"
 #include "core/service/lost_check.h"

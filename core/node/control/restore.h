@@ -4,7 +4,7 @@
 #pragma once
 
 #include "core/effects/disk.h"
-#include "core/node/logs/backup_check.h"
+#include "core/node/log_management/backup_check.h"
 #include "core/node/runtime/data_directory.h"
 
 /* The node that is restored. */

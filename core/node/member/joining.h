@@ -31,7 +31,7 @@ void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest);
 void hm_joining_on_reach(struct hm_node *node, const struct hm_sender *sender,
                          const struct hm_message *message);
 /* Responds to the question whether a join with this node's id was sent by this process
- * (failure_handling/clone_detection.c). */
+ * (cluster_repair/clone_detection.c). */
 void hm_joining_on_moved_query(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message);
 void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,

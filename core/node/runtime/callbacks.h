@@ -24,7 +24,7 @@ enum hm_call_kind {
     HM_CALL_LOG,      /* a request for the leader of a named log; `user` is a token */
     HM_CALL_LOG_TIME, /* queries the time of a named log; `user` is the waiting call */
     HM_CALL_VERSION,  /* queries the version that a consumer serves; `user` as in HM_CALL_MEMBERS */
-    HM_CALL_BACKUP,   /* serves a backup; `user` selects the handout (logs/backup.h) */
+    HM_CALL_BACKUP,   /* serves a backup; `user` selects the handout (log_management/backup.h) */
     HM_CALL_CHECKS,   /* queries why a host's health checks fail; `user` is a token */
     HM_CALL_CONTROL,  /* queries the leader for the voters and their replication progress */
     /* Tests the connectivity to the control nodes; `user` is a token. */

@@ -69,7 +69,7 @@ struct hm_node {
     uint64_t boot_before;
     uint64_t incarnation;
     bool is_control;
-    /* The role was removed from the configuration; see failure_handling/voter_demotion.c. */
+    /* The role was removed from the configuration; see cluster_repair/voter_demotion.c. */
     bool gives_up_control;
     bool carries_state;
     bool is_consumer;
@@ -85,7 +85,7 @@ struct hm_node {
     bool caught_up;
     uint64_t caught_up_index; /* index of the last event when the node caught up */
     /* The control data on disk was rolled back, and the node has not caught up; see
-     * failure_handling/stale_data_directory.c. */
+     * cluster_repair/stale_data_directory.c. */
     bool is_rolled_back;
     /* Addresses to contact after a restart, as stored in the file `identity`. */
     struct hm_addr known[HM_NODE_KNOWN_MAX];

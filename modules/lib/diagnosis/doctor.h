@@ -6,7 +6,7 @@
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/node_paths.h"
 #include "core/cli/framework/settings_reader.h"
-#include "core/machine/port_owner.h"
+#include "core/local_system/port_owner.h"
 #include "core/wire/node_conditions.h"
 #include "modules/lib/common/connection_probe.h"
 

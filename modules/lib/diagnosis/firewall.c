@@ -2,7 +2,7 @@
  * ufw, firewalld, iptables or nftables. */
 #include "modules/lib/diagnosis/doctor.h"
 
-#include "core/machine/program.h"
+#include "core/local_system/program.h"
 
 #include <hivemind/json.h>
 

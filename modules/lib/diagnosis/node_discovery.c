@@ -5,7 +5,7 @@
 #include "core/cli/framework/machine_daemons.h"
 #include "core/io/os/directory_listing.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/systemd.h"
+#include "core/local_system/systemd.h"
 #include "core/wire/message.h"
 
 #include <hivemind/json.h>

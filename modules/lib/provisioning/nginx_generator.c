@@ -5,7 +5,7 @@
 #include "core/conf/quoting.h"
 #include "core/io/daemon/daemon.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/generated_file.h"
+#include "core/local_system/generated_file.h"
 #include "core/state/authorization.h"
 #include "modules/lib/nginx_config/config_tree.h"
 #include "modules/lib/nginx_protocol/local_config.h"

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/base/ids.h"
-#include "modules/lib/machine/nginx_install.h"
+#include "modules/lib/installed_software/nginx_install.h"
 
 struct hm_setup_listeners {
     bool ipv4; /* listen on all IPv4 addresses */

@@ -5,9 +5,9 @@
 #include "core/io/daemon/daemon.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/generated_file.h"
-#include "core/machine/program.h"
-#include "core/machine/systemd.h"
+#include "core/local_system/generated_file.h"
+#include "core/local_system/program.h"
+#include "core/local_system/systemd.h"
 #include "core/node/control/restore.h"
 #include "modules/lib/provisioning/node_keys.h"
 

@@ -4,9 +4,9 @@
 
 #include "core/cli/framework/node_paths.h"
 #include "core/cli/framework/settings_reader.h"
-#include "core/machine/port_owner.h"
-#include "modules/lib/machine/known_resolvers.h"
-#include "modules/lib/machine/nginx_install.h"
+#include "core/local_system/port_owner.h"
+#include "modules/lib/installed_software/known_resolvers.h"
+#include "modules/lib/installed_software/nginx_install.h"
 #include "modules/lib/provisioning/nginx_listeners.h"
 #include "modules/lib/provisioning/request.h"
 

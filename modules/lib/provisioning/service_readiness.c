@@ -3,10 +3,10 @@
 #include "core/crypto/node_key.h"
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/http_probe.h"
-#include "core/machine/program.h"
+#include "core/local_system/http_probe.h"
+#include "core/local_system/program.h"
 #include "core/wire/node_conditions.h"
-#include "modules/lib/machine/dns_probe.h"
+#include "modules/lib/installed_software/dns_probe.h"
 #include "modules/lib/provisioning/nginx_generator.h"
 #include "modules/lib/provisioning/node_keys.h"
 

@@ -2,7 +2,7 @@
 
 #include "core/cli/framework/cli.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/program.h"
+#include "core/local_system/program.h"
 
 #include <stdarg.h>
 #include <stdio.h>

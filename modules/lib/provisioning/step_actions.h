@@ -2,7 +2,7 @@
  * report each change. */
 #pragma once
 
-#include "core/machine/generated_file.h"
+#include "core/local_system/generated_file.h"
 #include "modules/lib/admin/extension.h"
 #include "modules/lib/provisioning/plan.h"
 

@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.plain, pytest.mark.needs("static_program")]
 
 @pytest.fixture(autouse=True)
 def static_program(monkeypatch):
-    monkeypatch.setattr(system, "HIVEMIND", system.BUILD / "modules" / "static" / "hivemind-static")
+    monkeypatch.setattr(system, "HIVEMIND", system.BUILD / "modules" / "static_binary" / "hivemind-static")
 
 
 def test_roles():

@@ -55,7 +55,7 @@ if get_option('b_sanitize') == 'none'
     '../../../core/node/consumer/initial_sync.c',
     '../../../core/node/control/member_removal.c',
     '../../../core/node/control/proposals.c',
-    '../../../core/node/failure_handling/moved_voters.c',
+    '../../../core/node/cluster_repair/moved_voters.c',
     '../../../core/state/admission_rules.c',
     '../../../core/state/authorization.c',
     '../../../core/state/authorization_rules.c',

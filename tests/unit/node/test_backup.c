@@ -4,7 +4,7 @@
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/control/restore.h"
-#include "core/node/logs/named_logs.h"
+#include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/node/runtime/node_struct.h"
 #include "tests/authorized_joins.h"

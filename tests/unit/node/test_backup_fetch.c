@@ -1,9 +1,9 @@
 /* Tests backups of logs that a control node does not replicate and must fetch from other nodes.
  * Runs complete nodes on a lossless network in virtual time. */
 #include "core/log/backup_format.h"
-#include "core/node/logs/backup.h"
-#include "core/node/logs/backup_internal.h"
-#include "core/node/logs/named_logs.h"
+#include "core/node/log_management/backup.h"
+#include "core/node/log_management/backup_internal.h"
+#include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/node_struct.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"

@@ -1,6 +1,6 @@
 /* Tests delayed calls to named logs, with complete nodes on a lossless network in virtual time. */
-#include "core/node/logs/log_records.h"
-#include "core/node/logs/named_logs.h"
+#include "core/node/log_management/log_records.h"
+#include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/node_struct.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"

@@ -2,7 +2,7 @@
 #include "tests/unit/journal_disk.h"
 #include "tests/unit/node_cluster.h"
 
-#include "core/node/logs/named_logs.h"
+#include "core/node/log_management/named_logs.h"
 #include "core/node/node.h"
 #include "tests/node_inside.h"
 #include "tests/test_keys.h"

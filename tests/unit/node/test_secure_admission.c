@@ -3,7 +3,7 @@
 #include "core/crypto/enroll_frames.h"
 #include "core/node/control/member_removal.h"
 #include "core/node/control/member_removal_internal.h"
-#include "core/node/logs/named_logs.h"
+#include "core/node/log_management/named_logs.h"
 #include "tests/test_keys.h"
 #include "tests/unit/secure_world.h"
 

@@ -2,7 +2,7 @@
  * keep running. The snapshots are the control nodes of a twin cluster, which has the same
  * history up to some point. */
 #include "core/node/consumer/initial_sync.h"
-#include "core/node/logs/named_logs.h"
+#include "core/node/log_management/named_logs.h"
 #include "tests/unit/secure_world.h"
 
 #define CHECKED_MS 70000u   /* consumers have verified their events */

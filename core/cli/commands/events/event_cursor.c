@@ -1,6 +1,6 @@
 #include "core/cli/commands/events/event_cursor.h"
 
-#include "core/machine/generated_file.h"
+#include "core/local_system/generated_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -4,7 +4,7 @@
 #include "core/cli/commands/events/service_watch.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/module_loader.h"
-#include "core/machine/program.h"
+#include "core/local_system/program.h"
 #include "core/output/request_builder.h"
 #include "core/output/service_errors.h"
 #include "core/service/availability_text.h"

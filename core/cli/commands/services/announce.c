@@ -7,7 +7,7 @@
 #include "core/conf/networks.h"
 #include "core/conf/quoting.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/http_probe.h"
+#include "core/local_system/http_probe.h"
 #include "core/service/check_tag.h"
 #include "core/service/dropped_settings.h"
 #include "core/service/site_settings.h"

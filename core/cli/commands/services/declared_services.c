@@ -3,9 +3,9 @@
 #include "core/cli/framework/installation.h"
 #include "core/cli/framework/settings_reader.h"
 #include "core/io/os/text_file.h"
-#include "core/machine/generated_file.h"
-#include "core/machine/program.h"
-#include "core/machine/systemd.h"
+#include "core/local_system/generated_file.h"
+#include "core/local_system/program.h"
+#include "core/local_system/systemd.h"
 
 #include <glob.h>
 #include <stdio.h>

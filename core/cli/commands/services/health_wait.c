@@ -3,7 +3,7 @@
 #include "core/cli/commands/services/propagation_output.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/socket.h"
-#include "core/machine/port_owner.h"
+#include "core/local_system/port_owner.h"
 #include "core/service/availability_text.h"
 #include "core/service/tags.h"
 

@@ -1,7 +1,7 @@
 #include "core/cli/commands/services/propagation_output.h"
 
 #include "core/base/words.h"
-#include "core/machine/port_owner.h"
+#include "core/local_system/port_owner.h"
 
 #include <stdio.h>
 
