@@ -32,7 +32,7 @@ DNS_PLUGIN_ROWS = ["dns_processor/plugins.h", "dns_processor/plugin_rows.def"]
 BELOW_CLI = CORE + [ABI, "core/private_api", "core/output", "core/conf", "core/io", "core/local_system"]
 # The commands that administer a machine may include the private headers of the program.
 ADMIN = BELOW_CLI + ["core/cli", "modules/lib"]
-RESTORE = ["modules/control/backup_reader.h", "modules/control/control_restore.h"]
+RESTORE = ["modules/control/backup_restore/backup_reader.h", "modules/control/backup_restore/control_restore.h"]
 NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/private_api", "modules/lib/common", "modules/lib/nginx_config",
                       "modules/lib/nginx_protocol"]
 NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]
@@ -89,7 +89,7 @@ LAYERS = {
     "modules/lib/nginx_config": [ABI, "core/base", "core/io"],
     "modules/control": ADMIN + ["modules/modules.h"],
     **{"modules/lib/" + name: ADMIN for name in ("admin", "diagnosis", "installed_software", "problems", "provisioning")},
-    "modules/host/run_checks.c": ADMIN + ["modules/host/check_run.h"],
+    "modules/host/health_checks/run_checks.c": ADMIN + ["modules/host/health_checks/check_run.h"],
     "modules/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "modules/lib/nginx_protocol/local_config.h"],
     "modules/consul": FOUNDATION + [ABI, "core/conf", "core/output", "core/state", "modules/http"] + IO,
     "modules/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", "core/cli/framework/module_loader.h",

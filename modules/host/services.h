@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/service/service_rules.h"
-#include "modules/host/check.h"
+#include "modules/host/health_checks/check.h"
 
 #define HM_HOST_WEIGHT_DEFAULT 100u
 

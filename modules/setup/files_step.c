@@ -6,7 +6,7 @@
 #include "core/io/os/process.h"
 #include "core/io/os/text_file.h"
 #include "core/local_system/program.h"
-#include "modules/control/control_restore.h"
+#include "modules/control/backup_restore/control_restore.h"
 #include "modules/lib/provisioning/node_keys.h"
 #include "modules/setup/config_generator.h"
 #include "modules/setup/script_runner.h"

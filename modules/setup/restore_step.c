@@ -1,6 +1,6 @@
 /* Step that restores the control plane from a backup, before the node starts. */
 #include "core/io/disk/disk.h"
-#include "modules/control/control_restore.h"
+#include "modules/control/backup_restore/control_restore.h"
 #include "modules/setup/steps.h"
 
 #include <stdio.h>

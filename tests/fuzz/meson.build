@@ -5,7 +5,7 @@ fuzz_deps = [ldns, cmocka, jansson, base, wire, wire_random, state, node, conf, 
 fuzz_more = {
   'data_directory': files('../unit/journal_disk.c'),
   'lite': files('../../core/lite/lease.c'),
-  'traffic': files('../../modules/control/traffic_sums.c'),
+  'traffic': files('../../modules/control/traffic_figures/traffic_sums.c'),
   'commands': [cli_files, module_sources['control'], module_sources.get('names', [])], # the whole program, with main() renamed
 }
 fuzz_libraries = {'commands': [connection_probe], 'dns_conf': [dns_node], 'dns_role': [dns_node]}

@@ -2,7 +2,7 @@
  * the process at the old address whether it sent the join. A machine that was cloned with its
  * disk must not replace the original, but a machine whose address has changed must retain its
  * membership. */
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/trusted_nodes.h"

@@ -1,6 +1,6 @@
 /* Liveness sweep after a recovery of the control plane: pings all members before unresponsive
  * members can be declared failed. */
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 
 #include "core/base/hash.h"
 #include "core/node/runtime/generation.h"

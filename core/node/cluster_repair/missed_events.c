@@ -1,6 +1,6 @@
 /* A control node finds the user events that another node has missed, and that node delivers them
  * to its roles. */
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 
 #include "core/node/runtime/io_queue.h"
 

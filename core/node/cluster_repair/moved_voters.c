@@ -1,5 +1,5 @@
 /* Control nodes whose new address is not committed yet. */
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_permissions.h"

@@ -4,7 +4,7 @@
  * belong to no member. An empty cluster, which has only control nodes and authorization records,
  * yields to a leader with a control certificate: its nodes quarantine their data and join the other
  * cluster. Any other conflict is only reported. */
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/io_queue.h"

@@ -7,7 +7,7 @@
  *
  * A rollback is detected in two ways: the leader reports it, or the log records a later start of
  * this node than the data directory does. */
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/log_management/named_logs.h"
 
 #include "core/node/runtime/data_directory.h"

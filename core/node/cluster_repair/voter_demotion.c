@@ -4,7 +4,7 @@
  * replace it with other control nodes as soon as those have caught up (log_management/voter_selection.c).
  * When no log needs the node, it quarantines its control data and restarts without the role.
  * Several nodes can give up the role concurrently, because the log serializes the changes. */
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 
 #include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/io_queue.h"

@@ -3,7 +3,7 @@
 #include "core/node/control/join_requests.h"
 
 #include "core/base/hash.h"
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"

@@ -4,7 +4,7 @@
 #include "core/node/control/cluster_bootstrap.h"
 #include "core/node/control/key_commands.h"
 #include "core/node/control/proposals.h"
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/outgoing_requests.h"

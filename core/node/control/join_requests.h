@@ -4,7 +4,7 @@
 
 #include "core/gossip/join_batch.h"
 #include "core/node/control/join_reachability.h"
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/node_struct.h"
 
 void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *request);

@@ -6,7 +6,7 @@
 #include "core/base/memory.h"
 #include "core/node/control/member_removal_internal.h"
 #include "core/node/control/proposals.h"
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"

@@ -2,7 +2,7 @@
 #include "core/node/member/known_members.h"
 
 #include "core/node/consumer/initial_sync.h"
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/host/local_services.h"
 #include "core/node/member/joining.h"
 #include "core/node/member/known_members_internal.h"

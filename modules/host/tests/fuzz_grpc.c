@@ -2,7 +2,7 @@
  * is the chunk size. A server that passes in chunks must also pass when its bytes arrive whole. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "modules/host/check_grpc.h"
+#include "modules/host/health_checks/check_grpc.h"
 
 #include <string.h>
 

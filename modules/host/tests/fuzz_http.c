@@ -1,7 +1,7 @@
 /* Fuzzes the HTTP response parser of health checks. The result must be the same whether the
  * response arrives whole or in chunks. The first input byte is the chunk size. */
 #include "core/base/assert.h"
-#include "modules/host/check_http.h"
+#include "modules/host/health_checks/check_http.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

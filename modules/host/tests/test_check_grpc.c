@@ -1,7 +1,7 @@
 /* Tests the client of gRPC health checks against correct, broken and hostile servers. */
 #include "core/base/memory.h"
-#include "modules/host/check_grpc.h"
-#include "modules/host/grpc_health.h"
+#include "modules/host/health_checks/check_grpc.h"
+#include "modules/host/health_checks/grpc_health.h"
 #include "tests/unit/test.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
 /* Tests the HTTP response parser of health checks, with whole responses and byte by byte. */
-#include "modules/host/check_http.h"
+#include "modules/host/health_checks/check_http.h"
 #include "tests/unit/test.h"
 
 #include <string.h>

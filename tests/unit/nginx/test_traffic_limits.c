@@ -1,7 +1,7 @@
 /* Tests the traffic figures at their limits, from the counters of one nginx to the JSON of the
  * control node. This file replaces the two nodes. */
 #include "core/service/traffic_split.h"
-#include "modules/control/traffic_json.h"
+#include "modules/control/traffic_figures/traffic_json.h"
 #include "ngx_hivemind/node/traffic_report.h"
 #include "tests/unit/test.h"
 

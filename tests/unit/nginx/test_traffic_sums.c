@@ -1,5 +1,5 @@
 /* Tests how a control node sums the traffic of several nginx nodes. */
-#include "modules/control/traffic_sums.h"
+#include "modules/control/traffic_figures/traffic_sums.h"
 #include "tests/unit/test.h"
 
 static const struct hm_traffic_row web = {.service = {3, "web"}};

@@ -1,6 +1,6 @@
 /* Tests which control node bootstraps the cluster when several are allowed to, and when some are
  * missing. */
-#include "core/node/cluster_repair/failure_handling.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/envelope.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"

@@ -1,5 +1,5 @@
 /* Tests that listings are complete, and that their cost for a node is bounded. */
-#include "core/node/listing_queue.h"
+#include "core/node/queries/listing_queue.h"
 #include "core/service/availability.h"
 #include "core/service/instance_pager.h"
 #include "core/service/legacy_listing.h"

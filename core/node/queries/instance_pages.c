@@ -1,0 +1,440 @@
+#include "core/node/queries/instance_pages.h"
+
+#include "core/base/assert.h"
+#include "core/node/catalog/instances.h"
+#include "core/node/catalog/service_index.h"
+#include "core/node/catalog/setting_conflicts.h"
+#include "core/node/queries/listing_queue.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/service/traffic_split.h"
+
+#include <string.h>
+#include <strings.h>
+
+#define FURTHER_ADDRESSES_MAX 31u
+#define ENTRY_BYTES           160u /* encoded size of an entry without its lists and its reason */
+#define LOST_SITES_MAX        8u /* in one entry, so that the entries of a host fit into a message */
+#define ADDRESS_BYTES         20u
+
+struct page_builder {
+    const struct hm_node *node;
+    const struct hm_instance_selection *selection;
+    const struct hm_instance_page_limits *limits;
+    struct hm_instance_page *page;
+    size_t bytes;
+    /* The remaining fields describe the service that is being listed. */
+    bool is_resumed; /* the previous page ended within this service */
+    const struct hm_service_availability *availability;
+    struct hm_lost_site_list lost_sites;
+    bool has_last_resort_site; /* nginx sends the clients of some site to a last resort */
+    struct hm_bytes split_record;
+    struct hm_setting_conflicts conflicts;
+    struct hm_split split;
+    /* A service entry is visited once for each address of its host, consecutively. Work that does
+     * not depend on the address is done only in the first visit. */
+    const struct hm_service *last_surveyed;
+    const struct hm_service *last_listed;
+    const struct hm_catalog_host *last_host; /* the host of `last_listed` */
+};
+
+/* ---- positions ---- */
+
+void hm_instance_position_encode(const struct hm_instance_position *position, struct hm_buf *out)
+{
+    hm_wire_put_name(out, position->service);
+    hm_wire_put_name(out, position->host);
+    hm_wire_put_id(out, position->host_id);
+}
+
+bool hm_instance_position_decode(struct hm_bytes cursor, struct hm_instance_position *out)
+{
+    struct hm_reader in = hm_reader_of(cursor);
+    *out = (struct hm_instance_position){0};
+    if (cursor.size > 0) {
+        out->service = hm_wire_get_name(&in);
+        out->host = hm_wire_get_name(&in);
+        out->host_id = hm_wire_get_id(&in);
+    }
+    return !in.bad && hm_reader_left(&in) == 0;
+}
+
+static bool is_host_before(const struct hm_catalog_host *host,
+                           const struct hm_instance_position *position)
+{
+    int order = strcmp(host->name.text, position->host.text);
+    return (order ? order : hm_id_compare(&host->id, &position->host_id)) < 0;
+}
+
+/* ---- the reason of an instance ---- */
+
+/* Returns the service that owns a virtual host, even if the service has no instance now. Returns
+ * an empty name if there is no owner. */
+static struct hm_name owner_of(const struct hm_node *node, struct hm_bytes vhost)
+{
+    struct hm_name owner = {0};
+    struct hm_vacant_vhost reserved;
+    if (!hm_catalog_vhost(node->catalog, vhost, &owner) &&
+        hm_view_reserved(node->view, vhost, &reserved)) {
+        owner = reserved.service;
+    }
+    return owner;
+}
+
+/* Lists the virtual hosts that the service announces but another service owns. */
+static void put_waiting(const struct hm_node *node, const struct hm_service *service,
+                        struct hm_buf *out)
+{
+    for (uint32_t i = 0; i < service->vhosts_count; i++) {
+        struct hm_bytes vhost = service->vhosts[i].name;
+        struct hm_name owner = owner_of(node, vhost);
+        struct hm_vacant_vhost reserved;
+        if (owner.size && !hm_name_equal(&owner, &service->name)) {
+            hm_buf_printf(out, "%svirtual host %.*s is not granted: it belongs to service %s",
+                          out->size ? ", " : "", HM_TEXT(vhost), owner.text);
+            if (hm_view_reserved(node->view, vhost, &reserved)) {
+                hm_buf_append_text(out, " (offline)");
+            }
+        }
+    }
+}
+
+/* Describes what the service's traffic split means for an instance. The web UI of release 1.1 reads
+ * the shares from this text. */
+static void put_shares(const struct hm_split *split, const struct hm_service *service,
+                       struct hm_buf *out)
+{
+    HM_EACH(split->shares, split->count, share) {
+        if (hm_split_share_includes(share, service->tags, service->tags_count)) {
+            hm_buf_printf(out, "%ssplit: %s gets %u%%", out->size ? ", " : "", share->tag.text,
+                          share->percent);
+        }
+    }
+    if (hm_split_excludes(split, service->tags, service->tags_count)) {
+        hm_buf_printf(out, "%ssplit: not listed, so nginx sends no requests",
+                      out->size ? ", " : "");
+    }
+}
+
+/* Returns why an instance is not served, or what is unusual about it. For a lite client, the
+ * text includes the node that holds the lease. */
+static struct hm_bytes reason_of(struct page_builder *builder,
+                                 const struct hm_catalog_instance *instance, bool is_served)
+{
+    const struct hm_id *lease_holder = &instance->host->lease_holder;
+    HM_LOCAL(hm_buf, text);
+    if (*instance->reason) {
+        hm_buf_append_text(&text, instance->reason);
+    }
+    if (is_served && !instance->healthy) {
+        hm_buf_append_text(&text, ", but no other instance is healthy");
+    }
+    if (!hm_id_is_none(lease_holder)) {
+        const struct hm_member *member =
+            hm_members_find(&builder->node->view->members, lease_holder);
+        hm_buf_printf(&text, "%slease held by %s", text.size ? ", " : "",
+                      member ? member->name.text : "no node at the moment");
+    }
+    if (hm_tags_have_backup(instance->service->tags, instance->service->tags_count)) {
+        hm_buf_printf(&text, "%sbackup", text.size ? ", " : "");
+    }
+    put_shares(&builder->split, instance->service, &text);
+    put_waiting(builder->node, instance->service, &text);
+    const char *conflict = hm_setting_conflicts_find(&builder->conflicts, instance->service);
+    if (conflict) {
+        hm_buf_printf(&text, "%sconflicting settings: '%s' of another instance applies",
+                      text.size ? ", " : "", conflict);
+    }
+    return text.size ? hm_node_format_text(&builder->page->arena, "%s", hm_buf_text(&text))
+                     : hm_bytes_of_text("");
+}
+
+/* ---- availability ---- */
+
+static bool is_site(const struct page_builder *builder, const struct hm_name *service,
+                    struct hm_bytes vhost)
+{
+    const struct hm_site_instances *site =
+        hm_service_availability_find(builder->availability, vhost);
+    return !(site && site->is_redirect) &&
+           hm_catalog_is_granted(builder->node->catalog, vhost, service);
+}
+
+/* An empty `vhost` stands for the service. */
+static bool uses_last_resort(const struct page_builder *builder, const struct hm_name *service,
+                             struct hm_bytes vhost)
+{
+    return hm_service_availability_of(builder->availability, vhost).best_rank ==
+               HM_RANK_LAST_RESORT &&
+           (vhost.size == 0 || is_site(builder, service, vhost));
+}
+
+/* Returns true if DNS or nginx sends clients to a failing instance for lack of a better instance.
+ */
+static bool fails_open(const struct page_builder *builder, const struct hm_instance_view *view)
+{
+    if (view->condition != HM_CONDITION_FAILING) {
+        return false;
+    }
+    if (!hm_instance_set_has_passing(&builder->availability->all)) {
+        return true; /* DNS ignores the split */
+    }
+    bool is_needed_by_site =
+        view->vhosts_count ? HM_FIND(view->vhosts, view->vhosts_count, vhost,
+                                     uses_last_resort(builder, &view->service, vhost->name)) != NULL
+                           : builder->has_last_resort_site;
+    return view->rank == HM_RANK_LAST_RESORT &&
+           (is_needed_by_site || uses_last_resort(builder, &view->service, (struct hm_bytes){0}));
+}
+
+static void add_sites(struct page_builder *builder, struct hm_instance_view *view)
+{
+    size_t count = view->vhosts_count ? view->vhosts_count
+                                      : hm_min(builder->lost_sites.count, (size_t)LOST_SITES_MAX);
+    view->sites = count ? hm_arena_alloc(&builder->page->arena, count, sizeof *view->sites) : NULL;
+    for (size_t i = 0; i < count; i++) {
+        struct hm_bytes vhost =
+            view->vhosts_count ? view->vhosts[i].name : builder->lost_sites.items[i].vhost;
+        if (is_site(builder, &view->service, vhost)) {
+            struct hm_availability site = hm_service_availability_of(builder->availability, vhost);
+            view->sites[view->sites_count++] =
+                (struct hm_site_view){vhost, (uint8_t)site.verdict, (uint8_t)site.cause};
+        }
+    }
+}
+
+/* ---- the instances of one service ---- */
+
+/* Collects what the description of one instance needs to know about the others. */
+static void survey_instance(void *context, const struct hm_catalog_instance *instance)
+{
+    struct page_builder *builder = context;
+    builder->page->work++;
+    if (instance->service != builder->last_surveyed) {
+        builder->last_surveyed = instance->service;
+        builder->page->work += instance->service->tags_count + instance->service->vhosts_count;
+        hm_setting_conflicts_add(&builder->conflicts, instance->service, &builder->split);
+    }
+}
+
+static bool is_selected(const struct page_builder *builder,
+                        const struct hm_catalog_instance *instance)
+{
+    const struct hm_instance_selection *selection = builder->selection;
+    const struct hm_service *service = instance->service;
+    if ((selection->host && selection->host != instance->host) ||
+        (selection->with_vhosts && service->vhosts_count == 0) ||
+        (selection->not_passing && instance->served && instance->healthy) ||
+        (builder->is_resumed && is_host_before(instance->host, &selection->from))) {
+        return false;
+    }
+    return selection->tag.size == 0 || HM_FIND(service->tags, service->tags_count, tag,
+                                               hm_name_equal_nocase(&tag->name, &selection->tag));
+}
+
+static bool is_page_full(const struct page_builder *builder)
+{
+    return builder->page->count >= builder->limits->count ||
+           builder->bytes >= builder->limits->bytes;
+}
+
+static size_t estimate_bytes(const struct hm_instance_view *view)
+{
+    return ENTRY_BYTES + view->reason.size + view->split.size +
+           HM_SUM(view->sites, view->sites_count, site, site->vhost.size + 4u) +
+           HM_SUM(view->tags, view->tags_count, tag, tag->name.size + 1u) +
+           HM_SUM(view->vhosts, view->vhosts_count, vhost, vhost->name.size + 2u);
+}
+
+static void add_entry(struct page_builder *builder, const struct hm_catalog_instance *instance)
+{
+    struct hm_instance_page *page = builder->page;
+    const struct hm_service *service = instance->service;
+    const struct hm_instance_facts facts = hm_catalog_facts_of(instance->host, service);
+    const struct hm_availability of_service = hm_instance_set_evaluate(&builder->availability->all);
+    struct hm_instance_view view = {
+        .service = service->name,
+        .host_id = instance->host->id,
+        .host = instance->host->name,
+        .addr = instance->addr,
+        .weight = service->weight,
+        .health = (uint8_t)hm_min(service->health, HM_HEALTH_FAILING),
+        .condition = (uint8_t)facts.condition,
+        .rank = (uint8_t)hm_instance_rank(&facts, &builder->split, (struct hm_bytes){0}),
+        .verdict = (uint8_t)of_service.verdict,
+        .cause = (uint8_t)of_service.cause,
+        .split = builder->split_record,
+        .passing = instance->served && instance->healthy,
+        .tags = service->tags,
+        .tags_count = service->tags_count,
+        .vhosts = service->vhosts,
+        .vhosts_count = service->vhosts_count};
+    view.served = view.passing || fails_open(builder, &view);
+    view.reason = reason_of(builder, instance, view.served);
+    add_sites(builder, &view);
+    HM_APPEND(page->items, page->count) = (struct hm_listed_instance){.view = view};
+    page->work += HM_LISTING_ITEM_WORK;
+    builder->bytes += estimate_bytes(&view);
+    builder->last_listed = service;
+    builder->last_host = instance->host;
+}
+
+/* Adds a further address to the last entry. */
+static void add_address(struct page_builder *builder, const struct hm_catalog_instance *instance)
+{
+    struct hm_instance_page *page = builder->page;
+    struct hm_listed_instance *entry = &page->items[page->count - 1];
+    uint32_t capacity = instance->host->config->addresses_count - 1;
+    if (!entry->further) {
+        entry->further = hm_arena_alloc(&page->arena, capacity, sizeof *entry->further);
+    }
+    HM_ASSERT(entry->further_count < capacity && capacity <= FURTHER_ADDRESSES_MAX);
+    entry->further[entry->further_count++].addr = instance->addr;
+    builder->bytes += ADDRESS_BYTES;
+}
+
+static void list_instance(void *context, const struct hm_catalog_instance *instance)
+{
+    struct page_builder *builder = context;
+    struct hm_instance_page *page = builder->page;
+    page->work++;
+    if (page->has_more || !is_selected(builder, instance)) {
+        return;
+    }
+    if (instance->host == builder->last_host && instance->service == builder->last_listed) {
+        add_address(builder, instance);
+    } else if (instance->host != builder->last_host && is_page_full(builder)) {
+        page->has_more = true;
+        page->next = (struct hm_instance_position){instance->service->name, instance->host->name,
+                                                   instance->host->id};
+    } else {
+        add_entry(builder, instance);
+    }
+}
+
+static void list_service(struct page_builder *builder, const struct hm_name *name)
+{
+    const struct hm_catalog *catalog = builder->node->catalog;
+    const struct hm_indexed_service *offer =
+        hm_service_index_find(hm_catalog_offers(catalog), name);
+    if (!offer) {
+        return;
+    }
+    builder->is_resumed = hm_name_equal_nocase(name, &builder->selection->from.service);
+    builder->last_host = NULL;
+    builder->split_record = hm_service_split(builder->node->view, name, &builder->split);
+    builder->availability = hm_catalog_availability(catalog, offer);
+    builder->lost_sites = hm_catalog_lost_sites(catalog, name);
+    builder->has_last_resort_site =
+        HM_FIND(builder->availability->sites, builder->availability->site_count, site,
+                uses_last_resort(builder, name, site->vhost)) ||
+        HM_FIND(builder->lost_sites.items, builder->lost_sites.count, site,
+                uses_last_resort(builder, name, site->vhost));
+    hm_catalog_instances(catalog, name, survey_instance, builder);
+    hm_catalog_instances(catalog, name, list_instance, builder);
+    hm_setting_conflicts_fini(&builder->conflicts);
+}
+
+/* ---- the order of services ---- */
+
+/* A binary min-heap. A page needs only the first few names, and building a heap takes linear time,
+ * unlike sorting. */
+struct name_heap {
+    const struct hm_name **items;
+    size_t count;
+};
+
+static bool is_name_before(const struct hm_name *a, const struct hm_name *b)
+{
+    return strcasecmp(a->text, b->text) < 0;
+}
+
+static void sift_down(struct name_heap *heap, size_t parent)
+{
+    for (size_t child; (child = 2 * parent + 1) < heap->count; parent = child) {
+        const struct hm_name *moved = heap->items[parent];
+        if (child + 1 < heap->count && is_name_before(heap->items[child + 1], heap->items[child])) {
+            child++;
+        }
+        if (!is_name_before(heap->items[child], moved)) {
+            return;
+        }
+        heap->items[parent] = heap->items[child];
+        heap->items[child] = moved;
+    }
+}
+
+/* Removes and returns the first name, and removes its duplicates. The heap must not be empty. */
+static const struct hm_name *take_first_name(struct name_heap *heap)
+{
+    const struct hm_name *first = heap->items[0];
+    while (heap->count > 0 && !is_name_before(first, heap->items[0])) {
+        heap->items[0] = heap->items[--heap->count];
+        sift_down(heap, 0);
+    }
+    return first;
+}
+
+static void add_name(struct page_builder *builder, const struct hm_name *name,
+                     struct name_heap *heap)
+{
+    builder->page->work++;
+    if (!is_name_before(name, &builder->selection->from.service)) {
+        HM_APPEND(heap->items, heap->count) = name;
+    }
+}
+
+/* Returns the services that may have selected instances. The caller frees the items. */
+static struct name_heap collect_names(struct page_builder *builder)
+{
+    const struct hm_instance_selection *selection = builder->selection;
+    struct name_heap heap = {0};
+    if (selection->service_count > 0) {
+        HM_EACH(selection->services, selection->service_count, service) {
+            add_name(builder, &service->name, &heap);
+        }
+    } else if (selection->host) {
+        const struct hm_host_config *config = selection->host->config;
+        HM_EACH(config->services, config->services_count, service) {
+            add_name(builder, &service->name, &heap);
+        }
+    } else {
+        const struct hm_name *name;
+        for (size_t cursor = 0;
+             (name = hm_catalog_next_service(builder->node->catalog, &cursor));) {
+            add_name(builder, name, &heap);
+        }
+    }
+    for (size_t parent = heap.count / 2; parent > 0; parent--) {
+        sift_down(&heap, parent - 1);
+    }
+    return heap;
+}
+
+/* ---- a page ---- */
+
+void hm_instance_page_build(const struct hm_node *node,
+                            const struct hm_instance_selection *selection,
+                            const struct hm_instance_page_limits *limits,
+                            struct hm_instance_page *out)
+{
+    struct page_builder builder = {
+        .node = node, .selection = selection, .limits = limits, .page = out};
+    struct name_heap names = collect_names(&builder);
+    const size_t work_of_names = out->work;
+    while (names.count > 0 && !out->has_more) {
+        const struct hm_name *name = take_first_name(&names);
+        if (is_page_full(&builder) || out->work - work_of_names >= limits->work) {
+            out->has_more = true;
+            out->next = (struct hm_instance_position){.service = *name};
+        } else {
+            list_service(&builder, name);
+        }
+    }
+    hm_free(names.items);
+}
+
+void hm_instance_page_fini(struct hm_instance_page *page)
+{
+    hm_free(page->items);
+    hm_arena_fini(&page->arena);
+}

@@ -1,0 +1,124 @@
+#include "core/node/queries/member_listing.h"
+
+#include "core/node/consumer/initial_sync.h"
+#include "core/node/queries/listing_queue.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/outgoing_requests.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define MEMBERS_MAX 131072u /* capacity of the message members_reply */
+/* A query for a role with at most this many members does not wait behind large listings, because
+ * each announcement waits for such a query. */
+#define SHORT_LIST_MAX 256u
+
+static void add_word(char *words, size_t size, const char *word)
+{
+    size_t used = strlen(words);
+    snprintf(words + used, size - used, "%s%s", used ? "," : "", word);
+}
+
+static struct hm_bytes member_state(const struct hm_node *node, const struct hm_id *requester,
+                                    const struct hm_member *member, struct hm_arena *arena)
+{
+    char words[128] = "";
+    if (hm_id_equal(&member->id, requester)) {
+        add_word(words, sizeof words, "self");
+    }
+    if (node->control.raft) {
+        struct hm_id leader = hm_raft_leader(node->control.raft);
+        const struct hm_voter *voter = hm_raft_voter(node->control.raft, &member->id);
+        if (voter) {
+            add_word(words, sizeof words, voter->voting ? "voter" : "learner");
+        }
+        if (hm_id_equal(&leader, &member->id)) {
+            add_word(words, sizeof words, "leader");
+        }
+    }
+    switch (hm_swim_state(&node->swim, &member->id)) {
+    case HM_SWIM_STATE_SUSPECT:
+    case HM_SWIM_STATE_GONE:
+        add_word(words, sizeof words, "suspect");
+        break;
+    case HM_SWIM_STATE_STOPPING:
+        add_word(words, sizeof words, "stopping");
+        break;
+    default:
+        add_word(words, sizeof words, "alive");
+        break;
+    }
+    return hm_node_format_text(arena, "%s", words);
+}
+
+bool hm_member_listing_is_empty(const struct hm_node *node, struct hm_arena *arena,
+                                uint16_t *status, struct hm_bytes *reason)
+{
+    if (node->view->members.count) {
+        return false;
+    }
+    *status = HM_NOT_READY;
+    *reason =
+        hm_node_format_text(arena, "node %s is not a cluster member yet: see `hivemind status`",
+                            node->config.name.text);
+    return true;
+}
+
+bool hm_member_listing_is_loading(const struct hm_node *node)
+{
+    return !node->is_control && node->is_consumer && !hm_initial_sync_knows_state(node) &&
+           node->view->members.count;
+}
+
+static size_t count_members(const struct hm_members *members, const struct hm_name *role)
+{
+    return role->size ? hm_members_count_role(members, role->text) : members->count;
+}
+
+static size_t answer_members(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_name *role = &request->message->members_query.role;
+    const struct hm_members *members = &node->view->members;
+    /* "self" marks the node that the user queried, even if that node forwarded the query. */
+    const struct hm_origin *origin = hm_incoming_origin(node, request->token);
+    struct hm_id requester = !origin || origin->local ? node->id : origin->peer.id;
+    size_t count = count_members(members, role);
+    if (count > MEMBERS_MAX) {
+        hm_incoming_answer_status(node, request->token, HM_TOO_LARGE,
+                                  "cannot list more than %u members: select a role", MEMBERS_MAX);
+        return 0;
+    }
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message reply =
+        HM_MSG(members_reply, .epoch = node->view->epoch, .index = node->view->index);
+    struct hm_members_reply *out = &reply.members_reply;
+    out->members = hm_arena_alloc(&arena, count, sizeof *out->members);
+    out->members_count = (uint32_t)count;
+    struct hm_members_walk walk = {0};
+    for (size_t i = 0; i < count; i++) {
+        const struct hm_member *member =
+            role->size ? hm_members_next(members, role->text, &walk) : members->items[i];
+        out->members[i] = (struct hm_member_view){
+            .member = *member, .state = member_state(node, &requester, member, &arena)};
+    }
+    if (!hm_member_listing_is_empty(node, &arena, &out->status, &out->reason) &&
+        members->count < node->view->total) {
+        out->reason = hm_node_format_text(&arena, "node %s knows only %zu of the %llu members",
+                                          node->config.name.text, members->count,
+                                          (unsigned long long)node->view->total);
+    }
+    hm_incoming_answer(node, request->token, &reply);
+    return count * HM_LISTING_ITEM_WORK;
+}
+
+void hm_member_listing_on_query(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_members_query *query = &request->message->members_query;
+    if ((query->all && !node->control.raft) || hm_member_listing_is_loading(node)) {
+        hm_outgoing_forward(node, request->token, request->message);
+    } else if (count_members(&node->view->members, &query->role) <= SHORT_LIST_MAX) {
+        (void)answer_members(node, request);
+    } else {
+        hm_listing_queue_add(node, request, answer_members);
+    }
+}
