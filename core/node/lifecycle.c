@@ -5,7 +5,7 @@
 #include "core/node/dispatch.h"
 #include "core/node/host/local_services.h"
 #include "core/node/log_management/named_logs.h"
-#include "core/node/member/joining.h"
+#include "core/node/member/joining/joining.h"
 #include "core/node/member/known_members.h"
 #include "core/node/member/membership.h"
 #include "core/node/runtime/data_directory.h"

@@ -8,7 +8,7 @@
 #include "core/node/control/root_key_transfer.h"
 #include "core/node/dispatch.h"
 #include "core/node/log_management/named_logs.h"
-#include "core/node/member/joining.h"
+#include "core/node/member/joining/joining.h"
 #include "core/node/modules.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/data_format.h"

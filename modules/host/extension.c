@@ -1,7 +1,7 @@
 #include "modules/host/extension.h"
 
 #include "core/base/release.h"
-#include "core/cli/framework/module_loader.h"
+#include "core/cli/framework/plugin_loading/module_loader.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/base/release.h"
-#include "core/cli/framework/module_loader.h"
+#include "core/cli/framework/plugin_loading/module_loader.h"
 #include "modules/http/module_route.h"
 
 #include <stdlib.h>

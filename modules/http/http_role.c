@@ -1,7 +1,7 @@
 /* The `http` role, which runs the HTTP thread's queries on the node's thread. */
 #include "core/base/memory.h"
 #include "core/base/words.h"
-#include "core/cli/framework/module_loader.h"
+#include "core/cli/framework/plugin_loading/module_loader.h"
 #include "modules/http/all_routes.h"
 #include "modules/http/api.h"
 #include "modules/http/listener.h"

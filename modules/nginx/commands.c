@@ -2,7 +2,7 @@
  * and list them (ngx_hivemind/https/certificate_records.c). */
 #include "core/base/utf8.h"
 #include "core/base/words.h"
-#include "core/cli/framework/module_commands.h"
+#include "core/cli/framework/plugin_loading/module_commands.h"
 #include "core/io/os/text_file.h"
 #include "core/local_system/program.h"
 #include "modules/lib/nginx_protocol/requests.h"

@@ -2,7 +2,7 @@
  * in a temporary directory. */
 #include "core/cli/commands/run.h"
 #include "core/cli/framework/cli.h"
-#include "core/cli/framework/module_loader.h"
+#include "core/cli/framework/plugin_loading/module_loader.h"
 #include "core/conf/quoting.h"
 #include "core/conf/value.h"
 #include "core/io/os/socket.h"

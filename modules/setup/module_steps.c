@@ -1,5 +1,5 @@
 /* Runs the setup steps that modules declare (hivemind/admin.h). */
-#include "core/cli/framework/admin_hooks.h"
+#include "core/cli/framework/plugin_loading/admin_hooks.h"
 #include "modules/setup/steps.h"
 
 #define REQUEST_MS 5000

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/crypto/signatures.h"
-#include "core/node/member/joining.h"
+#include "core/node/member/joining/joining.h"
 #include "core/node/runtime/envelope.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"

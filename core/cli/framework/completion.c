@@ -4,7 +4,7 @@
 #include "core/base/words.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/help_topics.h"
-#include "core/cli/framework/module_loader.h"
+#include "core/cli/framework/plugin_loading/module_loader.h"
 #include "core/local_system/program.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
  * values. */
 #pragma once
 
-#include "core/cli/framework/module_loader.h"
+#include "core/cli/framework/plugin_loading/module_loader.h"
 #include "core/conf/parser.h"
 #include "core/conf/printer.h"
 #include "core/io/disk/key_file.h"

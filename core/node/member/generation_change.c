@@ -5,7 +5,7 @@
 #include "core/node/member/known_members.h"
 
 #include "core/node/control/recovery.h"
-#include "core/node/member/joining.h"
+#include "core/node/member/joining/joining.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_permissions.h"

@@ -7,7 +7,7 @@
 #include "core/node/control/join_requests.h"
 #include "core/node/control/member_removal.h"
 #include "core/node/member/generation_change.h"
-#include "core/node/member/joining.h"
+#include "core/node/member/joining/joining.h"
 #include "core/node/member/known_members.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_permissions.h"

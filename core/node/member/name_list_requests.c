@@ -2,7 +2,7 @@
 
 #include "core/node/control/key_commands.h"
 #include "core/node/member/feature_level.h"
-#include "core/node/member/join_tokens.h"
+#include "core/node/member/joining/join_tokens.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/state/name_lists.h"

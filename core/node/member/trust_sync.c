@@ -4,7 +4,7 @@
 #include "core/node/control/event_log.h"
 #include "core/node/control/recovery.h"
 #include "core/node/control/root_key_transfer.h"
-#include "core/node/member/joining.h"
+#include "core/node/member/joining/joining.h"
 #include "core/node/member/known_members.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/generation.h"

@@ -4,7 +4,7 @@
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/host/local_services.h"
-#include "core/node/member/joining.h"
+#include "core/node/member/joining/joining.h"
 #include "core/node/member/known_members_internal.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/peers.h"

@@ -11,7 +11,7 @@
 #include "core/node/host/local_services.h"
 #include "core/node/member/feeds.h"
 #include "core/node/member/generation_change.h"
-#include "core/node/member/joining.h"
+#include "core/node/member/joining/joining.h"
 #include "core/node/member/known_members.h"
 #include "core/node/member/trust_sync.h"
 #include "core/node/runtime/data_directory.h"

@@ -9,7 +9,7 @@
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/queries/health_text.h"
 #include "core/node/log_management/named_logs.h"
-#include "core/node/member/joining.h"
+#include "core/node/member/joining/joining.h"
 #include "core/node/modules.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/incoming_requests.h"

@@ -1,5 +1,5 @@
 /* Tests how the host role applies the container lists that the label reader sends. */
-#include "core/cli/framework/module_loader.h"
+#include "core/cli/framework/plugin_loading/module_loader.h"
 #include "modules/containers/messages.def"
 #include "modules/host/extension.h"
 #include "modules/host/tests/host_steps.h"

@@ -1,5 +1,5 @@
 /* `hivemind traffic`: shows the requests, errors and response times of the last minute. */
-#include "core/cli/framework/module_commands.h"
+#include "core/cli/framework/plugin_loading/module_commands.h"
 #include "core/wire/traffic_requests.h"
 #include "modules/control/commands.h"
 

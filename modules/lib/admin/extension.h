@@ -4,7 +4,7 @@
  * their functions. Those functions must not have global state. */
 #pragma once
 
-#include "core/cli/framework/admin_hooks.h"
+#include "core/cli/framework/plugin_loading/admin_hooks.h"
 
 /* Without these modules, a setup or a diagnosis would be incomplete. */
 static const char *const hm_admin_required_modules[] = {"dns_admin", "nginx"};

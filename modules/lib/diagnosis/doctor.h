@@ -2,7 +2,7 @@
  * Checks never change anything. */
 #pragma once
 
-#include "core/cli/framework/admin_hooks.h"
+#include "core/cli/framework/plugin_loading/admin_hooks.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/node_paths.h"
 #include "core/cli/framework/settings_reader.h"

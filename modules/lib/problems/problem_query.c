@@ -1,6 +1,6 @@
 #include "modules/lib/problems/problem_query.h"
 
-#include "core/cli/framework/module_loader.h"
+#include "core/cli/framework/plugin_loading/module_loader.h"
 #include "modules/lib/problems/cluster_problems.h"
 
 #include <hivemind/system.h>

@@ -1,7 +1,7 @@
 /* Tests joins, including concurrent joins that the leader commits in one batch. */
 #include "core/base/hash.h"
 #include "core/node/control/join_requests.h"
-#include "core/node/member/joining.h"
+#include "core/node/member/joining/joining.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/wire/legacy_phrases.h"

@@ -3,7 +3,7 @@
 #include "core/cli/commands/events/event_cursor.h"
 #include "core/cli/commands/events/service_watch.h"
 #include "core/cli/framework/cli.h"
-#include "core/cli/framework/module_loader.h"
+#include "core/cli/framework/plugin_loading/module_loader.h"
 #include "core/local_system/program.h"
 #include "core/output/request_builder.h"
 #include "core/output/service_errors.h"

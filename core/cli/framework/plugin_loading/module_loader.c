@@ -1,4 +1,4 @@
-#include "core/cli/framework/module_loader.h"
+#include "core/cli/framework/plugin_loading/module_loader.h"
 
 #include "core/base/memory.h"
 #include "core/io/os/directory_listing.h"

@@ -1,6 +1,6 @@
 /* Joining a cluster: which addresses the joining node contacts, and how it handles the
  * responses. */
-#include "core/node/member/joining.h"
+#include "core/node/member/joining/joining.h"
 #include "core/node/control/event_log.h"
 
 #include "core/base/words.h"

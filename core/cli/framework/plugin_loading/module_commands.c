@@ -1,10 +1,10 @@
 /* Commands of modules: turns the command table of a module into commands like the core's, and
  * implements the functions of hivemind/command.h, which such commands call. */
-#include "core/cli/framework/module_commands.h"
+#include "core/cli/framework/plugin_loading/module_commands.h"
 
 #include "core/base/memory.h"
 #include "core/base/secrets.h"
-#include "core/cli/framework/module_loader.h"
+#include "core/cli/framework/plugin_loading/module_loader.h"
 #include "core/conf/value.h"
 #include "core/wire/message.h"
 

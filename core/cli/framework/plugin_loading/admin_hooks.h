@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/cli/framework/cli.h"
-#include "core/cli/framework/module_loader.h"
+#include "core/cli/framework/plugin_loading/module_loader.h"
 
 #include <hivemind/admin.h>
 

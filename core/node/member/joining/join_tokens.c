@@ -1,4 +1,4 @@
-#include "core/node/member/join_tokens.h"
+#include "core/node/member/joining/join_tokens.h"
 
 #include "core/crypto/enroll_frames.h"
 #include "core/node/runtime/incoming_requests.h"

@@ -1,4 +1,4 @@
-#include "core/cli/framework/admin_hooks.h"
+#include "core/cli/framework/plugin_loading/admin_hooks.h"
 
 #include "core/base/assert.h"
 #include "core/base/utf8.h"
