@@ -5,9 +5,9 @@
 
 #include "core/base/words.h"
 #include "core/node/catalog/catalog.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/consumer/lite_hosts.h"
-#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/host/local_services.h"
 #include "core/node/log_management/named_logs.h"
 #include "core/node/member/feature_level.h"

@@ -8,9 +8,9 @@
 #include "core/node/catalog/service_counts.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/control/control_status.h"
+#include "core/node/modules.h"
 #include "core/node/queries/health_text.h"
 #include "core/node/queries/listing_queue.h"
-#include "core/node/modules.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/wire/metrics_text.h"
 

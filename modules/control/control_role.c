@@ -10,8 +10,8 @@
 #include "modules/control/setting_review.h"
 #include "modules/control/shared_ports.h"
 #include "modules/control/short_lived_tokens.h"
-#include "modules/control/traffic_splits/split_requests.h"
 #include "modules/control/traffic_figures/traffic_collector.h"
+#include "modules/control/traffic_splits/split_requests.h"
 #include "modules/modules.h"
 
 struct control_role {

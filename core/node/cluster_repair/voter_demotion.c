@@ -1,9 +1,10 @@
 /* Demotes a voter whose configuration no longer has role control. The other nodes may need its
  * vote, and it may have the only copy of a log. The node therefore keeps running as a control
  * node, and its member record shows that it is giving up the role. The leaders of its logs
- * replace it with other control nodes as soon as those have caught up (log_management/voter_selection.c).
- * When no log needs the node, it quarantines its control data and restarts without the role.
- * Several nodes can give up the role concurrently, because the log serializes the changes. */
+ * replace it with other control nodes as soon as those have caught up
+ * (log_management/voter_selection.c). When no log needs the node, it quarantines its control data
+ * and restarts without the role. Several nodes can give up the role concurrently, because the log
+ * serializes the changes. */
 #include "core/node/cluster_repair/cluster_repair.h"
 
 #include "core/node/log_management/named_logs.h"

@@ -2,8 +2,8 @@
  * the log and disk of the responding node. */
 #include "core/node/control/control_status.h"
 
-#include "core/node/control/cluster_bootstrap.h"
 #include "core/node/cluster_repair/cluster_repair.h"
+#include "core/node/control/cluster_bootstrap.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"

@@ -1,10 +1,10 @@
 /* Join requests. The contacted member forwards a join to the leader, which probes each joining
  * node (joiner) and commits the joins in batches. */
 #include "core/node/control/join_requests.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/control/cluster_bootstrap.h"
 #include "core/node/control/key_commands.h"
 #include "core/node/control/proposals.h"
-#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/outgoing_requests.h"

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "core/gossip/join_batch.h"
-#include "core/node/control/join_reachability.h"
 #include "core/node/cluster_repair/cluster_repair.h"
+#include "core/node/control/join_reachability.h"
 #include "core/node/runtime/node_struct.h"
 
 void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *request);

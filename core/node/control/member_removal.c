@@ -4,9 +4,9 @@
 
 #include "core/base/hash.h"
 #include "core/base/memory.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/control/member_removal_internal.h"
 #include "core/node/control/proposals.h"
-#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"

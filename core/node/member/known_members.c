@@ -4,9 +4,9 @@
 #include "core/node/member/known_members.h"
 
 #include "core/node/catalog/catalog.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/consumer/lite_hosts.h"
-#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/member/known_members_internal.h"
 #include "core/node/member/user_events.h"
 #include "core/node/runtime/data_directory.h"

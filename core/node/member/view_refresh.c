@@ -1,8 +1,8 @@
 /* Fetches a new slice from the control plane when events cannot repair the current slice. */
 #include "core/node/member/known_members.h"
 
-#include "core/node/consumer/initial_sync.h"
 #include "core/node/cluster_repair/cluster_repair.h"
+#include "core/node/consumer/initial_sync.h"
 #include "core/node/host/local_services.h"
 #include "core/node/member/joining/joining.h"
 #include "core/node/member/known_members_internal.h"

@@ -2,12 +2,12 @@
  * problem. */
 #include "core/node/queries/health_text.h"
 
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/consumer/state_cache.h"
 #include "core/node/control/cluster_bootstrap.h"
 #include "core/node/control/member_removal.h"
 #include "core/node/control/recovery.h"
-#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/host/local_services.h"
 #include "core/node/member/feeds.h"
 #include "core/node/member/generation_change.h"

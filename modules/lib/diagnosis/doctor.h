@@ -2,9 +2,9 @@
  * Checks never change anything. */
 #pragma once
 
-#include "core/cli/framework/plugin_loading/admin_hooks.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/node_paths.h"
+#include "core/cli/framework/plugin_loading/admin_hooks.h"
 #include "core/cli/framework/settings_reader.h"
 #include "core/local_system/port_owner.h"
 #include "core/wire/node_conditions.h"

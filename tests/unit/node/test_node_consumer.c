@@ -1,7 +1,7 @@
 /* Tests a consumer whose peers lag behind it or reply late. The consumer's state and responses
  * must never regress to an older version. */
-#include "core/node/consumer/initial_sync.h"
 #include "core/node/cluster_repair/cluster_repair.h"
+#include "core/node/consumer/initial_sync.h"
 #include "core/node/member/joining/joining.h"
 #include "core/node/member/known_members.h"
 #include "tests/unit/node/consumer_world.h"

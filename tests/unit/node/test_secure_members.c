@@ -1,7 +1,7 @@
 /* Tests what compromised members can do before and after `revoke` (docs/security/index.md). */
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/control/recovery.h"
-#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/trusted_nodes_internal.h"
 #include "core/wire/message.h"

@@ -4,12 +4,12 @@
 #include "core/node/control/event_log.h"
 
 #include "core/base/words.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/control/cluster_bootstrap.h"
 #include "core/node/control/join_requests.h"
 #include "core/node/control/proposals.h"
 #include "core/node/control/recovery.h"
-#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/member/known_members.h"
 #include "core/node/member/user_events.h"
 #include "core/node/runtime/data_directory.h"
