@@ -184,7 +184,7 @@ PLUGIN_WORD_EXCEPTIONS = {
     ("core/base", "vip"): "the same table has the former name of the help topic",
     ("core/conf", "nginx"): "nginx shares the escapes of YAML, so one function quotes values for both",
     ("core/include/hivemind", "nginx"): "virtual host claims stay in the core, and plugins must find the nodes that serve them",
-    ("core/node", "nginx"): "the node in nginx holds the catalog without a quorum, and is installed by a package, not as a role",
+    ("core/node core/node/queries", "nginx"): "the node in nginx holds the catalog without a quorum, and is installed by a package, not as a role",
     ("core/node/member*", "nginx"): "the advice after a refused join depends on which of the machine's two keys was refused",
     ("core/node/runtime", "store"): "a node orders its writes to the store even if it does not load the module",
     ("core/output", "nginx"): "a failed machine and its node NAME-nginx are reported as one failure",

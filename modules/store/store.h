@@ -8,8 +8,9 @@
 #include "modules/store/write_order.h"
 #include <hivemind/ordered_request.h>
 
-#define HM_STORE_FORWARDED_MAX 16384u /* number of forwarded writes remembered for deduplication \
-                                       */
+#define HM_STORE_FORWARDED_MAX                                        \
+    16384u /* number of forwarded writes remembered for deduplication \
+            */
 
 /* The files of a replica. The struct outlives the open files, because jobs may still refer to
  * it. */

@@ -17,8 +17,9 @@
 #define OVERLAP_EVENTS     64u /* number of verified events that a check reads again */
 /* After this many unanswered checks, the control plane may have moved. */
 #define UNANSWERED_CHECKS_MAX 8u
-#define SILENT_MS             5000u /* interval between checks after UNANSWERED_CHECKS_MAX unanswered checks \
-                                     */
+#define SILENT_MS                                                                  \
+    5000u /* interval between checks after UNANSWERED_CHECKS_MAX unanswered checks \
+           */
 
 struct hm_feed_checks {
     struct feed_check {
