@@ -383,6 +383,7 @@ def test_alerts():
         check_alerts(control)
 
 
+@pytest.mark.slow
 def test_ansible():
     """The first machine manages all four. The fourth machine is not a control node."""
     with contextlib.ExitStack() as stack:
@@ -459,6 +460,7 @@ def pack_programs(path):
             archive.add(machine.BUILD / program, f"hivemind-0.7.0-linux-x86_64/bin/{name}")
 
 
+@pytest.mark.slow
 def test_container():
     """A cluster of two containers, with a third machine that has no node."""
     with contextlib.ExitStack() as stack:
@@ -507,6 +509,7 @@ def test_container():
         assert " m2 " not in one.run("podman exec hivemind hivemind members --all").stdout
 
 
+@pytest.mark.slow
 def test_nginx_container():
     """The image begins with this machine's Debian, since no registry can be reached."""
     package = next((machine.BUILD / "deb").glob("libnginx-mod-http-hivemind_*.deb"), None)
