@@ -523,7 +523,7 @@ def test_ten_thousand_members(node, browser):
         return (used_ms() - start) / 5
 
     # The metric includes the page's periodic tasks, of which more fall into a measurement on a busy machine.
-    typed = min(measure_key_ms() for _ in range(3))
+    _, typed, _ = sorted(measure_key_ms() for _ in range(3))
     print(f"a key typed: {typed:.0f} ms")
     assert typed < 200, typed
     browser.run("$('map').focus()")
