@@ -246,9 +246,9 @@ resolver_for_tests() {
 # packages_of SCRIPT..: prints the packages that the scripts name in lines `# packages: ..`.
 packages_of() { sed -n 's/^# packages: //p' "$@"; }
 
-# bench_scripts and fuzzer_sources print the paths of all benchmarks and fuzzers, including those of modules.
+# bench_scripts and fuzzer_corpora print one path for each benchmark and fuzzer, including those of modules.
 bench_scripts() { ls tests/bench/*.sh modules/*/tests/bench/*.sh 2>/dev/null || true; }
-fuzzer_sources() { ls tests/fuzz/fuzz_*.c modules/{,dns/}*/tests/fuzz_*.c 2>/dev/null || true; }
+fuzzer_corpora() { ls tests/fuzz/*.tar modules/{,dns/}*/tests/*.tar 2>/dev/null || true; }
 
 # configure DIR [MESON-ARGUMENT..]: runs `meson setup`, unless neither the arguments nor the installed
 # packages have changed since the last time. (Meson does not notice by itself when an optional library
@@ -468,7 +468,7 @@ do_sim() {
 
 do_fuzz() {
     local seconds=60 name chosen
-    chosen=$(fuzzer_sources | sed 's|.*/fuzz_||; s|\.c$||' | sort)
+    chosen=$(fuzzer_corpora | sed 's|.*/||; s|\.tar$||' | sort)
     if [[ ${1:-} =~ ^[^0-9] ]]; then
         grep -qxF -e "$1" <<<"$chosen" ||
             usage_error "fuzz: no fuzzer \"$1\"; there are:"$'\n'"$chosen"
