@@ -389,6 +389,8 @@ TEST(test_only_a_control_node_proves_that_a_node_is_a_clone)
                     .reason = hm_bytes_of_text(refusal->reason), .cluster = node->cluster));
         assert_true(status_has(node, refusal->reason));
         assert_int_equal(has_status_field(&cluster, OTHER, "joining.clone"), refusal->is_proof);
+        const char *obstacle = hm_joining_obstacle(node);
+        assert_int_equal(obstacle && strcmp(obstacle, "copy") == 0, refusal->is_proof);
     }
     finish(&cluster);
 }

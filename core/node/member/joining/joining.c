@@ -732,7 +732,7 @@ static void record_refusal_reason(struct hm_node *node, const struct hm_sender *
     bool is_revoked = status == HM_CONFLICT && is_proved;
     bool is_clone = status == HM_DENIED && is_proved && hm_phrase_refuses_clone(reason);
     const char *obstacle =
-        status == HM_DENIED && !is_proved ? NULL : hm_joining_obstacle_of((uint16_t)status);
+        status == HM_DENIED && !is_clone ? NULL : hm_joining_obstacle_of((uint16_t)status);
     if (status == HM_REMOVED) {
         hm_buf_append_text(&why, HM_PHRASE_NOT_AUTHORIZED);
     } else if (status == HM_CONFLICT) {
