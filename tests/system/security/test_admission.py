@@ -154,3 +154,15 @@ def test_revoking_a_running_control_node_needs_confirmation():
         result = revoke("yes\n")
         assert result.returncode == 0 and "running control node" in result.stderr, result
         assert "Urgent" in result.stdout and "root key" in result.stdout and len(result.stdout.splitlines()) <= 6
+
+
+def test_revoking_a_stopped_control_node_needs_no_confirmation():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        c2 = cluster.admit("c2", "control")
+        until("c2 replicates the log", lambda: "learner" in run_ok(c1, "members", "--all"))
+        c2.stop()
+        until("c1 has noticed the stop", lambda: "learner,alive" not in run_ok(c1, "members", "--all"))
+        result = subprocess.run([HIVEMIND, "revoke", "c2", "--socket", c1.socket], input="", env=ENVIRONMENT,
+                                capture_output=True, text=True, timeout=30, check=False)
+        assert result.returncode == 0 and "running control node" not in result.stderr, result

@@ -417,6 +417,14 @@ int hm_revoke_members_of(struct hm_invocation *invocation, uint32_t token)
     return send_revocation(invocation, (struct hm_key_command){.token = token}, "");
 }
 
+/* The state of a member is a list of keywords, such as "voter,stopping". */
+static bool is_stopping(const struct hm_member_view *member)
+{
+    const char *keyword = "stopping";
+    return member->state.size &&
+           memmem(member->state.data, member->state.size, keyword, strlen(keyword));
+}
+
 /* Asks for confirmation if NAME is a control node that is running. Fails without asking if the
  * local node is not a control node, and therefore cannot revoke. */
 static int confirm_control_node(struct hm_invocation *invocation, const struct hm_name *name)
@@ -431,8 +439,7 @@ static int confirm_control_node(struct hm_invocation *invocation, const struct h
         code == EXIT_OK ? HM_FIND(reply.members_reply.members, reply.members_reply.members_count,
                                   one, hm_name_equal_nocase(&one->member.name, name))
                         : NULL;
-    if (!found || !hm_member_has_role(&found->member, "control") ||
-        hm_bytes_has_prefix(found->state, hm_bytes_of_text("stopping"))) {
+    if (!found || !hm_member_has_role(&found->member, "control") || is_stopping(found)) {
         return code;
     }
     const struct hm_member_view *self = hm_client_find_self(&reply.members_reply);
