@@ -415,10 +415,12 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
     }
     bool unsent = pc->connection == NULL || !request->upstream->request_sent;
     if (state & NGX_PEER_FAILED) {
-        /* After a stale connection nginx grants one more try, which may use the same endpoint. */
-        end_try(request, is_stale(pc, request) ? HM_BALANCE_UNTRIED
-                         : unsent              ? ngx_hivemind_classify_connect_failure(peer)
-                                               : HM_BALANCE_FAILED);
+        /* nginx grants one more try if `cached` is set, and that try may use the same endpoint.
+         * Only a stale connection justifies the extra try. */
+        pc->cached = is_stale(pc, request);
+        end_try(request, pc->cached ? HM_BALANCE_UNTRIED
+                         : unsent   ? ngx_hivemind_classify_connect_failure(peer)
+                                    : HM_BALANCE_FAILED);
     } else {
         /* The client hung up before the response. The endpoint has only failed if it did not accept
          * the connection in time. */
