@@ -5,7 +5,7 @@ import typing
 
 from model_balancing import Pool
 from model_names import CLIENTS, INTERNET, matching_sites
-from model_state import ALLOWLIST, PUBLIC, REDIRECT, Route
+from model_state import ALLOWLIST, PUBLIC, REDIRECT, STORED, Route
 
 
 class Request(typing.NamedTuple):
@@ -76,14 +76,16 @@ class Router:
                 for prefix in sorted({route.prefix for route in routes})]
 
     def site_access(self, client, site):
-        allowlists = [rule.value for rule in self.rules if (rule.site, rule.setting) == (site, ALLOWLIST)]
+        allowlists = [rule.value for rule in self.rules if (rule.site, rule.setting) == (site, ALLOWLIST) and rule.value != STORED]
         if allowlists:
             return {all(is_on_allowlist(client, allowlist) for allowlist in allowlists)}
         return {is_on_allowlist(client, allowlist) for allowlist in self.state.stored_allowlists(site)}
 
     def service_access(self, client, service):
-        """Returns one decision for each site of a route's target."""
-        return [self.site_access(client, site) for site in {rule.site for rule in self.rules if rule.service == service}]
+        """Returns one decision for each site of a route's target. A failed host retains its allowlists, not its sites."""
+        sites = {site for instance in self.state.instances(service) for site in instance.sites}
+        sites |= {rule.site for rule in self.state.committed.retained if (rule.service, rule.setting) == (service, ALLOWLIST)}
+        return [self.site_access(client, site) for site in sites]
 
     def is_same_application(self, service, other):
         endpoints = {instance.endpoint for instance in self.state.instances(service)}

@@ -12,7 +12,7 @@ from model_names import (BETA, GUEST, HOSTS, INTERNET, INTRUDER, OFFICE, PANEL, 
                          SUBDOMAIN, WILDCARD, WWW, domain_of)
 from model_reports import cause_of
 from model_routing import Request, Router
-from model_state import PUBLIC, Registration, Route, State
+from model_state import PUBLIC, STORED, Registration, Route, State
 from model_steps import ImpossibleStep, Step, apply_step, format_announcement, sites_to_take_over
 
 CANDIDATES_PER_SEED = 36
@@ -45,7 +45,7 @@ def situations_of(state, step):
                   ("step", step.verb, cause), ("shares", len(pool.distribution()), bool(pool.split), bool(pool.empty_shares()))}
         found |= {("instance", state.condition(instance), pool.rank(instance), pool.accepts_connections(instance),
                    bool(pool.cookie_name(False))) for instance in pool.instances}
-        retained = frozenset(rule.setting for rule in state.committed.retained if rule.site == site)
+        retained = frozenset(rule.setting for rule in state.committed.retained if rule.site == site and rule.value != STORED)
         denied = tuple(router.expect(Request("guest", domain_of(site), path)).is_denied for path in ("/", "/admin"))
         allowlists = {instance.allowlist for instance in state.announcers(site)} - {PUBLIC}
         found |= {("access", denied, retained, len(allowlists)), ("routes", denied, *router.routes(site))}

@@ -12,6 +12,7 @@ from model_names import HOSTS, PORTS, SUBDOMAIN, WILDCARD
 # The settings of a site. Each route prefix is a further setting. The redirect of a site that is served directly is None.
 ALLOWLIST, REDIRECT = "allowlist", "redirect"
 PUBLIC = ()
+STORED = "stored"  # the allowlist of a failed instance that relied on the stored allowlist of its site
 
 
 class Route(typing.NamedTuple):
@@ -261,6 +262,8 @@ class State:
             if not self.instances(instance.service):
                 self.committed.lost[instance.service] = host
             for site in instance.sites:
+                if not instance.allowlist and site in self.committed.stored:
+                    self.committed.retained.add(Rule(host, instance.service, site, ALLOWLIST, STORED))
                 if not self.announcers(site):
                     self.committed.reserved[site] = instance.service
                     self.committed.lost[site] = self.committed.last_hosts[site] = host
