@@ -3,6 +3,7 @@
 import argparse
 import pathlib
 import random
+import signal
 import sys
 import time
 
@@ -75,7 +76,14 @@ def parse_options():
     return options
 
 
+def exit_with_cleanup(number, _):
+    """nginx leaves the process group, so only the cleanup stops nginx. `timeout` sends its signal twice."""
+    signal.signal(number, lambda *_: None)
+    sys.exit(128 + number)
+
+
 def main():
+    signal.signal(signal.SIGTERM, exit_with_cleanup)
     options = parse_options()
     require("root", "nginx", "nginx_module")
     exit_code = 0
