@@ -11,9 +11,10 @@
 #define HM_FEATURE_1_0 7u
 #define HM_FEATURE_1_1 8u
 #define HM_FEATURE_1_2 9u
+#define HM_FEATURE_1_3 10u
 
 /* The highest level that this release supports. */
-#define HM_FEATURE_LEVEL HM_FEATURE_1_2
+#define HM_FEATURE_LEVEL HM_FEATURE_1_3
 /* The lowest level that this release accepts; lower levels belong to releases 0.x. A data directory
  * below this level is refused, and no cluster is bootstrapped below it. */
 #define HM_FEATURE_OLDEST HM_FEATURE_1_0

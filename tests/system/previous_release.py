@@ -12,9 +12,9 @@ from cluster import BUILD
 from paths import ROOT
 from requirements import require, skip
 
-VERSION = "1.1.0"
-COMMIT = "56aadb64011a67e00515b682d14da02d78df3c2b"
-FEATURE_LEVEL = 8
+VERSION = "1.2.0"
+COMMIT = "b988ea093f656831196b066b95b33db0c90d2a11"
+FEATURE_LEVEL = 9
 
 
 def read_build_option(name):
