@@ -23,6 +23,23 @@ add_project_arguments('-Wshadow', '-Wconversion', '-Wformat-security',
 add_project_arguments(meson.get_compiler('c').get_supported_arguments('-Wno-c2x-extensions'),
   language: 'c')
 
+# Exploit mitigations. CFLAGS follow these flags on the command line, so CFLAGS can override them.
+hardening_args = compiler.get_supported_arguments('-fstack-protector-strong', '-fstack-clash-protection',
+  host_machine.cpu_family() == 'aarch64' ? '-mbranch-protection=standard' : '-fcf-protection')
+# Fortified functions require optimization, and hide calls from the sanitizers. If CFLAGS or the toolchain have chosen
+# a level, that level stays.
+is_optimized = get_option('optimization') not in ['0', 'plain']
+foreach argument : get_option('c_args')
+  if argument.startswith('-O')
+    is_optimized = argument != '-O0'
+  endif
+endforeach
+has_fortify_level = compiler.compiles('int level = _FORTIFY_SOURCE;', args: '-O2', name: 'predefined _FORTIFY_SOURCE')
+if is_optimized and get_option('b_sanitize') == 'none' and not has_fortify_level
+  add_project_arguments('-D_FORTIFY_SOURCE=2', language: 'c')
+endif
+add_project_arguments(hardening_args, language: 'c')
+
 # Packed relocations (DT_RELR) need one bit per pointer instead of 24 bytes. A libc that defines DT_RELR can load them.
 if meson.get_compiler('c').has_header_symbol('elf.h', 'DT_RELR')
   add_project_link_arguments(meson.get_compiler('c').get_supported_link_arguments('-Wl,-z,pack-relative-relocs'), language: 'c')
