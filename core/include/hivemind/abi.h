@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define HM_ABI        14u /* release 1.2 */
+#define HM_ABI        15u /* release 1.3 */
 #define HM_ABI_OLDEST 12u /* release 1.0 */
 
 /* Returns true if this release can load a module that was built for `abi`. */
