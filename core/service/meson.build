@@ -9,6 +9,7 @@ service_sources = files(
   'lost_check.c',
   'name_list.c',
   'service_rules.c',
+  'site_declaration.c',
   'site_settings.c',
   'split_protocols.c',
   'tags.c',

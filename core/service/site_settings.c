@@ -80,7 +80,7 @@ const char *hm_sticky_cookie_parse(struct hm_bytes tag, struct hm_sticky_cookie 
 
 /* The proxy compares a prefix with the decoded and normalized path, so any other form of the prefix
  * would never match. */
-static const char *find_prefix_error(struct hm_bytes prefix)
+const char *hm_path_prefix_error(struct hm_bytes prefix)
 {
     if (prefix.data[prefix.size - 1] == '/') {
         return prefix.size == 1 ? "the prefix cannot be '/': announce the virtual host with that "
@@ -116,7 +116,7 @@ const char *hm_path_route_error(struct hm_bytes route)
     if (equals_nocase(hm_name_bytes(&service), HM_SITES_SERVICE)) {
         return "that service is the proxy itself, so the route would be a loop";
     }
-    return find_prefix_error(prefix);
+    return hm_path_prefix_error(prefix);
 }
 
 const char *hm_path_route_make_tags(const char *text, struct hm_buf *route_tag,
@@ -205,7 +205,7 @@ static const char *find_tag_error(const char *tag)
     struct hm_sticky_cookie cookie;
     if (is_strip_prefix(tag)) {
         const char *prefix = tag + strlen(HM_STRIP_PREFIX_TAG);
-        return *prefix == '/' ? find_prefix_error(hm_bytes_of_text(prefix))
+        return *prefix == '/' ? hm_path_prefix_error(hm_bytes_of_text(prefix))
                               : "expected the prefix of a route, such as /api";
     }
     return is_route(tag)    ? hm_path_route_error(hm_bytes_of_text(tag + strlen(HM_PATH_ROUTE_TAG)))

@@ -46,6 +46,9 @@ struct hm_sticky_cookie {
  * NULL, or a static error message; `out` is then undefined. */
 HM_MUST_USE const char *hm_sticky_cookie_parse(struct hm_bytes tag, struct hm_sticky_cookie *out);
 
+/* Returns NULL if `prefix`, which begins with a slash, is a valid prefix of a route, and otherwise
+ * a static error message. */
+HM_MUST_USE const char *hm_path_prefix_error(struct hm_bytes prefix);
 /* Returns NULL if `route` is a valid "/PREFIX=SERVICE", and otherwise a static error message. The
  * last equals sign separates the two parts. */
 HM_MUST_USE const char *hm_path_route_error(struct hm_bytes route);

@@ -3,4 +3,4 @@ state_sources = files('allowed_vhosts.c', 'removal_brake.c', 'claim_table.c', 'c
   'authorization.c', 'authorization_rules.c', 'admission_rules.c', 'name_lists.c', 'name_list_rules.c', 'revoke_rules.c', 'pause_history.c', 'retained_rules.c', 'rule_retention.c', 'rule_sets.c')
 state_lib = static_library('hm_state', state_sources,
   dependencies: [log, gossip, push])
-state = declare_dependency(link_with: state_lib, dependencies: [log, gossip, push])
+state = declare_dependency(link_with: state_lib, dependencies: [log, gossip, push, conf])

@@ -13,6 +13,12 @@
 #define HM_VHOSTS_MAX 64u
 /* Virtual hosts that one host may claim. */
 #define HM_STATE_CLAIMS_MAX 1024u
+/* Per declared site. */
+#define HM_SITE_ROUTES_MAX    32u
+#define HM_SITE_REDIRECTS_MAX 64u
+#define HM_SITE_EXCLUSIVE_MAX 64u
+/* Names, including redirects, that one request may declare or delete. */
+#define HM_SITE_CHANGES_MAX 1024u
 /* Names in a list of the members that run an older release. */
 #define HM_OLDER_NAMES_MAX 8u
 /* Limits of a user event, chosen so that the event and its envelope fit into one datagram. */

@@ -1,0 +1,225 @@
+#include "core/service/site_declaration.h"
+
+#include "core/conf/networks.h"
+#include "core/service/site_settings.h"
+
+#include <hivemind/sites.h>
+
+#include <string.h>
+
+/* With these limits, the rules of every declaration fit into nginx's HM_SITE_RULES_BYTES. */
+#define ALLOW_BYTES_MAX  3500u
+#define PREFIX_BYTES_MAX 255u
+#define ROUTES_BYTES_MAX 8192u
+/* The keywords and separators of one route in those rules. */
+#define ROUTE_OVERHEAD_BYTES 48u
+
+/* ---- single values ---- */
+
+static bool is_lowercase(struct hm_bytes text)
+{
+    return !HM_FIND(text.data, text.size, byte, *byte <= ' ' || (*byte >= 'A' && *byte <= 'Z'));
+}
+
+static const char *find_name_error(struct hm_bytes name)
+{
+    if (name.size == 0 || !hm_name_is_vhost(name) || !is_lowercase(name)) {
+        return "expected a lowercase domain name, such as shop.example or *.shop.example";
+    }
+    return NULL;
+}
+
+static const char *find_service_error(const struct hm_name *service)
+{
+    if (!hm_name_is_service(service) || !is_lowercase(hm_name_bytes(service))) {
+        return "expected a service name: 1 to 63 lowercase letters, digits, hyphens and "
+               "underscores";
+    }
+    if (hm_name_is(service, HM_SITES_SERVICE)) {
+        return "that service is the proxy itself, so a site cannot publish it";
+    }
+    return NULL;
+}
+
+static const char *find_allow_error(struct hm_bytes allow)
+{
+    if (allow.size == 0 || hm_site_allow_is_public(allow)) {
+        return NULL;
+    }
+    if (allow.size > ALLOW_BYTES_MAX) {
+        return "an allowlist is limited to 3,500 bytes: combine addresses into CIDR prefixes";
+    }
+    if (!hm_utf8_is_plain(allow) || hm_networks_find(allow, NULL) == HM_MATCH_INVALID_LIST) {
+        return "expected `any` alone, or a list of addresses, `private`, and CIDR prefixes with "
+               "all host bits zero, such as 203.0.113.0/24";
+    }
+    return NULL;
+}
+
+/* ---- items of lists ---- */
+
+static const char *find_exclusive_error(const struct hm_site_declaration *site, uint32_t item)
+{
+    const struct hm_name *service = &site->exclusive[item].name;
+    if (item == HM_SITE_EXCLUSIVE_MAX) {
+        return "a site can have at most 64 exclusive services";
+    }
+    if (HM_FIND(site->exclusive, item, earlier, hm_name_equal(&earlier->name, service))) {
+        return "the service is listed twice";
+    }
+    return find_service_error(service);
+}
+
+static const char *find_redirect_error(const struct hm_site_declaration *site, uint32_t item)
+{
+    struct hm_bytes name = site->redirects[item].name;
+    if (item == HM_SITE_REDIRECTS_MAX) {
+        return "a site can have at most 64 redirects";
+    }
+    if (!hm_name_is_domain(site->name)) {
+        return "a wildcard cannot be the target of a redirect";
+    }
+    if (hm_bytes_equal(name, site->name)) {
+        return "a site cannot redirect to itself";
+    }
+    if (HM_FIND(site->redirects, item, earlier, hm_bytes_equal(earlier->name, name))) {
+        return "the name is listed twice";
+    }
+    return find_name_error(name);
+}
+
+static const char *find_prefix_error(const struct hm_site_declaration *site, uint32_t item)
+{
+    struct hm_bytes prefix = site->routes[item].prefix;
+    if (prefix.size == 0 || prefix.data[0] != '/') {
+        return "expected a path that begins with '/', such as /api";
+    }
+    if (prefix.size == 1) {
+        return "the prefix cannot be '/': set the `service` of the site instead";
+    }
+    if (prefix.size > PREFIX_BYTES_MAX) {
+        return "a prefix is limited to 255 bytes";
+    }
+    if (HM_FIND(site->routes, item, earlier, hm_bytes_equal(earlier->prefix, prefix))) {
+        return "another route of the site has the same prefix";
+    }
+    return hm_path_prefix_error(prefix);
+}
+
+static size_t measure_route(const struct hm_declared_route *route)
+{
+    size_t bytes = ROUTE_OVERHEAD_BYTES + route->prefix.size + route->service.size;
+    if (route->strip) {
+        bytes += route->prefix.size;
+    }
+    return bytes + route->allow.size;
+}
+
+static const char *find_size_error(const struct hm_site_declaration *site, uint32_t item)
+{
+    if (item == HM_SITE_ROUTES_MAX) {
+        return "a site can have at most 32 routes";
+    }
+    if (HM_SUM(site->routes, item + 1, route, measure_route(route)) > ROUTES_BYTES_MAX) {
+        return "the routes of a site are limited to 8,192 bytes: shorten their allowlists";
+    }
+    return NULL;
+}
+
+/* ---- declarations ---- */
+
+/* Keeps the first error. `message` is NULL if the field is valid. */
+static void note_error(struct hm_site_error *error, enum hm_site_field field, uint32_t item,
+                       const char *message)
+{
+    if (message && !error->message) {
+        *error = (struct hm_site_error){field, item, message};
+    }
+}
+
+bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
+                                  struct hm_site_error *error)
+{
+    *error = (struct hm_site_error){0};
+    note_error(error, HM_SITE_FIELD_NAME, 0, find_name_error(site->name));
+    note_error(error, HM_SITE_FIELD_SERVICE, 0, find_service_error(&site->service));
+    note_error(error, HM_SITE_FIELD_ALLOW, 0, find_allow_error(site->allow));
+    for (uint32_t i = 0; i < site->exclusive_count && !error->message; i++) {
+        note_error(error, HM_SITE_FIELD_EXCLUSIVE, i, find_exclusive_error(site, i));
+    }
+    for (uint32_t i = 0; i < site->redirects_count && !error->message; i++) {
+        note_error(error, HM_SITE_FIELD_REDIRECTS, i, find_redirect_error(site, i));
+    }
+    for (uint32_t i = 0; i < site->routes_count && !error->message; i++) {
+        const struct hm_declared_route *route = &site->routes[i];
+        note_error(error, HM_SITE_FIELD_ROUTE_PREFIX, i, find_prefix_error(site, i));
+        note_error(error, HM_SITE_FIELD_ROUTE_SERVICE, i, find_service_error(&route->service));
+        note_error(error, HM_SITE_FIELD_ROUTE_ALLOW, i, find_allow_error(route->allow));
+        note_error(error, HM_SITE_FIELD_ROUTES, i, find_size_error(site, i));
+    }
+    return error->message == NULL;
+}
+
+static int compare_services(const void *left, const void *right)
+{
+    const struct hm_label *a = left, *b = right;
+    return strcmp(a->name.text, b->name.text);
+}
+
+static int compare_redirects(const void *left, const void *right)
+{
+    const struct hm_domain *a = left, *b = right;
+    return hm_bytes_compare(a->name, b->name);
+}
+
+static int compare_routes(const void *left, const void *right)
+{
+    const struct hm_declared_route *a = left, *b = right;
+    return hm_bytes_compare(a->prefix, b->prefix);
+}
+
+void hm_site_declaration_sort(struct hm_site_declaration *site)
+{
+    HM_SORT(site->exclusive, site->exclusive_count, compare_services);
+    HM_SORT(site->redirects, site->redirects_count, compare_redirects);
+    HM_SORT(site->routes, site->routes_count, compare_routes);
+}
+
+bool hm_site_declaration_equal(const struct hm_site_declaration *a,
+                               const struct hm_site_declaration *b)
+{
+    HM_LOCAL(hm_buf, first);
+    HM_LOCAL(hm_buf, second);
+    hm_declared_name_encode(&(struct hm_declared_name){.site = *a}, &first);
+    hm_declared_name_encode(&(struct hm_declared_name){.site = *b}, &second);
+    return hm_bytes_equal(hm_buf_view(&first), hm_buf_view(&second));
+}
+
+/* ---- records ---- */
+
+void hm_declared_name_encode(const struct hm_declared_name *name, struct hm_buf *out)
+{
+    hm_message_encode(out, &HM_MSG(declared_name, .site = name->site, .target = name->target));
+}
+
+static bool is_valid_redirect(const struct hm_declared_name *name)
+{
+    const struct hm_site_declaration *site = &name->site;
+    bool has_lists = site->exclusive_count || site->redirects_count || site->routes_count;
+    return !has_lists && hm_name_is_domain(name->target) && is_lowercase(name->target);
+}
+
+bool hm_declared_name_decode(struct hm_bytes value, struct hm_arena *arena,
+                             struct hm_declared_name *out)
+{
+    struct hm_message message;
+    struct hm_site_error error;
+    const struct hm_declared_name *name = &message.declared_name;
+    if (hm_message_decode_only(value, HM_MSG_declared_name, arena, &message) != HM_OK ||
+        !hm_site_declaration_is_valid(&name->site, &error) ||
+        (name->target.size && !is_valid_redirect(name))) {
+        return false;
+    }
+    *out = *name;
+    return true;
+}

@@ -1,0 +1,48 @@
+/* The declaration of a site (struct hm_site_declaration in core/wire/messages.def): its validation
+ * and its stored form. The state machine applies these rules, so a change of the rules requires a
+ * new feature level. */
+#pragma once
+
+#include "core/service/tags.h"
+
+enum hm_site_field {
+    HM_SITE_FIELD_NAME,
+    HM_SITE_FIELD_SERVICE,
+    HM_SITE_FIELD_ALLOW,
+    HM_SITE_FIELD_EXCLUSIVE,
+    HM_SITE_FIELD_REDIRECTS,
+    HM_SITE_FIELD_ROUTES, /* the routes up to `item` are too many or too large */
+    HM_SITE_FIELD_ROUTE_PREFIX,
+    HM_SITE_FIELD_ROUTE_SERVICE,
+    HM_SITE_FIELD_ROUTE_ALLOW,
+};
+
+struct hm_site_error {
+    enum hm_site_field field;
+    uint32_t item;       /* the position in the field's list; 0 for the other fields */
+    const char *message; /* static; names neither the site nor the value */
+};
+
+/* Returns true if the declaration is valid. Otherwise sets `error` to the first error. All names
+ * must be in lower case. The lists may have any order, and may exceed the limits of the message. */
+HM_MUST_USE bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
+                                              struct hm_site_error *error);
+/* Sorts the exclusive services, the redirects and the routes in place, as the cluster stores them.
+ */
+void hm_site_declaration_sort(struct hm_site_declaration *site);
+/* Returns true if two valid and sorted declarations are equal. */
+bool hm_site_declaration_equal(const struct hm_site_declaration *a,
+                               const struct hm_site_declaration *b);
+
+/* Returns true if the field `allow` of a site or a route admits all clients. */
+static inline bool hm_site_allow_is_public(struct hm_bytes allow)
+{
+    return hm_text_is(allow, HM_ALLOW_ANY);
+}
+
+/* Appends the value of the record for a name. The declaration must be valid. */
+void hm_declared_name_encode(const struct hm_declared_name *name, struct hm_buf *out);
+/* Decodes and validates the untrusted value of a record. The lists are allocated in `arena`, and
+ * the texts point into `value`. Returns false, with `out` unchanged, if the value is invalid. */
+HM_MUST_USE bool hm_declared_name_decode(struct hm_bytes value, struct hm_arena *arena,
+                                         struct hm_declared_name *out);

@@ -1,0 +1,42 @@
+/* The requests to the role `control` about declared sites. Release 1.2 refuses them. The values of
+ * the enums appear in messages, so they never change. */
+#pragma once
+
+enum hm_site_request {
+    /* The body is empty, or the last name of the previous page. Returns a message sites_page. */
+    HM_SITE_REQUEST_LIST = 64,
+    /* The body is a message sites_command. Returns a message sites_report, also if the change is
+     * refused or is not committed in time. The request itself fails if it is malformed or not
+     * authorized, or if the node does not have the cluster's state. */
+    HM_SITE_REQUEST_CHANGE,
+};
+
+/* The limits of a sites_command: its encoded size, and its timeout. */
+enum { HM_SITES_COMMAND_BYTES_MAX = 1000000, HM_SITES_WAIT_MS_MAX = 45000 };
+
+/* site_change.action */
+enum hm_site_action { HM_SITE_DECLARE, HM_SITE_DELETE, HM_SITE_DELETE_ALLOWLIST };
+
+/* listed_site.source */
+enum hm_site_source {
+    HM_SITE_SOURCE_DECLARED,
+    HM_SITE_SOURCE_ANNOUNCED,
+    HM_SITE_SOURCE_LOST,     /* still granted, but its last host has failed or stopped */
+    HM_SITE_SOURCE_RESERVED, /* withdrawn, and reserved for its service */
+    HM_SITE_SOURCE_ALLOWLIST,
+};
+
+/* site_refusal.code */
+enum hm_site_refusal_code {
+    HM_SITE_REFUSAL_NONE,
+    HM_SITE_REFUSAL_FEATURE,     /* a member runs an older release */
+    HM_SITE_REFUSAL_INVALID,     /* see hm_site_declaration_is_valid */
+    HM_SITE_REFUSAL_CHANGED,     /* the precondition has failed, so list the sites again */
+    HM_SITE_REFUSAL_DUPLICATE,   /* two declarations would have the name */
+    HM_SITE_REFUSAL_NOT_ALLOWED, /* the name is outside vhosts_allow */
+    HM_SITE_REFUSAL_TAKEN,       /* the name belongs to another service; see `take_over` */
+    HM_SITE_REFUSAL_PUBLISHED,   /* an undeclared site publishes an exclusive service */
+    HM_SITE_REFUSAL_NOT_FOUND,   /* there is nothing to delete, or the name is only a redirect */
+    HM_SITE_REFUSAL_IN_USE,      /* the stored allowlist belongs to a site that is served */
+    HM_SITE_REFUSAL_LIMIT,
+};
