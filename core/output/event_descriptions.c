@@ -1,6 +1,7 @@
 /* Describes events in a sentence, with names and addresses in place of ids and structs. */
 #include "core/base/utf8.h"
 #include "core/output/show.h"
+#include "core/state/allowlist_order.h"
 #include "core/state/authorization.h"
 #include "core/state/members.h"
 #include "core/state/name_lists.h"
@@ -239,7 +240,8 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
         hm_buf_printf(out, " belongs to service %.*s", HM_TEXT(change->value));
     } else if (hm_name_is(&change->scope, HM_SCOPE_RESERVED)) {
         put_reserved(out, change->value);
-    } else if (hm_name_is(&change->scope, HM_SCOPE_RETAINED_RULES)) {
+    } else if (hm_name_is(&change->scope, HM_SCOPE_RETAINED_RULES) ||
+               hm_name_is(&change->scope, HM_SCOPE_ALLOWLIST_ORDER)) {
         put_retained_rules(out, change->value);
     } else {
         put_value(hosts, out, change->value);

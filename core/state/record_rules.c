@@ -3,6 +3,7 @@
 #include "core/base/words.h"
 #include "core/service/host_config.h"
 #include "core/service/service_rules.h"
+#include "core/state/allowlist_order.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/retained_rules.h"
 #include "core/state/rule_retention.h"
@@ -131,6 +132,9 @@ static bool conditions_hold(const struct hm_state *state, const struct hm_reques
 
 static bool is_core_scope(const struct hm_state *state, const struct hm_name *scope)
 {
+    if (hm_name_is(scope, HM_SCOPE_ALLOWLIST_ORDER)) {
+        return hm_state_feature(state) >= HM_FEATURE_1_3;
+    }
     if (hm_name_is(scope, HM_SCOPE_RETAINED_RULES)) {
         return hm_state_feature(state) >= HM_FEATURE_1_2;
     }

@@ -26,10 +26,34 @@ struct hm_range hm_retained_records_of(const struct hm_records *records, struct 
     return (struct hm_range){first, hm_records_after(records, &scope, hm_buf_view(&bound))};
 }
 
-bool hm_retained_next_rule(struct hm_bytes *rest, struct hm_bytes *rule)
+bool hm_retained_next_marked_rule(struct hm_bytes *rest, struct hm_bytes *rule, bool *is_guard)
 {
     while (hm_text_line(rest, rule)) {
         if (!hm_bytes_has_prefix(*rule, hm_bytes_of_text(HM_RETAINED_ENDED))) {
+            *is_guard = hm_retained_read_rule(*rule, HM_RETAINED_GUARD, rule);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hm_retained_next_rule(struct hm_bytes *rest, struct hm_bytes *rule)
+{
+    bool is_guard;
+    return hm_retained_next_marked_rule(rest, rule, &is_guard);
+}
+
+bool hm_retained_read_allowlist(struct hm_bytes rule, struct hm_bytes *networks)
+{
+    return hm_retained_read_rule(rule, HM_ALLOW_TAG, networks) &&
+           !hm_text_is(*networks, HM_ALLOW_ANY);
+}
+
+bool hm_retained_has_allowlist(struct hm_bytes rules)
+{
+    for (struct hm_bytes rule, networks; hm_retained_next_rule(&rules, &rule);) {
+        if (hm_retained_read_allowlist(rule, &networks) ||
+            hm_text_is(rule, HM_RETAINED_STORED_ALLOWLIST)) {
             return true;
         }
     }
@@ -89,4 +113,24 @@ void hm_retained_route_to_tags(struct hm_bytes rule, struct hm_service *instance
     if (is_valid && add_tag(instance, &route_tag) && strip_tag.size) {
         (void)add_tag(instance, &strip_tag);
     }
+}
+
+bool hm_retained_read_route(struct hm_bytes rule, struct hm_retained_route *out)
+{
+    const size_t option_size = strlen(HM_STRIP_OPTION);
+    struct hm_bytes route;
+    if (!hm_retained_read_rule(rule, HM_PATH_ROUTE_TAG, &route)) {
+        return false;
+    }
+    out->strips = route.size > option_size &&
+                  memcmp(route.data + route.size - option_size, HM_STRIP_OPTION, option_size) == 0;
+    if (out->strips) {
+        route.size -= option_size;
+    }
+    if (!hm_tag_is_valid(route) || hm_path_route_error(route)) {
+        return false;
+    }
+    const uint8_t *equals = memrchr(route.data, '=', route.size);
+    out->prefix = (struct hm_bytes){route.data, (size_t)(equals - route.data)};
+    return hm_name_set(&out->target, (const char *)equals + 1, route.size - out->prefix.size - 1);
 }

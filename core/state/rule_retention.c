@@ -3,6 +3,7 @@
 #include "core/base/memory.h"
 #include "core/base/search.h"
 #include "core/service/lost_instance.h"
+#include "core/state/allowlist_order.h"
 #include "core/state/name_lists.h"
 #include "core/state/rule_sets.h"
 #include "core/state/state_internal.h"
@@ -117,13 +118,32 @@ static void end_rules(struct hm_state *state, struct hm_bytes key, rule_filter *
     HM_LOCAL(hm_buf, set);
     struct hm_bytes rest = hm_rule_sets_find(&state->view.records, key);
     for (struct hm_bytes line; hm_text_line(&rest, &line);) {
-        bool ends = hm_rule_set_is_active(line) && (!filter || filter(context, key, line));
-        hm_buf_printf(&set, "%s%.*s\n", ends ? HM_RETAINED_ENDED : "", HM_TEXT(line));
+        struct hm_bytes unread = line, rule;
+        if (hm_retained_next_rule(&unread, &rule) && (!filter || filter(context, key, rule))) {
+            hm_buf_printf(&set, HM_RETAINED_ENDED "%.*s\n", HM_TEXT(rule));
+        } else {
+            hm_buf_printf(&set, "%.*s\n", HM_TEXT(line));
+        }
     }
     write_record(state, key, hm_buf_view(&set), out);
 }
 
-/* ---- a host fails or stops ---- */
+/* Stores that the retained routes of a site are guards. */
+static void demote_site_routes(struct hm_state *state, struct hm_bytes site, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_buf, set);
+    struct hm_range retained = hm_retained_records_of(&state->view.records, site);
+    for (size_t i = retained.first; i < retained.end; i++) {
+        const struct hm_record *record = state->view.records.items[i];
+        hm_buf_set(&set, record->value);
+        hm_rule_set_demote_routes(&set);
+        if (set.size > record->value.size) {
+            write_record(state, record->key, hm_buf_view(&set), out);
+        }
+    }
+}
+
+/* ---- instances ---- */
 
 /* Returns a config without services if the config does not decode. */
 static struct hm_host_config decode_config(struct hm_bytes encoded, struct hm_arena *arena)
@@ -139,39 +159,6 @@ static struct hm_bytes find_config(const struct hm_state *state, const struct hm
     return hm_view_host(&state->view, host, arena, &committed) ? committed.config
                                                                : (struct hm_bytes){0};
 }
-
-/* Adds the rules of a config's instances to the records of their host. */
-static void retain_instances(struct hm_state *state, const struct hm_host_config *config,
-                             const struct hm_name *name, struct hm_outcome *out)
-{
-    HM_LOCAL(hm_records, sets);
-    hm_rule_sets_collect(&sets, config, name, &state->view.records);
-    if (HM_SUM(sets.items, sets.count, one, (*one)->value.size > 0) > count_room(state, name)) {
-        evict_records(state, out);
-    }
-    size_t room = count_room(state, name);
-    for (size_t i = 0; i < sets.count; i++) {
-        const struct hm_record *current = sets.items[i];
-        HM_LOCAL(hm_buf, set);
-        struct hm_bytes earlier = hm_rule_sets_find(&state->view.records, current->key);
-        hm_buf_set(&set, current->value);
-        hm_rule_set_add(&set, earlier);
-        hm_rule_set_add_ended(&set, earlier, current->value);
-        write_within_limit(state, current->key, hm_buf_view(&set), &room, out);
-    }
-}
-
-void hm_retention_begin(struct hm_state *state, const struct hm_id *host,
-                        const struct hm_name *name, struct hm_outcome *out)
-{
-    if (hm_state_feature(state) >= HM_FEATURE_1_2) {
-        HM_LOCAL(hm_arena, arena);
-        struct hm_host_config config = decode_config(find_config(state, host, &arena), &arena);
-        retain_instances(state, &config, name, out);
-    }
-}
-
-/* ---- instances ---- */
 
 /* Returns a config, in `arena`, with either the lost instances or the other instances. */
 static struct hm_host_config select_instances(const struct hm_host_config *config, bool is_lost,
@@ -228,6 +215,173 @@ static bool has_service(const struct hm_host_config *config, struct hm_bytes key
                    hm_name_equal_nocase(&instance->name, &service));
 }
 
+/* ---- the other hosts of a site ---- */
+
+/* Returns the hosts that announce the site of a record's key, if its service owns the site. */
+static const struct hm_id *find_holders(const struct hm_state *state, struct hm_bytes key,
+                                        size_t *count)
+{
+    struct hm_retained_key parts = hm_retained_key_parse(key);
+    struct hm_name owner;
+    *count = 0;
+    return hm_rule_site_is_granted(&state->view.records, &parts, &owner)
+               ? hm_claims_holders(&state->claims, parts.site, &owner, count)
+               : NULL;
+}
+
+static size_t count_holders(const struct hm_state *state, struct hm_bytes key)
+{
+    size_t count;
+    (void)find_holders(state, key, &count);
+    return count;
+}
+
+/* Reads the rules of other hosts, and caches the last host, because sites often share their hosts.
+ */
+struct peer_reader {
+    bool skips_lost;
+    struct hm_id host;
+    struct hm_records sets;
+    size_t examined_bytes;
+};
+
+static bool is_exhausted(const struct peer_reader *reader)
+{
+    return reader->examined_bytes > EXAMINED_BYTES_MAX;
+}
+
+/* Returns the rules of `peer` for the site and service in `key`. All calls with one reader must
+ * have the same host in `key`. The result is valid until the next call. */
+static struct hm_bytes read_peer_rules(struct peer_reader *reader, const struct hm_state *state,
+                                       const struct hm_id *peer, struct hm_bytes key)
+{
+    /* Release 1.2 has no cache, and so reaches the limit earlier. */
+    if (hm_state_feature(state) < HM_FEATURE_1_3 || !hm_id_equal(&reader->host, peer)) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_retained_key parts = hm_retained_key_parse(key);
+        struct hm_bytes encoded = find_config(state, peer, &arena);
+        struct hm_host_config config = decode_config(encoded, &arena);
+        if (reader->skips_lost) {
+            config = select_instances(&config, false, &arena);
+        }
+        hm_records_fini(&reader->sets);
+        reader->sets = (struct hm_records){0};
+        reader->host = *peer;
+        hm_rule_sets_collect(&reader->sets, &config, &parts.host, NULL);
+        reader->examined_bytes += encoded.size + reader->sets.bytes;
+    }
+    return hm_rule_sets_find(&reader->sets, key);
+}
+
+/* ---- instances depart ---- */
+
+struct departure {
+    struct hm_state *state;
+    const struct hm_id *host;
+    struct hm_records staying; /* the rule sets of the host's instances that keep running */
+    struct peer_reader peers;
+};
+
+static void departure_fini(struct departure *departure)
+{
+    hm_records_fini(&departure->staying);
+    hm_records_fini(&departure->peers.sets);
+}
+
+static bool has_higher_rank(const struct hm_state *state, struct hm_bytes site, struct hm_bytes set,
+                            uint64_t rank)
+{
+    for (struct hm_bytes rule; hm_retained_next_rule(&set, &rule);) {
+        if (hm_allowlist_order_rank(state, site, rule) > rank) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true if a running instance announces a newer allowlist. Returns false if the search
+ * reaches its limit. */
+static bool is_superseded(struct departure *departure, struct hm_bytes key, struct hm_bytes rule)
+{
+    const struct hm_state *state = departure->state;
+    struct hm_bytes site = hm_retained_key_parse(key).site, networks;
+    uint64_t rank = hm_allowlist_order_rank(state, site, rule);
+    if (!hm_retained_read_allowlist(rule, &networks) ||
+        rank == hm_allowlist_order_newest(state, site)) {
+        return false;
+    }
+    if (has_higher_rank(state, site, hm_rule_sets_find(&departure->staying, key), rank)) {
+        return true;
+    }
+    size_t count;
+    const struct hm_id *hosts = find_holders(state, key, &count);
+    for (size_t i = 0; i < count && !is_exhausted(&departure->peers); i++) {
+        bool is_running = !hm_id_equal(&hosts[i], departure->host) &&
+                          !hm_records_of_host(&state->view.records, HM_SCOPE_BRAKED, &hosts[i]);
+        if (is_running &&
+            has_higher_rank(state, site, read_peer_rules(&departure->peers, state, &hosts[i], key),
+                            rank)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Appends the new value of the host's record for a set of departing rules. */
+static void merge_departing_rules(struct departure *departure, const struct hm_record *departing,
+                                  struct hm_buf *set)
+{
+    HM_LOCAL(hm_buf, superseded);
+    struct hm_bytes earlier = hm_rule_sets_find(&departure->state->view.records, departing->key);
+    for (struct hm_bytes rest = departing->value, rule; hm_retained_next_rule(&rest, &rule);) {
+        hm_rule_set_append(is_superseded(departure, departing->key, rule) ? &superseded : set, rule,
+                           false);
+    }
+    hm_rule_set_add(set, earlier);
+    hm_rule_set_add_ended(set, hm_buf_view(&superseded), (struct hm_bytes){0});
+    hm_rule_set_add_ended(set, earlier, departing->value);
+}
+
+/* Adds the rules of a config's instances to the records of their host. */
+static void retain_instances(struct departure *departure, const struct hm_host_config *config,
+                             const struct hm_name *name, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_records, sets);
+    struct hm_state *state = departure->state;
+    bool has_guards = hm_state_feature(state) >= HM_FEATURE_1_3;
+    hm_rule_sets_collect(&sets, config, name, &state->view.records);
+    if (HM_SUM(sets.items, sets.count, one, (*one)->value.size > 0) > count_room(state, name)) {
+        evict_records(state, out);
+    }
+    size_t room = count_room(state, name);
+    for (size_t i = 0; i < sets.count; i++) {
+        HM_LOCAL(hm_buf, set);
+        struct hm_bytes key = sets.items[i]->key;
+        bool is_last = count_holders(state, key) == 1 &&
+                       !hm_records_of(&departure->staying, HM_SCOPE_RETAINED_RULES, key);
+        if (has_guards && is_last) { /* the site may have records from release 1.2 */
+            demote_site_routes(state, hm_retained_key_parse(key).site, out);
+        }
+        merge_departing_rules(departure, sets.items[i], &set);
+        if (has_guards && !is_last) {
+            hm_rule_set_demote_routes(&set);
+        }
+        write_within_limit(state, key, hm_buf_view(&set), &room, out);
+    }
+}
+
+void hm_retention_begin(struct hm_state *state, const struct hm_id *host,
+                        const struct hm_name *name, struct hm_outcome *out)
+{
+    if (hm_state_feature(state) >= HM_FEATURE_1_2) {
+        HM_LOCAL(hm_arena, arena);
+        HM_LOCAL(departure, departure);
+        departure = (struct departure){.state = state, .host = host, .peers.skips_lost = true};
+        struct hm_host_config config = decode_config(find_config(state, host, &arena), &arena);
+        retain_instances(&departure, &config, name, out);
+    }
+}
+
 /* ---- a host announces ---- */
 
 struct announcement {
@@ -235,10 +389,12 @@ struct announcement {
     const struct hm_id *host;
     struct hm_records before; /* the rule sets of the previous config */
     struct hm_records after;
-    /* These two fields are set only if the host has records. */
-    struct hm_records live;      /* the sets that a failure of the live instances would retain */
-    struct hm_host_config added; /* see select_new_instances */
-    size_t examined_bytes;
+    bool is_returning; /* the host had no config */
+    /* These three fields are set only if the host has records. */
+    struct hm_records live;       /* the sets that a failure of the live instances would retain */
+    struct hm_host_config added;  /* see select_new_instances */
+    struct hm_records added_sets; /* the rule sets of `added` */
+    struct peer_reader peers;
     size_t room; /* see count_room */
 };
 
@@ -247,6 +403,8 @@ static void announcement_fini(struct announcement *announcement)
     hm_records_fini(&announcement->before);
     hm_records_fini(&announcement->after);
     hm_records_fini(&announcement->live);
+    hm_records_fini(&announcement->added_sets);
+    hm_records_fini(&announcement->peers.sets);
 }
 
 /* Returns true if the host had another value of the rule's setting, and has dropped that value. */
@@ -278,22 +436,13 @@ static bool is_rule_in_effect(struct announcement *announcement, struct hm_bytes
     }
     size_t count;
     const struct hm_id *hosts = hm_claims_holders(&state->claims, parts.site, owner, &count);
-    for (size_t i = 0; i < count && announcement->examined_bytes <= EXAMINED_BYTES_MAX; i++) {
-        if (hm_id_equal(&hosts[i], announcement->host)) {
-            continue;
-        }
-        HM_LOCAL(hm_arena, arena);
-        HM_LOCAL(hm_records, sets);
-        struct hm_bytes encoded = find_config(state, &hosts[i], &arena);
-        struct hm_host_config config = decode_config(encoded, &arena);
-        /* With the name of the announcing host, the other host's set has the same key. */
-        hm_rule_sets_collect(&sets, &config, &parts.host, NULL);
-        announcement->examined_bytes += encoded.size + sets.bytes;
-        if (hm_rule_set_has(hm_rule_sets_find(&sets, key), rule)) {
+    for (size_t i = 0; i < count && !is_exhausted(&announcement->peers); i++) {
+        if (!hm_id_equal(&hosts[i], announcement->host) &&
+            hm_rule_set_has(read_peer_rules(&announcement->peers, state, &hosts[i], key), rule)) {
             return true;
         }
     }
-    return announcement->examined_bytes > EXAMINED_BYTES_MAX;
+    return is_exhausted(&announcement->peers);
 }
 
 /* Returns true if a rule that the previous config lacked changes its setting explicitly. A
@@ -335,53 +484,125 @@ static bool has_other_host_rules(const struct hm_records *records, struct hm_byt
     return false;
 }
 
-/* Ends the retained values of the settings that one of the announced sets changes. */
-static void end_changed_settings(struct announcement *announcement, const struct hm_record *set,
-                                 struct hm_outcome *out)
+/* Returns the number of access tags in `set` that `except` lacks. */
+static size_t count_access_tags(struct hm_bytes set, struct hm_bytes except)
 {
-    const struct hm_records *records = &announcement->state->view.records;
+    size_t count = 0;
+    for (struct hm_bytes rule; hm_retained_next_rule(&set, &rule);) {
+        if (hm_rule_is_access_tag(rule) && !hm_rule_set_has(except, rule)) {
+            count++;
+        }
+    }
+    return count;
+}
+
+/* Returns true if the allowlist in an announced set may have to be compared with another list. */
+static bool needs_order(const struct hm_state *state, const struct hm_record *set)
+{
+    struct hm_bytes site = hm_retained_key_parse(set->key).site;
+    bool has_other_lists = count_holders(state, set->key) > 1 ||
+                           count_access_tags(set->value, (struct hm_bytes){0}) > 1 ||
+                           has_other_host_rules(&state->view.records, set->key);
+    return hm_state_feature(state) >= HM_FEATURE_1_3 &&
+           (has_other_lists || hm_allowlist_order_newest(state, site));
+}
+
+/* Ends the retained values of the settings that one of the announced sets changes, and stores the
+ * order of its allowlists. */
+static void apply_changed_settings(struct announcement *announcement, const struct hm_record *set,
+                                   struct hm_outcome *out)
+{
+    struct hm_state *state = announcement->state;
+    const struct hm_records *records = &state->view.records;
     struct hm_retained_key parts = hm_retained_key_parse(set->key);
     struct hm_bytes before = hm_rule_sets_find(&announcement->before, set->key);
     struct hm_name owner;
-    if (hm_bytes_equal(before, set->value) || !hm_rule_site_is_granted(records, &parts, &owner) ||
-        !has_other_host_rules(records, set->key)) {
+    if (hm_bytes_equal(before, set->value) || !hm_rule_site_is_granted(records, &parts, &owner)) {
         return;
     }
+    bool has_retained = has_other_host_rules(records, set->key);
+    bool is_ordered = count_access_tags(set->value, before) && needs_order(state, set);
     struct hm_range retained = hm_retained_records_of(records, parts.site);
     struct hm_bytes rest = set->value;
     HM_LOCAL(hm_buf, changed);
     for (struct hm_bytes rule; hm_retained_next_rule(&rest, &rule);) {
-        if (!hm_rule_set_has(before, rule) &&
+        bool has_effect = has_retained || (is_ordered && hm_rule_is_access_tag(rule));
+        if (has_effect && !hm_rule_set_has(before, rule) &&
             is_explicit_change(announcement, set->key, &owner, rule)) {
-            hm_buf_printf(&changed, "%.*s\n", HM_TEXT(rule));
+            hm_rule_set_append(&changed, rule, false);
         }
     }
-    for (size_t i = retained.first; i < retained.end && changed.size; i++) {
-        end_rules(announcement->state, records->items[i]->key, is_other_value, &changed, out);
+    for (size_t i = retained.first; i < retained.end && has_retained && changed.size; i++) {
+        end_rules(state, records->items[i]->key, is_other_value, &changed, out);
+    }
+    if (is_ordered && is_exhausted(&announcement->peers)) {
+        hm_allowlist_order_delete(state, parts.site, out); /* a change may have been missed */
+    } else if (is_ordered) {
+        hm_allowlist_order_add(state, parts.site, hm_buf_view(&changed), out);
     }
 }
 
-/* Appends the rules of the announcing host's record that keep applying. A new instance of the
- * service ends all of the rules. An instance that was running already takes over only the rules
- * that it has itself. */
+/* Returns true if a new instance ends all rules in a record of the announcing host. */
+static bool has_successor(const struct announcement *announcement, struct hm_bytes key)
+{
+    if (hm_state_feature(announcement->state) < HM_FEATURE_1_3) {
+        return has_service(&announcement->added, key);
+    }
+    return !announcement->is_returning &&
+           hm_records_of(&announcement->added_sets, HM_SCOPE_RETAINED_RULES, key);
+}
+
+/* Returns true if the host returns with the site in `key`, and either has a new value for the
+ * rule's setting, or the rule cannot deny anything that the returning instances admit. */
+static bool is_replaced_on_return(const struct announcement *announcement, struct hm_bytes key,
+                                  struct hm_bytes rule)
+{
+    const struct hm_record *returned =
+        hm_records_of(&announcement->added_sets, HM_SCOPE_RETAINED_RULES, key);
+    struct hm_bytes earlier = hm_rule_sets_find(&announcement->state->view.records, key), networks;
+    struct hm_retained_route route;
+    if (!announcement->is_returning || !returned) {
+        return false;
+    }
+    for (struct hm_bytes rest = returned->value, other; hm_retained_next_rule(&rest, &other);) {
+        if (hm_rules_share_setting(other, rule) && !hm_rule_set_mentions(earlier, other)) {
+            return true;
+        }
+    }
+    return !hm_retained_read_allowlist(rule, &networks) && !hm_retained_read_route(rule, &route);
+}
+
+/* Appends the rules of the announcing host's record that keep applying. An instance that is not a
+ * successor takes over only the rules that it has itself. */
 static void list_remaining_rules(const struct announcement *announcement, struct hm_bytes key,
                                  struct hm_buf *set)
 {
-    if (has_service(&announcement->added, key)) {
+    if (has_successor(announcement, key)) {
         return;
     }
     struct hm_bytes live = hm_rule_sets_find(&announcement->live, key);
     struct hm_bytes rest = hm_rule_sets_find(&announcement->state->view.records, key);
-    for (struct hm_bytes rule; hm_retained_next_rule(&rest, &rule);) {
-        if (!hm_rule_set_has(live, rule)) {
-            hm_buf_printf(set, "%.*s\n", HM_TEXT(rule));
+    bool is_guard;
+    for (struct hm_bytes rule; hm_retained_next_marked_rule(&rest, &rule, &is_guard);) {
+        if (!hm_rule_set_has(live, rule) && !is_replaced_on_return(announcement, key, rule)) {
+            hm_rule_set_append(set, rule, is_guard);
         }
     }
 }
 
-/* Updates a record of the announcing host. While the site has retained rules, the record lists the
- * rules that the host has dropped, because an instance that restarts may be withdrawn in between.
- */
+/* Returns true if a dropped rule that the host announces again would otherwise count as a change,
+ * and so end a retained rule, or overtake the allowlist of another instance. */
+static bool must_list_dropped_rules(const struct announcement *announcement, struct hm_bytes key)
+{
+    const struct hm_state *state = announcement->state;
+    bool has_new_list = count_access_tags(hm_rule_sets_find(&announcement->after, key),
+                                          hm_rule_sets_find(&announcement->before, key)) > 0;
+    return has_other_host_rules(&state->view.records, key) ||
+           (!has_new_list && hm_allowlist_order_newest(state, hm_retained_key_parse(key).site));
+}
+
+/* Updates a record of the announcing host. The record can list the rules that the host has dropped,
+ * because an instance that restarts may be withdrawn in between. */
 static void update_own_record(struct announcement *announcement, struct hm_bytes key,
                               struct hm_outcome *out)
 {
@@ -392,20 +613,22 @@ static void update_own_record(struct announcement *announcement, struct hm_bytes
     bool is_active = set.size > 0;
     hm_rule_set_add_ended(&set, hm_rule_sets_find(&announcement->before, key), after);
     hm_rule_set_add_ended(&set, hm_rule_sets_find(records, key), after);
-    if (!is_active && set.size && !has_other_host_rules(records, key)) {
+    if (!is_active && set.size && !must_list_dropped_rules(announcement, key)) {
         hm_buf_clear(&set);
     }
     write_within_limit(announcement->state, key, hm_buf_view(&set), &announcement->room, out);
 }
 
 /* Returns true if a host that has the service of its record must still announce the site to end the
- * record. nginx keeps serving a lost site, and the instance with its rules may only be late. */
+ * record. nginx keeps serving a lost site, and the instance with its rules may only be late. From
+ * HM_FEATURE_1_3, has_successor requires the site in every case. */
 static bool awaits_site(const struct announcement *announcement,
                         const struct hm_host_config *previous, struct hm_bytes key)
 {
     const struct hm_records *records = &announcement->state->view.records;
     struct hm_retained_key parts = hm_retained_key_parse(key);
-    if (hm_records_of(&announcement->after, HM_SCOPE_RETAINED_RULES, key)) {
+    if (hm_state_feature(announcement->state) >= HM_FEATURE_1_3 ||
+        hm_records_of(&announcement->after, HM_SCOPE_RETAINED_RULES, key)) {
         return false;
     }
     bool was_waiting =
@@ -419,20 +642,28 @@ static void end_replaced_rules(struct hm_state *state, const struct hm_id *host,
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(announcement, announcement);
-    announcement =
-        (struct announcement){.state = state, .host = host, .room = count_room(state, name)};
+    announcement = (struct announcement){.state = state,
+                                         .host = host,
+                                         .is_returning = before.size == 0,
+                                         .room = count_room(state, name)};
     struct hm_host_config previous = decode_config(before, &arena);
     struct hm_host_config live = select_instances(config, false, &arena);
     hm_rule_sets_collect(&announcement.before, &previous, name, NULL);
     hm_rule_sets_collect(&announcement.after, config, name, NULL);
     HM_EACH(announcement.after.items, announcement.after.count, set) {
-        end_changed_settings(&announcement, *set, out);
+        apply_changed_settings(&announcement, *set, out);
     }
     struct hm_bytes *keys;
     size_t count = find_host_keys(state, name, &arena, &keys);
     if (count) {
         hm_rule_sets_collect(&announcement.live, &live, name, &state->view.records);
         announcement.added = select_new_instances(config, &previous, &arena);
+    }
+    if (count && hm_state_feature(state) >= HM_FEATURE_1_3) {
+        hm_rule_sets_collect(&announcement.added_sets, &announcement.added, name, NULL);
+        /* Without grants, all lists go to HM_RETAINED_NO_SITE. A list there is thus repeated even
+         * if its virtual host has since been granted. */
+        hm_rule_sets_collect(&announcement.live, &live, name, &(struct hm_records){0});
     }
     HM_EACH(keys, count, key) {
         if (has_service(&live, *key) && !awaits_site(&announcement, &previous, *key)) {
@@ -454,11 +685,23 @@ void hm_retention_apply_config(struct hm_state *state, const struct hm_id *host,
     HM_LOCAL(hm_arena, arena);
     struct hm_host_config config = decode_config(find_config(state, host, &arena), &arena);
     struct hm_host_config lost = select_instances(&config, true, &arena);
-    if (count_records(state)) {
+    struct hm_host_config live = select_instances(&config, false, &arena);
+    bool has_guards = hm_state_feature(state) >= HM_FEATURE_1_3;
+    if (has_guards || count_records(state)) {
         end_replaced_rules(state, host, name, before, &config, out);
     }
+    HM_LOCAL(departure, departure);
+    departure = (struct departure){.state = state, .host = host, .peers.skips_lost = true};
+    if (has_guards && (lost.services_count || count_records(state))) {
+        hm_rule_sets_collect(&departure.staying, &live, name, NULL);
+    }
+    HM_EACH(departure.staying.items, departure.staying.count, set) {
+        if (count_holders(state, (*set)->key) == 1) { /* only the first host needs to do this */
+            demote_site_routes(state, hm_retained_key_parse((*set)->key).site, out);
+        }
+    }
     if (lost.services_count) {
-        retain_instances(state, &lost, name, out);
+        retain_instances(&departure, &lost, name, out);
     }
 }
 

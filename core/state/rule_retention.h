@@ -7,16 +7,18 @@
 /* Keeps a compromised host from using up the records of all hosts. */
 #define HM_RETAINED_RECORDS_PER_HOST_MAX 2048u
 
-/* Retains the rules of a host that has failed or stopped. Call this before the host's config is
+/* Retains the rules of a host that has failed or stopped, except an allowlist that is older than
+ * the list of a running instance (allowlist_order.h). Call this before the host's config is
  * removed, so that the rules apply in every intermediate state. At a limit, records without an
  * effect of their own are evicted; a record that still does not fit is omitted. */
 void hm_retention_begin(struct hm_state *state, const struct hm_id *host,
                         const struct hm_name *name, struct hm_outcome *out);
 
-/* Ends the host's own rules for the services that have a new or changed instance, and the rules of
- * other hosts for the settings that the host has changed. Then retains the rules of its lost
- * instances (core/service/lost_instance.h). Call this after the host's new config and claims were
- * applied. `before` is the previous encoded config, or empty. */
+/* Ends the host's own rules for the sites that have a new or changed instance (after a return, only
+ * the repeated and replaced rules), and the rules of other hosts for the settings that the host has
+ * changed. Then retains the rules of its lost instances (core/service/lost_instance.h). Call this
+ * after the host's new config and claims were applied. `before` is the previous encoded config, or
+ * empty. */
 void hm_retention_apply_config(struct hm_state *state, const struct hm_id *host,
                                const struct hm_name *name, struct hm_bytes before,
                                struct hm_outcome *out);

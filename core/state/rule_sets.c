@@ -8,6 +8,11 @@
 
 /* ---- one set ---- */
 
+bool hm_rule_is_access_tag(struct hm_bytes rule)
+{
+    return hm_bytes_has_prefix(rule, hm_bytes_of_text(HM_ALLOW_TAG));
+}
+
 bool hm_rules_share_setting(struct hm_bytes a, struct hm_bytes b)
 {
     return hm_bytes_equal(hm_site_setting_key(a), hm_site_setting_key(b));
@@ -20,6 +25,7 @@ static bool next_mentioned_rule(struct hm_bytes *set, struct hm_bytes *rule)
         return false;
     }
     (void)hm_retained_read_rule(*rule, HM_RETAINED_ENDED, rule);
+    (void)hm_retained_read_rule(*rule, HM_RETAINED_GUARD, rule);
     return true;
 }
 
@@ -60,15 +66,32 @@ void hm_rule_set_add_ended(struct hm_buf *set, struct hm_bytes source, struct hm
     }
 }
 
+void hm_rule_set_append(struct hm_buf *set, struct hm_bytes rule, bool is_guard)
+{
+    hm_buf_printf(set, "%s%.*s\n", is_guard ? HM_RETAINED_GUARD : "", HM_TEXT(rule));
+}
+
+void hm_rule_set_demote_routes(struct hm_buf *set)
+{
+    HM_LOCAL(hm_buf, demoted);
+    struct hm_bytes rest = hm_buf_view(set);
+    for (struct hm_bytes line; hm_text_line(&rest, &line);) {
+        hm_rule_set_append(&demoted, line,
+                           hm_bytes_has_prefix(line, hm_bytes_of_text(HM_PATH_ROUTE_TAG)));
+    }
+    hm_buf_set(set, hm_buf_view(&demoted));
+}
+
 void hm_rule_set_add(struct hm_buf *set, struct hm_bytes rules)
 {
     const struct hm_bytes deny_all = hm_bytes_of_text(HM_ALLOW_TAG);
-    for (struct hm_bytes rule; hm_retained_next_rule(&rules, &rule);) {
+    bool is_guard;
+    for (struct hm_bytes rule; hm_retained_next_marked_rule(&rules, &rule, &is_guard);) {
         if (hm_rule_set_has(hm_buf_view(set), rule)) {
             continue;
         }
         if (set->size + rule.size < HM_RULE_SET_BYTES_MAX) {
-            hm_buf_printf(set, "%.*s\n", HM_TEXT(rule));
+            hm_rule_set_append(set, rule, is_guard);
         } else if (!hm_rule_set_has(hm_buf_view(set), deny_all)) {
             hm_buf_printf(set, "%.*s\n", HM_TEXT(deny_all));
         }

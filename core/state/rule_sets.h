@@ -9,6 +9,8 @@
 /* Twice the size of all tags of an instance. */
 #define HM_RULE_SET_BYTES_MAX 4096u
 
+/* Returns true for an explicit allowlist, and for HM_RULE_PUBLIC. */
+bool hm_rule_is_access_tag(struct hm_bytes rule);
 /* Returns true if two rules are values of the same setting. */
 bool hm_rules_share_setting(struct hm_bytes a, struct hm_bytes b);
 /* Returns true if the set has the rule, and the rule has not ended. */
@@ -19,6 +21,10 @@ bool hm_rule_set_mentions(struct hm_bytes set, struct hm_bytes rule);
 bool hm_rule_set_is_active(struct hm_bytes set);
 /* Adds the `rules` that have not ended. A set that exceeds its limit denies all clients. */
 void hm_rule_set_add(struct hm_buf *set, struct hm_bytes rules);
+/* Appends the line of a rule, without a check for duplicates or for the limit. */
+void hm_rule_set_append(struct hm_buf *set, struct hm_bytes rule, bool is_guard);
+/* Turns the routes of a set into guards. */
+void hm_rule_set_demote_routes(struct hm_buf *set);
 /* Adds the rules of `source` as ended rules, as far as they fit. Skips the rules of `except`, and
  * HM_RULE_PUBLIC, which is a change each time that it is announced. */
 void hm_rule_set_add_ended(struct hm_buf *set, struct hm_bytes source, struct hm_bytes except);

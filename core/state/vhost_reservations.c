@@ -6,6 +6,7 @@
  * served the name last (vhost_grants.c). A virtual host that a running service dropped is not
  * reserved. */
 #include "core/base/memory.h"
+#include "core/state/allowlist_order.h"
 #include "core/state/authorization.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/state_internal.h"
@@ -33,6 +34,7 @@ static bool owner_of(const struct hm_state *state, struct hm_bytes key, struct h
 void hm_state_free_vhost(struct hm_state *state, struct hm_bytes key, struct hm_outcome *out)
 {
     struct hm_name next;
+    hm_allowlist_order_delete(state, key, out);
     struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&state->view.records);
     if (hm_state_allows_vhost(&allowed, key) && hm_claims_next_owner(&state->claims, key, &next)) {
         struct hm_bytes value = hm_name_bytes(&next);

@@ -109,8 +109,8 @@ static void begin_with_hosts(struct world *world)
 static void begin_with_failure(struct world *world)
 {
     begin_with_hosts(world);
-    announce(world, FIRST, NARROW " " ROUTE);
     announce(world, SECOND, WIDE);
+    announce(world, FIRST, NARROW " " ROUTE);
     fail_host(world, FIRST, 0);
 }
 
@@ -124,7 +124,7 @@ TEST(rules_stay_until_the_service_returns)
     commit(&world, FIRST, NULL, 0);
     ASSERT_RULES(NARROW " " ROUTE);
     announce(&world, FIRST, "");
-    assert_int_equal(count_records(&world), 0);
+    ASSERT_RULES("");
 }
 
 TEST(nothing_is_retained_during_an_upgrade)
@@ -248,14 +248,110 @@ TEST(the_rules_of_a_lost_instance_stay_until_a_new_instance_is_announced)
     fail_host(&world, FIRST, 0);
     ASSERT_RULES(WIDE " " ROUTE);
     rejoin(&world, FIRST);
+    announce(&world, FIRST, WIDE);
+    ASSERT_RULES(ROUTE);
     announce(&world, FIRST, "");
     assert_int_equal(count_records(&world), 0);
+}
+
+static void expect_record(struct world *world, const char *key, const char *expected)
+{
+    HM_LOCAL(hm_buf, value);
+    hm_buf_set(&value, hm_rule_sets_find(&view_of(world)->records, hm_bytes_of_text(key)));
+    assert_string_equal(hm_buf_text(&value), expected);
+}
+
+TEST(only_the_routes_of_the_last_host_select_backends)
+{
+    HM_LOCAL(world, world);
+    begin_with_hosts(&world);
+    announce(&world, FIRST, ROUTE);
+    announce(&world, SECOND, "route=/api=api");
+    fail_host(&world, FIRST, 0);
+    fail_host(&world, SECOND, 0);
+    expect_record(&world, "wiki.example wiki h1", "guard " ROUTE "\n");
+    expect_record(&world, "wiki.example wiki h2", "route=/api=api\n");
+    announce(&world, THIRD, "");
+    expect_record(&world, "wiki.example wiki h2", "guard route=/api=api\n");
+    assert_int_equal(forget(&world, LEADER, "h1"), HM_OK);
+    expect_record(&world, "wiki.example wiki h1", "ended " ROUTE "\n");
+}
+
+TEST(the_records_follow_release_1_2_during_an_upgrade)
+{
+    HM_LOCAL(world, world);
+    world.feature = HM_FEATURE_1_2;
+    begin_with_hosts(&world);
+    announce(&world, FIRST, NARROW " " ROUTE);
+    announce(&world, SECOND, WIDE);
+    fail_host(&world, FIRST, 0);
+    expect_record(&world, "wiki.example wiki h1", NARROW "\n" ROUTE "\n");
+    rejoin(&world, FIRST);
+    announce(&world, FIRST, "");
+    assert_int_equal(count_records(&world), 0);
+}
+
+TEST(a_newer_allowlist_wins_in_either_order)
+{
+    for (int stops_first = 0; stops_first < 2; stops_first++) {
+        HM_LOCAL(world, world);
+        begin_with_hosts(&world);
+        announce(&world, FIRST, NARROW);
+        if (stops_first) {
+            fail_host(&world, FIRST, 0);
+        }
+        announce(&world, SECOND, OTHER);
+        fail_host(&world, FIRST, 0);
+        ASSERT_RULES("");
+        rejoin(&world, FIRST);
+        announce(&world, FIRST, NARROW); /* neither a return nor a restart makes the list newer */
+        commit(&world, FIRST, NULL, 0);
+        announce(&world, FIRST, NARROW);
+        fail_host(&world, SECOND, 0);
+        ASSERT_RULES(OTHER);
+    }
+}
+
+TEST(a_newer_allowlist_that_was_rolled_back_ends_nothing)
+{
+    HM_LOCAL(world, world);
+    begin_with_hosts(&world);
+    announce(&world, FIRST, NARROW);
+    announce(&world, SECOND, WIDE);
+    announce(&world, THIRD, "");
+    commit(&world, SECOND, NULL, 0);
+    fail_host(&world, FIRST, 0);
+    ASSERT_RULES(NARROW);
+}
+
+TEST(a_returning_host_ends_only_repeated_and_replaced_rules)
+{
+    static const char *const returns[][2] = {
+        {"", NARROW " " ROUTE}, {NARROW, ROUTE}, {OTHER, ROUTE}, {"route=/admin=other", NARROW}};
+    for (size_t i = 0; i < HM_COUNT(returns); i++) {
+        HM_LOCAL(world, world);
+        begin_with_failure(&world);
+        rejoin(&world, FIRST);
+        announce(&world, FIRST, returns[i][0]);
+        ASSERT_RULES(returns[i][1]);
+    }
+}
+
+TEST(an_instance_without_the_site_ends_no_rule)
+{
+    HM_LOCAL(world, world);
+    begin_with_failure(&world);
+    rejoin(&world, FIRST);
+    for (uint16_t port = 80; port < 82; port++) {
+        commit(&world, FIRST, &(struct hm_service){hm_name_of("wiki"), port, 1}, 1);
+        ASSERT_RULES(NARROW " " ROUTE);
+    }
 }
 
 static void begin_with_brake(struct world *world)
 {
     begin_with_hosts(world);
-    for (uint16_t key = FIRST; key <= THIRD; key++) {
+    for (uint16_t key = THIRD; key >= FIRST; key--) {
         announce(world, key, key == FIRST ? NARROW : WIDE);
     }
     for (uint16_t key = FIRST; key <= THIRD; key++) {
