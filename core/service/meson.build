@@ -3,6 +3,7 @@ service_sources = files(
   'availability_text.c',
   'check_tag.c',
   'dropped_settings.c',
+  'rule_tags.c',
   'host_config.c',
   'instance_pager.c',
   'legacy_listing.c',

@@ -2,7 +2,9 @@
 #include "core/private_api/host_calls.h"
 #include "core/service/dropped_settings.h"
 #include "core/service/lost_check.h"
+#include "core/service/lost_instance.h"
 #include "core/service/name_list.h"
+#include "core/service/rule_tags.h"
 #include "core/service/tags.h"
 #include "modules/host/extension.h"
 #include "modules/host/host.h"
@@ -38,11 +40,23 @@ static enum hm_status publish_change(struct hm_host *host, const struct hm_host_
     return HM_OK;
 }
 
+/* Returns true if the announcement's tags are exactly the rules of a service. */
+static bool repeats_rules(const struct hm_service *service, const struct hm_announce *requested)
+{
+    struct hm_label rules[HM_TAGS_MAX];
+    uint32_t count = 0;
+    return hm_rule_tags_copy(service->tags, service->tags_count, true, rules, &count) &&
+           count == requested->tags_count &&
+           !HM_FIND(rules, count, rule,
+                    !hm_name_equal(&rule->name, &requested->tags[rule - rules].name));
+}
+
 /* Returns true if a configured service already satisfies the announcement. Nothing then changes,
  * except that rejected virtual hosts are claimed again. */
 static bool is_declared(const struct hm_service *declared, const struct hm_announce *requested)
 {
-    if (requested->weight || requested->tags_count || requested->ttl_s) {
+    bool has_other_tags = requested->tags_count && !repeats_rules(declared, requested);
+    if (requested->weight || has_other_tags || requested->ttl_s) {
         return false;
     }
     return !HM_FIND(requested->vhosts, requested->vhosts_count, vhost,
@@ -131,6 +145,7 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
     hm_host_carry_over(host, before, own);
     own->announced_at = before ? before->announced_at : hm_module_now(host->ctx);
     if (before) {
+        own->is_stop_requested = before->is_stop_requested;
         hm_host_service_free(before);
     } else {
         hm_host_replace_lost(host, &own->service);
@@ -304,6 +319,9 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
             /* Record the address if only one instance is withdrawn. */
             addr = announced == 1 ? hm_host_addr(host, &own->service) : addr;
             hm_host_set_drained(host, own, host->drain_all);
+            if (hm_text_is(requested->id, HM_WITHDRAW_AS_LOST)) {
+                hm_host_add_lost(host, &own->service);
+            }
             hm_host_services_take(services, own);
             hm_host_service_free(own);
         }

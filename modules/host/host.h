@@ -122,7 +122,7 @@ struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service 
 /* Records a copy of an instance that disappears without being withdrawn, if the instance has site
  * rules. The caller removes the instance, and publishes. */
 void hm_host_add_lost(struct hm_host *host, const struct hm_service *instance);
-/* Discards the lost instances that share the service or a virtual host with a new instance. */
+/* Removes the virtual hosts of a new instance from the lost instances. */
 void hm_host_replace_lost(struct hm_host *host, const struct hm_service *successor);
 /* Appends views of the lost instances to the `*count` services in `list`, within the limits of a
  * host. `list` must have space for all lost instances. */

@@ -3,20 +3,15 @@
  * removing such an instance at once would suspend its rules. */
 #include "core/private_api/host_calls.h"
 #include "core/service/lost_instance.h"
-#include "core/service/site_settings.h"
+#include "core/service/rule_tags.h"
+#include "core/service/tags.h"
 #include "modules/host/host.h"
 
 #define LOST_FILE      "lost"
 #define COMMIT_POLL_MS 250u
-/* The time for committed rules to reach every nginx. */
+/* The time for committed rules to reach an nginx of release 1.2, which has no pending rules
+ * (core/node/catalog/pending_rules.h). */
 #define PROPAGATION_MS 1000u
-
-static bool is_rule_tag(const struct hm_label *tag)
-{
-    static const char *const prefixes[] = {HM_ALLOW_TAG, HM_PATH_ROUTE_TAG, HM_REDIRECT_TAG};
-    return HM_FIND(prefixes, HM_COUNT(prefixes), prefix,
-                   hm_bytes_has_prefix(hm_name_bytes(&tag->name), hm_bytes_of_text(*prefix)));
-}
 
 static void store_instances(struct hm_host *host)
 {
@@ -35,8 +30,8 @@ static void store_instances(struct hm_host *host)
 static bool add_instance(struct hm_host *host, const struct hm_service *instance)
 {
     HM_LOCAL(hm_buf, why);
-    bool has_rules = instance->vhosts_count &&
-                     HM_FIND(instance->tags, instance->tags_count, tag, is_rule_tag(tag));
+    bool has_rules = instance->vhosts_count && HM_FIND(instance->tags, instance->tags_count, tag,
+                                                       hm_tag_is_rule(tag->name.text));
     if (!has_rules || !hm_service_is_valid(instance, &why) ||
         !hm_host_services_have_room(&host->lost, instance, &why)) {
         return false;
@@ -81,15 +76,51 @@ void hm_host_load_lost(struct hm_host *host)
     }
 }
 
+/* Adds a copy of a lost instance without the virtual hosts of `successor`, if any remain. The copy
+ * has no redirects, because their target may be among the omitted names. */
+static void add_remaining_sites(struct hm_host *host, struct hm_service lost,
+                                const struct hm_service *successor)
+{
+    struct hm_domain sites[HM_VHOSTS_MAX];
+    struct hm_label tags[HM_TAGS_MAX];
+    struct hm_service copy = {.name = lost.name,
+                              .port = lost.port,
+                              .weight = HM_HOST_WEIGHT_DEFAULT,
+                              .tags = tags,
+                              .vhosts = sites};
+    HM_EACH(lost.vhosts, lost.vhosts_count, site) {
+        if (!hm_host_service_has_vhost(successor, site->name)) {
+            sites[copy.vhosts_count++] = *site;
+        }
+    }
+    char tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(lost.tags, lost.tags_count, &at, tag);) {
+        if (!hm_bytes_has_prefix(hm_bytes_of_text(tag), hm_bytes_of_text(HM_REDIRECT_TAG))) {
+            (void)!hm_tags_add(tags, &copy.tags_count, tag);
+        }
+    }
+    (void)add_instance(host, &copy);
+}
+
+static struct hm_host_service *find_replaced(const struct hm_host *host,
+                                             const struct hm_service *successor)
+{
+    HM_EACH(host->lost.items, host->lost.count, lost) {
+        if (HM_FIND(successor->vhosts, successor->vhosts_count, vhost,
+                    hm_host_service_has_vhost(&(*lost)->service, vhost->name))) {
+            return *lost;
+        }
+    }
+    return NULL;
+}
+
 void hm_host_replace_lost(struct hm_host *host, const struct hm_service *successor)
 {
-    for (size_t i = host->lost.count; i > 0; i--) {
-        struct hm_host_service *lost = host->lost.items[i - 1];
-        if (hm_name_equal_nocase(&lost->service.name, &successor->name) ||
-            HM_FIND(successor->vhosts, successor->vhosts_count, vhost,
-                    hm_host_service_has_vhost(&lost->service, vhost->name))) {
-            remove_instance(host, lost);
-        }
+    for (struct hm_host_service *lost; (lost = find_replaced(host, successor));) {
+        hm_host_services_take(&host->lost, lost);
+        add_remaining_sites(host, lost->service, successor);
+        hm_host_service_free(lost);
+        host->has_unsaved_lost = true;
     }
 }
 
@@ -105,7 +136,9 @@ void hm_host_list_lost(const struct hm_host *host, struct hm_service *list, uint
         if (*count == HM_HOST_SERVICES_MAX || !hm_service_usage_fits(&usage, &why)) {
             return;
         }
-        if (!hm_host_services_find(&host->settings.services, &(*lost)->service)) {
+        const struct hm_host_service *same =
+            hm_host_services_find(&host->settings.services, &(*lost)->service);
+        if (!same || !hm_instance_has_sites_of(&same->service, &(*lost)->service)) {
             list[(*count)++] = (*lost)->service;
         }
     }

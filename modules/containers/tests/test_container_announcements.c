@@ -123,10 +123,27 @@ TEST(a_container_with_rules_is_lost_unless_it_is_replaced)
     send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 1});
     fixture_advance(&ctx, ctx.now + 10);
     send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
+    items[0].service.draining = true;
+    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
+    items[0].service.draining = false;
+    items[0].service.health = HM_HEALTH_CLOSED;
+    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
+    items[0].service.health = HM_HEALTH_PASSING;
     send_list(&ctx, &(struct hm_containers){.services = items + 1, .services_count = 1});
     expect_services(&ctx, "shop:82 a.example +");
     send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 1});
     expect_services(&ctx, "shop:81 a.example +");
+    /* The older container crashes. */
+    fixture_advance(&ctx, ctx.now + 10);
+    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
+    send_list(&ctx, &(struct hm_containers){.services = items + 1, .services_count = 1});
+    expect_services(&ctx, "shop:82 a.example +, shop:81 a.example x * weighs 0");
+    /* A container without the site is no replacement, even on the same port. */
+    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 1});
+    struct hm_container_service plain =
+        container("a2", &(struct hm_label){0}, &at[0], "0.0.0.0", 81);
+    send_list(&ctx, &(struct hm_containers){.services = &plain, .services_count = 1});
+    expect_services(&ctx, "shop:81 +, shop:81 a.example x * weighs 0");
     /* The lost instance stays until the commit, even across a restart. */
     send_list(&ctx, &(struct hm_containers){0});
     fixture_advance(&ctx, ctx.now + 2000);
