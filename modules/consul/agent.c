@@ -1,17 +1,61 @@
 /* Consul agent routes for registering this host's services. All registration data is stored in
  * service tags. */
+#include "core/service/lost_instance.h"
+#include "core/service/rule_tags.h"
 #include "modules/consul/changes.h"
 #include "modules/consul/consul.h"
 #include "modules/http/checks.h"
 
 #include <string.h>
 
+static void deregister_instance(struct hm_http_call *call, const struct hm_instance_view *instance)
+{
+    struct hm_message step = hm_consul_step(instance, HM_WITHDRAW);
+    step.change_instance.id = hm_bytes_of_text(HM_WITHDRAW_AS_LOST);
+    hm_consul_add_step(call, step);
+}
+
 /* ---- PUT /v1/agent/service/register ---- */
+
+static bool is_same_instance(const struct hm_instance_view *instance,
+                             const struct hm_consul_registration *read)
+{
+    struct hm_addr at = hm_tags_address(instance->tags, instance->tags_count);
+    return hm_name_equal_nocase(&instance->service, &read->announce.service) &&
+           hm_addr_same_ip(&at, &read->instance.addr) && instance->addr.port == read->announce.port;
+}
+
+/* Gives a registration the virtual hosts and rules of the instance that it replaces, because the
+ * API cannot express them. Returns false after refusing the request. */
+static bool inherit_sites(struct hm_http_call *call, const struct hm_instance_view *replaced,
+                          struct hm_announce *announce)
+{
+    struct hm_label *tags = hm_arena_alloc(&call->arena, HM_TAGS_MAX, sizeof *tags);
+    uint32_t count = 0;
+    if (!hm_rule_tags_copy(announce->tags, announce->tags_count, false, tags, &count) ||
+        !hm_rule_tags_copy(replaced->tags, replaced->tags_count, true, tags, &count)) {
+        hm_http_refuse(
+            call, 400,
+            HM_TOO_MANY_TAGS
+            "; the allowlists, routes and redirects of the replaced instance also count as tags",
+            HM_TAGS_MAX);
+        return false;
+    }
+    announce->tags = tags;
+    announce->tags_count = count;
+    announce->vhosts =
+        hm_arena_alloc(&call->arena, replaced->vhosts_count, sizeof *announce->vhosts);
+    announce->vhosts_count = replaced->vhosts_count;
+    for (uint32_t i = 0; i < replaced->vhosts_count; i++) {
+        announce->vhosts[i].name = hm_arena_copy(&call->arena, replaced->vhosts[i].name);
+    }
+    return true;
+}
 
 /* Registers a service, replacing the service with the same ID. That may be a different service,
  * so the token must cover both. A service outside the scope that loses the ID stays registered. */
 static void replace_service(struct hm_http_call *call, const struct hm_message *reply,
-                            const struct hm_consul_registration *read)
+                            struct hm_consul_registration *read)
 {
     struct hm_http_instance before;
     const struct hm_name *name = &read->announce.service;
@@ -23,13 +67,18 @@ static void replace_service(struct hm_http_call *call, const struct hm_message *
                      !hm_http_covers(call, name->text))) {
         return;
     }
-    struct hm_addr at = is_found
-                            ? hm_tags_address(before.instance->tags, before.instance->tags_count)
-                            : read->instance.addr;
-    if (is_found && !(hm_name_equal(&before.instance->service, name) &&
-                      hm_addr_same_ip(&at, &read->instance.addr) &&
-                      before.instance->addr.port == read->announce.port)) {
-        hm_consul_add_step(call, hm_consul_step(before.instance, HM_WITHDRAW));
+    const struct hm_instances_reply *own = &reply->instances_reply;
+    const struct hm_instance_view *replaced =
+        HM_FIND(own->instances, own->instances_count, one,
+                one->vhosts_count && is_same_instance(one, read));
+    if (!replaced && is_found && hm_name_equal_nocase(&before.instance->service, name)) {
+        replaced = before.instance;
+    }
+    if (replaced && replaced->vhosts_count && !inherit_sites(call, replaced, &read->announce)) {
+        return;
+    }
+    if (is_found && !is_same_instance(before.instance, read)) {
+        deregister_instance(call, before.instance);
     }
     hm_consul_register(call, read);
     hm_consul_change(call, NULL);
@@ -61,7 +110,7 @@ static void drop_service(struct hm_http_call *call, const struct hm_message *rep
     if (!hm_http_instances_find(reply, id, call->grant, &found)) {
         hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, found.instance->service.text)) {
-        hm_consul_add_step(call, hm_consul_step(found.instance, HM_WITHDRAW));
+        deregister_instance(call, found.instance);
         hm_consul_change(call, NULL);
     }
 }
