@@ -158,6 +158,27 @@ static bool admits_by_route(ngx_http_request_t *r, const struct hm_site *site,
     return false;
 }
 
+/* Returns true if the target of a retained route allows the client. */
+static bool admits_by_guard(ngx_http_request_t *r, const struct hm_guard *guard)
+{
+    const struct hm_site *target =
+        hm_site_find(&ngx_hivemind_table, HM_ROUTE_SERVICE, guard->route.service, &of_service);
+    if (hm_site_is_closed(target)) {
+        ngx_http_hivemind_bypass_cache(r);
+    }
+    bool is_admitted =
+        target->status == HM_NOT_FOUND ? !guard->is_restricted : admits_client(r, target);
+    if (!is_admitted) {
+        ngx_log_error(
+            NGX_LOG_ERR, r->connection->log, 0,
+            "hivemind: access denied: a former instance routed \"%*s\" to the restricted "
+            "service \"%*s\". `hivemind doctor` names the command that ends this retained route",
+            guard->route.prefix.size, guard->route.prefix.data, guard->route.service.size,
+            guard->route.service.data);
+    }
+    return is_admitted;
+}
+
 /* Returns NGX_OK if the site's routes allow every interpretation of a path, or an HTTP status. */
 static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, struct hm_bytes text)
 {
@@ -176,6 +197,12 @@ static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, s
     struct hm_name service;
     for (size_t cursor = 0; hm_site_next_possible_route(site, &path, &cursor, &service);) {
         if (!admits_by_route(r, site, &service)) {
+            return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
+        }
+    }
+    struct hm_guard guard;
+    for (size_t cursor = 0; hm_site_next_guard(site, &cursor, &guard);) {
+        if (hm_site_guard_covers(site, &guard, &path) && !admits_by_guard(r, &guard)) {
             return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
         }
     }
@@ -216,6 +243,12 @@ static ngx_int_t check_stripped_path(ngx_http_request_t *r, const struct hm_site
     struct hm_name service;
     for (size_t cursor = 0; hm_stripped_request_next_guard(&request, &cursor, &service);) {
         if (!admits_by_route(r, site, &service)) {
+            return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
+        }
+    }
+    struct hm_guard guard;
+    for (size_t cursor = 0; hm_site_next_guard(site, &cursor, &guard);) {
+        if (hm_stripped_request_is_guarded(&request, &guard) && !admits_by_guard(r, &guard)) {
             return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
         }
     }

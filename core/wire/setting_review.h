@@ -19,5 +19,6 @@
 #define HM_RETAINED_REVIEW_REQUEST 18u
 
 /* A request to the role `control`, without a body. Returns the line "SITE SERVICE HOST TAG" for
- * each retained route that nginx applies, up to a limit. Release 1.1 refuses the request. */
+ * each retained route that still selects a backend, up to a limit. Release 1.1 refuses the request.
+ */
 #define HM_RETAINED_ROUTES_REQUEST 19u

@@ -94,13 +94,14 @@ void hm_retained_review_on_request(struct hm_module_ctx *ctx, const struct hm_ro
 static void list_routes(const struct hm_module_record *record, struct hm_buf *out)
 {
     struct hm_bytes rest = record->value;
+    bool is_guard;
     for (struct hm_bytes rule;
-         out->size < ROUTES_BYTES_MAX && hm_retained_next_rule(&rest, &rule);) {
+         out->size < ROUTES_BYTES_MAX && hm_retained_next_marked_rule(&rest, &rule, &is_guard);) {
         struct hm_label tags[HM_TAGS_MAX];
         struct hm_service instance = {.tags = tags};
         char tag[HM_TAG_BYTES_MAX + 1];
         hm_retained_route_to_tags(rule, &instance);
-        if (hm_tags_next(tags, instance.tags_count, &(uint32_t){0}, tag)) {
+        if (!is_guard && hm_tags_next(tags, instance.tags_count, &(uint32_t){0}, tag)) {
             hm_buf_printf(out, "%.*s %s\n", HM_TEXT(record->key), tag);
         }
     }
@@ -115,8 +116,9 @@ void hm_retained_routes_on_request(struct hm_module_ctx *ctx, const struct hm_ro
          (record = hm_role_next_record(ctx, HM_SCOPE_RETAINED_RULES, &cursor));) {
         struct hm_retained_key key = hm_retained_key_parse(record->key);
         struct hm_name owner;
-        if (!hm_bytes_equal(record->value, listed) && hm_module_vhost(ctx, key.site, &owner) &&
-            hm_name_equal_nocase(&owner, &key.service)) {
+        bool is_unannounced = hm_role_record(ctx, HM_SCOPE_RESERVED, key.site) != NULL;
+        if (is_unannounced && !hm_bytes_equal(record->value, listed) &&
+            hm_module_vhost(ctx, key.site, &owner) && hm_name_equal_nocase(&owner, &key.service)) {
             list_routes(record, &routes);
             listed = record->value;
         }

@@ -3,6 +3,7 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
+#include "core/node/catalog/pending_rules.h"
 #include "ngx_hivemind/routing/site_rules.h"
 
 #include <string.h>
@@ -32,6 +33,9 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
     } else if (note->kind == HM_CHANGE_VHOST || hm_name_is(&note->scope, HM_SCOPE_RESERVED) ||
                hm_name_is(&note->scope, HM_SCOPE_VHOST_ALLOWLISTS)) {
         add_name(builder, HM_ROUTE_VHOST, note->key);
+        if (note->scope.size) {
+            builder->retained.knows_restricted = false;
+        }
     } else if (hm_name_is(&note->scope, HM_SCOPE_SPLITS)) {
         add_name(builder, HM_ROUTE_SERVICE, note->key);
     } else if (hm_name_is(&note->scope, HM_SCOPE_RETAINED_RULES)) {
@@ -310,16 +314,15 @@ static void add_site_rules(struct service *service, const struct hm_service *ins
 }
 
 /* Adds the allowlists that the instances on failed hosts contributed. */
-static void add_retained_allowlists(struct service *service)
+static void add_retained_allowlists(struct service *service, struct hm_retained_source *source)
 {
-    const struct hm_records *records = &service->batch->view->records;
-    struct hm_retained_sites *sites = &service->batch->builder->retained;
     struct hm_domain site;
     size_t cursor = 0;
-    while (hm_retained_sites_next(sites, records, &service->name, &cursor, &site.name)) {
+    while (hm_retained_source_next_site(source, &service->name, &cursor, &site.name)) {
         const struct hm_service instance = {
             .name = service->name, .vhosts = &site, .vhosts_count = 1};
-        hm_rules_draft_add_retained_lists(&service->rules, records, site.name, &service->name);
+        hm_rules_draft_add_retained_lists(&service->rules, source->records, site.name,
+                                          &service->name);
         add_site_rules(service, &instance);
         service->rules.has_failed_instances = service->rules.text.size > 0;
     }
@@ -355,7 +358,10 @@ static void make_service(struct service *service, const struct hm_route_key *key
             add_site_rules(service, variant->config);
         }
     }
-    add_retained_allowlists(service);
+    struct hm_retained_sites *retained = &service->batch->builder->retained;
+    HM_EACH(retained->sources, HM_COUNT(retained->sources), source) {
+        add_retained_allowlists(service, source);
+    }
     service->draft.rules = hm_rules_draft_end(&service->rules);
     if (service->draft.count) {
         hm_route_put_service(out, &service->name, &service->draft);
@@ -380,7 +386,7 @@ static void make_site(const struct batch *batch, struct hm_rules_draft *draft,
     uint64_t then = draft->history = batch->builder->history;
     struct hm_bytes old = hm_rules_before_recovery(had, &then);
     bool keeps = !draft->is_claimed && owner.size && hm_name_equal(&owner, &service) && !old.data;
-    if (hm_rules_draft_add_retained(draft, &batch->view->records, &service) &&
+    if (hm_rules_draft_add_retained(draft, &batch->builder->retained, &service) &&
         hm_retained_site_is_lost(&batch->view->records, site)) {
         keeps = false;
     }
@@ -581,6 +587,8 @@ size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writ
         return 0;
     }
     add_due_routes(builder, writer->table, catalog, view);
+    hm_retained_sites_begin_batch(&builder->retained, &view->records,
+                                  hm_catalog_pending_rules(catalog), &builder->outdated);
     add_jobs(&batch);
     for (uint32_t i = 0; i < batch.job_count; i++) {
         if (builder->outdated.items[i].kind == HM_ROUTE_VHOST) {

@@ -7,11 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REDIRECT  "\n" HM_REDIRECT_TAG
-#define ALLOWLIST HM_RULE_ALLOWLIST
-#define ROUTE     "\n" HM_PATH_ROUTE_TAG
-#define STRIP     "\n" HM_STRIP_PREFIX_TAG
-#define HISTORY   "\nhistory="
+#define REDIRECT   "\n" HM_REDIRECT_TAG
+#define ALLOWLIST  HM_RULE_ALLOWLIST
+#define ROUTE      "\n" HM_PATH_ROUTE_TAG
+#define STRIP      "\n" HM_STRIP_PREFIX_TAG
+#define HISTORY    "\nhistory="
+#define GUARDS     "\nguards"
+#define RESTRICTED "\nrestricted"
 /* Reserves space for an empty list and the other lines. */
 #define LISTS_BYTES_MAX (HM_SITE_LISTS_BYTES - 512)
 
@@ -87,6 +89,99 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     }
 }
 
+/* Reads the next route in `text`, and advances `*cursor` to the end of its line. */
+static bool read_next_route(const char *text, size_t *cursor, struct hm_path_route *route)
+{
+    const char *line;
+    while ((line = strstr(text + *cursor, ROUTE))) {
+        const char *start = line + strlen(ROUTE), *end = strchrnul(start, '\n');
+        const char *equals = memrchr(start, '=', (size_t)(end - start));
+        *cursor = (size_t)(end - text);
+        if (equals && equals > start) {
+            route->prefix = (struct hm_bytes){(const uint8_t *)start, (size_t)(equals - start)};
+            route->service =
+                (struct hm_bytes){(const uint8_t *)equals + 1, (size_t)(end - equals - 1)};
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true, and skips the line at `*cursor`, if that line begins with `start`. */
+static bool skip_line(const char *text, size_t *cursor, const char *start)
+{
+    if (strncmp(text + *cursor, start, strlen(start)) != 0) {
+        return false;
+    }
+    *cursor += 1 + strcspn(text + *cursor + 1, "\n");
+    return true;
+}
+
+static bool read_next_guard(const char *text, size_t *cursor, struct hm_guard *guard)
+{
+    if (!read_next_route(text, cursor, &guard->route)) {
+        return false;
+    }
+    guard->strips = skip_line(text, cursor, STRIP);
+    guard->is_restricted = skip_line(text, cursor, RESTRICTED);
+    return true;
+}
+
+static void write_guard(const struct hm_guard *guard, struct hm_buf *out)
+{
+    hm_buf_printf(out, ROUTE "%.*s=%.*s", HM_TEXT(guard->route.prefix),
+                  HM_TEXT(guard->route.service));
+    if (guard->strips) {
+        hm_buf_printf(out, STRIP "%.*s", HM_TEXT(guard->route.prefix));
+    }
+    if (guard->is_restricted) {
+        hm_buf_append_text(out, RESTRICTED);
+    }
+}
+
+void hm_rules_draft_add_guard(struct hm_rules_draft *draft, const struct hm_guard *guard)
+{
+    if (draft->guards.size >= HM_SITE_RULES_BYTES) {
+        return;
+    }
+    struct hm_guard known;
+    for (size_t cursor = 0; read_next_guard(hm_buf_text(&draft->guards), &cursor, &known);) {
+        if (known.strips == guard->strips &&
+            hm_bytes_equal(known.route.prefix, guard->route.prefix) &&
+            hm_bytes_equal(known.route.service, guard->route.service)) {
+            return;
+        }
+    }
+    write_guard(guard, &draft->guards);
+}
+
+/* Returns true if the rules have the guard's route. */
+static bool has_same_route(struct hm_buf *text, const struct hm_guard *guard)
+{
+    HM_LOCAL(hm_buf, route);
+    HM_LOCAL(hm_buf, strip);
+    write_guard(&(struct hm_guard){.route = guard->route}, &route);
+    hm_buf_printf(&strip, STRIP "%.*s", HM_TEXT(guard->route.prefix));
+    return has_line(text, &route) && has_line(text, &strip) == guard->strips;
+}
+
+static void append_guards(struct hm_rules_draft *draft)
+{
+    HM_LOCAL(hm_buf, lines);
+    struct hm_guard guard;
+    for (size_t cursor = 0; read_next_guard(hm_buf_text(&draft->guards), &cursor, &guard);) {
+        if (!has_same_route(&draft->text, &guard)) {
+            write_guard(&guard, &lines);
+        }
+    }
+    if (draft->guards.size >= HM_SITE_RULES_BYTES ||
+        draft->text.size + strlen(GUARDS) + lines.size >= HM_SITE_RULES_BYTES) {
+        hm_buf_append_text(&draft->text, ALLOWLIST);
+    } else if (lines.size) {
+        hm_buf_printf(&draft->text, GUARDS "%s", hm_buf_text(&lines));
+    }
+}
+
 struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *history)
 {
     char text[HM_SITE_RULES_BYTES];
@@ -117,12 +212,16 @@ struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
     if (draft->target.size && !draft->is_served) {
         hm_buf_printf(&draft->text, REDIRECT "%.*s", HM_TEXT(draft->target));
     }
+    if (draft->guards.size) {
+        append_guards(draft);
+    }
     return hm_buf_view(&draft->text);
 }
 
 void hm_rules_draft_fini(struct hm_rules_draft *draft)
 {
     hm_site_settings_fini(&draft->settings);
+    hm_buf_fini(&draft->guards);
     hm_buf_fini(&draft->text);
 }
 
@@ -153,6 +252,12 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
         site->rules[0] = '\0';
     }
     site->has_routes = site->rules[0] && strstr(site->rules, ROUTE);
+    char *guards = site->has_routes ? strstr(site->rules, GUARDS) : NULL;
+    site->guards_at = 0;
+    if (guards) {
+        *guards = '\0';
+        site->guards_at = (size_t)(guards - site->rules) + strlen(GUARDS);
+    }
     site->strips = site->has_routes && strstr(site->rules, STRIP);
     site->kind = kind;
     site->generation = generation;
@@ -181,19 +286,12 @@ bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool
 
 bool hm_site_next_route(const struct hm_site *site, size_t *cursor, struct hm_path_route *route)
 {
-    const char *line;
-    while ((line = strstr(site->rules + *cursor, ROUTE))) {
-        const char *start = line + strlen(ROUTE), *end = strchrnul(start, '\n');
-        const char *equals = memrchr(start, '=', (size_t)(end - start));
-        *cursor = (size_t)(end - site->rules);
-        if (equals && equals > start) {
-            route->prefix = (struct hm_bytes){(const uint8_t *)start, (size_t)(equals - start)};
-            route->service =
-                (struct hm_bytes){(const uint8_t *)equals + 1, (size_t)(end - equals - 1)};
-            return true;
-        }
-    }
-    return false;
+    return read_next_route(site->rules, cursor, route);
+}
+
+bool hm_site_next_guard(const struct hm_site *site, size_t *cursor, struct hm_guard *guard)
+{
+    return site->guards_at && read_next_guard(site->rules + site->guards_at, cursor, guard);
 }
 
 struct hm_path_route hm_site_match_route(const struct hm_site *site, struct hm_bytes path)
@@ -247,6 +345,13 @@ static bool is_in_nested_route(const struct hm_site *site, const struct hm_reque
         }
     }
     return false;
+}
+
+bool hm_site_guard_covers(const struct hm_site *site, const struct hm_guard *guard,
+                          const struct hm_request_path *path)
+{
+    return hm_request_path_may_match(path, guard->route.prefix) &&
+           !is_in_nested_route(site, path, guard->route.prefix);
 }
 
 bool hm_site_next_possible_route(const struct hm_site *site, const struct hm_request_path *path,

@@ -6,7 +6,10 @@
  * restored.
  *
  * The site settings in effect (core/service/site_settings.h) follow as further lines, each of which
- * is a tag: path routes for a site, and sticky and backend-https for a service. */
+ * is a tag: path routes for a site, and sticky and backend-https for a service.
+ *
+ * A site's guards (core/state/retained_rules.h) come last, after the line "guards". Guards have the
+ * lines of routes, so that release 1.2 still enforces their allowlists in a saved table. */
 #pragma once
 
 #include "core/service/site_settings.h"
@@ -43,11 +46,16 @@ struct hm_rules_draft {
     bool has_unlisted_https;      /* see HM_RULE_UNLISTED_HTTPS */
     bool has_failed_instances;    /* see HM_RULE_FAILED_INSTANCES */
     struct hm_site_settings settings;
+    struct hm_buf guards;
     struct hm_buf text;
 };
 
 void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance,
                         bool gets_requests);
+struct hm_guard;
+/* Adds a guard, unless the draft has that guard. If the guards do not fit into
+ * HM_SITE_RULES_BYTES, the site denies all clients. */
+void hm_rules_draft_add_guard(struct hm_rules_draft *draft, const struct hm_guard *guard);
 /* Adds an only= line to `text`, unless it already has that line. */
 void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list);
 /* Adds each only= line of `rules` to `text`, skipping duplicates. */
@@ -68,13 +76,14 @@ void hm_rules_draft_fini(struct hm_rules_draft *draft);
 
 /* A cached copy of the table entry for a name. Zero-initialize before the first lookup. */
 struct hm_site {
-    /* HM_NOT_FOUND: there is no such route. HM_BUSY: the table cannot be read. The next five
+    /* HM_NOT_FOUND: there is no such route. HM_BUSY: the table cannot be read. The next six
      * fields are empty then. */
     enum hm_status status;
     struct hm_name service;
-    uint32_t number; /* the site's id from hm_route_site */
-    bool has_routes; /* `rules` has a path route */
-    bool strips;     /* `rules` has a route that removes its prefix */
+    uint32_t number;  /* the site's id from hm_route_site */
+    bool has_routes;  /* `rules` has a path route or a guard */
+    bool strips;      /* `rules` has a route that removes its prefix */
+    size_t guards_at; /* the offset of the guards, a second string in `rules`; 0: no guards */
     char rules[HM_SITE_RULES_BYTES];
     /* The cache key. */
     enum hm_route_kind kind;
@@ -100,6 +109,18 @@ struct hm_path_route {
     struct hm_bytes service;
 };
 
+/* A retained route that only denies. */
+struct hm_guard {
+    struct hm_path_route route;
+    bool strips;
+    bool is_restricted; /* the guard denies all clients while its target has no instance */
+};
+
+/* Iterates over the guards of a site. Start with `*cursor` 0. Returns false at the end. */
+bool hm_site_next_guard(const struct hm_site *site, size_t *cursor, struct hm_guard *guard);
+/* Returns true if a guard applies to `path`, by the rule of hm_site_next_possible_route. */
+bool hm_site_guard_covers(const struct hm_site *site, const struct hm_guard *guard,
+                          const struct hm_request_path *path);
 /* Iterates over the routes of a site. Start with `*cursor` 0. Returns false at the end. */
 bool hm_site_next_route(const struct hm_site *site, size_t *cursor, struct hm_path_route *route);
 /* Returns the route with the longest prefix of `path`, a normalized URI. If no route matches,

@@ -99,9 +99,9 @@ static bool is_exempt(const struct hm_stripped_request *request, struct hm_bytes
 
 /* Returns true if the request may reach what `route` serves at the site's path `prefix`. */
 static bool may_reach_prefix(const struct hm_stripped_request *request,
-                             const struct hm_path_route *route, struct hm_bytes prefix)
+                             const struct hm_path_route *route, bool strips, struct hm_bytes prefix)
 {
-    size_t removed = hm_site_strips(request->site, route->prefix) ? route->prefix.size : 0;
+    size_t removed = strips ? route->prefix.size : 0;
     struct hm_bytes backend_prefix = {prefix.data + removed, prefix.size - removed};
     if (!hm_request_path_may_match(&request->path, backend_prefix) ||
         is_exempt(request, backend_prefix)) {
@@ -112,9 +112,25 @@ static bool may_reach_prefix(const struct hm_stripped_request *request,
     return match == HM_APPLICATION_SAME || (match == HM_APPLICATION_UNKNOWN && backend_prefix.size);
 }
 
-static bool is_guard(const struct hm_stripped_request *request, const struct hm_path_route *route)
+/* Returns true if the request may reach `prefix` in the target of a guard with a shorter prefix. */
+static bool may_reach_below_guard(const struct hm_stripped_request *request, struct hm_bytes prefix)
 {
-    if (may_reach_prefix(request, route, route->prefix)) {
+    struct hm_guard guard;
+    for (size_t cursor = 0; hm_site_next_guard(request->site, &cursor, &guard);) {
+        bool encloses =
+            guard.route.prefix.size < prefix.size && hm_path_has_prefix(prefix, guard.route.prefix);
+        if (encloses && may_reach_prefix(request, &guard.route, guard.strips, prefix)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_restricted_by(const struct hm_stripped_request *request,
+                             const struct hm_path_route *route, bool strips)
+{
+    if (may_reach_prefix(request, route, strips, route->prefix) ||
+        may_reach_below_guard(request, route->prefix)) {
         return true;
     }
     struct hm_bytes parent = route->prefix;
@@ -124,7 +140,15 @@ static bool is_guard(const struct hm_stripped_request *request, const struct hm_
     const struct hm_path_route enclosing = hm_site_match_route(request->site, parent);
     /* The routes below the request's own route are matched before the prefix is removed. */
     return !hm_bytes_equal(enclosing.prefix, request->route.prefix) &&
-           may_reach_prefix(request, &enclosing, route->prefix);
+           may_reach_prefix(request, &enclosing, hm_site_strips(request->site, enclosing.prefix),
+                            route->prefix);
+}
+
+bool hm_stripped_request_is_guarded(const struct hm_stripped_request *request,
+                                    const struct hm_guard *guard)
+{
+    return !hm_bytes_equal(guard->route.service, request->route.service) &&
+           is_restricted_by(request, &guard->route, guard->strips);
 }
 
 bool hm_stripped_request_next_guard(const struct hm_stripped_request *request, size_t *cursor,
@@ -134,7 +158,8 @@ bool hm_stripped_request_next_guard(const struct hm_stripped_request *request, s
     while (hm_site_next_route(request->site, cursor, &route)) {
         *service = read_target(&route);
         if (!hm_bytes_equal(route.service, request->route.service) &&
-            !hm_name_equal_nocase(service, &request->site->service) && is_guard(request, &route)) {
+            !hm_name_equal_nocase(service, &request->site->service) &&
+            is_restricted_by(request, &route, hm_site_strips(request->site, route.prefix))) {
             return true;
         }
     }

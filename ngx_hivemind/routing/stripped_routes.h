@@ -34,6 +34,10 @@ struct hm_stripped_request {
     struct hm_request_path path; /* what the backend receives; must not have a dot segment */
 };
 
+/* Returns true if a retained route may restrict the path in the application that receives the
+ * request. */
+bool hm_stripped_request_is_guarded(const struct hm_stripped_request *request,
+                                    const struct hm_guard *guard);
 /* Iterates over the targets of the other routes that may restrict the path in the application that
  * receives the request. Set `*cursor` to 0 before the first call. Sets `service`, or returns false
  * after the last route. */

@@ -105,7 +105,7 @@ def test_retained_route_to_an_unknown_service():
         observer.expect(("route_broken", "shop"))
         host.kill()
         until("the instance is removed", lambda: len(observer.node.json("services", "shop")) == 1)
-        until("the route is reported", lambda: "route_broken" in [problem["kind"] for problem in observer.problems()])
+        observer.expect(("node_failed", "h2"))  # the retained route selects no backend
 
 
 def test_expiring_token():

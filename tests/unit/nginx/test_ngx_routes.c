@@ -512,6 +512,67 @@ TEST(retained_rules_apply_until_the_returning_host_is_a_member, set_up, tear_dow
     assert_true(allows_colleague(fixture));
 }
 
+static const struct hm_site *publish_intra(struct fixture *fixture)
+{
+    static struct hm_site site;
+    site = (struct hm_site){0};
+    hm_route_builder_publish(&fixture->builder, &fixture->writer, fixture->catalog, &fixture->view,
+                             NULL, 0);
+    return hm_site_find(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text("intra.example"), &site);
+}
+
+TEST(the_retained_routes_of_an_announced_site_are_guards, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    struct hm_name target;
+    struct hm_guard guard;
+    size_t cursor = 0;
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "route=/api=new");
+    set_retained_rules(fixture, "intra.example intra old",
+                       "route=/api=api,strip\nroute=/api=new\nroute=/api/docs=intra\n");
+    const struct hm_site *site = publish_intra(fixture);
+    assert_true(hm_site_route_path(site, hm_bytes_of_text("/api/docs"), &target));
+    assert_string_equal(target.text, "new");
+    assert_false(site->strips);
+    assert_true(hm_site_next_guard(site, &cursor, &guard));
+    assert_true(hm_text_is(guard.route.service, "api") && guard.strips && !guard.is_restricted);
+    assert_false(hm_site_next_guard(site, &cursor, &guard));
+    set_retained_rules(fixture, "api.example api old", "allow=private\n");
+    assert_true(hm_site_next_guard(publish_intra(fixture), &(size_t){0}, &guard));
+    assert_true(guard.is_restricted);
+}
+
+TEST(a_push_that_follows_a_missed_version_ends_no_rule_before_it_is_committed, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    HM_LOCAL(hm_buf, empty);
+    hm_message_encode(&empty, &HM_MSG(host_config));
+    const struct hm_host_state pushed = {
+        .host = {{2}}, .version = {1, 3}, .config = hm_buf_view(&empty)};
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "other");
+    add_intra(fixture, 2, "allow=192.0.2.1");
+    assert_int_equal(hm_catalog_push(fixture->catalog, &pushed), HM_OK);
+    assert_false(allows_colleague(fixture));
+    evolve(fixture, &HM_MSG(host_changed, .state = pushed));
+    hm_catalog_refresh(fixture->catalog, &pushed.host);
+    assert_true(allows_colleague(fixture));
+}
+
+TEST(too_many_guards_close_a_site, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    HM_LOCAL(hm_buf, rules);
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "other");
+    for (unsigned i = 0; rules.size < HM_SITE_RULES_BYTES; i++) {
+        hm_buf_printf(&rules, "route=/%0100u=api\n", i);
+    }
+    set_retained_rules(fixture, "intra.example intra old", hm_buf_text(&rules));
+    assert_false(allows_colleague(fixture));
+}
+
 TEST(malformed_retained_rules_are_ignored, set_up, tear_down)
 {
     static const char *const keys[] = {"", " ", "intra.example ", "intra.example intra",
