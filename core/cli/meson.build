@@ -7,6 +7,8 @@ if get_option('b_sanitize') != 'none'
   hivemind_link += meson.get_compiler('c').get_id() == 'gcc' ? ['-static-libubsan'] : []
 endif
 
+subdir('problems')
+
 cli_files = files(
   'commands/aliases.c',
   'commands/authorization/authorization_commands.c',
@@ -60,6 +62,6 @@ cli_files = files(
 hivemind = executable('hivemind', cli_files,
   include_directories: [root, public_headers],
   link_whole: [base_lib, crypto_lib, service_lib, wire_lib, push_lib, gossip_lib, effects_lib, log_lib, state_lib, output_lib, conf_lib, node_lib, io_lib, machine_lib],
-  dependencies: [io, machine, output, meson.get_compiler('c').find_library('dl')],
+  dependencies: [cluster_problems, io, machine, output, meson.get_compiler('c').find_library('dl')],
   link_args: hivemind_link,
   export_dynamic: true, install: true)

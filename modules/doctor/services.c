@@ -2,6 +2,7 @@
  * roles of modules work. */
 #include "modules/doctor/checks.h"
 
+#include "core/cli/problems/problem_query.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/local_system/systemd.h"
 #include "core/service/availability.h"
@@ -9,7 +10,6 @@
 #include "core/service/tags.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/role_request.h"
-#include "modules/lib/problems/problem_query.h"
 #include "modules/lib/provisioning/request.h"
 
 #include <hivemind/dns_requests.h>

@@ -1,8 +1,8 @@
 /* GET /problems: the list of cluster problems, which the web UI displays. */
 #include "modules/http/route_table.h"
 
+#include "core/cli/problems/cluster_problems.h"
 #include "modules/http/api.h"
-#include "modules/lib/problems/cluster_problems.h"
 
 #include <hivemind/system.h>
 

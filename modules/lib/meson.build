@@ -4,7 +4,6 @@ subdir('common')
 subdir('dns_protocol')
 subdir('nginx_config')
 subdir('installed_software')
-subdir('problems')
 subdir('diagnosis')
 subdir('provisioning')
 module_support_libs = [role_support_lib, connection_probe_lib, dns_protocol_lib, machine_inspection_lib, nginx_config_lib, problems_lib,

@@ -2,10 +2,10 @@
  * restored cluster. */
 #include "core/base/memory.h"
 #include "core/cli/commands/authorization/join_token.h"
+#include "core/cli/problems/problem_query.h"
 #include "core/io/disk/key_file.h"
 #include "modules/control/backup_restore/backup_reader.h"
 #include "modules/control/backup_restore/control_restore.h"
-#include "modules/lib/problems/problem_query.h"
 #include "modules/lib/provisioning/plan.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/script_runner.h"

@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-/* Returns the array that modules/lib/problems/cluster_problems.h describes; the caller owns it.
+/* Returns the array that core/cli/problems/cluster_problems.h describes; the caller owns it.
  * Waits at most `timeout_ms` for each reply. A failed query is reported as a problem of kind
  * "query_failed". With `is_control_unreachable`, queries that only the control plane can answer are
  * skipped. */

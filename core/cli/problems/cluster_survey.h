@@ -7,9 +7,9 @@
  */
 #pragma once
 
+#include "core/cli/problems/failed_nodes.h"
+#include "core/cli/problems/token_lifetimes.h"
 #include "core/state/scopes.h"
-#include "modules/lib/problems/failed_nodes.h"
-#include "modules/lib/problems/token_lifetimes.h"
 
 #include <jansson.h>
 

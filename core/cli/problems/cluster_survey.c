@@ -1,4 +1,4 @@
-#include "modules/lib/problems/cluster_survey.h"
+#include "core/cli/problems/cluster_survey.h"
 
 #include "core/base/assert.h"
 #include "core/base/words.h"

@@ -1,4 +1,4 @@
-#include "modules/lib/problems/cluster_problems.h"
+#include "core/cli/problems/cluster_problems.h"
 
 #include "core/base/utf8.h"
 #include "core/base/words.h"

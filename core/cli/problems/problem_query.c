@@ -1,7 +1,7 @@
-#include "modules/lib/problems/problem_query.h"
+#include "core/cli/problems/problem_query.h"
 
 #include "core/cli/framework/plugin_loading/module_loader.h"
-#include "modules/lib/problems/cluster_problems.h"
+#include "core/cli/problems/cluster_problems.h"
 
 #include <hivemind/system.h>
 

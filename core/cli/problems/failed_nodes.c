@@ -1,4 +1,4 @@
-#include "modules/lib/problems/failed_nodes.h"
+#include "core/cli/problems/failed_nodes.h"
 
 #include "core/base/hash.h"
 #include "core/base/words.h"

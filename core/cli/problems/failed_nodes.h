@@ -2,8 +2,8 @@
  * the member list, so only the event log still records the node and its services. */
 #pragma once
 
+#include "core/cli/problems/service_survey.h"
 #include "core/output/event_hosts.h"
-#include "modules/lib/problems/service_survey.h"
 
 #include <jansson.h>
 

@@ -1,4 +1,4 @@
-#include "modules/lib/problems/service_survey.h"
+#include "core/cli/problems/service_survey.h"
 
 #include "core/base/memory.h"
 #include "core/service/site_settings.h"
