@@ -68,6 +68,14 @@ static void on_member_updated(struct hm_node *node, const struct hm_member *memb
     refresh_host(node, &member->id);
 }
 
+/* From feature level 10, the state machine records the services of a failed host. */
+static void note_failure(struct hm_node *node, const struct hm_id *host)
+{
+    if (node->catalog && hm_feature_level(node) < HM_FEATURE_1_3) {
+        hm_catalog_fail(node->catalog, host, node->view->time_ms);
+    }
+}
+
 static void on_member_removed(struct hm_node *node, const struct hm_member *member,
                               enum hm_message_kind kind)
 {
@@ -76,21 +84,24 @@ static void on_member_removed(struct hm_node *node, const struct hm_member *memb
     hm_member_removal_forget_member(node, id);
     if (kind == HM_MSG_member_left) {
         hm_named_logs_note_left(node, id);
-    } else if (node->catalog) {
-        hm_catalog_fail(node->catalog, id, node->view->time_ms);
+    } else {
+        note_failure(node, id);
     }
     hm_feature_level_on_member(node, member, true);
     refresh_host(node, id);
 }
 
-/* Handles `hivemind forget`, which stops reporting a service, or the services of a machine, as
- * lost. */
+/* Handles `hivemind forget` for the outages that are not records, because they began below feature
+ * level 10. */
 static void forget_host(struct hm_node *node, const struct hm_user_event *event)
 {
     struct hm_name host;
     if (node->catalog && hm_bytes_equal(event->name, hm_bytes_of_text(HM_FORGET_EVENT)) &&
         hm_name_set(&host, (const char *)event->data.data, event->data.size)) {
         hm_catalog_forget_lost(node->catalog, &host);
+        if (hm_feature_level(node) < HM_FEATURE_1_3) {
+            hm_catalog_forget_lost_sites(node->catalog, &host);
+        }
     }
 }
 
@@ -129,6 +140,9 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
         notify_record(node, &body.lite_kept.lite.id);
         break;
     case HM_MSG_lite_gone:
+        if (body.lite_gone.expired) {
+            note_failure(node, &body.lite_gone.id);
+        }
         hm_lite_hosts_on_event(node, &body);
         notify_record(node, &body.lite_gone.id);
         break;

@@ -72,6 +72,33 @@ void hm_state_forget_consumer(struct hm_state *state, const struct hm_authorizat
     }
 }
 
+/* Returns true for an nginx node without role dns, on which no zone's delegation can depend. */
+static bool is_only_nginx(const struct hm_record *record)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message;
+    const struct hm_consumer *consumer = &message.consumer;
+    return hm_message_decode_only(record->value, HM_MSG_consumer, &arena, &message) == HM_OK &&
+           hm_roles_have(consumer->roles, consumer->roles_count, HM_NGINX_ROLE) &&
+           !hm_roles_have(consumer->roles, consumer->roles_count, "dns");
+}
+
+void hm_state_forget_nginx(struct hm_state *state, const struct hm_name *name,
+                           struct hm_outcome *out)
+{
+    const struct hm_name machine = hm_name_lower(name);
+    const struct hm_name nodes[] = {machine, hm_authorization_nginx_of(&machine)};
+    uint64_t index = out->index;
+    HM_EACH(nodes, HM_COUNT(nodes), node) {
+        const struct hm_record *record = find_consumer(state, hm_name_bytes(node));
+        if (record && is_failed(record, NULL) && is_only_nginx(record) &&
+            !is_last_nginx(state, record)) {
+            hm_state_emit_record(state, HM_SCOPE_CONSUMERS, record->key, NULL, out);
+        }
+    }
+    out->index = index;
+}
+
 /* Removes the oldest record of a failed consumer if there are more than FAILED_MAX. */
 static void trim_failed_consumers(struct hm_state *state, struct hm_outcome *out)
 {

@@ -1,6 +1,7 @@
 /* Membership rules: the requests to bootstrap or recover a cluster, to join and to leave. A refusal
  * has a status and states a fact. The node that made the request adds the advice. */
 #include "core/state/authorization_rules.h"
+#include "core/state/outage_rules.h"
 #include "core/state/rule_retention.h"
 #include "core/state/scopes.h"
 #include "core/state/state_internal.h"
@@ -233,6 +234,7 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id,
         hm_state_keep_rules(state, &gone, out);
         if (how != HM_REMOVAL_LEFT) {
             hm_retention_begin(state, &gone, &name, out);
+            hm_outage_rules_fail_host(state, &gone, &name, out);
         }
         hm_state_emit(state, &HM_MSG(host_removed, .host = gone), out);
     }

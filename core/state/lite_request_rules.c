@@ -2,6 +2,7 @@
  * its lease. */
 #include "core/state/authorization.h"
 #include "core/state/name_list_rules.h"
+#include "core/state/outage_rules.h"
 #include "core/state/rule_retention.h"
 #include "core/state/state_internal.h"
 
@@ -27,7 +28,9 @@ static bool is_old(const struct hm_host_state *committed, const struct hm_host_s
 void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bool expired,
                           struct hm_outcome *out)
 {
-    if (!expired) {
+    if (expired) {
+        hm_outage_rules_fail_host(state, &lite->id, &lite->name, out);
+    } else {
         hm_state_forget_recent_failure(state, &lite->id);
     }
     hm_state_unbrake_lite(state, &lite->id, out);
@@ -142,6 +145,7 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
                                                          .count = count},
                                out);
         hm_retention_apply_config(state, &requester->id, &requester->name, before, out);
+        hm_outage_rules_apply_config(state, &requester->id, out);
         hm_state_forget_recent_failure(state, &requester->id);
         hm_state_unbrake_lite(state, &requester->id, out);
         out->index = index;

@@ -5,6 +5,8 @@
 #include "core/service/service_rules.h"
 #include "core/state/allowlist_order.h"
 #include "core/state/name_list_rules.h"
+#include "core/state/outage_records.h"
+#include "core/state/outage_rules.h"
 #include "core/state/retained_rules.h"
 #include "core/state/rule_retention.h"
 #include "core/state/scopes.h"
@@ -108,6 +110,7 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
                                                          .count = count},
                                out);
         hm_retention_apply_config(state, &member->id, &member->name, before, out);
+        hm_outage_rules_apply_config(state, &member->id, out);
         out->index = index;
     }
     hm_state_attach_name_list(state, &request->state.host, out);
@@ -137,6 +140,9 @@ static bool is_core_scope(const struct hm_state *state, const struct hm_name *sc
     }
     if (hm_name_is(scope, HM_SCOPE_RETAINED_RULES)) {
         return hm_state_feature(state) >= HM_FEATURE_1_2;
+    }
+    if (hm_name_is(scope, HM_SCOPE_LOST_SERVICES) || hm_name_is(scope, HM_SCOPE_DISMISSED_SITES)) {
+        return hm_state_feature(state) >= HM_FEATURE_1_3;
     }
     static const char *const scopes[] = {
         HM_SCOPE_HOST_ADDRESSES, HM_SCOPE_RESERVED, HM_SCOPE_TOKENS,

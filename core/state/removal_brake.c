@@ -9,6 +9,7 @@
 #include "core/base/search.h"
 #include "core/state/authorization.h"
 #include "core/state/name_list_rules.h"
+#include "core/state/outage_rules.h"
 #include "core/state/rule_retention.h"
 #include "core/state/state_internal.h"
 
@@ -194,6 +195,7 @@ static void release_host(struct hm_state *state, const struct hm_id *id, const s
     if (!hm_authorization_is_revoked(&state->view, id)) {
         hm_retention_begin(state, id, name, out);
     }
+    hm_outage_rules_fail_host(state, id, name, out);
     hm_state_emit(state, &gone, out);
     unmark_braked(state, id, out);
     hm_state_change_claims(state, (struct hm_claims_change){.host = id, .failed = true}, out);
@@ -264,6 +266,7 @@ static void bring_one_back(struct hm_state *state, const struct hm_id *id,
         (struct hm_claims_change){.host = id, .claims = host->claims, .count = host->claims_count},
         out);
     hm_retention_apply_config(state, id, &host->name, host->state.config, out);
+    hm_outage_rules_apply_config(state, id, out);
     /* Do not return virtual host refusals to the node that reported the failure. */
     out->reason[0] = 0;
     out->data = (struct hm_bytes){0};
@@ -365,6 +368,7 @@ void hm_decide_release(struct hm_state *state, const struct hm_request_release *
         release_host(state, &host, &braked.name, out);
     }
     hm_state_end_reserved(state, until_ms, out);
+    hm_outage_rules_expire(state, until_ms, out);
 }
 
 void hm_state_release_revoked(struct hm_state *state, struct hm_outcome *out)
@@ -394,6 +398,21 @@ static bool find_held_host(const struct hm_state *state, struct hm_bytes text, s
            hm_view_braked(&state->view, host, braked);
 }
 
+static void dismiss_reports(struct hm_state *state, const struct hm_member *origin,
+                            struct hm_bytes text, struct hm_outcome *out)
+{
+    struct hm_name name;
+    if (hm_state_feature(state) < HM_FEATURE_1_3 || text.size == 0 ||
+        !hm_name_set(&name, (const char *)text.data, text.size)) {
+        return;
+    }
+    hm_outage_rules_forget(state, &name, out);
+    /* The record also shows that a holder of the role's secret may return. */
+    if (hm_member_has_role(origin, "control")) {
+        hm_state_forget_nginx(state, &name, out);
+    }
+}
+
 void hm_decide_forget(struct hm_state *state, const struct hm_member *origin,
                       const struct hm_request_emit *request, struct hm_outcome *out)
 {
@@ -406,10 +425,13 @@ void hm_decide_forget(struct hm_state *state, const struct hm_member *origin,
     }
     if (is_held) {
         release_host(state, &host, &braked.name, out);
-        hm_state_forget_recent_failure(state, &host); /* the brake must not restore the host */
     }
     hm_state_emit(state, &HM_MSG(user_event, .name = request->name, .data = request->data), out);
     hm_retention_forget(state, request->data, out);
+    dismiss_reports(state, origin, request->data, out);
+    if (is_held) {
+        hm_state_forget_recent_failure(state, &host); /* the brake must not restore the host */
+    }
 }
 
 void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,

@@ -11,11 +11,14 @@
 
 #define LOST_PERCENT 50u /* the removal brake engages above this percentage of loss */
 
-/* The instances of a service, counted once for each address. A slot with two zeros is free. */
+/* The instances of a service, counted once for each address. A slot whose counts are zero is free.
+ */
 struct share {
     struct hm_name name;
-    uint64_t lost;   /* on the hosts in `failures`, at the time of their failure */
-    uint64_t others; /* in the committed configs of all other hosts */
+    uint64_t lost;      /* on the hosts in `failures`, at the time of their failure */
+    uint64_t others;    /* in the committed configs of all other hosts */
+    uint64_t providers; /* number of committed configs that have the service */
+    uint64_t last_pass; /* the call of count_provider that last changed `providers` */
 };
 
 /* A host that failed recently enough to count. */
@@ -35,6 +38,7 @@ struct hm_shares {
     struct failure *failures; /* unordered */
     size_t failure_count;
     struct hm_index by_id;
+    uint64_t pass; /* number of calls of count_provider */
 };
 
 bool hm_shares_read_config(struct hm_bytes config, struct hm_arena *arena,
@@ -88,7 +92,7 @@ static uint32_t find_or_add_share(struct hm_shares *shares, const struct hm_name
 static void remove_share_if_unused(struct hm_shares *shares, uint32_t slot)
 {
     const struct share *share = &shares->items[slot];
-    if (share->lost == 0 && share->others == 0) {
+    if (share->lost == 0 && share->others == 0 && share->providers == 0) {
         hm_index_remove(&shares->by_name, hm_hash_name_nocase(&share->name), slot);
         HM_APPEND(shares->free_slots, shares->free_count) = slot;
     }
@@ -104,26 +108,59 @@ static uint32_t weight_of(const struct hm_host_config *config)
     return config->addresses_count ? config->addresses_count : 1;
 }
 
-/* Adds the services in a record of scope hosts to `others`, or subtracts them. Accepts NULL. */
-static void count_record(struct hm_shares *shares, const struct hm_record *record, bool is_added)
+/* Decodes a record of scope hosts. A NULL or malformed record has no services. */
+static struct hm_host_config read_record(const struct hm_record *record, struct hm_arena *arena)
 {
-    HM_LOCAL(hm_arena, arena);
     struct hm_message push;
-    struct hm_host_config config;
-    if (!record || hm_message_decode_only(record->value, HM_MSG_push, &arena, &push) != HM_OK ||
-        !hm_shares_read_config(push.push.state.config, &arena, &config)) {
-        return;
+    struct hm_host_config config = {0};
+    if (record && hm_message_decode_only(record->value, HM_MSG_push, arena, &push) == HM_OK) {
+        (void)hm_shares_read_config(push.push.state.config, arena, &config);
     }
-    HM_EACH(config.services, config.services_count, service) {
+    return config;
+}
+
+/* Adds the services of a config to `others`, or subtracts them. */
+static void count_instances(struct hm_shares *shares, const struct hm_host_config *config,
+                            bool is_added)
+{
+    HM_EACH(config->services, config->services_count, service) {
         uint32_t slot = find_or_add_share(shares, &service->name);
         if (is_added) {
-            shares->items[slot].others += weight_of(&config);
+            shares->items[slot].others += weight_of(config);
         } else {
-            HM_ASSERT(shares->items[slot].others >= weight_of(&config));
-            shares->items[slot].others -= weight_of(&config);
+            HM_ASSERT(shares->items[slot].others >= weight_of(config));
+            shares->items[slot].others -= weight_of(config);
             remove_share_if_unused(shares, slot);
         }
     }
+}
+
+/* Adds a config to the `providers` of its services, or subtracts it; once for each service. */
+static void count_provider(struct hm_shares *shares, const struct hm_host_config *config,
+                           bool is_added)
+{
+    shares->pass++;
+    HM_EACH(config->services, config->services_count, service) {
+        uint32_t slot = is_added ? find_or_add_share(shares, &service->name)
+                                 : find_share(shares, &service->name);
+        if (slot == HM_INDEX_END || shares->items[slot].last_pass == shares->pass) {
+            continue;
+        }
+        shares->items[slot].last_pass = shares->pass;
+        if (is_added) {
+            shares->items[slot].providers++;
+        } else {
+            HM_ASSERT(shares->items[slot].providers > 0);
+            shares->items[slot].providers--;
+            remove_share_if_unused(shares, slot);
+        }
+    }
+}
+
+uint64_t hm_shares_count_providers(const struct hm_state *state, const struct hm_name *service)
+{
+    uint32_t slot = find_share(state->shares, service);
+    return slot == HM_INDEX_END ? 0 : state->shares->items[slot].providers;
 }
 
 /* ---- hosts ---- */
@@ -134,11 +171,26 @@ static uint32_t find_failure(const struct hm_shares *shares, const struct hm_id 
                          hm_id_equal(&shares->failures[slot].id, id));
 }
 
+static struct hm_host_config read_host(const struct hm_state *state, const struct hm_id *id,
+                                       struct hm_arena *arena)
+{
+    return read_record(hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, id), arena);
+}
+
+static void count_as_other(struct hm_state *state, const struct hm_id *id, bool is_added)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_host_config config = read_host(state, id, &arena);
+    count_instances(state->shares, &config, is_added);
+}
+
 void hm_shares_count_host(struct hm_state *state, const struct hm_id *id, bool is_added)
 {
+    HM_LOCAL(hm_arena, arena);
+    struct hm_host_config config = read_host(state, id, &arena);
+    count_provider(state->shares, &config, is_added);
     if (find_failure(state->shares, id) == HM_INDEX_END) {
-        count_record(state->shares, hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, id),
-                     is_added);
+        count_instances(state->shares, &config, is_added);
     }
 }
 
@@ -162,7 +214,7 @@ void hm_shares_add_failure(struct hm_state *state, const struct hm_recent_failur
         failure.slots[i] = find_or_add_share(shares, &config.services[i].name);
         shares->items[failure.slots[i]].lost += failure.weight;
     }
-    hm_shares_count_host(state, &failure.id, false);
+    count_as_other(state, &failure.id, false);
     hm_index_add(&shares->by_id, hm_hash_id(0, &failure.id), (uint32_t)shares->failure_count);
     HM_APPEND(shares->failures, shares->failure_count) = failure;
 }
@@ -179,7 +231,7 @@ void hm_shares_remove_failure(struct hm_state *state, const struct hm_id *id)
     hm_index_remove(&shares->by_id, hm_hash_id(0, id), at);
     shares->failures[at] = shares->failures[last];
     hm_index_move(&shares->by_id, hm_hash_id(0, &shares->failures[at].id), last, at);
-    hm_shares_count_host(state, id, true);
+    count_as_other(state, id, true);
     HM_EACH(failure.slots, failure.slot_count, slot) {
         shares->items[*slot].lost -= failure.weight;
         remove_share_if_unused(shares, *slot);
@@ -216,7 +268,10 @@ void hm_shares_load(struct hm_state *state)
     hm_shares_free(state);
     state->shares = hm_alloc(1, sizeof *state->shares);
     for (size_t i = hosts.first; i < hosts.end; i++) {
-        count_record(state->shares, records->items[i], true);
+        HM_LOCAL(hm_arena, arena);
+        struct hm_host_config config = read_record(records->items[i], &arena);
+        count_provider(state->shares, &config, true);
+        count_instances(state->shares, &config, true);
     }
     for (size_t i = state->recent_failures_expired; i < state->recent_failures_count; i++) {
         hm_shares_add_failure(state, &state->recent_failures[i]);

@@ -175,6 +175,10 @@ void hm_state_displace_consumer(struct hm_state *state, const struct hm_name *na
  * the record is the last nginx record. */
 void hm_state_forget_consumer(struct hm_state *state, const struct hm_authorization *authorization,
                               struct hm_outcome *out);
+/* Deletes the record of the failed nginx node `name`, or of the nginx node on the machine `name`,
+ * unless that is the last nginx record. The outcome's index is unchanged. */
+void hm_state_forget_nginx(struct hm_state *state, const struct hm_name *name,
+                           struct hm_outcome *out);
 /* Marks the last nginx record as failed, so that it survives the removal of a revoked member. */
 void hm_state_keep_last_nginx(struct hm_state *state, const struct hm_name *name,
                               struct hm_outcome *out);
@@ -199,7 +203,8 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id,
 void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,
                       struct hm_outcome *out);
 /* Applies the event of `hivemind forget`: removes the named host if the removal brake holds it,
- * emits the event, and ends the retained rules. A refusal changes nothing. */
+ * emits the event, ends the retained rules, and dismisses the outages. A refusal changes nothing.
+ */
 void hm_decide_forget(struct hm_state *state, const struct hm_member *origin,
                       const struct hm_request_emit *request, struct hm_outcome *out);
 /* Removes the hosts with revoked keys that the removal brake holds. */
@@ -233,6 +238,8 @@ void hm_shares_load(struct hm_state *state);
 /* Counts the committed config of a host. Call this with `is_added` false before the config's
  * record changes, and with `is_added` true afterwards. */
 void hm_shares_count_host(struct hm_state *state, const struct hm_id *id, bool is_added);
+/* Returns the number of hosts whose committed config has the service. */
+uint64_t hm_shares_count_providers(const struct hm_state *state, const struct hm_name *service);
 /* Start and stop counting the instances of a failed host as lost. Removing a host that is not
  * counted does nothing. */
 void hm_shares_add_failure(struct hm_state *state, const struct hm_recent_failure *recent_failure);

@@ -106,18 +106,6 @@ bool hm_phrase_reports_revoked_voter(struct hm_bytes summary, const char *addres
     return contains_phrase(summary, hm_buf_text(&phrase));
 }
 
-/* ---- lost services ---- */
-
-struct hm_bytes hm_phrase_find_lost_services(struct hm_bytes reason)
-{
-    const size_t prefix = strlen(HM_PHRASE_LOST_SERVICES);
-    const size_t suffix = strlen(HM_PHRASE_LOST_SERVICES_END);
-    if (reason.size <= prefix + suffix) {
-        return hm_bytes_of_text("");
-    }
-    return (struct hm_bytes){reason.data + prefix, reason.size - prefix - suffix};
-}
-
 /* ---- refused virtual hosts ---- */
 
 /* The space before each option keeps a name such as a--public.example.org from matching. */

@@ -113,14 +113,11 @@ bool hm_phrase_reports_revoked_voter(struct hm_bytes summary, const char *addres
 
 /* The field `reason` of a successful instances_reply for all services lists the services whose last
  * host failed, separated by ", ". Further names after HM_LOST_SERVICES_BYTES_MAX bytes are only
- * counted, in words that are not valid service names. modules/setup/role.sh also reads the list. */
+ * counted, in words that are not valid service names. Release 1.2 reads the list. */
 #define HM_PHRASE_LOST_SERVICES         "services that lost their last host: "
 #define HM_PHRASE_LOST_SERVICES_END     "."
 #define HM_PHRASE_LOST_SERVICES_OMITTED " (%zu more)"
 #define HM_LOST_SERVICES_BYTES_MAX      3500u
-
-/* Returns the part of `reason` that has the names; empty: there is no list. */
-struct hm_bytes hm_phrase_find_lost_services(struct hm_bytes reason);
 
 /* ---- refused virtual hosts ---- */
 

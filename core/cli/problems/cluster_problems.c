@@ -6,7 +6,7 @@
 #include "core/output/service_errors.h"
 #include "core/service/availability_text.h"
 #include "core/state/authorization.h"
-#include "core/wire/legacy_phrases.h"
+#include "core/wire/feature.h"
 #include "core/wire/node_conditions.h"
 
 #include <hivemind/json.h>
@@ -100,7 +100,7 @@ static void check_queries(struct report *report)
         [HM_SURVEY_TOKEN_LIFETIMES] = "lifetimes of the join tokens",
         [HM_SURVEY_SPLITS] = "traffic splits",
         [HM_SURVEY_TRAFFIC] = "traffic figures",
-        [HM_SURVEY_SITES] = "sites",
+        [HM_SURVEY_SITES] = "outages",
     };
     for (size_t step = 0; step < HM_SURVEY_ROLES; step++) {
         if (report->survey->errors[step]) {
@@ -270,25 +270,25 @@ static void check_lost_service(struct report *report, json_t *seen, const struct
     }
 }
 
-/* The event log names the failed host, but may no longer retain that host's services. The catalog
- * lists the lost services, but only since its node started. Both sources are therefore needed. */
+/* The list of outages decides which services are lost, and the event log adds their hosts. Below
+ * feature level 10, that list lacks the failures from before its node started. */
 static void check_lost_services(struct report *report, json_t *seen)
 {
+    const struct hm_cluster_survey *survey = report->survey;
+    bool is_list_partial = HM_FIND(survey->members.members, survey->members.members_count, view,
+                                   view->member.feature < HM_FEATURE_1_3) != NULL;
     HM_EACH(report->failed, report->failed_count, node) {
         HM_EACH((*node)->services, (*node)->service_count, service) {
-            if (!hm_node_history_is_service_updated(&report->survey->history, *node, service)) {
+            bool may_be_lost =
+                is_list_partial || hm_service_survey_has_outage(&survey->services, service);
+            if (may_be_lost &&
+                !hm_node_history_is_service_updated(&survey->history, *node, service)) {
                 check_lost_service(report, seen, service, *node);
             }
         }
     }
-    struct hm_bytes list = hm_phrase_find_lost_services(report->survey->lost_services);
-    struct hm_bytes word;
-    while ((word = hm_text_word(&list)).size) {
-        struct hm_name service;
-        size_t size = word.size - (word.data[word.size - 1] == ',');
-        if (hm_name_set(&service, (const char *)word.data, size) && hm_name_is_service(&service)) {
-            check_lost_service(report, seen, &service, NULL);
-        }
+    HM_EACH(survey->services.lost_services, survey->services.lost_service_count, service) {
+        check_lost_service(report, seen, service, NULL);
     }
 }
 

@@ -202,11 +202,12 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
     case HM_SURVEY_SERVICES:
         if (check_status(survey, reply->instances_reply.status, reply->instances_reply.reason)) {
             hm_service_survey_add_page(&survey->services, &reply->instances_reply);
-            survey->lost_services = hm_arena_copy(&survey->arena, reply->instances_reply.reason);
         }
         break;
     case HM_SURVEY_SITES:
-        if (check_status(survey, reply->instances_reply.status, reply->instances_reply.reason)) {
+        survey->has_all_outages = reply->instances_reply.status == HM_OK;
+        if (reply->instances_reply.status == HM_STALE ||
+            check_status(survey, reply->instances_reply.status, reply->instances_reply.reason)) {
             hm_service_survey_add_outages(&survey->services, &reply->instances_reply);
         }
         break;

@@ -42,7 +42,7 @@ struct hm_cluster_survey {
     /* A caller that receives the instances in pages adds those pages, and then records a reply
      * without instances. */
     struct hm_service_survey services;
-    struct hm_bytes lost_services; /* see core/wire/legacy_phrases.h */
+    bool has_all_outages; /* the list of outages is current, so an absent outage has ended */
     struct hm_node_history history;
     struct hm_tokens_reply tokens;
     struct hm_bytes short_lived_tokens; /* the JSON of HM_SHORT_LIVED_TOKENS_REQUEST */

@@ -117,6 +117,11 @@ void hm_service_survey_add_outages(struct hm_service_survey *survey,
             struct hm_outage copy = *outage;
             copy.vhost = hm_arena_copy(&survey->arena, outage->vhost);
             HM_APPEND(survey->site_outages, survey->site_outage_count) = copy;
+            continue;
+        }
+        (void)add_name(&survey->unavailable_names, &outage->service);
+        if (outage->cause == HM_CAUSE_HOST_FAILED) {
+            HM_APPEND(survey->lost_services, survey->lost_service_count) = outage->service;
         }
     }
 }
@@ -128,6 +133,12 @@ enum hm_cause hm_service_survey_cause(const struct hm_service_survey *survey,
     return index ? hm_instance_set_evaluate(&survey->services[json_integer_value(index)].instances)
                        .cause
                  : HM_CAUSE_NO_INSTANCE;
+}
+
+bool hm_service_survey_has_outage(const struct hm_service_survey *survey,
+                                  const struct hm_name *service)
+{
+    return has_name(survey->unavailable_names, service);
 }
 
 bool hm_service_survey_has_host(const struct hm_service_survey *survey, const struct hm_name *host)
@@ -144,6 +155,8 @@ void hm_service_survey_fini(struct hm_service_survey *survey)
     hm_free(survey->services);
     hm_free(survey->routes);
     hm_free(survey->site_outages);
+    hm_free(survey->lost_services);
+    json_decref(survey->unavailable_names);
     json_decref(survey->service_names);
     json_decref(survey->host_names);
     json_decref(survey->route_targets);

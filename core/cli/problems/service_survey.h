@@ -40,10 +40,13 @@ struct hm_service_survey {
     size_t route_count;
     struct hm_outage *site_outages;
     size_t site_outage_count;
+    struct hm_name *lost_services; /* unavailable with the cause HM_CAUSE_HOST_FAILED */
+    size_t lost_service_count;
     /* Objects with lower-case names as keys, or NULL before the first page. */
     json_t *service_names; /* the values are indexes in `services` */
     json_t *host_names;
     json_t *route_targets;
+    json_t *unavailable_names; /* the services in the list of outages */
     struct hm_arena arena;
 };
 
@@ -52,12 +55,15 @@ void hm_service_survey_add_page(struct hm_service_survey *survey,
                                 const struct hm_instances_reply *page);
 /* Adds the routes of failed hosts from the reply to HM_RETAINED_ROUTES_REQUEST. */
 void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, struct hm_bytes lines);
-/* Copies the unavailable sites from the response to an outages_query. */
+/* Copies the outages from the response to an outages_query. */
 void hm_service_survey_add_outages(struct hm_service_survey *survey,
                                    const struct hm_instances_reply *reply);
 /* Returns why a service is unavailable, which may be HM_CAUSE_NO_INSTANCE, or HM_CAUSE_NONE. */
 enum hm_cause hm_service_survey_cause(const struct hm_service_survey *survey,
                                       const struct hm_name *service);
+/* Returns true if the list of outages has the service, with any cause. */
+bool hm_service_survey_has_outage(const struct hm_service_survey *survey,
+                                  const struct hm_name *service);
 /* Returns true if the host has an instance. */
 bool hm_service_survey_has_host(const struct hm_service_survey *survey, const struct hm_name *host);
 /* Frees the survey, and leaves it empty. */

@@ -556,7 +556,7 @@ void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, 
         expire_at(catalog, now + WITHDRAWN_MS);
     }
     if (is_vhost || hm_name_is(scope, HM_SCOPE_RESERVED) ||
-        hm_name_is(scope, HM_SCOPE_RETAINED_RULES)) {
+        hm_name_is(scope, HM_SCOPE_DISMISSED_SITES) || hm_name_is(scope, HM_SCOPE_RETAINED_RULES)) {
         hm_lost_sites_invalidate(catalog->lost_sites);
     }
     struct hm_name service;
@@ -754,19 +754,37 @@ struct hm_lost_site_list hm_catalog_lost_sites(const struct hm_catalog *catalog,
 void hm_catalog_forget_lost(struct hm_catalog *catalog, const struct hm_name *host)
 {
     hm_lost_services_forget(&catalog->lost, host);
+}
+
+void hm_catalog_forget_lost_sites(struct hm_catalog *catalog, const struct hm_name *host)
+{
     hm_lost_sites_forget(catalog->lost_sites, catalog->view, host);
 }
 
-const struct hm_name *hm_catalog_next_lost_service(const struct hm_catalog *catalog,
-                                                   uint64_t unix_ms, size_t *cursor)
+bool hm_catalog_next_lost_service(const struct hm_catalog *catalog, uint64_t unix_ms,
+                                  size_t *cursor, struct hm_name *out)
 {
-    while (*cursor < catalog->lost.count) {
-        const struct hm_lost_service *lost = &catalog->lost.items[(*cursor)++];
-        if (unix_ms < lost->until) {
-            return &lost->name;
+    const struct hm_records *records = &catalog->view->records;
+    const struct hm_range committed = hm_records_range(records, HM_SCOPE_LOST_SERVICES);
+    const size_t committed_count = committed.end - committed.first;
+    while (*cursor < committed_count) {
+        const struct hm_record *record = records->items[committed.first + (*cursor)++];
+        struct hm_lost_service lost;
+        /* A pushed config can arrive before the event that deletes the record. */
+        if (hm_lost_service_read(record->value, &lost) &&
+            !hm_service_index_find(hm_catalog_offers(catalog), &lost.name)) {
+            *out = lost.name;
+            return true;
         }
     }
-    return NULL;
+    while (*cursor - committed_count < catalog->lost.count) {
+        const struct hm_lost_service *lost = &catalog->lost.items[(*cursor)++ - committed_count];
+        if (unix_ms < lost->until_ms && !hm_lost_service_find(records, &lost->name)) {
+            *out = lost->name;
+            return true;
+        }
+    }
+    return false;
 }
 
 void hm_catalog_instances(const struct hm_catalog *catalog, const struct hm_name *service,

@@ -64,7 +64,8 @@ void hm_catalog_disown(struct hm_catalog *catalog, const struct hm_id *host);
 
 /* Records that the host was removed because it failed or its lease expired. Must be called
  * before hm_catalog_refresh(). Services that only this host provided are then listed as lost.
- * `unix_ms` is the log time of the event, which may be replayed much later. */
+ * `unix_ms` is the log time of the event, which may be replayed much later. From feature level 10,
+ * the records list the lost services, and this function is not called. */
 void hm_catalog_fail(struct hm_catalog *catalog, const struct hm_id *host, uint64_t unix_ms);
 
 /* The versions that are shared with other consumers. These functions implement the host table of
@@ -125,10 +126,11 @@ struct hm_lost_site_list hm_catalog_lost_sites(const struct hm_catalog *catalog,
 
 /* Iterates over the lost services: services whose last host failed within the last day,
  * and that no host has provided since. hm_catalog_next_service() does not return them. Start
- * with `*cursor` 0. Returns NULL at the end. */
-const struct hm_name *hm_catalog_next_lost_service(const struct hm_catalog *catalog,
-                                                   uint64_t unix_ms, size_t *cursor);
-/* Dismisses the lost services and sites whose last host was `host`. */
+ * with `*cursor` 0. Returns false at the end. */
+bool hm_catalog_next_lost_service(const struct hm_catalog *catalog, uint64_t unix_ms,
+                                  size_t *cursor, struct hm_name *out);
+/* Dismiss the lost services, or the lost sites, of a host or service in this node's memory. */
+void hm_catalog_forget_lost_sites(struct hm_catalog *catalog, const struct hm_name *host);
 void hm_catalog_forget_lost(struct hm_catalog *catalog, const struct hm_name *host);
 
 /* Calls `each` for every instance of a service, once for each address of a host, ordered by host

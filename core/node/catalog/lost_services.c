@@ -3,9 +3,7 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 
-#define LOST_SERVICES_MAX 32768u
-#define LISTED_MS         86400000u /* one day: how long a lost service is listed */
-#define SWEEP_MS          60000u
+#define SWEEP_MS 60000u
 
 /* Removes the item in `slot`, and moves the last item there. */
 static void remove_item(struct hm_lost_services *lost, uint32_t slot)
@@ -35,7 +33,7 @@ static void remove_expired(struct hm_lost_services *lost, uint64_t unix_ms)
     }
     lost->next_sweep_ms = unix_ms + SWEEP_MS;
     for (size_t slot = lost->count; slot > 0; slot--) {
-        if (lost->items[slot - 1].until <= unix_ms) {
+        if (lost->items[slot - 1].until_ms <= unix_ms) {
             remove_item(lost, (uint32_t)slot - 1);
         }
     }
@@ -49,10 +47,10 @@ void hm_lost_services_add(struct hm_lost_services *lost, const struct hm_name *h
     for (uint32_t i = 0; i < config->services_count; i++) {
         const struct hm_name *name = &config->services[i].name;
         remove_service(lost, name); /* a host can have the same service on several ports */
-        if (!hm_service_index_find(offers, name) && lost->count < LOST_SERVICES_MAX) {
+        if (!hm_service_index_find(offers, name) && lost->count < HM_LOST_SERVICES_MAX) {
             hm_index_add(&lost->by_name, hm_hash_name_nocase(name), (uint32_t)lost->count);
             HM_APPEND(lost->items, lost->count) =
-                (struct hm_lost_service){*name, *host, failed_at + LISTED_MS};
+                (struct hm_lost_service){*name, *host, failed_at + HM_LOST_SERVICE_MS};
         }
     }
 }

@@ -1,13 +1,9 @@
-/* Lost services: services that were not withdrawn, but whose last host has failed. */
+/* The services that lost their last host below feature level 10, as far as this node has seen the
+ * events. Later losses are committed records (core/state/outage_records.h). */
 #pragma once
 
 #include "core/node/catalog/service_index.h"
-
-struct hm_lost_service {
-    struct hm_name name;
-    struct hm_name host; /* the last host of the service */
-    uint64_t until;      /* expiry, as Unix time in ms */
-};
+#include "core/state/outage_records.h"
 
 /* A zeroed struct is an empty list. */
 struct hm_lost_services {

@@ -1,5 +1,6 @@
 #include "core/node/catalog/lost_sites.h"
 
+#include "core/state/outage_records.h"
 #include "core/state/retained_rules.h"
 
 #include <hivemind/module.h>
@@ -38,7 +39,8 @@ static void build_index(struct hm_lost_sites *lost, const struct hm_records *rec
                 .index = record->index,
                 .is_redirect =
                     hm_retained_redirect_of(records, record->key, &reserved.service).size > 0,
-                .is_forgotten = HM_INDEX_FIND(&lost->forgotten, hash, slot,
+                .is_forgotten = hm_lost_site_is_dismissed(records, record->key) ||
+                                HM_INDEX_FIND(&lost->forgotten, hash, slot,
                                               slot == slot_of(record->index)) != HM_INDEX_END};
         }
     }

@@ -26,7 +26,7 @@ struct hm_lost_sites {
     struct hm_lost_site *items; /* sorted by service ignoring case, is_redirect and virtual host */
     size_t count;
     struct hm_arena arena;
-    /* The remaining fields are not in the records. */
+    /* The remaining fields hold the dismissals below feature level 10, which are not records. */
     struct hm_named_host {
         struct hm_id id;
         struct hm_name name;
@@ -40,7 +40,7 @@ struct hm_lost_sites {
  * `lost`. */
 struct hm_lost_site_list hm_lost_sites_find(struct hm_lost_sites *lost, const struct hm_view *view,
                                             const struct hm_name *service);
-/* Call this whenever a grant, a reservation or a retained rule changes. */
+/* Call this whenever a grant, a reservation, a dismissal or a retained rule changes. */
 void hm_lost_sites_invalidate(struct hm_lost_sites *lost);
 /* Records the name of a failed host, for hm_lost_sites_forget. */
 void hm_lost_sites_note_host(struct hm_lost_sites *lost, const struct hm_id *id,

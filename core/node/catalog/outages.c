@@ -54,10 +54,10 @@ void hm_outages_collect(const struct hm_catalog *catalog, uint64_t unix_ms, stru
     HM_EACH(offers->items, offers->count, offer) {
         add_service(catalog, offer, out);
     }
-    const struct hm_name *lost;
-    for (size_t cursor = 0; (lost = hm_catalog_next_lost_service(catalog, unix_ms, &cursor));) {
+    struct hm_name lost;
+    for (size_t cursor = 0; hm_catalog_next_lost_service(catalog, unix_ms, &cursor, &lost);) {
         HM_APPEND(out->items, out->count) =
-            (struct hm_outage){.service = *lost, .cause = HM_CAUSE_HOST_FAILED, .alerts = true};
+            (struct hm_outage){.service = lost, .cause = HM_CAUSE_HOST_FAILED, .alerts = true};
     }
 }
 

@@ -20,7 +20,8 @@ void hm_service_counts_tally(const struct hm_catalog *catalog, uint64_t unix_ms,
         out->services_down +=
             !hm_instance_set_has_passing(&hm_catalog_availability(catalog, offer)->all);
     }
-    for (size_t cursor = 0; hm_catalog_next_lost_service(catalog, unix_ms, &cursor);) {
+    struct hm_name lost;
+    for (size_t cursor = 0; hm_catalog_next_lost_service(catalog, unix_ms, &cursor, &lost);) {
         out->services++;
         out->services_down++;
     }

@@ -90,9 +90,6 @@ void hm_lite_hosts_on_event(struct hm_node *node, const struct hm_message *body)
     } else {
         id = &body->lite_gone.id;
         if (node->catalog) {
-            if (body->lite_gone.expired) {
-                hm_catalog_fail(node->catalog, id, node->view->time_ms);
-            }
             hm_catalog_refresh(node->catalog, id);
         }
         forget_lite_host(node, id, !body->lite_gone.expired);

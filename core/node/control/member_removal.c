@@ -11,6 +11,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
+#include "core/state/outage_records.h"
 
 #include <string.h>
 
@@ -362,13 +363,16 @@ static void pump_failures(struct hm_node *node)
     }
 }
 
-/* There can be thousands of reserved virtual hosts, so they are checked less often. */
+/* There can be thousands of reserved virtual hosts and lost services, so they are checked less
+ * often. */
 static bool is_reservation_due(struct hm_node *node, uint64_t time_ms)
 {
     if (node->now < node->member_removal->reserved_at) {
         return false;
     }
-    bool due = hm_view_reserved_until(node->view) <= time_ms;
+    bool due = hm_view_reserved_until(node->view) <= time_ms ||
+               (hm_state_feature(node->control.state) >= HM_FEATURE_1_3 &&
+                hm_lost_services_are_due(&node->view->records, time_ms));
     node->member_removal->reserved_at = due ? node->now : node->now + RESERVED_EVERY_MS;
     return due;
 }

@@ -105,10 +105,9 @@ static struct hm_bytes explain_absence(const struct hm_node *node, const struct 
         }
     }
     uint64_t unix_ms = node->now + node->wall_offset;
-    const struct hm_name *lost;
-    for (size_t cursor = 0;
-         (lost = hm_catalog_next_lost_service(node->catalog, unix_ms, &cursor));) {
-        if (hm_name_equal_nocase(lost, service)) {
+    struct hm_name lost;
+    for (size_t cursor = 0; hm_catalog_next_lost_service(node->catalog, unix_ms, &cursor, &lost);) {
+        if (hm_name_equal_nocase(&lost, service)) {
             return hm_node_format_text(
                 arena,
                 "no host announces service %s since its last host failed: see "
@@ -125,13 +124,12 @@ static struct hm_bytes explain_absence(const struct hm_node *node, const struct 
 static struct hm_bytes describe_lost_services(const struct hm_node *node, struct hm_arena *arena)
 {
     uint64_t unix_ms = node->now + node->wall_offset;
-    const struct hm_name *lost;
+    struct hm_name lost;
     size_t omitted_count = 0;
     HM_LOCAL(hm_buf, names);
-    for (size_t cursor = 0;
-         (lost = hm_catalog_next_lost_service(node->catalog, unix_ms, &cursor));) {
+    for (size_t cursor = 0; hm_catalog_next_lost_service(node->catalog, unix_ms, &cursor, &lost);) {
         if (names.size < HM_LOST_SERVICES_BYTES_MAX) {
-            hm_buf_printf(&names, "%s%s", names.size ? ", " : "", lost->text);
+            hm_buf_printf(&names, "%s%s", names.size ? ", " : "", lost.text);
         } else {
             omitted_count++;
         }
@@ -293,14 +291,48 @@ static size_t answer_services_query(struct hm_node *node, const struct hm_reques
     return page.work;
 }
 
+/* Returns true if a consumer serves a cached or superseded state. */
+static bool is_catalog_outdated(const struct hm_node *node)
+{
+    return !node->is_control &&
+           (node->stale || !hm_initial_sync_is_done(node) || hm_initial_sync_is_running(node));
+}
+
+/* Below feature level 10, only the control nodes receive the events of a failure in order. */
+static bool may_lack_lost_services(const struct hm_node *node)
+{
+    return !node->is_control && hm_feature_level(node) < HM_FEATURE_1_3;
+}
+
+/* Returns true if the requester may have received a newer list from another node. */
+static bool may_lack_outages(const struct hm_node *node, const struct hm_request *request)
+{
+    if (node->is_consumer && hm_id_is_none(&request->from)) {
+        return false;
+    }
+    /* Another node queries a consumer only if there is no quorum. */
+    return !node->is_control || !hm_raft_has_quorum(node->control.raft, node->now);
+}
+
+/* With the status HM_STALE, the response has a list, but an outage that is missing from the list
+ * may still last. */
 static size_t answer_outages_query(struct hm_node *node, const struct hm_request *request)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message reply = HM_MSG(instances_reply);
     struct hm_instances_reply *out = &reply.instances_reply;
     HM_LOCAL(hm_outages, outages);
-    if (!lacks_catalog(node, &arena, &out->status, &out->reason)) {
+    if (is_catalog_outdated(node)) {
+        out->status = HM_NOT_READY;
+        out->reason =
+            hm_node_format_text(&arena, "node %s has not loaded the current service catalog yet",
+                                node->config.name.text);
+    } else if (!lacks_catalog(node, &arena, &out->status, &out->reason)) {
         hm_outages_collect(node->catalog, node->now + node->wall_offset, &outages);
+        if (may_lack_outages(node, request)) {
+            out->status = HM_STALE;
+            out->reason = hm_bytes_of_text("the control plane has no quorum");
+        }
     }
     if (outages.count - outages.site_count > DOWN_SERVICES_MAX) {
         out->status = HM_TOO_LARGE;
@@ -333,7 +365,9 @@ static hm_listing_handler *choose_handler(const struct hm_message *query)
 
 void hm_instance_listing_on_query(struct hm_node *node, const struct hm_request *request)
 {
-    bool has_catalog = node->catalog && !hm_member_listing_is_loading(node);
+    bool needs_control = request->message->kind == HM_MSG_outages_query &&
+                         hm_id_is_none(&request->from) && may_lack_lost_services(node);
+    bool has_catalog = node->catalog && !hm_member_listing_is_loading(node) && !needs_control;
     const char *role = has_catalog ? who_knows_more(node) : NULL;
     if (has_catalog && !role) {
         hm_listing_queue_add(node, request, choose_handler(request->message));

@@ -57,6 +57,8 @@ READERS = {
               "https on --yes --directory AUTHORITY", "announce in 80 --vhost in.home.arpa --public", "services", "VISIT", "VISIT"],
     "control": ["split", "split web", "split web v1=100", "split web --clear", "services", "services web", "doctor", "VISIT", "VISIT"],
     # A scope of the core, which refuses the writes of all roles.
+    "services_lost": ["doctor", "events", "services", "metrics"],
+    "vhosts_dismissed": ["doctor", "events", "metrics"],
     "vhosts_retained": ["doctor", "events", "GET nginx/sites", "announce lost 81 --vhost lost.home.arpa --internal --ttl 1s", "VISIT"],
     "http": ["GET kv/?recurse", "GET kv/?keys&separator=/", "GET kv/lock", "GET kv/a/b?raw", "GET session/list", "GET session/node/c1", "GET session/info/SESSION",
              "PUT session/renew/SESSION", "PUT session/destroy/SESSION", "PUT kv/lock?acquire=SESSION", "PUT kv/lock?release=SESSION", "PUT kv/gone?acquire=SESSION",

@@ -4,7 +4,9 @@
 #include "core/base/random.h"
 #include "core/log/replica.h"
 #include "core/service/host_config.h"
+#include "core/state/outage_records.h"
 #include "core/state/state.h"
+#include "core/wire/limits.h"
 #include "tests/authorized_joins.h"
 #include "tests/unit/test.h"
 
@@ -659,5 +661,94 @@ TEST(test_random_requests_are_decided_as_after_a_snapshot)
         braked_count += is_braked(&world, 11);
     }
     assert_true(braked_count > 0);
+    close_state(&world);
+}
+
+/* ---- lost services ---- */
+
+#define DAY_MS 86400000u
+
+static bool is_lost(const struct world *world, const char *service)
+{
+    const struct hm_name name = hm_name_of(service);
+    return hm_lost_service_find(&hm_state_view(world->state)->records, &name) != NULL;
+}
+
+static bool is_dismissed(const struct world *world, const char *site)
+{
+    return hm_lost_site_is_dismissed(&hm_state_view(world->state)->records, hm_bytes_of_text(site));
+}
+
+static void dismiss_name(struct world *world, const char *name)
+{
+    struct hm_message request = HM_MSG(request_emit, .name = hm_bytes_of_text(HM_FORGET_EVENT),
+                                       .data = hm_bytes_of_text(name));
+    assert_int_equal(apply(world, &request).status, HM_OK);
+}
+
+TEST(test_a_service_is_lost_with_its_last_host_until_it_returns_or_expires)
+{
+    struct world world;
+    found(&world, 3);
+    fail_hosts(&world, 11, 1);
+    assert_false(is_lost(&world, "web"));
+    fail_hosts(&world, 12, 1);
+    assert_true(is_lost(&world, "web"));
+    serve_at(&world, 13, "WEB", 2, 1);
+    assert_false(is_lost(&world, "web"));
+    assert_false(is_lost(&world, "api")); /* withdrawn */
+    world.now_ms += BRAKE_MS;
+    fail_hosts(&world, 13, 1);
+    world.now_ms += DAY_MS - 1;
+    release(&world);
+    assert_true(is_lost(&world, "web"));
+    world.now_ms++;
+    release(&world);
+    assert_false(is_lost(&world, "web"));
+    close_state(&world);
+}
+
+TEST(test_a_braked_service_is_lost_when_the_brake_ends)
+{
+    struct world world;
+    found(&world, 4);
+    fail_hosts(&world, 11, 3);
+    assert_false(is_lost(&world, "web"));
+    world.now_ms += BRAKE_MS;
+    release(&world);
+    assert_true(is_lost(&world, "web"));
+    close_state(&world);
+}
+
+TEST(test_a_dismissal_applies_to_one_failure)
+{
+    struct world world;
+    found(&world, 2);
+    fail_hosts(&world, 11, 2);
+    dismiss_name(&world, "H11");
+    assert_true(!is_lost(&world, "web") && is_dismissed(&world, "web.example"));
+    assert_true(is_lost(&world, "api") && !is_dismissed(&world, "api.example"));
+    dismiss_name(&world, "api");
+    assert_true(!is_lost(&world, "api") && is_dismissed(&world, "api.example"));
+    join(&world, 11, "h11");
+    serve(&world, 11, "web");
+    fail_hosts(&world, 11, 1);
+    assert_true(is_lost(&world, "web") && !is_dismissed(&world, "web.example"));
+    close_state(&world);
+}
+
+TEST(test_a_service_that_an_old_backup_loses_is_reported_for_a_day)
+{
+    struct world world;
+    found(&world, 1);
+    struct hm_message recover =
+        HM_MSG(request_recover, .history = id_of(98), .survivor = member_of(2, "h11"));
+    assert_int_equal(apply(&world, &recover).status, HM_OK);
+    world.now_ms += 7 * DAY_MS;
+    release(&world);
+    assert_true(is_lost(&world, "api"));
+    world.now_ms += DAY_MS;
+    release(&world);
+    assert_false(is_lost(&world, "api"));
     close_state(&world);
 }

@@ -134,9 +134,6 @@ TEST(test_the_phrases_of_lost_services_are_unchanged)
     assert_string_equal(HM_PHRASE_LOST_SERVICES, "services that lost their last host: ");
     assert_string_equal(HM_PHRASE_LOST_SERVICES_END, ".");
     assert_string_equal(HM_PHRASE_LOST_SERVICES_OMITTED, " (%zu more)");
-    struct hm_bytes reason = hm_bytes_of_text("services that lost their last host: a, b.");
-    assert_true(hm_text_is(hm_phrase_find_lost_services(reason), "a, b"));
-    assert_int_equal(hm_phrase_find_lost_services((struct hm_bytes){0}).size, 0);
 }
 
 TEST(test_the_refusals_of_virtual_hosts_are_decoded)

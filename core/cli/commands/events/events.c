@@ -8,6 +8,7 @@
 #include "core/output/request_builder.h"
 #include "core/output/service_errors.h"
 #include "core/service/availability_text.h"
+#include "core/state/view.h"
 
 #include <hivemind/system.h>
 
@@ -21,6 +22,8 @@
 #define COMMAND_MS  30000u /* time limit of the command for one event */
 #define RETRY_MS    500    /* pause after a failed request */
 #define SAVE_MS     5000 /* interval at which the state file records events that were filtered out */
+/* A restored state can list failed hosts as members until the leader has checked all members. */
+#define RECOVERY_MS 30000
 
 /* The kinds of the events that are derived from the service catalog. */
 #define SERVICE_DOWN     "service_down"
@@ -350,7 +353,11 @@ static void print_event(const struct hm_invocation *invocation, const struct hm_
     struct events_command *own = invocation->own;
     HM_LOCAL(hm_arena, arena);
     struct hm_message body;
+    const struct hm_event_cursor before = own->cursor;
     bool is_new = hm_event_cursor_advance(&own->cursor, event);
+    if (is_new && before.index && event->epoch >= before.epoch + HM_EPOCH_RECOVERY / 2) {
+        own->watch.uncertain_until = hm_now_ms() + RECOVERY_MS;
+    }
     own->is_unsaved |= is_new;
     if (event->index >= own->from) {
         own->from = 0; /* after a restore, new events can have lower indexes */

@@ -2,6 +2,8 @@
 
 #include "core/output/request_builder.h"
 
+#include <hivemind/system.h>
+
 /* Returns false if the query fails. */
 static bool query_outages(struct hm_service_watch *watch, struct hm_client *client,
                           struct hm_arena *arena, struct hm_instances_reply *out)
@@ -13,6 +15,9 @@ static bool query_outages(struct hm_service_watch *watch, struct hm_client *clie
                            HM_MSG_instances_reply, arena, &reply);
     if (status == HM_OK || (reply.kind == HM_MSG_answer && reply.answer.status != HM_OK)) {
         status = hm_answer_status(&reply, &reason);
+    }
+    if (status == HM_STALE && reply.kind == HM_MSG_instances_reply) {
+        status = HM_OK; /* the list may only be incomplete */
     }
     if (status != HM_OK && !watch->is_failing) {
         reason = reason.size ? reason : hm_bytes_of_text(hm_status_text(status));
@@ -30,9 +35,10 @@ struct comparison {
     struct hm_service_watch *watch;
     hm_service_watch_report *report;
     void *context;
-    /* The current outages by name. A value is true if the outage raises an alert. */
+    /* The current outages by name. An outage that raises no alert has not ended either. */
     json_t *services;
     json_t *sites;
+    json_t *ending; /* `ending` of the previous poll */
 };
 
 static void note_outage(const struct comparison *comparison, const struct hm_outage *outage)
@@ -45,14 +51,24 @@ static void note_outage(const struct comparison *comparison, const struct hm_out
     }
     const char *name = is_site ? site : service.text;
     json_t *reported = is_site ? comparison->watch->sites : comparison->watch->down;
-    json_object_set_new(is_site ? comparison->sites : comparison->services, name,
-                        json_boolean(outage->alerts));
+    json_object_set_new(is_site ? comparison->sites : comparison->services, name, json_true());
     if (outage->alerts && !json_object_get(reported, name)) {
         json_object_set_new(reported, name, is_site ? json_string(service.text) : json_true());
         comparison->report(
             comparison->context,
             &(struct hm_outage_change){service.text, is_site ? site : NULL, true, outage->cause});
     }
+}
+
+/* Notes that an outage is missing, and returns true if the previous list lacked the outage too.
+ * Members and records arrive separately, so a service can be absent for a moment while its host
+ * returns. */
+static bool confirm_end(const struct comparison *comparison, const char *service, const char *site)
+{
+    HM_LOCAL(hm_buf, key);
+    hm_buf_printf(&key, "%s %s", service, site);
+    json_object_set_new(comparison->watch->ending, hm_buf_text(&key), json_true());
+    return json_object_get(comparison->ending, hm_buf_text(&key)) != NULL;
 }
 
 static void report_recoveries(const struct comparison *comparison)
@@ -63,7 +79,7 @@ static void report_recoveries(const struct comparison *comparison)
     const char *name;
     json_t *value;
     json_object_foreach(services, name, value) {
-        if (!json_is_true(json_object_get(comparison->services, name))) {
+        if (!json_object_get(comparison->services, name) && confirm_end(comparison, name, "")) {
             json_object_del(watch->down, name);
             comparison->report(comparison->context, &(struct hm_outage_change){.service = name});
         }
@@ -72,7 +88,8 @@ static void report_recoveries(const struct comparison *comparison)
         const char *service = json_is_string(value) ? json_string_value(value) : "";
         /* The sites of an unavailable service are not listed, but have not recovered. */
         if (!json_object_get(comparison->sites, name) &&
-            !json_object_get(comparison->services, service)) {
+            !json_object_get(comparison->services, service) &&
+            confirm_end(comparison, service, name)) {
             json_object_del(watch->sites, name);
             comparison->report(comparison->context,
                                &(struct hm_outage_change){.service = service, .site = name});
@@ -85,6 +102,8 @@ void hm_service_watch_poll(struct hm_service_watch *watch, struct hm_client *cli
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_instances_reply list;
+    json_auto_t *ending = watch->ending;
+    watch->ending = json_object();
     if (!query_outages(watch, client, &arena, &list)) {
         return;
     }
@@ -92,15 +111,18 @@ void hm_service_watch_poll(struct hm_service_watch *watch, struct hm_client *cli
     watch->sites = watch->sites ? watch->sites : json_object();
     json_auto_t *services = json_object();
     json_auto_t *sites = json_object();
-    const struct comparison comparison = {watch, report, context, services, sites};
+    const struct comparison comparison = {watch, report, context, services, sites, ending};
     HM_EACH(list.outages, list.outages_count, outage) {
         note_outage(&comparison, outage);
     }
-    report_recoveries(&comparison);
+    if (list.status == HM_OK && hm_now_ms() >= watch->uncertain_until) {
+        report_recoveries(&comparison);
+    }
 }
 
 void hm_service_watch_fini(struct hm_service_watch *watch)
 {
+    json_decref(watch->ending);
     json_decref(watch->down);
     json_decref(watch->sites);
 }
