@@ -1,10 +1,12 @@
 /* Describes events in a sentence, with names and addresses in place of ids and structs. */
 #include "core/base/utf8.h"
 #include "core/output/show.h"
+#include "core/service/availability_text.h"
 #include "core/state/allowlist_order.h"
 #include "core/state/authorization.h"
 #include "core/state/members.h"
 #include "core/state/name_lists.h"
+#include "core/state/outage_records.h"
 #include "core/state/retained_rules.h"
 
 #define PRINTED_RECORDS_MAX 8u /* maximum number of records shown per event */
@@ -51,13 +53,10 @@ static void put_member(struct hm_buf *out, const struct hm_member *member)
 
 static void put_service(struct hm_buf *out, const struct hm_service *service)
 {
-    static const char *const health[] = {"unknown", "passing", "failing", "not listening"};
+    enum hm_instance_condition condition = hm_condition_of(service, false, false);
     hm_buf_printf(out, " %s:%u", service->name.text, service->port);
-    if (service->checked) {
-        hm_buf_printf(out, " (%s)", service->health < 4 ? health[service->health] : "?");
-    }
-    if (service->draining) {
-        hm_buf_append_text(out, " (draining)");
+    if (service->checked || condition != HM_CONDITION_HEALTHY) {
+        hm_buf_printf(out, " (%s)", hm_condition_name(condition));
     }
 }
 
@@ -121,6 +120,14 @@ static void put_retained_rules(struct hm_buf *out, struct hm_bytes rules)
     for (struct hm_bytes rule; hm_text_line(&rules, &rule) && hm_utf8_is_plain(rule);) {
         hm_buf_printf(out, "%s%.*s", separator, HM_TEXT(rule));
         separator = ", ";
+    }
+}
+
+static void put_lost_service(struct hm_buf *out, struct hm_bytes value)
+{
+    struct hm_lost_service lost;
+    if (hm_lost_service_read(value, &lost)) {
+        hm_buf_printf(out, " has lost its last host, %s", lost.host.text);
     }
 }
 
@@ -238,6 +245,8 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
         put_declared_value(hosts, out, rules, change);
     } else if (hm_name_is(&change->scope, HM_SCOPE_VHOSTS)) {
         hm_buf_printf(out, " belongs to service %.*s", HM_TEXT(change->value));
+    } else if (hm_name_is(&change->scope, HM_SCOPE_LOST_SERVICES)) {
+        put_lost_service(out, change->value);
     } else if (hm_name_is(&change->scope, HM_SCOPE_RESERVED)) {
         put_reserved(out, change->value);
     } else if (hm_name_is(&change->scope, HM_SCOPE_RETAINED_RULES) ||
