@@ -8,6 +8,7 @@ module = {
     'dev_nginx.c',
     'enroll_client.c',
     'files_step.c',
+    'forget.c',
     'init.c',
     'join.c',
     'key_rotation/key_readers.c',

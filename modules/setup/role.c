@@ -1,4 +1,4 @@
-/* `hivemind role` and `hivemind forget`: a shell script (role.sh) does the work. */
+/* `hivemind role`: a shell script (role.sh) does the work. */
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/node_paths.h"
 #include "core/cli/framework/settings_reader.h"
@@ -76,19 +76,4 @@ const struct hm_command hm_command_role = {
     .doc = "Manage roles, which determine what a node does: control, dns, host, http, names, "
            "store, vip and others.",
     .verbs = verbs,
-};
-
-const struct hm_command hm_command_forget = {
-    .name = "forget",
-    .listed_before = "doctor",
-    .words = "NAME",
-    .help = "stop reporting a permanently lost machine or service",
-    .doc =
-        "Stop reporting the failed machine NAME and its services as down in the web UI and in "
-        "`hivemind services`. Otherwise, they are reported for a day. NAME can also be a "
-        "service that lost its last host. The command also ends the IP allowlists and routes that "
-        "the cluster has retained for the machine, or for all failed instances of the service.",
-    .is_local = true,
-    .example = "srv-3",
-    .run = run_role,
 };

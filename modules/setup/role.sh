@@ -124,31 +124,6 @@ list)
         END { for (role in who) printf "%-10s %s\n", role, who[role] }' | sort
     exit
     ;;
-forget)
-    result= error=
-    if hivemind services 2>&1 | sed -n 's/^.*services that lost their last host: \(.*\)\.$/\1/p' | tr -s ', ' '\n' | grep -qixF -- "$1"; then
-        result="service $1 is no longer reported as down"
-    elif hivemind members --all | awk '{ print $1 }' | grep -qix "$1"; then
-        # A machine that was reinstalled or replaced under the same name may lack its former services.
-        if hivemind events --host "$1" --format json | grep -qE '"member_(failed|stopped)"'; then
-            result="$1 is a member again; its former services are no longer reported as down"
-        fi
-        error="cannot forget $1: it is still a member. To remove it from the cluster, run \`hivemind leave\` on that machine."
-    elif [ -n "$(hivemind events --host "$1")" ]; then
-        result="$1 is no longer reported as missing"
-    else
-        error="machine $1 not found in the recent events. Run \`hivemind events\` to see the machine names."
-    fi
-    # Retained rules outlast the events of their machine, so only the control plane knows whether the name has such rules.
-    answer=$(hivemind emit --format json hivemind.forget "$1")
-    [ -z "$result" ] || echo "$result"
-    if hivemind events --from "$(echo "$answer" | tr -cd 0-9)" --kind record_changed --format json | grep -F vhosts_retained | grep -qiF -- " $1"; then
-        echo "the retained allowlists and routes of $1 no longer apply"
-    elif [ -z "$result" ]; then
-        fail "$error"
-    fi
-    exit
-    ;;
 rights)
     give_rights
     [ ! -d /run/systemd/system ] || systemctl daemon-reload

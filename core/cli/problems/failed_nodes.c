@@ -15,6 +15,12 @@ static struct hm_failed_node *find_node(const struct hm_node_history *history,
     return at == HM_INDEX_END ? NULL : &history->items[at];
 }
 
+const struct hm_failed_node *hm_node_history_find(const struct hm_node_history *history,
+                                                  const struct hm_name *name)
+{
+    return find_node(history, name);
+}
+
 static struct hm_failed_node *find_or_add_node(struct hm_node_history *history,
                                                const struct hm_name *name)
 {

@@ -36,6 +36,9 @@ struct hm_node_history {
 /* Applies a page of events. Pages must arrive in log order. Events that cannot be decoded are
  * skipped. The history copies what it needs. */
 void hm_node_history_apply(struct hm_node_history *history, const struct hm_events_reply *page);
+/* Returns the node with this name, ignoring case, or NULL if no event mentions the name. */
+const struct hm_failed_node *hm_node_history_find(const struct hm_node_history *history,
+                                                  const struct hm_name *name);
 /* Stores in `out`, which has space for all items of the history, the nodes that failed during the
  * 24 hours before `now_ms` (Unix milliseconds), and returns their number. A node is omitted if it
  * is a member again, still has instances, was dismissed with `hivemind forget`, or was replaced by

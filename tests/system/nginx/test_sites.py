@@ -397,8 +397,7 @@ def test_rules_of_a_failed_host_keep_applying():
         check_rules()
 
         def forget(name):
-            return subprocess.run(["sh", ROOT / "modules/setup/role.sh", "forget", name], capture_output=True, text=True, check=False,
-                                  env={**os.environ, "HIVEMIND_SOCKET": str(control.socket), "PATH": f"{BUILD}/bin:{os.environ['PATH']}"})
+            return control.cli("forget", name)
 
         assert "machine nobody not found" in forget("nobody").stderr
         assert "no longer apply" in forget("wiki").stdout

@@ -4,7 +4,7 @@ import re
 import socket
 
 from api_node import Observer
-from cluster import BUILD, Cluster, free_ports, hivemind, until, write_token
+from cluster import Cluster, free_ports, hivemind, until, write_token
 
 
 def test_failed_hosts():
@@ -70,7 +70,7 @@ def test_forget_services_of_a_replaced_machine():
         observer = Observer(cluster)
 
         def forget(name):
-            return hivemind("forget", name, env={"HIVEMIND_SOCKET": str(observer.node.socket), "PATH": f"{BUILD}/bin:/usr/bin:/bin"})
+            return observer.node.cli("forget", name)
 
         services = "services: [{name: db, port: 1}, {name: mail, port: 2}]\n"
         host = observer.add("h1", "host", services)
