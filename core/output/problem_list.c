@@ -4,10 +4,12 @@
 #include "core/base/words.h"
 #include "core/output/json.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
-#define TEXT_BYTES 2048
+#define TEXT_BYTES    2048
+#define TRACKED_BYTES 512
 
 enum severity { CRITICAL, WARNING, INFO };
 
@@ -16,6 +18,7 @@ static const struct {
     enum severity severity;
 } kinds[HM_PROBLEM_KIND_COUNT] = {
     [HM_PROBLEM_NO_QUORUM] = {"no_quorum", CRITICAL},
+    [HM_PROBLEM_CONTROL_UNREACHABLE] = {"control_unreachable", CRITICAL},
     [HM_PROBLEM_NODE_UNHEALTHY] = {"node_unhealthy", CRITICAL},
     [HM_PROBLEM_ROLE_FAILING] = {"role_failing", CRITICAL},
     [HM_PROBLEM_ROLE_DOWN] = {"role_down", CRITICAL},
@@ -52,12 +55,25 @@ static json_t *make_plain_text(char *text)
     return hm_json_text(hm_bytes_of_text(text));
 }
 
+void hm_problem_list_track(struct hm_problem_list *list, const char *key, const char *format, ...)
+{
+    if (!list->is_tracked) {
+        return;
+    }
+    char value[TRACKED_BYTES];
+    HM_FORMAT(value, format);
+    for (char *character = value; *character; character++) {
+        *character = (char)tolower((unsigned char)*character);
+    }
+    json_object_set_new(json_object_get(list->last, "tracking"), key, make_plain_text(value));
+}
+
 static void append_problem(struct hm_problem_list *list, enum hm_problem_kind kind,
                            const char *name, const char *subject, char *title)
 {
     static const char *const severities[] = {"critical", "warning", "info"};
     list->last = NULL;
-    if (json_array_size(list->problems[kind]) >= HM_PROBLEMS_PER_KIND_MAX) {
+    if (!list->is_tracked && json_array_size(list->problems[kind]) >= HM_PROBLEMS_PER_KIND_MAX) {
         list->omitted[kind]++;
         list->omitted_names[kind] = name;
         return;
@@ -67,6 +83,10 @@ static void append_problem(struct hm_problem_list *list, enum hm_problem_kind ki
                            "detail", "", "command", "", "node", "", "subject",
                            hm_json_text(hm_bytes_of_text(subject)), "cause", "none");
     json_array_append_new(list->problems[kind], list->last);
+    if (list->is_tracked) {
+        json_object_set_new(list->last, "tracking", json_pack("{s:s}", "source", list->source));
+        hm_problem_list_track(list, "id", "%s:%s", name, subject);
+    }
 }
 
 void hm_problem_list_add(struct hm_problem_list *list, enum hm_problem_kind kind,

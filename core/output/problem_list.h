@@ -9,6 +9,7 @@
 /* In the order of the list: by severity, and causes before their consequences. */
 enum hm_problem_kind {
     HM_PROBLEM_NO_QUORUM,
+    HM_PROBLEM_CONTROL_UNREACHABLE,
     HM_PROBLEM_NODE_UNHEALTHY,
     HM_PROBLEM_ROLE_FAILING,
     HM_PROBLEM_ROLE_DOWN,
@@ -33,6 +34,9 @@ enum hm_problem_kind {
 };
 
 struct hm_problem_list {
+    /* The list has no limit, and each problem has an object `tracking` (problem_tracking.h). */
+    bool is_tracked;
+    const char *source; /* the tracking key `source` of the problems that are added next */
     json_t *problems[HM_PROBLEM_KIND_COUNT];
     size_t omitted[HM_PROBLEM_KIND_COUNT];
     const char *omitted_names[HM_PROBLEM_KIND_COUNT];
@@ -46,6 +50,10 @@ void hm_problem_list_add(struct hm_problem_list *list, enum hm_problem_kind kind
     __attribute__((format(printf, 4, 5)));
 /* Sets the key `cause` of the last problem to a result of hm_cause_name. */
 void hm_problem_list_set_cause(struct hm_problem_list *list, const char *cause);
+/* Sets a key in the object `tracking` of the last problem, in lower case. Does nothing unless the
+ * list is tracked. */
+void hm_problem_list_track(struct hm_problem_list *list, const char *key, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 /* Like hm_problem_set_command, for a command that is already quoted. Sanitizes `command` in place.
  */
 void hm_problem_list_set_raw_command(struct hm_problem_list *list, const struct hm_name *node,

@@ -63,18 +63,29 @@ static void advise_rotation(struct hm_module_ctx *ctx, bool, struct hm_revocatio
     }
 }
 
-static void report_unserved_zone(struct hm_bytes reply, struct hm_problem_list *list)
+static void report_zone(const char *name, struct hm_problem_list *list)
+{
+    hm_problem_add(list, HM_PROBLEM_CRITICAL, "zone_down", name, "no DNS server serves zone %s",
+                   name);
+    hm_problem_set_detail(list,
+                          "start a DNS server that has the zone, or add the zone to `dns.zones` "
+                          "of a running server. `hivemind dns forget ZONE` deletes an unused zone");
+    hm_problem_set_command(list, NULL, "hivemind dns zones");
+}
+
+static void report_unserved_zones(struct hm_bytes reply, struct hm_problem_list *list)
 {
     json_auto_t *zones = json_loadb((const char *)reply.data, reply.size, 0, NULL);
-    const json_t *zone = json_array_get(zones, 0);
-    const char *name = hm_json_text_at(zone, "zone");
-    if (strcmp(hm_json_text_at(zone, "has"), "none") == 0) {
-        hm_problem_add(list, HM_PROBLEM_CRITICAL, "zone_down", name, "no DNS server serves zone %s",
-                       name);
-        hm_problem_set_detail(
-            list, "start a DNS server that has the zone, or add the zone to `dns.zones` "
-                  "of a running server. `hivemind dns forget ZONE` deletes an unused zone");
-        hm_problem_set_command(list, NULL, "hivemind dns zones");
+    const json_t *first = json_array_get(zones, 0);
+    const json_t *unserved = json_object_get(first, "unserved");
+    const json_t *name;
+    size_t i;
+    json_array_foreach(unserved, i, name) {
+        report_zone(json_is_string(name) ? json_string_value(name) : "", list);
+    }
+    /* A server of release 1.2 names only the first zone. */
+    if (!unserved && strcmp(hm_json_text_at(first, "has"), "none") == 0) {
+        report_zone(hm_json_text_at(first, "zone"), list);
     }
 }
 
@@ -82,7 +93,7 @@ static const struct hm_problem_source problems = {
     .outage = "names in the cluster's zones do not resolve",
     .request = HM_DNS_REQUEST_MISSING_ZONE,
     .topic = "DNS zones",
-    .report = report_unserved_zone,
+    .report = report_unserved_zones,
 };
 
 const struct hm_control_hooks hm_control_hooks = {.abi = HM_ABI,

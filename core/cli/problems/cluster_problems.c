@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/base/words.h"
+#include "core/cli/problems/problem_tracking.h"
 #include "core/output/json.h"
 #include "core/output/service_errors.h"
 #include "core/service/availability_text.h"
@@ -37,6 +38,26 @@ static const char *describe_outage(const struct hm_failed_node *node)
 
 /* ---- the surveyed node and the control plane ---- */
 
+static void check_reachability(struct report *report)
+{
+    const struct hm_cluster_survey *survey = report->survey;
+    /* All other readers of the list report an unresponsive node themselves. */
+    if (survey->is_for_alerts && survey->errors[HM_SURVEY_STATUS]) {
+        hm_problem_list_add(&report->list, HM_PROBLEM_NODE_UNHEALTHY, "",
+                            "the node that sends the alerts does not respond");
+        hm_problem_set_detail(&report->list,
+                              "no other problem is detected until the node responds");
+        hm_problem_set_command(&report->list, NULL, "systemctl status hivemind");
+        hm_problem_list_track(&report->list, "id", "local_node");
+    } else if (survey->errors[HM_SURVEY_CONTROL] && !hm_cluster_survey_lacks_quorum(survey)) {
+        hm_problem_list_add(&report->list, HM_PROBLEM_CONTROL_UNREACHABLE, "",
+                            "node %s cannot reach the control plane", report->own.text);
+        hm_problem_set_detail(&report->list, "%s", survey->errors[HM_SURVEY_CONTROL]);
+        hm_problem_set_command(&report->list, &report->own, "hivemind doctor");
+        hm_problem_list_track(&report->list, "id", HM_PROBLEM_ID_CONTROL_PLANE);
+    }
+}
+
 static void check_health(struct report *report)
 {
     const struct hm_cluster_survey *survey = report->survey;
@@ -49,6 +70,7 @@ static void check_health(struct report *report)
                            "be removed, and the last known data is served. If the nodes are "
                            "permanently lost, see `hivemind help recovery`");
         hm_problem_set_command(&report->list, NULL, "hivemind control status");
+        hm_problem_list_track(&report->list, "id", HM_PROBLEM_ID_CONTROL_PLANE);
     } else if (status->status != HM_OK || (hm_node_conditions_read(status) & HM_NODE_HAS_WARNING)) {
         bool is_healthy = status->status == HM_OK;
         hm_problem_list_add(&report->list,
@@ -56,6 +78,9 @@ static void check_health(struct report *report)
                             report->own.text, "node %s %s", report->own.text,
                             is_healthy ? "reports a warning" : "is not healthy");
         hm_problem_set_detail(&report->list, "%.*s", HM_TEXT(status->verdict));
+        if (!is_healthy && !hm_cluster_survey_has_quorum(survey)) {
+            hm_problem_list_track(&report->list, "id", HM_PROBLEM_ID_CONTROL_PLANE);
+        }
         hm_problem_set_command(&report->list, &report->own, "hivemind doctor");
     }
     struct hm_bytes older = hm_cluster_survey_status_field(survey, "control.older");
@@ -83,6 +108,8 @@ static void check_failing_roles(struct report *report)
                                 (const char *)field->key.data + skipped);
             hm_problem_set_detail(&report->list, "%.*s", (int)(separator - value), value);
             hm_problem_list_set_raw_command(&report->list, &report->own, separator + 2);
+            hm_problem_list_track(&report->list, "id", "role_failing:%s",
+                                  hm_json_text_at(report->list.last, "title"));
         }
     }
 }
@@ -177,6 +204,7 @@ static void check_roles(struct report *report)
                 hm_problem_set_detail(&report->list, "%s, because node %s %s", outage,
                                       node->name.text, describe_outage(node));
                 hm_problem_set_command(&report->list, &node->name, "hivemind doctor");
+                hm_problem_list_track(&report->list, "role", "%s", hooks->role);
                 break;
             }
         }
@@ -190,6 +218,19 @@ static void set_cause(struct report *report, enum hm_cause cause)
     hm_problem_list_set_cause(&report->list, hm_cause_name(cause));
 }
 
+static void track_service(struct report *report, const char *service)
+{
+    hm_problem_list_track(&report->list, "service", "%s", service);
+}
+
+/* One problem stands for all routes to a target, so the subject can change. */
+static void track_route(struct report *report, const struct hm_route_summary *route)
+{
+    track_service(report, route->target.text);
+    hm_problem_list_track(&report->list, "id", "route_broken:%s", route->target.text);
+    hm_problem_list_track(&report->list, "parent", "%s", route->service.text);
+}
+
 /* `subject` is the service or one of its virtual hosts. */
 static void report_exclusion(struct report *report, enum hm_problem_kind kind, const char *service,
                              const char *subject)
@@ -197,6 +238,7 @@ static void report_exclusion(struct report *report, enum hm_problem_kind kind, c
     hm_problem_list_add(&report->list, kind, service,
                         "a split excludes all healthy instances of %s", subject);
     set_cause(report, HM_CAUSE_SPLIT_EXCLUDES);
+    track_service(report, service);
     hm_problem_set_detail(&report->list,
                           "nginx sends no requests to instances without a listed tag. Announce an "
                           "instance with a listed tag, or change the split");
@@ -226,6 +268,7 @@ static void check_service(struct report *report, const struct hm_service_summary
         hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, name, "service %s is down",
                             name);
         set_cause(report, cause);
+        track_service(report, name);
     }
     hm_problem_set_detail(&report->list, "%.*s%s", HM_TEXT(faulty->reasons),
                           faulty->count > HM_FAULTY_NAMED_MAX ? "; and more" : "");
@@ -257,6 +300,7 @@ static void check_lost_service(struct report *report, json_t *seen, const struct
     hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, service->text, "service %s is down",
                         service->text);
     set_cause(report, HM_CAUSE_HOST_FAILED);
+    track_service(report, service->text);
     if (host) {
         hm_problem_set_detail(&report->list, "its host %s %s at %s, and no instance is left",
                               host->name.text, describe_outage(host), HM_TIME_TEXT(host->time_ms));
@@ -298,6 +342,7 @@ static void report_drained_route(struct report *report, const struct hm_route_su
                         "a route of %.*s points to the drained service %s", HM_TEXT(route->vhost),
                         route->target.text);
     set_cause(report, HM_CAUSE_DRAINED);
+    track_route(report, route);
     hm_problem_set_detail(
         &report->list, "requests for that route get status 502 until you run `hivemind undrain`");
     hm_problem_set_command(&report->list, NULL, "hivemind services %s", route->target.text);
@@ -316,6 +361,7 @@ static void check_route(struct report *report, json_t *seen, const struct hm_rou
                         "a route of %.*s points to the unknown service %s", HM_TEXT(route->vhost),
                         route->target.text);
     set_cause(report, HM_CAUSE_NO_INSTANCE);
+    track_route(report, route);
     hm_problem_set_detail(&report->list,
                           "requests for that route get status 502. Register %s, or correct `%s` of "
                           "service %s on %s",
@@ -330,6 +376,7 @@ static void report_site(struct report *report, const struct hm_outage *outage)
                         outage->alerts ? HM_PROBLEM_SITE_FAILED : HM_PROBLEM_SITE_INACTIVE, site,
                         "site %s is unavailable", site);
     set_cause(report, outage->cause);
+    track_service(report, outage->service.text);
     hm_problem_set_detail(&report->list, "%s. %s", hm_cause_text(outage->cause),
                           hm_cause_remedy(outage->cause));
     hm_problem_set_command(&report->list, NULL, "hivemind services %s", outage->service.text);
@@ -440,6 +487,7 @@ static void check_modules(struct report *report)
                                               : survey->modules->items[i].module.text);
             hm_problem_set_detail(&report->list, "%s", survey->roles[i].error);
         } else if (survey->roles[i].reply.size) {
+            report->list.source = survey->modules->items[i].hooks->role;
             source->report(survey->roles[i].reply, &report->list);
         }
     }
@@ -457,11 +505,16 @@ json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_
     report.failed_count = hm_node_history_find_failed(&survey->history, &survey->members,
                                                       &survey->services, now_ms, report.failed);
     hm_problem_list_init(&report.list);
+    report.list.is_tracked = survey->is_for_alerts;
+    report.list.source = HM_PROBLEM_SOURCE_NODE;
+    check_reachability(&report);
     check_health(&report);
     check_failing_roles(&report);
     check_queries(&report);
+    report.list.source = HM_PROBLEM_SOURCE_MEMBERS;
     check_nodes(&report);
     check_roles(&report);
+    report.list.source = HM_PROBLEM_SOURCE_CATALOG;
     check_services(&report);
     check_splits(&report);
     check_tokens(&report);

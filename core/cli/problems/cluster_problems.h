@@ -1,6 +1,6 @@
-/* The list of cluster problems. `hivemind doctor`, GET /problems (and thus the web UI) and the
- * report after a restore all show this list; add a new kind of problem here or to a module (struct
- * hm_problem_source), not in one of them. */
+/* The list of cluster problems. `hivemind doctor`, GET /problems (and thus the web UI), the alerts
+ * and the report after a restore all show this list; add a new kind of problem here or to a module
+ * (struct hm_problem_source), not in one of them. */
 #pragma once
 
 #include "core/cli/problems/cluster_survey.h"

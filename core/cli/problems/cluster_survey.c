@@ -27,6 +27,11 @@ bool hm_cluster_survey_lacks_quorum(const struct hm_cluster_survey *survey)
     return survey->status.status == HM_NO_QUORUM || survey->control.status == HM_NO_QUORUM;
 }
 
+bool hm_cluster_survey_has_quorum(const struct hm_cluster_survey *survey)
+{
+    return survey->control.reporter.size > 0 && !hm_cluster_survey_lacks_quorum(survey);
+}
+
 bool hm_cluster_survey_has_role(const struct hm_cluster_survey *survey, const char *role)
 {
     return HM_FIND(survey->members.members, survey->members.members_count, view,
@@ -64,10 +69,18 @@ static void advance_step(struct hm_cluster_survey *survey)
     }
 }
 
+static bool reveals_only_warnings(enum hm_survey_step step)
+{
+    return step == HM_SURVEY_TOKENS || step == HM_SURVEY_SPLITS || step == HM_SURVEY_TRAFFIC;
+}
+
 /* Returns false if the current step is to be skipped because its query could only time out. */
 static bool make_query(const struct hm_cluster_survey *survey, struct hm_message *query)
 {
     bool reaches_control = survey->control.reporter.size > 0;
+    if (survey->is_for_alerts && reveals_only_warnings(survey->step)) {
+        return false;
+    }
     switch (survey->step) {
     case HM_SURVEY_STATUS:
         *query = HM_MSG(status_query);
@@ -219,8 +232,10 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
     case HM_SURVEY_TOKENS:
         survey->tokens = copy_reply(survey, reply).tokens_reply;
         break;
-    case HM_SURVEY_RETAINED_ROUTES: /* release 1.1 refuses the request, and retains no routes */
-        hm_service_survey_add_retained_routes(&survey->services, reply->answer.data);
+    case HM_SURVEY_RETAINED_ROUTES:
+        if (check_status(survey, reply->answer.status, reply->answer.reason)) {
+            hm_service_survey_add_retained_routes(&survey->services, reply->answer.data);
+        }
         break;
     case HM_SURVEY_TOKEN_LIFETIMES: /* after a failure, all tokens count as long-lived */
         survey->short_lived_tokens = hm_arena_copy(&survey->arena, reply->answer.data);

@@ -33,6 +33,9 @@ enum hm_survey_step {
  * failed stays zero. */
 struct hm_cluster_survey {
     bool is_control_unreachable; /* set by a caller that already knows, to avoid another timeout */
+    /* Set by the caller: skips the costly queries that reveal only warnings, and tracks the
+     * problems (problem_tracking.h). */
+    bool is_for_alerts;
     const struct hm_control_sides *modules; /* the installed modules; must outlive the survey */
     enum hm_survey_step step;
     size_t module_index; /* index of the module that HM_SURVEY_ROLES queries next */
@@ -67,6 +70,8 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
 /* Returns a field of the surveyed node's status; empty if there is no such field. */
 struct hm_bytes hm_cluster_survey_status_field(const struct hm_cluster_survey *survey,
                                                const char *key);
+/* If the control plane has not responded, both functions can return false. */
+bool hm_cluster_survey_has_quorum(const struct hm_cluster_survey *survey);
 bool hm_cluster_survey_lacks_quorum(const struct hm_cluster_survey *survey);
 bool hm_cluster_survey_has_role(const struct hm_cluster_survey *survey, const char *role);
 void hm_cluster_survey_fini(struct hm_cluster_survey *survey);

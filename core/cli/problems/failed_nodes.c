@@ -86,6 +86,15 @@ static void record_roles(struct hm_node_history *history, struct hm_failed_node 
     }
 }
 
+static void dismiss_node(struct hm_node_history *history, const struct hm_name *name)
+{
+    clear_failure(history, name);
+    if (!history->dismissed) {
+        history->dismissed = json_object();
+    }
+    json_object_set_new(history->dismissed, hm_name_lower(name).text, json_true());
+}
+
 /* `hivemind forget NAME` applies to the machine, which includes the node in its nginx, and to a
  * lost service of that name. */
 static void forget_name(struct hm_node_history *history, struct hm_bytes subject, uint64_t index)
@@ -94,11 +103,11 @@ static void forget_name(struct hm_node_history *history, struct hm_bytes subject
     struct hm_name name;
     hm_buf_printf(&text, "%.*s-nginx", HM_TEXT(subject));
     if (hm_name_set(&name, (const char *)subject.data, subject.size)) {
-        clear_failure(history, &name);
+        dismiss_node(history, &name);
         mark_service_updated(history, &name, index);
     }
     if (hm_name_set(&name, (const char *)text.data, text.size)) {
-        clear_failure(history, &name);
+        dismiss_node(history, &name);
     }
 }
 
@@ -229,8 +238,16 @@ bool hm_node_history_is_service_updated(const struct hm_node_history *history,
     return (uint64_t)json_integer_value(index) > node->index;
 }
 
+bool hm_node_history_knows_fate(const struct hm_node_history *history, const struct hm_name *name)
+{
+    const struct hm_failed_node *node = find_node(history, name);
+    return (node && node->has_member_event) ||
+           json_object_get(history->dismissed, hm_name_lower(name).text);
+}
+
 void hm_node_history_fini(struct hm_node_history *history)
 {
+    json_decref(history->dismissed);
     json_decref(history->service_updates);
     HM_FREE_ALL(history->items, history->count, node, hm_free(node->services));
     hm_event_hosts_fini(&history->names);

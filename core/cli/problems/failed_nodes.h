@@ -30,6 +30,7 @@ struct hm_node_history {
     size_t count;
     /* Maps a lower-case service name to the log index of its last change by a live host. */
     json_t *service_updates;
+    json_t *dismissed; /* the keys are the lower-case names that `hivemind forget` has dismissed */
     struct hm_arena arena;
 };
 
@@ -39,6 +40,8 @@ void hm_node_history_apply(struct hm_node_history *history, const struct hm_even
 /* Returns the node with this name, ignoring case, or NULL if no event mentions the name. */
 const struct hm_failed_node *hm_node_history_find(const struct hm_node_history *history,
                                                   const struct hm_name *name);
+/* Returns true if the history has a membership event or a dismissal of this node. */
+bool hm_node_history_knows_fate(const struct hm_node_history *history, const struct hm_name *name);
 /* Stores in `out`, which has space for all items of the history, the nodes that failed during the
  * 24 hours before `now_ms` (Unix milliseconds), and returns their number. A node is omitted if it
  * is a member again, still has instances, was dismissed with `hivemind forget`, or was replaced by

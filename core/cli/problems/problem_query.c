@@ -5,6 +5,23 @@
 
 #include <hivemind/system.h>
 
+void hm_cluster_survey_run(struct hm_cluster_survey *survey, struct hm_control_client *client,
+                           hm_ms timeout_ms)
+{
+    struct hm_message query;
+    bool responds = true; /* after one timeout, the remaining queries are not sent */
+    while (hm_cluster_survey_next_query(survey, &query)) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_message reply = {.kind = HM_MSG_NONE};
+        /* The survey checks the kind of the reply. */
+        if (responds && hm_control_request(client, &query, timeout_ms, HM_MSG_answer, &arena,
+                                           &reply) != HM_OK) {
+            responds = reply.kind != HM_MSG_NONE;
+        }
+        hm_cluster_survey_record_reply(survey, &reply);
+    }
+}
+
 json_t *hm_query_cluster_problems(struct hm_control_client *client, hm_ms timeout_ms,
                                   bool is_control_unreachable)
 {
@@ -16,17 +33,6 @@ json_t *hm_query_cluster_problems(struct hm_control_client *client, hm_ms timeou
     HM_LOCAL(hm_cluster_survey, survey);
     survey.modules = &modules;
     survey.is_control_unreachable = is_control_unreachable;
-    struct hm_message query;
-    bool responds = true; /* after one timeout, the remaining queries are not sent */
-    while (hm_cluster_survey_next_query(&survey, &query)) {
-        HM_LOCAL(hm_arena, arena);
-        struct hm_message reply = {.kind = HM_MSG_NONE};
-        /* The survey checks the kind of the reply. */
-        if (responds && hm_control_request(client, &query, timeout_ms, HM_MSG_answer, &arena,
-                                           &reply) != HM_OK) {
-            responds = reply.kind != HM_MSG_NONE;
-        }
-        hm_cluster_survey_record_reply(&survey, &reply);
-    }
+    hm_cluster_survey_run(&survey, client, timeout_ms);
     return hm_cluster_problems_list(&survey, hm_wall_ms());
 }

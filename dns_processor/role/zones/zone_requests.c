@@ -11,6 +11,7 @@
 #include <jansson.h>
 
 #define ZONES_PER_PAGE     128u
+#define UNSERVED_ZONES_MAX 128u
 #define NAMES_IN_TEXT_MAX  8u
 #define ZONE_DISPLAY_BYTES 256u /* maximum bytes of a zone name shown in a reply */
 
@@ -151,6 +152,7 @@ static void reply_with_missing_zone(struct hm_dns *dns, const struct hm_role_req
     struct hm_bytes *nodes = hm_dns_live_servers(records, &count);
     json_int_t more = 0;
     bool has_outage = false;
+    json_t *unserved = json_array();
     for (struct hm_bytes key; hm_dns_walk_next(&walk, &key);) {
         HM_LOCAL(hm_arena, arena);
         const char *zone = hm_dns_copy_text(&arena, key);
@@ -161,6 +163,10 @@ static void reply_with_missing_zone(struct hm_dns *dns, const struct hm_role_req
             add_name(&sides[has], *node);
         }
         more += sides[0].count > 0;
+        if (sides[0].count > 0 && sides[1].count == 0 &&
+            json_array_size(unserved) < UNSERVED_ZONES_MAX) {
+            json_array_append_new(unserved, json_sprintf("%.*s", display_size(key), zone));
+        }
         /* A zone that no server has is an outage, so it takes precedence. */
         if (sides[0].count > 0 && (more == 1 || (sides[1].count == 0 && !has_outage))) {
             has_outage = sides[1].count == 0;
@@ -177,6 +183,7 @@ static void reply_with_missing_zone(struct hm_dns *dns, const struct hm_role_req
     }
     hm_free(nodes);
     (void)json_object_set_new(json_array_get(zones, 0), "more", json_integer(more - 1));
+    (void)json_object_set_new(json_array_get(zones, 0), "unserved", unserved);
     hm_dns_reply_json(dns, request->token, zones);
 }
 

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define STATE_BYTES_MAX (16 << 20)
+#define STATE_BYTES_MAX (64 << 20)
 
 bool hm_event_cursor_advance(struct hm_event_cursor *cursor, const struct hm_event *event)
 {
@@ -51,8 +51,15 @@ bool hm_event_cursor_lock(const char *path)
     return true;
 }
 
+/* Returns a new reference, or NULL: earlier releases do not write all keys. */
+static json_t *take_value(const json_t *state, const char *key, json_type type)
+{
+    json_t *value = json_object_get(state, key);
+    return value && json_typeof(value) == type ? json_incref(value) : NULL;
+}
+
 bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor,
-                          struct hm_service_watch *watch, json_t **failing)
+                          struct hm_saved_alerts *alerts)
 {
     struct stat file;
     if (stat(path, &file) != 0 || access(path, R_OK) != 0) {
@@ -81,28 +88,25 @@ bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor,
         return false;
     }
     *cursor = (struct hm_event_cursor){(uint64_t)index, (uint64_t)epoch, (uint64_t)time_ms};
-    json_t *sites = json_object_get(state, "sites"); /* release 1.1 does not write this key */
-    watch->down = json_incref(services);
-    watch->sites = json_is_object(sites) ? json_incref(sites) : NULL;
-    services = json_object_get(state, "failing");
-    *failing = json_is_object(services) ? json_incref(services) : NULL;
+    *alerts = (struct hm_saved_alerts){.down = json_incref(services),
+                                       .sites = take_value(state, "sites", JSON_OBJECT),
+                                       .failing = take_value(state, "failing", JSON_OBJECT),
+                                       .problems = take_value(state, "problems", JSON_OBJECT),
+                                       .queue = take_value(state, "queue", JSON_ARRAY)};
     return true;
 }
 
 enum hm_status hm_event_cursor_save(const char *path, const struct hm_event_cursor *cursor,
-                                    const struct hm_service_watch *watch, json_t *failing,
-                                    struct hm_buf *error)
+                                    const struct hm_saved_alerts *alerts, struct hm_buf *error)
 {
     const struct hm_file_owner owner = {geteuid(), getegid(), 0600};
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, qualified_path); /* hm_file_write requires a directory */
-    json_auto_t *state =
-        json_pack("{s:I, s:I, s:I, s:o, s:O*}", "index", (json_int_t)cursor->index, "epoch",
-                  (json_int_t)cursor->epoch, "time_ms", (json_int_t)cursor->time_ms, "down",
-                  watch->down ? json_incref(watch->down) : json_object(), "sites", watch->sites);
-    if (failing) {
-        json_object_set(state, "failing", failing);
-    }
+    json_auto_t *state = json_pack(
+        "{s:I, s:I, s:I, s:o, s:O*, s:O*, s:O*, s:O*}", "index", (json_int_t)cursor->index, "epoch",
+        (json_int_t)cursor->epoch, "time_ms", (json_int_t)cursor->time_ms, "down",
+        alerts->down ? json_incref(alerts->down) : json_object(), "sites", alerts->sites, "failing",
+        alerts->failing, "problems", alerts->problems, "queue", alerts->queue);
     hm_json_append(state, JSON_COMPACT, &text);
     hm_put_u8(&text, '\n');
     hm_buf_printf(&qualified_path, "%s%s", strchr(path, '/') ? "" : "./", path);

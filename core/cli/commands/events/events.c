@@ -1,10 +1,12 @@
 /* `hivemind events`: prints the events of the log in order, or passes them to a command. */
 #include "core/cli/commands/events/error_watch.h"
 #include "core/cli/commands/events/event_cursor.h"
+#include "core/cli/commands/events/event_delivery.h"
+#include "core/cli/commands/events/problem_watch.h"
 #include "core/cli/commands/events/service_watch.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/plugin_loading/module_loader.h"
-#include "core/local_system/program.h"
+#include "core/cli/problems/problem_tracking.h"
 #include "core/output/request_builder.h"
 #include "core/output/service_errors.h"
 #include "core/service/availability_text.h"
@@ -18,9 +20,9 @@
 
 #define PAGE_EVENTS 256
 #define FOLLOW_MS   10000
-#define WATCH_MS    1000   /* longest interval at which the derived events are computed */
-#define COMMAND_MS  30000u /* time limit of the command for one event */
-#define RETRY_MS    500    /* pause after a failed request */
+#define WATCH_MS    1000 /* longest interval at which the derived events are computed */
+#define BATCH_MS    250  /* pause in which a busy log accumulates events, if problems are watched */
+#define RETRY_MS    500  /* pause after a failed request */
 #define SAVE_MS     5000 /* interval at which the state file records events that were filtered out */
 /* A restored state can list failed hosts as members until the leader has checked all members. */
 #define RECOVERY_MS 30000
@@ -36,6 +38,11 @@ static const char *const derived_kinds[] = {SERVICE_DOWN, SERVICE_UP, SITE_UNAVA
 /* The kinds that are derived from the traffic. They are reported only if --kind names them. */
 #define SERVICE_ERRORS         "service_errors"
 #define SERVICE_ERRORS_CLEARED "service_errors_cleared"
+/* The kinds that are derived from the list of problems, under the same condition. */
+#define PROBLEM_STARTED "problem_started"
+#define PROBLEM_ENDED   "problem_ended"
+static const char *const optional_kinds[] = {SERVICE_ERRORS, SERVICE_ERRORS_CLEARED,
+                                             PROBLEM_STARTED, PROBLEM_ENDED};
 
 static const struct argp_option options[] = {
     {"from", 'n', "N", 0, "Start at this log index (default: the oldest retained event)"},
@@ -49,8 +56,11 @@ static const struct argp_option options[] = {
     {"exec", 'x', "COMMAND", 0,
      "With --follow: run this shell command for each new event, with the event as JSON on standard "
      "input"},
+    {"retry", 'R', "DURATION", 0,
+     "With --exec: if the command fails, repeat it for up to this time, such as 1h (default: no "
+     "retry)"},
     {"state", 'F', "FILE", 0,
-     "With --follow: save the log index and the services that are down in this file, and resume "
+     "With --follow: save the log index and the open alerts in this file, and resume "
      "from there after a restart"},
     {0},
 };
@@ -63,8 +73,13 @@ struct events_command {
     hm_ms watch_at; /* when to compute the derived events next */
     bool watches_errors;
     struct hm_error_watch error_watch;
+    bool watches_problems;
+    struct hm_problem_watch problem_watch;
+    struct hm_event_delivery delivery;
     struct hm_event_cursor cursor;
-    bool is_failing; /* the last request failed, and a warning was printed */
+    bool is_rereading;     /* the log is read from its start, and may turn out to be restored */
+    hm_ms uncertain_until; /* no alert ends before this time; see RECOVERY_MS */
+    bool is_failing;       /* the last request failed, and a warning was printed */
     /* The log has reached the cursor since the connection was opened. Until then, a restarted node
      * may still be replaying old states of the services. */
     bool is_caught_up;
@@ -101,7 +116,7 @@ static void check_kind(struct argp_state *state, struct hm_bytes name)
     HM_LOCAL(hm_buf, known);
     bool is_known =
         HM_FIND(derived_kinds, HM_COUNT(derived_kinds), kind, hm_text_is(name, *kind)) ||
-        hm_text_is(name, SERVICE_ERRORS) || hm_text_is(name, SERVICE_ERRORS_CLEARED);
+        HM_FIND(optional_kinds, HM_COUNT(optional_kinds), kind, hm_text_is(name, *kind));
     for (enum hm_message_kind kind = HM_MSG_NONE;
          (kind = hm_message_kind_after(kind)) != HM_MSG_NONE;) {
         if (hm_message_class(kind) == HM_CLASS_EVENT) {
@@ -111,10 +126,24 @@ static void check_kind(struct argp_state *state, struct hm_bytes name)
     }
     if (!is_known) {
         argp_error(state,
-                   "unknown event kind '%.*s'. The kinds are %s" SERVICE_ERRORS
-                   ", " SERVICE_ERRORS_CLEARED ", " DERIVED_KINDS,
+                   "unknown event kind '%.*s'. The kinds are %s" PROBLEM_STARTED ", " PROBLEM_ENDED
+                   ", " SERVICE_ERRORS ", " SERVICE_ERRORS_CLEARED ", " DERIVED_KINDS,
                    HM_TEXT(name), hm_buf_text(&known));
     }
+}
+
+/* Returns true if --kind names one of two optional kinds. */
+static bool is_pair_named(const struct hm_invocation *invocation, struct argp_state *state,
+                          const char *start, const char *end)
+{
+    bool is_named = hm_invocation_option(invocation, 'K') &&
+                    (is_kind_wanted(invocation, start) || is_kind_wanted(invocation, end));
+    if (is_named && !hm_invocation_option(invocation, 'f')) {
+        argp_error(state,
+                   "%s and %s require --follow, because they are not stored in the event log",
+                   start, end);
+    }
+    return is_named;
 }
 
 static void check_kinds_and_command(struct hm_invocation *invocation, struct argp_state *state)
@@ -135,12 +164,17 @@ static void check_kinds_and_command(struct hm_invocation *invocation, struct arg
         argp_error(state,
                    DERIVED_KINDS " require --follow, because they are not stored in the event log");
     }
-    own->watches_errors = kinds && (is_kind_wanted(invocation, SERVICE_ERRORS) ||
-                                    is_kind_wanted(invocation, SERVICE_ERRORS_CLEARED));
-    if (own->watches_errors && !hm_invocation_option(invocation, 'f')) {
-        argp_error(state, SERVICE_ERRORS
-                   " and " SERVICE_ERRORS_CLEARED
-                   " require --follow, because they are not stored in the event log");
+    own->watches_errors = is_pair_named(invocation, state, SERVICE_ERRORS, SERVICE_ERRORS_CLEARED);
+    own->watches_problems = is_pair_named(invocation, state, PROBLEM_STARTED, PROBLEM_ENDED);
+    /* The list of outages is cheap, and shows when a survey of the problems is worthwhile. */
+    own->watches_services |= own->watches_problems;
+    own->delivery.command = command;
+    const char *retry = hm_invocation_option(invocation, 'R');
+    if (retry && !command) {
+        argp_error(state, "--retry requires --exec");
+    }
+    if (retry) {
+        own->delivery.retry_ms = hm_option_duration(state, retry, "--retry");
     }
 }
 
@@ -194,8 +228,12 @@ static enum hm_status save_state(const struct hm_invocation *invocation)
         return HM_OK;
     }
     HM_LOCAL(hm_buf, error);
-    enum hm_status status =
-        hm_event_cursor_save(path, &own->cursor, &own->watch, own->error_watch.failing, &error);
+    const struct hm_saved_alerts alerts = {.down = own->watch.down,
+                                           .sites = own->watch.sites,
+                                           .failing = own->error_watch.failing,
+                                           .problems = own->problem_watch.reported,
+                                           .queue = own->delivery.queue};
+    enum hm_status status = hm_event_cursor_save(path, &own->cursor, &alerts, &error);
     if (status != HM_OK && !own->is_save_failing) {
         hm_print_error("%s. Check the path of --state, its permissions and the free disk space",
                        hm_buf_text(&error));
@@ -214,9 +252,15 @@ static bool load_state(const struct hm_invocation *invocation)
     if (path && !hm_event_cursor_lock(path)) {
         return false;
     }
-    if (path && !hm_event_cursor_load(path, &own->cursor, &own->watch, &own->error_watch.failing)) {
+    struct hm_saved_alerts alerts = {0};
+    if (path && !hm_event_cursor_load(path, &own->cursor, &alerts)) {
         return false;
     }
+    own->watch.down = alerts.down;
+    own->watch.sites = alerts.sites;
+    own->error_watch.failing = alerts.failing;
+    own->problem_watch.reported = alerts.problems;
+    own->delivery.queue = alerts.queue;
     if (own->cursor.index) {
         own->from = 0;
         own->since_ms = 0;
@@ -226,27 +270,9 @@ static bool load_state(const struct hm_invocation *invocation)
 
 /* ---- output ---- */
 
-/* Runs the command for an event. A failure is reported, and does not stop later events. */
-static void run_command(const char *command, const json_t *event)
+static void save_progress(const void *invocation)
 {
-    HM_LOCAL(hm_buf, input);
-    HM_LOCAL(hm_program_result, result);
-    const char *kind = hm_json_text_at(event, "kind");
-    hm_json_append_escaped(event, JSON_COMPACT, &input);
-    hm_put_u8(&input, '\n');
-    enum hm_status status =
-        hm_program_run_with_input((const char *const[]){"/bin/sh", "-c", command, NULL},
-                                  hm_buf_view(&input), COMMAND_MS, &result);
-    fputs(hm_buf_text(&result.output), stdout);
-    fflush(stdout);
-    if (status == HM_TIMEOUT) {
-        hm_print_error("the command for event %s was killed after %u seconds", kind,
-                       COMMAND_MS / 1000);
-    } else if (status != HM_OK) {
-        hm_print_error("cannot run the command for event %s: %s", kind, hm_status_text(status));
-    } else if (result.exit_code != 0) {
-        hm_print_error("the command for event %s failed with exit code %d", kind, result.exit_code);
-    }
+    save_state(invocation);
 }
 
 static bool wants_json(const struct hm_invocation *invocation)
@@ -254,20 +280,25 @@ static bool wants_json(const struct hm_invocation *invocation)
     return invocation->options.json || hm_invocation_option(invocation, 'x');
 }
 
-/* Passes an event to the command, or prints the event. Releases `event`. */
+/* Passes an event to the command, or prints the event, and then saves the state. Releases `event`.
+ */
 static void deliver_json(const struct hm_invocation *invocation, json_t *event)
 {
-    const char *command = hm_invocation_option(invocation, 'x');
-    if (command) {
-        run_command(command, event);
+    struct events_command *own = invocation->own;
+    if (own->delivery.command) {
+        hm_event_delivery_add(&own->delivery, event);
         json_decref(event);
+        own->is_unsaved = true;
+        own->save_at = 0; /* an event that stays in the queue is saved with its successors */
+        hm_event_delivery_run(&own->delivery, save_progress, invocation);
     } else {
         hm_json_print_line(event);
+        save_state(invocation);
     }
 }
 
 /* Reports a derived event, which has neither a log index nor a host. `details` has further keys of
- * its JSON. */
+ * its JSON. `service` may be empty. */
 static void report_derived(const struct hm_invocation *invocation, const char *kind,
                            const char *service, const char *summary, json_t *details)
 {
@@ -281,14 +312,14 @@ static void report_derived(const struct hm_invocation *invocation, const char *k
     }
     uint64_t now_ms = hm_wall_ms();
     if (wants_json(invocation)) {
-        json_t *event = json_pack("{s:s, s:s, s:s, s:s}", "time", HM_TIME_TEXT(now_ms), "kind",
-                                  kind, "service", service, "summary", summary);
+        json_t *event = json_pack("{s:s, s:s, s:s*, s:s}", "time", HM_TIME_TEXT(now_ms), "kind",
+                                  kind, "service", *service ? service : NULL, "summary", summary);
         json_object_update(event, details);
         deliver_json(invocation, event);
     } else {
         printf("-  %s  %-14s  %s\n", HM_TIME_TEXT(now_ms), kind, summary);
+        save_state(invocation);
     }
-    save_state(invocation);
 }
 
 /* Appends the summary of a derived event, and returns its kind. */
@@ -311,6 +342,9 @@ static const char *describe_outage(const struct hm_outage_change *change, struct
 static void report_outage(void *context, const struct hm_outage_change *change)
 {
     HM_LOCAL(hm_buf, summary);
+    const struct hm_invocation *invocation = context;
+    struct events_command *own = invocation->own;
+    own->problem_watch.is_urgent = true;
     const char *kind = describe_outage(change, &summary);
     json_auto_t *details = change->site ? json_pack("{s:s, s:s}", "site", change->site, "cause",
                                                     hm_cause_name(change->cause))
@@ -329,6 +363,19 @@ static void report_errors(void *context, const char *service, json_t *versions)
     json_auto_t *details = json_pack("{s:O*}", "versions", versions);
     report_derived(context, versions ? SERVICE_ERRORS : SERVICE_ERRORS_CLEARED, service,
                    hm_buf_text(&summary), details);
+}
+
+static void report_problem(void *context, json_t *problem, bool has_started)
+{
+    HM_LOCAL(hm_buf, summary);
+    hm_buf_printf(&summary, "%s%s",
+                  has_started ? "" : "ended: ", hm_json_text_at(problem, "title"));
+    json_auto_t *shown = json_copy(problem);
+    json_object_del(shown, "tracking");
+    json_auto_t *details =
+        json_pack("{s:s, s:O}", "id", hm_problem_tracking_text(problem, "id"), "problem", shown);
+    report_derived(context, has_started ? PROBLEM_STARTED : PROBLEM_ENDED,
+                   hm_problem_tracking_text(problem, "service"), hm_buf_text(&summary), details);
 }
 
 static void print_line(const struct hm_event_hosts *hosts, const struct hm_event *event,
@@ -356,7 +403,7 @@ static void print_event(const struct hm_invocation *invocation, const struct hm_
     const struct hm_event_cursor before = own->cursor;
     bool is_new = hm_event_cursor_advance(&own->cursor, event);
     if (is_new && before.index && event->epoch >= before.epoch + HM_EPOCH_RECOVERY / 2) {
-        own->watch.uncertain_until = hm_now_ms() + RECOVERY_MS;
+        own->uncertain_until = hm_now_ms() + RECOVERY_MS;
     }
     own->is_unsaved |= is_new;
     if (event->index >= own->from) {
@@ -371,6 +418,9 @@ static void print_event(const struct hm_invocation *invocation, const struct hm_
         return;
     }
     hm_message_make_plain(&body, &arena);
+    if (is_new && hm_event_member(&body)) {
+        own->problem_watch.is_urgent = true;
+    }
     /* Called for every event, because later events refer to its names and services. */
     bool is_wanted =
         hm_event_hosts_wants(&own->hosts, event, &body, hm_invocation_option(invocation, 'H'),
@@ -382,8 +432,43 @@ static void print_event(const struct hm_invocation *invocation, const struct hm_
         deliver_json(invocation, hm_show_event(&own->hosts, event, &body));
     } else {
         print_line(&own->hosts, event, &body);
+        save_state(invocation);
     }
-    save_state(invocation);
+}
+
+/* ---- derived events ---- */
+
+/* Does the periodic work. This also runs while the log is unavailable, which is itself a problem.
+ */
+static void poll_watches(struct hm_invocation *invocation)
+{
+    struct events_command *own = invocation->own;
+    struct hm_client *client = &invocation->client;
+    bool may_be_restored = own->is_rereading && !own->is_failing;
+    bool may_end = own->is_caught_up && !may_be_restored && hm_now_ms() >= own->uncertain_until;
+    if (own->watches_services && own->is_caught_up && hm_now_ms() >= own->watch_at) {
+        own->watch_at = hm_now_ms() + WATCH_MS / 2;
+        hm_service_watch_poll(&own->watch, client, may_end, report_outage, invocation);
+    }
+    if (own->watches_errors && own->is_caught_up) {
+        hm_error_watch_poll(&own->error_watch, client, report_errors, invocation);
+    }
+    if (own->watches_problems) {
+        own->problem_watch.is_urgent |= own->is_failing || !own->watch.is_current;
+        hm_problem_watch_poll(&own->problem_watch, client, may_end, report_problem, invocation);
+    }
+    hm_event_delivery_run(&own->delivery, save_progress, invocation);
+    if (own->is_unsaved && hm_now_ms() >= own->save_at) {
+        save_state(invocation);
+    }
+    fflush(stdout);
+}
+
+static uint32_t choose_wait(const struct events_command *own)
+{
+    bool has_work =
+        own->watches_services || own->watches_errors || json_array_size(own->delivery.queue) > 0;
+    return has_work ? WATCH_MS : FOLLOW_MS;
 }
 
 /* ---- reading the log ---- */
@@ -455,6 +540,9 @@ static int learn_members(struct hm_invocation *invocation)
         if (code != EXIT_OK) {
             return code;
         }
+        if (own->is_failing) {
+            poll_watches(invocation);
+        }
     } while (own->is_failing);
     hm_event_hosts_note_members(&own->hosts, &reply.members_reply);
     bool has_start = own->cursor.index || hm_invocation_option(invocation, 'n') ||
@@ -488,9 +576,12 @@ static uint64_t print_page(const struct hm_invocation *invocation,
     for (uint32_t i = 0; i < page->events_count; i++) {
         print_event(invocation, &page->events[i]);
     }
-    if (!own->is_caught_up && page->next > own->cursor.index && page->events_count < PAGE_EVENTS) {
-        own->is_caught_up = true;
-        save_state(invocation);
+    if (page->next > own->cursor.index && page->events_count < PAGE_EVENTS) {
+        own->is_rereading = false;
+        if (!own->is_caught_up) {
+            own->is_caught_up = true;
+            save_state(invocation);
+        }
     }
     return page->next;
 }
@@ -504,9 +595,7 @@ static int print_pages(struct hm_invocation *invocation)
     uint64_t from = 0;
     bool follow = hm_invocation_option(invocation, 'f');
     for (;;) {
-        uint32_t wait_ms = own->watches_services || own->watches_errors ? WATCH_MS
-                           : follow                                     ? FOLLOW_MS
-                                                                        : 0;
+        uint32_t wait_ms = follow ? choose_wait(own) : 0;
         struct hm_message reply;
         struct hm_message query =
             HM_MSG(events_query, .from = from, .max_count = PAGE_EVENTS, .wait_ms = wait_ms);
@@ -516,17 +605,14 @@ static int print_pages(struct hm_invocation *invocation)
         }
         from = own->is_failing ? 0 : print_page(invocation, &reply.events_reply);
         bool is_done = !follow && reply.events_reply.events_count == 0;
-        if (own->watches_services && own->is_caught_up && hm_now_ms() >= own->watch_at) {
-            own->watch_at = hm_now_ms() + WATCH_MS / 2;
-            hm_service_watch_poll(&own->watch, &invocation->client, report_outage, invocation);
+        if (from == 0) {
+            own->is_rereading = true;
         }
-        if (own->watches_errors && own->is_caught_up) {
-            hm_error_watch_poll(&own->error_watch, &invocation->client, report_errors, invocation);
+        poll_watches(invocation);
+        uint32_t count = own->is_failing ? 0 : reply.events_reply.events_count;
+        if (own->watches_problems && count > 0 && count < PAGE_EVENTS) {
+            nanosleep(&(struct timespec){.tv_nsec = BATCH_MS * 1000000L}, NULL);
         }
-        if (own->is_unsaved && own->is_caught_up && hm_now_ms() >= own->save_at) {
-            save_state(invocation);
-        }
-        fflush(stdout);
         if (ferror(stdout) || is_done) {
             return EXIT_OK;
         }
@@ -542,6 +628,7 @@ static int run_events(struct hm_invocation *invocation)
     hm_loader_add_defaults(&loader);
     hm_loader_control_sides(&loader, &own->control_sides, &complaints);
     own->hosts.control_sides = &own->control_sides;
+    own->problem_watch.modules = &own->control_sides;
     int code = load_state(invocation) ? learn_members(invocation) : EXIT_FAILED;
     if (code == EXIT_OK) {
         /* A wrong path is reported immediately, but a full disk must not stop the alerts. */
@@ -550,6 +637,8 @@ static int run_events(struct hm_invocation *invocation)
     }
     hm_service_watch_fini(&own->watch);
     hm_error_watch_fini(&own->error_watch);
+    hm_problem_watch_fini(&own->problem_watch);
+    hm_event_delivery_fini(&own->delivery);
     hm_event_hosts_fini(&own->hosts);
     return code;
 }
@@ -562,7 +651,8 @@ const struct hm_command hm_command_events = {
            "object. The kinds " DERIVED_KINDS
            " are derived from the service catalog, and are reported only with --kind or --exec. "
            "The kinds service_errors and service_errors_cleared are derived from the traffic, and "
-           "are reported only with --kind. See `hivemind help alerts`.",
+           "problem_started and problem_ended from the critical problems of the cluster. These "
+           "four kinds are reported only with --kind. See `hivemind help alerts`.",
     .options = options,
     .context_bytes = sizeof(struct events_command),
     .check = check_events,

@@ -2,8 +2,6 @@
 
 #include "core/output/request_builder.h"
 
-#include <hivemind/system.h>
-
 /* Returns false if the query fails. */
 static bool query_outages(struct hm_service_watch *watch, struct hm_client *client,
                           struct hm_arena *arena, struct hm_instances_reply *out)
@@ -16,6 +14,7 @@ static bool query_outages(struct hm_service_watch *watch, struct hm_client *clie
     if (status == HM_OK || (reply.kind == HM_MSG_answer && reply.answer.status != HM_OK)) {
         status = hm_answer_status(&reply, &reason);
     }
+    watch->is_current = status == HM_OK;
     if (status == HM_STALE && reply.kind == HM_MSG_instances_reply) {
         status = HM_OK; /* the list may only be incomplete */
     }
@@ -97,7 +96,7 @@ static void report_recoveries(const struct comparison *comparison)
     }
 }
 
-void hm_service_watch_poll(struct hm_service_watch *watch, struct hm_client *client,
+void hm_service_watch_poll(struct hm_service_watch *watch, struct hm_client *client, bool may_end,
                            hm_service_watch_report *report, void *context)
 {
     HM_LOCAL(hm_arena, arena);
@@ -115,7 +114,7 @@ void hm_service_watch_poll(struct hm_service_watch *watch, struct hm_client *cli
     HM_EACH(list.outages, list.outages_count, outage) {
         note_outage(&comparison, outage);
     }
-    if (list.status == HM_OK && hm_now_ms() >= watch->uncertain_until) {
+    if (watch->is_current && may_end) {
         report_recoveries(&comparison);
     }
 }

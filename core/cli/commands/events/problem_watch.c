@@ -1,0 +1,154 @@
+#include "core/cli/commands/events/problem_watch.h"
+
+#include "core/cli/problems/cluster_problems.h"
+#include "core/cli/problems/problem_query.h"
+#include "core/cli/problems/problem_tracking.h"
+#include "core/service/availability_text.h"
+
+#include <hivemind/system.h>
+
+#include <string.h>
+#include <time.h>
+
+/* How long a change must last. Elections, restarts and first health checks need the longer delay.
+ */
+#define START_MS      5000u
+#define SLOW_START_MS 15000u
+#define END_MS        2000u
+
+/* The pause between surveys is a multiple of this process's CPU time for a survey, so that a large
+ * catalog costs no more than a small catalog. Unlike the duration, the CPU time excludes timeouts.
+ */
+#define IDLE_PAUSE_FACTOR   400u
+#define IDLE_PAUSE_MIN_MS   3000u
+#define URGENT_PAUSE_FACTOR 10u
+#define URGENT_PAUSE_MIN_MS 900u
+#define PAUSE_MAX_MS        300000u
+
+#define REPLY_MARGIN_MS 2000u /* lets the node report the timeout of a forwarded query */
+#define REPORTED_MAX    4096u /* further problems are reported when others have ended */
+
+struct survey_round {
+    struct hm_problem_watch *watch;
+    hm_problem_watch_report *report;
+    void *context;
+    json_t *changing; /* `changing` of the previous survey */
+    hm_ms started_at;
+};
+
+static uint64_t read_cpu_us(void)
+{
+    return (uint64_t)clock() * 1000 / (CLOCKS_PER_SEC / 1000);
+}
+
+static hm_ms choose_pause(const struct hm_problem_watch *watch)
+{
+    bool is_urgent = watch->is_urgent || json_object_size(watch->changing) > 0;
+    hm_ms factor = is_urgent ? URGENT_PAUSE_FACTOR : IDLE_PAUSE_FACTOR;
+    hm_ms shortest = is_urgent ? URGENT_PAUSE_MIN_MS : IDLE_PAUSE_MIN_MS;
+    hm_ms pause = hm_max(factor * watch->survey_cpu_us / 1000, shortest);
+    return hm_min(pause, (hm_ms)PAUSE_MAX_MS);
+}
+
+static hm_ms choose_start_delay(const json_t *problem)
+{
+    bool is_in_catalog =
+        strcmp(hm_problem_tracking_text(problem, "source"), HM_PROBLEM_SOURCE_CATALOG) == 0;
+    bool is_waiting =
+        strcmp(hm_json_text_at(problem, "cause"), hm_cause_name(HM_CAUSE_WAITING)) == 0;
+    return is_in_catalog && !is_waiting ? START_MS : SLOW_START_MS;
+}
+
+/* Notes that this survey shows a change. Returns true if all surveys for `delay` have shown it. */
+static bool confirm_change(const struct survey_round *round, const char *id, hm_ms delay)
+{
+    const json_t *earlier = json_object_get(round->changing, id);
+    hm_ms since = earlier ? (hm_ms)json_integer_value(earlier) : round->started_at;
+    if (earlier && round->watch->surveyed_at >= since + delay) {
+        return true;
+    }
+    json_object_set_new(round->watch->changing, id, json_integer((json_int_t)since));
+    return false;
+}
+
+static void report_starts(const struct survey_round *round, json_t *listed)
+{
+    json_t *reported = round->watch->reported;
+    const char *id;
+    json_t *problem;
+    json_object_foreach(listed, id, problem) {
+        bool is_new = strcmp(hm_json_text_at(problem, "severity"), "critical") == 0 &&
+                      !json_object_get(reported, id);
+        if (is_new && json_object_size(reported) < REPORTED_MAX &&
+            confirm_change(round, id, choose_start_delay(problem))) {
+            json_t *stored = json_copy(problem);
+            json_object_del(stored, "detail");
+            json_object_del(stored, "command");
+            json_object_set_new(reported, id, stored);
+            round->report(round->context, problem, true);
+        }
+    }
+}
+
+static void report_ends(const struct survey_round *round, const struct hm_cluster_survey *survey,
+                        const json_t *listed)
+{
+    json_auto_t *reported = json_copy(round->watch->reported);
+    const char *id;
+    json_t *problem;
+    json_object_foreach(reported, id, problem) {
+        if (hm_problem_has_ended(problem, survey, listed) && confirm_change(round, id, END_MS)) {
+            json_object_del(round->watch->reported, id);
+            round->report(round->context, problem, false);
+        }
+    }
+}
+
+/* Returns a new object with the first, and therefore most severe, problem of each ID. */
+static json_t *list_problems(struct hm_cluster_survey *survey)
+{
+    json_auto_t *problems = hm_cluster_problems_list(survey, hm_wall_ms());
+    json_t *listed = json_object();
+    json_t *problem;
+    size_t i;
+    json_array_foreach(problems, i, problem) {
+        const char *id = hm_problem_tracking_text(problem, "id");
+        if (!json_object_get(listed, id)) {
+            json_object_set(listed, id, problem);
+        }
+    }
+    return listed;
+}
+
+void hm_problem_watch_poll(struct hm_problem_watch *watch, struct hm_client *client, bool may_end,
+                           hm_problem_watch_report *report, void *context)
+{
+    if (watch->surveyed_at && hm_now_ms() < watch->surveyed_at + choose_pause(watch)) {
+        return;
+    }
+    if (!watch->reported) {
+        watch->reported = json_object();
+    }
+    json_auto_t *changing = watch->changing;
+    const struct survey_round round = {watch, report, context, changing, hm_now_ms()};
+    uint64_t cpu_before_us = read_cpu_us();
+    HM_LOCAL(hm_cluster_survey, survey);
+    survey.modules = watch->modules;
+    survey.is_for_alerts = true;
+    hm_cluster_survey_run(&survey, &client->control, client->timeout_ms + REPLY_MARGIN_MS);
+    json_auto_t *listed = list_problems(&survey);
+    watch->survey_cpu_us = read_cpu_us() - cpu_before_us;
+    watch->surveyed_at = hm_now_ms();
+    watch->changing = json_object();
+    watch->is_urgent = !may_end;
+    report_starts(&round, listed);
+    if (may_end) {
+        report_ends(&round, &survey, listed);
+    }
+}
+
+void hm_problem_watch_fini(struct hm_problem_watch *watch)
+{
+    json_decref(watch->reported);
+    json_decref(watch->changing);
+}
