@@ -1,7 +1,8 @@
 """Measures the listings of a large cluster on real nodes: one control node with the HTTP API, and one plain host.
 
 The other members are phantoms (tests/system/phantoms.py) with 17 instances each, ten of which fail their health check.
-During all measurements, the leader commits 200 changes per second, so no response comes from a cache. Each time is the
+During all measurements except that of the idle alert unit, the leader commits 200 changes per second,
+so no response comes from a cache. Each time is the
 longest of three requests, and each listing is checked for completeness. The CPU time is that of the client and both nodes,
 and is meaningful even on a busy machine.
 """
@@ -18,10 +19,11 @@ import resource
 import selectors
 import socket
 import statistics
+import subprocess
 import time
 
 from browser import Browser
-from cluster import free_ports
+from cluster import ENVIRONMENT, HIVEMIND, free_ports
 from figures import Figures
 from phantoms import PhantomCluster
 from processes import process_cpu_seconds
@@ -35,6 +37,7 @@ STALL_GOAL_MS = 50
 MEMORY_GOAL_MIB = 256
 WATCHERS = 5000
 PAGE_WATCH_S = 20
+ALERT_GOAL_PERCENT = 1
 
 
 def cpu_seconds(node):
@@ -183,6 +186,30 @@ class Bench:
         self.figures.add("no clients, CPU of the node", 100 * (cpu_seconds(self.control) - cpu_before) / 5, "%")
         self.figures.add("no clients, peak memory of the node", peak_mib(self.control), "MiB")
 
+    def measure_alert_unit(self, seconds):
+        """The unit of the manual in an idle cluster, including its start. With 1,250 hosts, the catalog has 1,009 services."""
+        def measure_node(duration):
+            cpu_before = cpu_seconds(self.control)
+            time.sleep(duration)
+            return 100 * (cpu_seconds(self.control) - cpu_before) / duration
+
+        self.cluster.set_change_rate(0)
+        self.control.facts()  # waits for the reload
+        baseline = measure_node(seconds / 4)
+        with subprocess.Popen([HIVEMIND, "events", "--follow", "--state", self.cluster.dir / "alerts", "--kind", "problem_started,problem_ended",
+                               "--retry", "1h", "--exec", "cat", "--socket", self.control.socket], env=ENVIRONMENT,
+                              stdout=subprocess.PIPE) as unit:
+            try:
+                of_node = measure_node(seconds) - baseline
+                assert unit.poll() is None, "the alert unit has exited"
+                of_unit = 100 * process_cpu_seconds(unit.pid) / seconds
+            finally:
+                unit.kill()
+            assert not (alerts := unit.stdout.read()), alerts
+        self.cluster.set_change_rate(CHANGES_PER_SECOND)
+        self.figures.add("idle alert unit, additional CPU of the node", of_node, "%")
+        self.figures.add("idle alert unit, CPU of the node and the unit", of_node + of_unit, "%", ALERT_GOAL_PERCENT)
+
     def run_part(self, name, measure):
         """Also reports the longest turn of the control node's event loop, which includes its snapshots."""
         self.cluster.configure()  # the reload resets the longest turn
@@ -195,6 +222,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--hosts", type=int, default=10_000)
     parser.add_argument("--only", help="run only this part")
+    parser.add_argument("--alert-seconds", type=float, default=300, help="how long to measure the alert unit")
     parser.add_argument("--screenshot", metavar="FILE", help="save a picture of the web UI")
     parser.add_argument("--json", metavar="FILE")
     options = parser.parse_args()
@@ -203,7 +231,8 @@ def main():
         bench = Bench(cluster, options.hosts)
         parts = {"no clients": bench.measure_idle_node, "commands": bench.measure_commands, "HTTP": bench.measure_paths,
                  "concurrent clients": bench.measure_concurrent_clients, "slow clients": bench.measure_slow_clients,
-                 "blocking queries": bench.measure_watchers, "web UI": lambda: bench.measure_page(options.screenshot)}
+                 "blocking queries": bench.measure_watchers, "web UI": lambda: bench.measure_page(options.screenshot),
+                 "alerts": lambda: bench.measure_alert_unit(options.alert_seconds)}
         for name, measure in parts.items():
             if options.only in (None, name):
                 bench.run_part(name, measure)
