@@ -10,6 +10,8 @@ import subprocess
 import textwrap
 import threading
 
+import pytest
+
 from api_node import Observer
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 from paths import ROOT
@@ -21,7 +23,7 @@ GUIDE = (ROOT / "docs/how-to/alerts.md").read_text()
 @contextlib.contextmanager
 def run_events(node, *arguments):
     """Runs `hivemind ARGUMENTS` in the background, and yields a function that returns its output so far."""
-    output = node.dir / "events.out"
+    output = node.dir / f"{node.name}.events"
     with output.open("w") as file:
         process = subprocess.Popen([HIVEMIND, *arguments, "--socket", node.socket], stdout=file, stderr=file, env=ENVIRONMENT)
 
@@ -41,6 +43,7 @@ def list_kinds(node, host):
     return [event["kind"] for event in map(json.loads, lines) if event["kind"].startswith("member_")]
 
 
+@pytest.mark.full
 def test_webhook():
     """Follows the guide on a plain host, which has no service catalog."""
     with Cluster() as cluster, http.server.HTTPServer(("127.0.0.1", 0), Webhook) as server:
@@ -60,7 +63,7 @@ def test_webhook():
 
         with run_events(sender, *shlex.split(unit)) as read_output:
             def expect(count, kind, service):
-                until(f"the webhook receives {kind}", lambda: not read_output() and len(server.received) >= count)
+                until(f"the webhook receives {kind}", lambda: not read_output() and len(server.received) >= count, 60)
                 assert [(one["kind"], one["service"]) for one in server.received[count - 1:]] == [(kind, service)], server.received
 
             steps = re.findall(r"^ +hivemind (\w+) (alert-test.*)", GUIDE, re.M)
@@ -71,11 +74,11 @@ def test_webhook():
                 expect(count, example["kind"], "alert-test")
                 assert {**server.received[-1], "time": example["time"]} == example
             shop.kill()
-            expect(3, "service_down", "shop")
+            expect(3, "problem_started", "shop")
             assert 'hivemind_service_down{service="shop"} 1' in observer.node.cli("metrics").stdout
             shop.start()
-            expect(4, "service_up", "shop")
-        assert "service_down" not in sender.cli("events").stdout, "derived events are not log entries"
+            expect(4, "problem_ended", "shop")
+        assert "problem_started" not in sender.cli("events").stdout, "derived events are not log entries"
         server.shutdown()
 
 
@@ -156,6 +159,139 @@ def test_a_replaced_log_is_reported():
             assert "restored or replaced after log index 1000" in read_output()
 
 
+def test_retry_survives_a_restart_and_drops_a_rejected_event():
+    with Cluster() as cluster:
+        node = Observer(cluster).add("h1", "host")
+        state, online = cluster.dir / "state", cluster.dir / "online"
+        arguments = ("events", "--follow", "--state", state, "--kind", "user_event,service_down,service_up",
+                     "--exec", f"test -e {online} && grep -v rejected", "--retry")
+
+        def await_queue(length):
+            until(f"{length} events are queued", lambda: state.exists() and len(json.loads(state.read_text()).get("queue", [])) == length)
+
+        with run_events(node, *arguments, "1h"):
+            await_queue(0)
+            emit(node, "rejected")
+            emit(node, "later")
+            assert node.cli("announce", "web", "9", "--check", "tcp").returncode == 0
+            await_queue(3)
+            assert node.cli("withdraw", "web").returncode == 0
+            await_queue(4)
+        online.touch()
+        with run_events(node, *arguments, "1h") as read_output:
+            await_queue(2)
+            assert list_delivered(read_output()) == ["service web is down", "service web is no longer down"]
+        with run_events(node, *arguments, "100ms") as read_output:
+            await_queue(0)
+            assert list_delivered(read_output()) == ["later"] and "dropped an event user_event" in read_output()
+
+
+def test_outages_and_dismissals_reach_a_node_that_starts_later():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        observer.add("h1", "host", "services: [{name: web, port: 1, vhosts: [a.test]}]\n")
+        host = observer.add("h2", "host", "services: [{name: db, port: 1}, {name: db, port: 2}, {name: web, port: 3, vhosts: [b.test]}]\n")
+        until("all instances are registered", lambda: len(observer.node.json("services")) == 4)
+        host.kill()
+        until("h2 is removed", lambda: "h2" not in observer.node.members())
+
+        def list_outages_on_new_node(name):
+            server = observer.add(name, "dns", f"dns: {{listen: ['127.0.0.1:{free_ports(1)[0]}'], zones: [{{name: test}}]}}\n")
+            return sorted(re.findall(r'^hivemind_(?:service_down|site_unavailable)\{.*"(.+)"\} 1', server.cli("metrics").stdout, re.M))
+
+        assert list_outages_on_new_node("d1") == ["b.test", "db"]
+        assert observer.node.json("forget", "h2")["name"] == "h2"
+        assert list_outages_on_new_node("d2") == []
+
+
+@contextlib.contextmanager
+def watch_problems(node):
+    """Yields a function that waits for exactly these further alerts: "+ID" for a start, and "-ID" for an end."""
+    expected = []
+    with run_events(node, "events", "--follow", "--state", node.dir / f"{node.name}.alerts", "--kind", "problem_started,problem_ended",
+                    "--exec", "cat") as read_output:
+        def list_alerts():
+            events = map(json.loads, re.findall(r"^\{.*\n", read_output(), re.M))
+            return [("+" if event["kind"] == "problem_started" else "-") + event["id"] for event in events]
+
+        def expect(*alerts):
+            expected.extend(alerts)
+            until(f"{alerts} are delivered", lambda: len(list_alerts()) >= len(expected), 90)
+            assert list_alerts() == expected, read_output()
+
+        yield expect
+
+
+def test_a_broken_route_sends_one_alert():
+    with Cluster() as cluster:
+        host = Observer(cluster).add("h1", "host", "services: [{name: shop, port: 1, vhosts: [shop.test], routes: [/a=api, /b=api]}]\n")
+        with watch_problems(host) as expect:
+            expect("+route_broken:api")
+            until("the alert is saved", lambda: json.loads((host.dir / "h1.alerts").read_text()).get("problems"))
+        with watch_problems(host) as expect:
+            assert host.cli("announce", "api", free_ports(1)[0]).returncode == 0
+            expect("-route_broken:api")
+
+
+@pytest.mark.full
+def test_a_hidden_problem_does_not_end():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        first, second = (observer.add(name, "host", f"services: [{{name: web, port: 1, vhosts: [{name}.test]}}]\n") for name in ("h1", "h2"))
+        until("both instances are registered", lambda: len(observer.node.json("services")) == 2)
+        with watch_problems(observer.node) as expect:
+            first.kill()
+            expect("+site_unavailable:h1.test")
+            second.kill()
+            expect("+service_down:web")
+            observer.node.kill()
+            expect("+local_node")
+            observer.node.start()
+            expect("-local_node")
+            second.start()
+            expect("-service_down:web")
+            assert observer.node.cli("forget", "h1").returncode == 0
+            expect("-site_unavailable:h1.test")
+
+
+@pytest.mark.full
+def test_only_a_lasting_failure_of_the_control_plane_alerts():
+    """A control node, a DNS server and a plain host send the same alerts."""
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        observer = Observer(cluster)
+        controls = [observer.node, observer.add("c2", "control"), observer.add("c3", "control")]
+        server = observer.add("d1", "dns", f"dns: {{listen: ['127.0.0.1:{free_ports(1)[0]}'], zones: [{{name: test}}]}}\n")
+        plain, host = observer.add("h1", "host"), observer.add("h2", "host", "services: [{name: web, port: 1}]\n")
+        until("there are three voters", lambda: observer.node.cli("members").stdout.count("voter") == 3)
+        until("web is registered", lambda: observer.node.json("services"))
+        watches = [stack.enter_context(watch_problems(node)) for node in (observer.node, server, plain)]
+
+        def expect_everywhere(alert):
+            for expect in watches:
+                expect(alert)
+
+        host.kill()
+        expect_everywhere("+service_down:web")
+        for node in *controls, server, plain:
+            assert node.stop() == 0
+            until("the node has restarted", node.start().is_healthy)
+        for node in controls[1:]:
+            node.signal(signal.SIGSTOP)
+        expect_everywhere("+control_plane")
+        for node in controls[1:]:
+            node.signal(signal.SIGCONT)
+        expect_everywhere("-control_plane")
+        del watches[0]
+        for node in controls:
+            node.kill()
+        expect_everywhere("+control_plane")
+        for node in controls:
+            node.start()
+        expect_everywhere("-control_plane")
+        host.start()
+        expect_everywhere("-service_down:web")
+
+
 def test_kind_filter():
     with Cluster() as cluster:
         node = Observer(cluster).node
@@ -163,7 +299,8 @@ def test_kind_filter():
         done = node.cli("events", "--kind", "user_event,member_joined", "--format", "json")
         assert {json.loads(line)["kind"] for line in done.stdout.splitlines()} == {"member_joined", "user_event"}, done
         for arguments, phrase in ((["--kind", "user_event,ping"], "unknown event kind 'ping'"), (["--exec", "true"], "requires --follow"),
-                                  (["--kind", "service_up"], "require --follow")):
+                                  (["--kind", "service_up"], "require --follow"), (["--kind", "problem_ended"], "require --follow"),
+                                  (["--follow", "--retry", "1h"], "requires --exec")):
             done = node.cli("events", *arguments)
             assert done.returncode == 2 and phrase in done.stderr, done
 

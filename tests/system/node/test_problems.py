@@ -146,9 +146,9 @@ def test_last_dns_server_fails():
     with Cluster() as cluster:
         observer = Observer(cluster)
         first, second = (observer.add(name, "dns", f"dns: {{listen: ['127.0.0.1:{free_ports(1)[0]}'], zones: [{zones}]}}\n")
-                         for name, zones in (("d1", "{name: a.test}"), ("d2", "{name: a.test}, {name: b.test}")))
-        until("both zones are committed", lambda: "b.test" in first.cli("dns zones").stdout)
+                         for name, zones in (("d1", "{name: a.test}"), ("d2", "{name: a.test}, {name: b.test}, {name: c.test}")))
+        until("all zones are committed", lambda: all(zone in first.cli("dns zones").stdout for zone in ("b.test", "c.test")))
         second.kill()
-        observer.expect(("zone_down", "b.test"), ("node_failed", "d2"))
+        observer.expect(("zone_down", "b.test"), ("zone_down", "c.test"), ("node_failed", "d2"))
         first.kill()
         observer.expect(("role_down", "dns"), ("node_failed", "d1"), ("node_failed", "d2"))

@@ -57,8 +57,6 @@ READERS = {
               "https on --yes --directory AUTHORITY", "announce in 80 --vhost in.home.arpa --public", "services", "VISIT", "VISIT"],
     "control": ["split", "split web", "split web v1=100", "split web --clear", "services", "services web", "doctor", "VISIT", "VISIT"],
     # A scope of the core, which refuses the writes of all roles.
-    "services_lost": ["doctor", "events", "services", "metrics"],
-    "vhosts_dismissed": ["doctor", "events", "metrics"],
     "vhosts_retained": ["doctor", "events", "GET nginx/sites", "announce lost 81 --vhost lost.home.arpa --internal --ttl 1s", "VISIT"],
     "http": ["GET kv/?recurse", "GET kv/?keys&separator=/", "GET kv/lock", "GET kv/a/b?raw", "GET session/list", "GET session/node/c1", "GET session/info/SESSION",
              "PUT session/renew/SESSION", "PUT session/destroy/SESSION", "PUT kv/lock?acquire=SESSION", "PUT kv/lock?release=SESSION", "PUT kv/gone?acquire=SESSION",
@@ -140,6 +138,9 @@ dns:
             until(f"scope {scope} has a record", lambda: self.records(scope))
         with pytest.raises(Refused):
             self.attacker.do(WRITE, "vhosts_retained", "shop.example web n2", "allow=192.0.2.1")
+        for scope in "services_lost", "vhosts_dismissed":
+            with pytest.raises(Refused):
+                self.attacker.do(WRITE, scope, "web", "web n2 1")
 
     def records(self, scope):
         reader, found = Reader(self.attacker.do(LIST, scope)), {}
