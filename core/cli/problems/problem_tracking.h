@@ -14,10 +14,10 @@
 
 #include "core/cli/problems/cluster_survey.h"
 
-/* The name of a role cannot have a space. */
-#define HM_PROBLEM_SOURCE_NODE    "node status"
-#define HM_PROBLEM_SOURCE_MEMBERS "member list"
-#define HM_PROBLEM_SOURCE_CATALOG "service catalog"
+/* The name of a role cannot have a dot. */
+#define HM_PROBLEM_SOURCE_NODE    "core.node"
+#define HM_PROBLEM_SOURCE_MEMBERS "core.members"
+#define HM_PROBLEM_SOURCE_CATALOG "core.catalog"
 
 /* The ID that all symptoms of a failed or unreachable control plane share. */
 #define HM_PROBLEM_ID_CONTROL_PLANE "control_plane"
