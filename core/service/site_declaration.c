@@ -8,9 +8,9 @@
 #include <string.h>
 
 /* With these limits, the rules of every declaration fit into nginx's HM_SITE_RULES_BYTES. */
-#define ALLOW_BYTES_MAX  3500u
-#define PREFIX_BYTES_MAX 255u
-#define ROUTES_BYTES_MAX 8192u
+#define ALLOW_BYTES_MAX       3500u
+#define PREFIX_BYTES_MAX      255u
+#define SITE_ROUTES_BYTES_MAX 8192u
 /* The keywords and separators of one route in those rules. */
 #define ROUTE_OVERHEAD_BYTES 48u
 
@@ -106,13 +106,28 @@ static const char *find_prefix_error(const struct hm_site_declaration *site, uin
     return hm_path_prefix_error(prefix);
 }
 
+static const char *find_target_error(const struct hm_declared_route *route)
+{
+    if (route->service.size) {
+        return find_service_error(&route->service);
+    }
+    if (route->strip || hm_site_allow_is_public(route->allow)) {
+        return "a route without a service only restricts its prefix, so it needs an allowlist and "
+               "cannot have `strip`";
+    }
+    return NULL;
+}
+
 static size_t measure_route(const struct hm_declared_route *route)
 {
     size_t bytes = ROUTE_OVERHEAD_BYTES + route->prefix.size + route->service.size;
     if (route->strip) {
         bytes += route->prefix.size;
     }
-    return bytes + route->allow.size;
+    if (!hm_site_allow_is_public(route->allow)) {
+        bytes += route->prefix.size + route->allow.size;
+    }
+    return bytes;
 }
 
 static const char *find_size_error(const struct hm_site_declaration *site, uint32_t item)
@@ -120,7 +135,7 @@ static const char *find_size_error(const struct hm_site_declaration *site, uint3
     if (item == HM_SITE_ROUTES_MAX) {
         return "a site can have at most 32 routes";
     }
-    if (HM_SUM(site->routes, item + 1, route, measure_route(route)) > ROUTES_BYTES_MAX) {
+    if (HM_SUM(site->routes, item + 1, route, measure_route(route)) > SITE_ROUTES_BYTES_MAX) {
         return "the routes of a site are limited to 8,192 bytes: shorten their allowlists";
     }
     return NULL;
@@ -153,7 +168,7 @@ bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
     for (uint32_t i = 0; i < site->routes_count && !error->message; i++) {
         const struct hm_declared_route *route = &site->routes[i];
         note_error(error, HM_SITE_FIELD_ROUTE_PREFIX, i, find_prefix_error(site, i));
-        note_error(error, HM_SITE_FIELD_ROUTE_SERVICE, i, find_service_error(&route->service));
+        note_error(error, HM_SITE_FIELD_ROUTE_SERVICE, i, find_target_error(route));
         note_error(error, HM_SITE_FIELD_ROUTE_ALLOW, i, find_allow_error(route->allow));
         note_error(error, HM_SITE_FIELD_ROUTES, i, find_size_error(site, i));
     }

@@ -1,9 +1,16 @@
 /* The declaration of a site (struct hm_site_declaration in core/wire/messages.def): its validation
  * and its stored form. The state machine applies these rules, so a change of the rules requires a
- * new feature level. */
+ * new feature level.
+ *
+ * A route with an empty service only restricts its prefix: it selects no backend, and exempts no
+ * path from the allowlist of a shorter route. */
 #pragma once
 
 #include "core/service/tags.h"
+
+/* core/state/declared_sites.h describes the records. */
+#define HM_SCOPE_SITES     "control.sites"
+#define HM_SCOPE_SITE_USES "control.site_uses"
 
 enum hm_site_field {
     HM_SITE_FIELD_NAME,

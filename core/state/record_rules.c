@@ -4,6 +4,7 @@
 #include "core/service/host_config.h"
 #include "core/service/service_rules.h"
 #include "core/state/allowlist_order.h"
+#include "core/state/declared_sites.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/outage_records.h"
 #include "core/state/outage_rules.h"
@@ -135,14 +136,14 @@ static bool conditions_hold(const struct hm_state *state, const struct hm_reques
 
 static bool is_core_scope(const struct hm_state *state, const struct hm_name *scope)
 {
-    if (hm_name_is(scope, HM_SCOPE_ALLOWLIST_ORDER)) {
+    static const char *const since_1_3[] = {HM_SCOPE_ALLOWLIST_ORDER, HM_SCOPE_LOST_SERVICES,
+                                            HM_SCOPE_DISMISSED_SITES, HM_SCOPE_SITES,
+                                            HM_SCOPE_SITE_USES};
+    if (HM_FIND(since_1_3, HM_COUNT(since_1_3), name, hm_name_is(scope, *name))) {
         return hm_state_feature(state) >= HM_FEATURE_1_3;
     }
     if (hm_name_is(scope, HM_SCOPE_RETAINED_RULES)) {
         return hm_state_feature(state) >= HM_FEATURE_1_2;
-    }
-    if (hm_name_is(scope, HM_SCOPE_LOST_SERVICES) || hm_name_is(scope, HM_SCOPE_DISMISSED_SITES)) {
-        return hm_state_feature(state) >= HM_FEATURE_1_3;
     }
     static const char *const scopes[] = {
         HM_SCOPE_HOST_ADDRESSES, HM_SCOPE_RESERVED, HM_SCOPE_TOKENS,
@@ -153,12 +154,13 @@ static bool is_core_scope(const struct hm_state *state, const struct hm_name *sc
 
 /* Returns true if a request_write may make this change. The core's scopes change only through
  * dedicated requests. A virtual host's IP allowlist may be added, which nginx does after a
- * restore, but not modified. */
+ * restore, but not modified. A declared name without an allowlist stays public. */
 static bool may_write(const struct hm_state *state, const struct hm_change *change,
                       struct hm_outcome *out)
 {
     bool modifies_allowlist = hm_name_is(&change->scope, HM_SCOPE_VHOST_ALLOWLISTS) &&
-                              hm_records_find(&state->view.records, &change->scope, change->key);
+                              (hm_records_find(&state->view.records, &change->scope, change->key) ||
+                               hm_site_is_declared(&state->view.records, change->key));
     if (is_core_scope(state, &change->scope) || modifies_allowlist || change->scope.size == 0) {
         hm_state_refuse(out, HM_DENIED, "scope '%s' cannot be written directly",
                         change->scope.text);

@@ -1,6 +1,7 @@
 #include "core/state/rule_sets.h"
 
 #include "core/service/site_settings.h"
+#include "core/state/declared_sites.h"
 
 #include <hivemind/module.h>
 
@@ -111,7 +112,7 @@ bool hm_rule_site_is_granted(const struct hm_records *cluster, const struct hm_r
 {
     const struct hm_record *grant = hm_records_of(cluster, HM_SCOPE_VHOSTS, key->site);
     return grant && hm_name_set(owner, (const char *)grant->value.data, grant->value.size) &&
-           hm_name_equal_nocase(owner, &key->service);
+           hm_name_equal_nocase(owner, &key->service) && !hm_site_is_declared(cluster, key->site);
 }
 
 static void write_routes(const struct hm_service *instance, struct hm_buf *out)
@@ -154,6 +155,9 @@ static void collect_instance(struct hm_records *sets, const struct hm_service *i
         struct hm_retained_key key = {vhost->name, hm_name_lower(&instance->name),
                                       hm_name_lower(host)};
         struct hm_name owner;
+        if (cluster && hm_site_is_declared_for(cluster, vhost->name, &instance->name)) {
+            continue;
+        }
         if (site_access != HM_ACCESS_UNSPECIFIED) {
             hm_buf_printf(&rules, HM_ALLOW_TAG "%s\n", hm_buf_text(&networks));
         }

@@ -70,8 +70,7 @@ static void raise_feature(struct hm_state *state)
     state->feature = hm_max(lowest, state->feature);
 }
 
-/* Removes the records that an event changes from the shares and the lookups, or adds them. The
- * scopes with lookups change only through hm_state_emit_record. */
+/* Removes the records that an event changes from the shares and the lookups, or adds them. */
 static void index_changed_records(struct hm_state *state, const struct hm_message *body,
                                   bool is_added)
 {
@@ -90,6 +89,11 @@ static void index_changed_records(struct hm_state *state, const struct hm_messag
         break;
     case HM_MSG_record_changed:
         hm_lookups_index(state, &body->record_changed.change, is_added);
+        break;
+    case HM_MSG_records_changed:
+        HM_EACH(body->records_changed.changes, body->records_changed.changes_count, change) {
+            hm_lookups_index(state, change, is_added);
+        }
         break;
     default:
         break;

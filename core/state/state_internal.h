@@ -89,6 +89,11 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
  * replaced or removed; hm_state_change_claims calls it afterwards. Returns false if an allowlist
  * could not be stored because the limit is reached. */
 bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struct hm_outcome *out);
+/* Records the IP allowlist that instances announce for a name whose declaration was deleted. */
+void hm_state_keep_announced_allowlist(struct hm_state *state, struct hm_bytes name,
+                                       struct hm_outcome *out);
+/* Returns true if the cluster can store this many further IP allowlists. */
+bool hm_state_has_room_for_allowlists(const struct hm_state *state, size_t count);
 /* Reports rejected claims without changing the state. The outcome's data gets each service's
  * first reason and retained virtual hosts, and the outcome's reason gets the first reason
  * overall. */
@@ -277,6 +282,7 @@ void hm_state_decide(struct hm_state *state, const struct hm_message *request,
         row(host) row(write) row(emit)                          /* record_rules.c */        \
         row(fail) row(release)                                  /* removal_brake.c */       \
         row(takeover)                                           /* vhost_reservations.c */  \
+        row(sites)                                              /* site_changes.c */        \
         row(keep) row(lapse)                                    /* lite_request_rules.c */  \
         row(token) row(restricted_token)                        /* join_token_rules.c */    \
         row(admit) row(enroll)                                  /* admission_rules.c */     \

@@ -5,6 +5,7 @@
  *   immediately if the service keeps running on that host without it.
  * - A grant survives later changes of vhosts_allow, so that a new rule takes no running site down.
  * - A service with a rejected claim keeps its earlier virtual hosts until no claim is rejected.
+ * - Claims never change the grant or the allowlist of a declared name (declared_sites.h).
  *
  * Example: service web on a host owns a.example and b.example. Service shop owns c.example.
  * - web now claims a and c: c is rejected, so web keeps both a and b.
@@ -15,6 +16,7 @@
 #include "core/base/memory.h"
 #include "core/base/search.h"
 #include "core/service/tags.h"
+#include "core/state/declared_sites.h"
 #include "core/state/state_internal.h"
 #include "core/wire/legacy_phrases.h"
 
@@ -145,7 +147,8 @@ static bool explain_restricted(const struct hm_state *state, const struct sites 
 {
     HM_LOCAL(hm_buf, list);
     if (!hm_records_of(&state->view.records, HM_SCOPE_VHOST_ALLOWLISTS, claim->key) ||
-        !sites->is_read || site_access_of(sites, claim, &list) != HM_ACCESS_UNSPECIFIED) {
+        hm_site_is_declared(&state->view.records, claim->key) || !sites->is_read ||
+        site_access_of(sites, claim, &list) != HM_ACCESS_UNSPECIFIED) {
         return false;
     }
     snprintf(reason, HM_REASON_BYTES,
@@ -161,6 +164,12 @@ static bool explain_rejection(const struct hm_state *state, const struct hm_allo
 {
     const struct hm_record *record = hm_state_find_vhost(state, claim->key);
     struct hm_bytes owner = hm_name_bytes(&claim->owner);
+    if (hm_declarations_forbid_claim(&state->view.records, claim, reason)) {
+        return true;
+    }
+    if (hm_site_is_declared(&state->view.records, claim->key)) {
+        return false;
+    }
     if ((record || hm_state_allows_vhost(allowed, claim->key)) &&
         explain_reserved(state, allowed, host, claim, reason)) {
         return true;
@@ -311,10 +320,10 @@ void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
 
 #define CLOSED_MAX 16384u /* maximum number of stored IP allowlists */
 
-static bool has_room_for_rule(const struct hm_state *state)
+bool hm_state_has_room_for_allowlists(const struct hm_state *state, size_t count)
 {
     struct hm_range range = hm_records_range(&state->view.records, HM_SCOPE_VHOST_ALLOWLISTS);
-    return range.end - range.first < CLOSED_MAX;
+    return range.end - range.first + count <= CLOSED_MAX;
 }
 
 /* Copies the IP allowlist of the closest wildcard, which has matched the name so far, to a new
@@ -323,8 +332,8 @@ static void inherit_rule(struct hm_state *state, struct hm_bytes name, struct hm
 {
     HM_LOCAL(hm_buf, text);
     const struct hm_records *records = &state->view.records;
-    bool is_searching =
-        has_room_for_rule(state) && !hm_records_of(records, HM_SCOPE_VHOST_ALLOWLISTS, name);
+    bool is_searching = hm_state_has_room_for_allowlists(state, 1) &&
+                        !hm_records_of(records, HM_SCOPE_VHOST_ALLOWLISTS, name);
     for (size_t at = 1; is_searching && at < name.size; at++) {
         if (name.data[at] != '.') {
             continue;
@@ -351,7 +360,12 @@ static void grant_claim(struct hm_state *state, const struct hm_allowed_vhosts *
     bool is_known = hm_state_find_vhost(state, claim->key) != NULL;
     bool is_free = has_room && !is_known && hm_state_allows_vhost(allowed, claim->key);
     struct hm_vacant_vhost reserved;
-    if (hm_view_reserved(&state->view, claim->key, &reserved)) {
+    bool is_reserved = hm_view_reserved(&state->view, claim->key, &reserved);
+    if ((is_free || is_reserved) &&
+        hm_declarations_forbid_claim(&state->view.records, claim, NULL)) {
+        return;
+    }
+    if (is_reserved) {
         if ((!is_free && !is_known) ||
             is_reserved_against(state, allowed, host, claim, &reserved)) {
             return;
@@ -395,7 +409,8 @@ uint32_t hm_state_limit_claims(const struct hm_state *state, const struct hm_cla
  * that service any longer. */
 static bool is_grant_unclaimed(const struct hm_state *state, const struct hm_claim *claim)
 {
-    return is_granted(state, claim) && !hm_claims_held(&state->claims, claim->key, &claim->owner);
+    return is_granted(state, claim) && !hm_claims_held(&state->claims, claim->key, &claim->owner) &&
+           !hm_site_is_declared(&state->view.records, claim->key);
 }
 
 static const struct hm_claim *find_claim(const struct hm_claim *claims, uint32_t count,
@@ -457,7 +472,8 @@ static void reserve_claims(struct hm_state *state, const struct hm_claims_change
         }
         const struct hm_claim *successor = find_claim(change->claims, change->count, old->key);
         struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&state->view.records);
-        if (successor && hm_state_allows_vhost(&allowed, old->key)) {
+        if (successor && hm_state_allows_vhost(&allowed, old->key) &&
+            !hm_declarations_forbid_claim(&state->view.records, successor, NULL)) {
             struct hm_bytes owner = hm_name_bytes(&successor->owner);
             hm_state_emit_record(state, HM_SCOPE_VHOSTS, old->key, &owner, out);
         } else if (is_own && stays[i]) {
@@ -477,7 +493,8 @@ static bool is_refused(const struct hm_state *state, const struct hm_allowed_vho
     const struct hm_record *record = hm_state_find_vhost(state, claim->key);
     struct hm_name owner = {0};
     struct hm_vacant_vhost reserved;
-    if (is_reserved_against(state, allowed, host, claim, &reserved)) {
+    if (is_reserved_against(state, allowed, host, claim, &reserved) ||
+        hm_declarations_forbid_claim(&state->view.records, claim, NULL)) {
         return true;
     }
     if (!record) {
@@ -584,10 +601,14 @@ static bool keep_rule(struct hm_state *state, const struct sites *sites,
 {
     HM_LOCAL(hm_buf, list);
     enum hm_site_access site_access = site_access_of(sites, claim, &list);
+    if (site_access == HM_ACCESS_UNSPECIFIED ||
+        hm_site_is_declared(&state->view.records, claim->key)) {
+        return true;
+    }
     struct hm_bytes networks = hm_buf_view(&list);
     const struct hm_record *stored_rule =
         hm_records_of(&state->view.records, HM_SCOPE_VHOST_ALLOWLISTS, claim->key);
-    bool has_room = stored_rule || has_room_for_rule(state);
+    bool has_room = stored_rule || hm_state_has_room_for_allowlists(state, 1);
     if (site_access == HM_ACCESS_PUBLIC && stored_rule) {
         hm_state_emit_record(state, HM_SCOPE_VHOST_ALLOWLISTS, claim->key, NULL, out);
     } else if (site_access == HM_ACCESS_ALLOWLIST &&
@@ -610,6 +631,21 @@ bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struc
         }
     }
     return fit;
+}
+
+/* Reads one host, to bound the work. The list of any other host is stored when that host changes.
+ */
+void hm_state_keep_announced_allowlist(struct hm_state *state, struct hm_bytes name,
+                                       struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_claim claim = {name, hm_site_owner_of(&state->view.records, name)};
+    size_t count;
+    const struct hm_id *hosts = hm_claims_holders(&state->claims, name, &claim.owner, &count);
+    if (count) {
+        struct sites sites = read_sites(state, &hosts[0], &arena);
+        (void)keep_rule(state, &sites, &claim, out);
+    }
 }
 
 /* ---- changes of claims ---- */

@@ -8,6 +8,7 @@
 #include "core/base/memory.h"
 #include "core/state/allowlist_order.h"
 #include "core/state/authorization.h"
+#include "core/state/declared_sites.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/state_internal.h"
 
@@ -36,7 +37,8 @@ void hm_state_free_vhost(struct hm_state *state, struct hm_bytes key, struct hm_
     struct hm_name next;
     hm_allowlist_order_delete(state, key, out);
     struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&state->view.records);
-    if (hm_state_allows_vhost(&allowed, key) && hm_claims_next_owner(&state->claims, key, &next)) {
+    if (hm_state_allows_vhost(&allowed, key) && hm_claims_next_owner(&state->claims, key, &next) &&
+        !hm_service_is_exclusive(&state->view.records, &next)) {
         struct hm_bytes value = hm_name_bytes(&next);
         hm_state_emit_record(state, HM_SCOPE_VHOSTS, key, &value, out);
     } else if (hm_state_find_vhost(state, key)) {
@@ -152,7 +154,9 @@ static bool is_takeover_refused(const struct hm_state *state, const struct hm_cl
     struct hm_vacant_vhost reserved;
     struct hm_name owner;
     struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&state->view.records);
-    if (!hm_state_allows_vhost(&allowed, claim->key)) {
+    if (hm_declarations_forbid_claim(&state->view.records, claim, out->reason)) {
+        out->status = HM_NAME_TAKEN;
+    } else if (!hm_state_allows_vhost(&allowed, claim->key)) {
         hm_state_explain_outside(&allowed, claim->key, out->reason);
         out->status = HM_DENIED;
     } else if (!hm_view_reserved(&state->view, claim->key, &reserved) &&

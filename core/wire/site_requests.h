@@ -7,14 +7,18 @@ enum hm_site_request {
     HM_SITE_REQUEST_LIST = 64,
     /* The body is a message sites_command. Returns a message sites_report, also if the change is
      * refused or is not committed in time. The request itself fails if it is malformed or not
-     * authorized, or if the node does not have the cluster's state. */
+     * authorized, or if the node does not have the cluster's state.
+     *
+     * Except in a dry run, a command without changes is also committed. Afterward, the listing of
+     * the same control node reflects all earlier changes. */
     HM_SITE_REQUEST_CHANGE,
 };
 
 /* The limits of a sites_command: its encoded size, and its timeout. */
 enum { HM_SITES_COMMAND_BYTES_MAX = 1000000, HM_SITES_WAIT_MS_MAX = 45000 };
 
-/* site_change.action */
+/* site_change.action. HM_SITE_DELETE_ALLOWLIST applies to an undeclared name that no instance
+ * announces, and also ends its grant, its reservation and its retained rules. */
 enum hm_site_action { HM_SITE_DECLARE, HM_SITE_DELETE, HM_SITE_DELETE_ALLOWLIST };
 
 /* listed_site.source */
@@ -37,6 +41,6 @@ enum hm_site_refusal_code {
     HM_SITE_REFUSAL_TAKEN,       /* the name belongs to another service; see `take_over` */
     HM_SITE_REFUSAL_PUBLISHED,   /* an undeclared site publishes an exclusive service */
     HM_SITE_REFUSAL_NOT_FOUND,   /* there is nothing to delete, or the name is only a redirect */
-    HM_SITE_REFUSAL_IN_USE,      /* the stored allowlist belongs to a site that is served */
+    HM_SITE_REFUSAL_IN_USE,      /* the stored allowlist belongs to a declared or announced site */
     HM_SITE_REFUSAL_LIMIT,
 };

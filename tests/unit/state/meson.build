@@ -5,6 +5,7 @@ unit_tests += [
   ['removal_brake', files('test_removal_brake.c'), [state]],
   ['rule_retention', files('test_rule_retention.c'), [state]],
   ['sessions', files('test_sessions.c'), [state]],
+  ['site_changes', files('test_site_changes.c'), [state]],
   ['state', files('test_state.c', 'state_fixture.c'), [state]],
   ['state_admission', files('test_state_admission.c'), [state]],
   ['state_lite_clients', files('test_state_lite_clients.c', 'state_fixture.c'), [state]],

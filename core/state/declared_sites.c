@@ -1,0 +1,159 @@
+#include "core/state/declared_sites.h"
+
+#include "core/state/allowed_vhosts.h"
+
+#include <stdio.h>
+
+/* ---- names ---- */
+
+bool hm_site_is_declared(const struct hm_records *records, struct hm_bytes name)
+{
+    return hm_records_of(records, HM_SCOPE_SITES, name) != NULL;
+}
+
+bool hm_site_is_declared_for(const struct hm_records *records, struct hm_bytes name,
+                             const struct hm_name *service)
+{
+    if (!hm_site_is_declared(records, name)) {
+        return false;
+    }
+    struct hm_name owner = hm_site_owner_of(records, name);
+    return hm_name_equal_nocase(&owner, service);
+}
+
+bool hm_declared_name_find(const struct hm_records *records, struct hm_bytes name,
+                           struct hm_arena *arena, struct hm_declared_name *out)
+{
+    const struct hm_record *record = hm_records_of(records, HM_SCOPE_SITES, name);
+    if (!record) {
+        return false;
+    }
+    if (!hm_declared_name_decode(record->value, arena, out) ||
+        !hm_bytes_equal(out->site.name, record->key)) {
+        *out =
+            (struct hm_declared_name){.site = {.name = record->key, .allow = hm_bytes_of_text("")}};
+    }
+    return true;
+}
+
+bool hm_site_next_wildcard(struct hm_bytes name, size_t *cursor, struct hm_buf *wildcard)
+{
+    while (++*cursor < name.size) {
+        if (name.data[*cursor] == '.' && name.data[*cursor - 1] != '*') {
+            hm_buf_set(wildcard, hm_bytes_of_text("*"));
+            hm_buf_append(wildcard, name.data + *cursor, name.size - *cursor);
+            return true;
+        }
+    }
+    return false;
+}
+
+struct hm_bytes hm_declared_wildcard_allow(const struct hm_records *records, struct hm_bytes name)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, wildcard);
+    struct hm_declared_name declared;
+    for (size_t cursor = 0; hm_site_next_wildcard(name, &cursor, &wildcard);) {
+        if (hm_declared_name_find(records, hm_buf_view(&wildcard), &arena, &declared)) {
+            return declared.site.allow;
+        }
+    }
+    return hm_bytes_of_text(HM_ALLOW_ANY);
+}
+
+enum hm_site_source hm_site_source_of(const struct hm_records *records, struct hm_bytes name)
+{
+    if (hm_site_is_declared(records, name)) {
+        return HM_SITE_SOURCE_DECLARED;
+    }
+    bool is_reserved = hm_records_of(records, HM_SCOPE_RESERVED, name) != NULL;
+    if (hm_records_of(records, HM_SCOPE_VHOSTS, name)) {
+        return is_reserved ? HM_SITE_SOURCE_LOST : HM_SITE_SOURCE_ANNOUNCED;
+    }
+    return is_reserved ? HM_SITE_SOURCE_RESERVED : HM_SITE_SOURCE_ALLOWLIST;
+}
+
+struct hm_name hm_site_owner_of(const struct hm_records *records, struct hm_bytes name)
+{
+    const struct hm_record *grant = hm_records_of(records, HM_SCOPE_VHOSTS, name);
+    struct hm_name owner;
+    if (grant && grant->value.size &&
+        hm_name_set(&owner, (const char *)grant->value.data, grant->value.size)) {
+        return owner;
+    }
+    const struct hm_record *reservation = hm_records_of(records, HM_SCOPE_RESERVED, name);
+    struct hm_vacant_vhost reserved;
+    if (reservation && hm_view_read_reserved(reservation->value, &reserved)) {
+        return reserved.service;
+    }
+    return (struct hm_name){0};
+}
+
+/* ---- services ---- */
+
+void hm_site_use_write_key(const struct hm_name *service, enum hm_site_use use,
+                           struct hm_bytes name, struct hm_buf *out)
+{
+    static const char *const words[] = {[HM_SITE_USE_SITE] = " site ",
+                                        [HM_SITE_USE_REDIRECT] = " redirect ",
+                                        [HM_SITE_USE_ROUTE] = " route ",
+                                        [HM_SITE_USE_EXCLUSIVE] = " exclusive "};
+    const struct hm_name lower = hm_name_lower(service);
+    hm_buf_append_text(out, lower.text);
+    hm_buf_append_text(out, words[use]);
+    hm_buf_append(out, name.data, name.size);
+}
+
+struct hm_range hm_site_uses_of(const struct hm_records *records, const struct hm_name *service,
+                                enum hm_site_use use)
+{
+    HM_LOCAL(hm_buf, bound);
+    const struct hm_name scope = hm_name_of(HM_SCOPE_SITE_USES);
+    hm_site_use_write_key(service, use, hm_bytes_of_text(""), &bound);
+    size_t first = hm_records_after(records, &scope, hm_buf_view(&bound));
+    hm_put_u8(&bound, UINT8_MAX); /* sorts after every name */
+    return (struct hm_range){first, hm_records_after(records, &scope, hm_buf_view(&bound))};
+}
+
+struct hm_name hm_site_use_service(struct hm_bytes key)
+{
+    struct hm_name service;
+    return hm_text_name(&key, &service) ? service : (struct hm_name){0};
+}
+
+struct hm_bytes hm_site_use_name(struct hm_bytes key)
+{
+    (void)hm_text_word(&key);
+    (void)hm_text_word(&key);
+    return hm_text_word(&key);
+}
+
+bool hm_service_is_exclusive(const struct hm_records *records, const struct hm_name *service)
+{
+    struct hm_range sites = hm_site_uses_of(records, service, HM_SITE_USE_EXCLUSIVE);
+    return sites.first < sites.end;
+}
+
+bool hm_declarations_forbid_claim(const struct hm_records *records, const struct hm_claim *claim,
+                                  char *reason)
+{
+    bool is_declared = hm_site_is_declared(records, claim->key);
+    bool is_forbidden = is_declared ? !hm_site_is_declared_for(records, claim->key, &claim->owner)
+                                    : hm_service_is_exclusive(records, &claim->owner);
+    if (!is_forbidden || !reason) {
+        return is_forbidden;
+    }
+    const struct hm_bytes name = {claim->key.data, (size_t)hm_state_display_size(claim->key)};
+    if (is_declared) {
+        const struct hm_name owner = hm_site_owner_of(records, claim->key);
+        snprintf(reason, HM_REASON_BYTES,
+                 "%.*s is declared for service %s: to change that, use `hivemind site apply`",
+                 HM_TEXT(name), owner.text);
+    } else {
+        snprintf(reason, HM_REASON_BYTES,
+                 "%.*s is undeclared, but service %s is exclusive: declare the name with "
+                 "`hivemind site apply`",
+                 HM_TEXT(name), claim->owner.text);
+    }
+    return true;
+}

@@ -1,0 +1,62 @@
+/* The records of declared sites. Only site_changes.c writes them.
+ *
+ * - HM_SCOPE_SITES has a message declared_name for each site, and for each of its redirects.
+ * - HM_SCOPE_SITE_USES is the index from services to those names, with the keys "SERVICE USE NAME".
+ * - A declared name also has a permanent grant in HM_SCOPE_VHOSTS, and a stored allowlist unless it
+ *   is public. DNS and ACME read only these two records.
+ *
+ * All records of a name change in one event. They may be forged, so readers tolerate any key and
+ * value. Names must be in lower case, but services need not. No I/O. */
+#pragma once
+
+#include "core/service/site_declaration.h"
+#include "core/state/records.h"
+#include "core/wire/site_requests.h"
+
+/* ---- names ---- */
+
+bool hm_site_is_declared(const struct hm_records *records, struct hm_bytes name);
+/* Returns true if the name is declared, and belongs to this service. */
+bool hm_site_is_declared_for(const struct hm_records *records, struct hm_bytes name,
+                             const struct hm_name *service);
+/* Reads a declared name, or returns false with `out` unchanged. The result points into `arena` and
+ * into the record. An invalid record reads as a site without a service that denies all clients. */
+bool hm_declared_name_find(const struct hm_records *records, struct hm_bytes name,
+                           struct hm_arena *arena, struct hm_declared_name *out);
+/* Iterates over the wildcards that cover `name`, nearest first, except the name itself. Start with
+ * `*cursor` 0. Replaces the content of `wildcard`, or returns false at the end. */
+bool hm_site_next_wildcard(struct hm_bytes name, size_t *cursor, struct hm_buf *wildcard);
+/* Returns the field `allow` of the nearest declared wildcard above `name`, which points into its
+ * record, or HM_ALLOW_ANY if there is no such wildcard. */
+struct hm_bytes hm_declared_wildcard_allow(const struct hm_records *records, struct hm_bytes name);
+/* Returns where the rules of a name come from. An unknown name is HM_SITE_SOURCE_ALLOWLIST. */
+enum hm_site_source hm_site_source_of(const struct hm_records *records, struct hm_bytes name);
+/* Returns the service to which a name is granted or for which it is reserved, or an empty name. */
+struct hm_name hm_site_owner_of(const struct hm_records *records, struct hm_bytes name);
+
+/* ---- services ---- */
+
+enum hm_site_use {
+    HM_SITE_USE_SITE,     /* the site's own service; the record's value is the field `allow` */
+    HM_SITE_USE_REDIRECT, /* the service of the redirect's target */
+    HM_SITE_USE_ROUTE,
+    HM_SITE_USE_EXCLUSIVE,
+};
+
+/* Appends a key of HM_SCOPE_SITE_USES. */
+void hm_site_use_write_key(const struct hm_name *service, enum hm_site_use use,
+                           struct hm_bytes name, struct hm_buf *out);
+/* Returns the records of the declared names that use a service in this way, ordered by name. */
+struct hm_range hm_site_uses_of(const struct hm_records *records, const struct hm_name *service,
+                                enum hm_site_use use);
+/* Return the parts of a key of HM_SCOPE_SITE_USES. An invalid part is empty. */
+struct hm_name hm_site_use_service(struct hm_bytes key);
+struct hm_bytes hm_site_use_name(struct hm_bytes key);
+
+/* Returns true if only declared sites can publish the service. */
+bool hm_service_is_exclusive(const struct hm_records *records, const struct hm_name *service);
+/* Returns true if a declaration forbids a claim: the name is declared for another service, or the
+ * name is undeclared and the service is exclusive. Then writes the reason, unless `reason` is NULL;
+ * its size is HM_REASON_BYTES. */
+bool hm_declarations_forbid_claim(const struct hm_records *records, const struct hm_claim *claim,
+                                  char *reason);
