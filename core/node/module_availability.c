@@ -19,7 +19,7 @@ void hm_module_evaluate_split(const struct hm_module_ctx *ctx, const struct hm_n
     if (!offer) {
         return;
     }
-    hm_indexed_service_evaluate(offer, split, NULL, out);
+    hm_indexed_service_evaluate(offer, ctx->node->view, split, NULL, out);
     HM_EACH(out->sites, out->site_count, site) {
         site->is_granted = hm_catalog_is_granted(ctx->node->catalog, site->vhost, service);
     }
@@ -38,7 +38,7 @@ static bool needs_host(const struct hm_module_ctx *ctx, const struct hm_name *se
     struct hm_split split;
     (void)hm_service_split(ctx->node->view, service, &split);
     hm_module_evaluate_split(ctx, service, &split, &before);
-    hm_indexed_service_evaluate(find_offer(ctx, service), &split, host, &after);
+    hm_indexed_service_evaluate(find_offer(ctx, service), ctx->node->view, &split, host, &after);
     hm_availability_losses(&before, &after, &losses);
     return losses.count > 0;
 }

@@ -237,6 +237,15 @@ void hm_service_availability_grant(struct hm_service_availability *service, stru
     find_or_add_site(service, vhost)->is_granted = true;
 }
 
+void hm_service_availability_declare(struct hm_service_availability *service, struct hm_bytes vhost,
+                                     bool is_redirect)
+{
+    struct hm_site_instances *site = find_or_add_site(service, vhost);
+    site->is_granted = true;
+    site->is_declared = true;
+    site->is_redirect = is_redirect;
+}
+
 const struct hm_site_instances *
 hm_service_availability_find(const struct hm_service_availability *service, struct hm_bytes vhost)
 {
@@ -284,12 +293,13 @@ void hm_availability_losses(const struct hm_service_availability *before,
         if (!site->is_granted || site->is_redirect || (successor && successor->is_redirect)) {
             continue;
         }
-        /* The grant ends with the last announcement, so no other instance can take over. Only the
-         * failure of a host leaves a grant without an announcement. */
+        /* The grant ends with the last announcement, so no other instance can take over. Only a
+         * declaration or the failure of a host leaves a grant without an announcement. */
         enum hm_cause cause = hm_service_availability_of(after, site->vhost).cause;
-        if (is_announced(site) && !is_announced(successor)) {
+        bool keeps_grant = is_announced(successor) || (successor && successor->is_granted);
+        if (is_announced(site) && !keeps_grant) {
             cause = HM_CAUSE_NO_INSTANCE;
-        } else if (cause == HM_CAUSE_NO_INSTANCE) {
+        } else if (cause == HM_CAUSE_NO_INSTANCE && !site->is_declared) {
             cause = HM_CAUSE_HOST_FAILED;
         }
         add_loss(before, site->vhost, cause, out);

@@ -144,6 +144,7 @@ struct hm_site_instances {
     struct hm_instance_set announced; /* the instances that announce the site */
     bool is_redirect;                 /* all of those instances announce the name as a redirect */
     bool is_granted;                  /* see hm_service_availability_grant */
+    bool is_declared;                 /* see hm_service_availability_declare */
 };
 
 /* A zeroed struct is a service without instances. The struct borrows nothing. */
@@ -163,6 +164,10 @@ void hm_service_availability_add(struct hm_service_availability *service,
 /* Records that the service owns a site. No instance needs to
  * announce the site, because a grant outlasts the failure of a host. */
 void hm_service_availability_grant(struct hm_service_availability *service, struct hm_bytes vhost);
+/* Like hm_service_availability_grant, for a declared name. The declaration overrides the redirect
+ * tags, so call this function after the last instance. */
+void hm_service_availability_declare(struct hm_service_availability *service, struct hm_bytes vhost,
+                                     bool is_redirect);
 /* Returns the entry of a site, which is valid until the next change, or NULL. */
 const struct hm_site_instances *
 hm_service_availability_find(const struct hm_service_availability *service, struct hm_bytes vhost);

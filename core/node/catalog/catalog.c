@@ -1,6 +1,7 @@
 /* The service catalog. A host's config can arrive by push (hm_catalog_push) and from the log
  * (apply_committed). The newer version takes precedence, regardless of the order of arrival. */
 #include "core/node/catalog/catalog.h"
+#include "core/state/declared_sites.h"
 
 #include "core/base/memory.h"
 #include "core/crypto/signatures.h"
@@ -562,6 +563,10 @@ void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, 
     struct hm_name service;
     if (hm_name_is(scope, HM_SCOPE_SPLITS) &&
         hm_name_set(&service, (const char *)key.data, key.size)) {
+        hm_service_index_invalidate(&catalog->entries.service_index, &service);
+    }
+    if (hm_name_is(scope, HM_SCOPE_SITE_USES)) {
+        service = hm_site_use_service(key);
         hm_service_index_invalidate(&catalog->entries.service_index, &service);
     }
     struct hm_name holder;

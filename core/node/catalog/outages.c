@@ -5,7 +5,7 @@
 #define SITE_OUTAGES_MAX 16384u
 
 static void add_site(const struct hm_catalog *catalog, const struct hm_indexed_service *offer,
-                     struct hm_bytes vhost, struct hm_outages *out)
+                     struct hm_bytes vhost, bool is_lost, struct hm_outages *out)
 {
     enum hm_cause cause =
         hm_service_availability_of(hm_catalog_availability(catalog, offer), vhost).cause;
@@ -14,7 +14,7 @@ static void add_site(const struct hm_catalog *catalog, const struct hm_indexed_s
         !hm_catalog_is_granted(catalog, vhost, &offer->name)) {
         return;
     }
-    if (cause == HM_CAUSE_NO_INSTANCE) { /* only a lost site is examined without an instance */
+    if (cause == HM_CAUSE_NO_INSTANCE && is_lost) {
         cause = HM_CAUSE_HOST_FAILED;
     }
     out->site_count++;
@@ -37,13 +37,13 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_indexe
     }
     HM_EACH(service->sites, service->site_count, site) {
         if (!site->is_redirect) {
-            add_site(catalog, offer, site->vhost, out);
+            add_site(catalog, offer, site->vhost, false, out);
         }
     }
     const struct hm_lost_site_list lost = hm_catalog_lost_sites(catalog, &offer->name);
     HM_EACH(lost.items, lost.count, site) {
         if (!site->is_forgotten && !hm_service_availability_find(service, site->vhost)) {
-            add_site(catalog, offer, site->vhost, out);
+            add_site(catalog, offer, site->vhost, true, out);
         }
     }
 }

@@ -5,6 +5,7 @@
 #include "core/base/memory.h"
 #include "core/base/search.h"
 #include "core/node/catalog/instances.h"
+#include "core/state/declared_sites.h"
 
 #include <string.h>
 
@@ -151,7 +152,17 @@ struct hm_bytes hm_service_split(const struct hm_view *view, const struct hm_nam
     return record && hm_split_read(record->value, out, NULL) ? record->value : (struct hm_bytes){0};
 }
 
-void hm_indexed_service_evaluate(const struct hm_indexed_service *offer,
+static void add_declared_names(const struct hm_records *records, const struct hm_name *service,
+                               enum hm_site_use use, struct hm_service_availability *out)
+{
+    struct hm_range names = hm_site_uses_of(records, service, use);
+    for (size_t i = names.first; i < names.end; i++) {
+        hm_service_availability_declare(out, hm_site_use_name(records->items[i]->key),
+                                        use == HM_SITE_USE_REDIRECT);
+    }
+}
+
+void hm_indexed_service_evaluate(const struct hm_indexed_service *offer, const struct hm_view *view,
                                  const struct hm_split *split, const struct hm_id *omitted,
                                  struct hm_service_availability *out)
 {
@@ -166,6 +177,8 @@ void hm_indexed_service_evaluate(const struct hm_indexed_service *offer,
             previous = facts;
         }
     }
+    add_declared_names(&view->records, &offer->name, HM_SITE_USE_SITE, out);
+    add_declared_names(&view->records, &offer->name, HM_SITE_USE_REDIRECT, out);
 }
 
 const struct hm_service_availability *
@@ -177,7 +190,7 @@ hm_service_index_availability(const struct hm_service_index *offers,
         struct hm_split split;
         (void)hm_service_split(view, &offer->name, &split);
         *cache = hm_alloc(1, sizeof **cache);
-        hm_indexed_service_evaluate(offer, &split, NULL, *cache);
+        hm_indexed_service_evaluate(offer, view, &split, NULL, *cache);
     }
     return *cache;
 }

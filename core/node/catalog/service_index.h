@@ -33,16 +33,17 @@ const struct hm_indexed_service *hm_service_index_find(const struct hm_service_i
                                                        const struct hm_name *service);
 /* Iterates over the names of all services. Start with `*cursor` 0. Returns NULL at the end. */
 const struct hm_name *hm_service_index_next(const struct hm_service_index *offers, size_t *cursor);
-/* Evaluates an offer of the index under its split in `view`, unless the result is cached. No site
- * of the result is marked as granted. The result is valid until the next change. */
+/* Evaluates an offer of the index under its split in `view`, unless the result is cached. Only the
+ * declared sites are marked as granted. The result is valid until the next change. */
 const struct hm_service_availability *
 hm_service_index_availability(const struct hm_service_index *offers,
                               const struct hm_indexed_service *offer, const struct hm_view *view);
-/* Drops the cached availability of a service whose split has changed; for NULL, of all services. */
+/* Drops the cached availability of a service whose split or declared names have changed; for NULL,
+ * of all services. */
 void hm_service_index_invalidate(struct hm_service_index *offers, const struct hm_name *service);
 /* Adds the instances of an offer to the empty `out`, except those of the host `omitted`, which may
- * be NULL. */
-void hm_indexed_service_evaluate(const struct hm_indexed_service *offer,
+ * be NULL. Also adds the service's declared names in `view`. */
+void hm_indexed_service_evaluate(const struct hm_indexed_service *offer, const struct hm_view *view,
                                  const struct hm_split *split, const struct hm_id *omitted,
                                  struct hm_service_availability *out);
 /* Reads the split of a service, and returns the value of its record. Both are empty if the service

@@ -7,13 +7,14 @@
 #include "core/node/queries/listing_queue.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/service/traffic_split.h"
+#include "core/state/declared_sites.h"
 
 #include <string.h>
 #include <strings.h>
 
 #define FURTHER_ADDRESSES_MAX 31u
 #define ENTRY_BYTES           160u /* encoded size of an entry without its lists and its reason */
-#define LOST_SITES_MAX        8u /* in one entry, so that the entries of a host fit into a message */
+#define IMPLIED_SITES_MAX     8u /* in one entry, so that the entries of a host fit into a message */
 #define ADDRESS_BYTES         20u
 
 struct page_builder {
@@ -26,6 +27,8 @@ struct page_builder {
     bool is_resumed; /* the previous page ended within this service */
     const struct hm_service_availability *availability;
     struct hm_lost_site_list lost_sites;
+    struct hm_bytes implied[IMPLIED_SITES_MAX]; /* see find_implied_sites */
+    size_t implied_count;
     bool has_last_resort_site; /* nginx sends the clients of some site to a last resort */
     struct hm_bytes split_record;
     struct hm_setting_conflicts conflicts;
@@ -88,7 +91,11 @@ static void put_waiting(const struct hm_node *node, const struct hm_service *ser
         struct hm_bytes vhost = service->vhosts[i].name;
         struct hm_name owner = owner_of(node, vhost);
         struct hm_vacant_vhost reserved;
-        if (owner.size && !hm_name_equal(&owner, &service->name)) {
+        if (owner.size == 0 && hm_service_is_exclusive(&node->view->records, &service->name)) {
+            hm_buf_printf(out, "%svirtual host %.*s is not granted: the service is exclusive",
+                          out->size ? ", " : "", HM_TEXT(vhost));
+        } else if (owner.size && !hm_name_equal(&owner, &service->name) &&
+                   !hm_site_is_declared_for(&node->view->records, vhost, &service->name)) {
             hm_buf_printf(out, "%svirtual host %.*s is not granted: it belongs to service %s",
                           out->size ? ", " : "", HM_TEXT(vhost), owner.text);
             if (hm_view_reserved(node->view, vhost, &reserved)) {
@@ -186,20 +193,38 @@ static bool fails_open(const struct page_builder *builder, const struct hm_insta
            (is_needed_by_site || uses_last_resort(builder, &view->service, (struct hm_bytes){0}));
 }
 
+static void add_site(const struct page_builder *builder, struct hm_instance_view *view,
+                     struct hm_bytes vhost)
+{
+    if (is_site(builder, &view->service, vhost)) {
+        struct hm_availability site = hm_service_availability_of(builder->availability, vhost);
+        view->sites[view->sites_count++] =
+            (struct hm_site_view){vhost, (uint8_t)site.verdict, (uint8_t)site.cause};
+    }
+}
+
 static void add_sites(struct page_builder *builder, struct hm_instance_view *view)
 {
-    size_t count = view->vhosts_count ? view->vhosts_count
-                                      : hm_min(builder->lost_sites.count, (size_t)LOST_SITES_MAX);
+    size_t count = view->vhosts_count ? view->vhosts_count : builder->implied_count;
     view->sites = count ? hm_arena_alloc(&builder->page->arena, count, sizeof *view->sites) : NULL;
     for (size_t i = 0; i < count; i++) {
-        struct hm_bytes vhost =
-            view->vhosts_count ? view->vhosts[i].name : builder->lost_sites.items[i].vhost;
-        if (is_site(builder, &view->service, vhost)) {
-            struct hm_availability site = hm_service_availability_of(builder->availability, vhost);
-            view->sites[view->sites_count++] =
-                (struct hm_site_view){vhost, (uint8_t)site.verdict, (uint8_t)site.cause};
-        }
+        add_site(builder, view, view->vhosts_count ? view->vhosts[i].name : builder->implied[i]);
     }
+}
+
+/* Selects the sites that are listed for an instance without virtual hosts. */
+static void find_implied_sites(struct page_builder *builder, const struct hm_name *service)
+{
+    const struct hm_records *records = &builder->node->view->records;
+    struct hm_range declared = hm_site_uses_of(records, service, HM_SITE_USE_SITE);
+    size_t count = 0;
+    for (size_t i = 0; i < builder->lost_sites.count && count < IMPLIED_SITES_MAX; i++) {
+        builder->implied[count++] = builder->lost_sites.items[i].vhost;
+    }
+    for (size_t i = declared.first; i < declared.end && count < IMPLIED_SITES_MAX; i++) {
+        builder->implied[count++] = hm_site_use_name(records->items[i]->key);
+    }
+    builder->implied_count = count;
 }
 
 /* ---- the instances of one service ---- */
@@ -324,6 +349,7 @@ static void list_service(struct page_builder *builder, const struct hm_name *nam
     builder->split_record = hm_service_split(builder->node->view, name, &builder->split);
     builder->availability = hm_catalog_availability(catalog, offer);
     builder->lost_sites = hm_catalog_lost_sites(catalog, name);
+    find_implied_sites(builder, name);
     builder->has_last_resort_site =
         HM_FIND(builder->availability->sites, builder->availability->site_count, site,
                 uses_last_resort(builder, name, site->vhost)) ||
