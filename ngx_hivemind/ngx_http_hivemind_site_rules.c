@@ -52,16 +52,21 @@ static bool allows_client(const ngx_connection_t *c, const struct hm_site *site,
     if (is_addr && hm_site_allows(site, &addr, is_gateway(&addr))) {
         return true;
     }
+    const char *advice = "use `hivemind announce --allow-from=NETWORK`. The allowlist applies even "
+                         "after the service is withdrawn, until the name is announced with "
+                         "--public. `hivemind doctor` lists the allowlists of failed hosts";
+    if (site->is_declared) {
+        advice = "change `allow` of the site or of its route, and run `hivemind site apply`";
+    }
     ngx_log_error(NGX_LOG_ERR, c->log, 0,
                   "hivemind: the IP allowlist of \"%*s\" denies access to %s%s. To allow more "
-                  "clients, use `hivemind announce --allow-from=NETWORK`. The allowlist applies "
-                  "even after the service is withdrawn, until the name is announced with --public. "
-                  "`hivemind doctor` lists the allowlists of failed hosts",
+                  "clients, %s",
                   site->name_size, site->name,
                   is_addr ? HM_IP_TEXT(&addr) : "a client whose address is hidden by a proxy",
                   is_gateway(&addr)
                       ? " (the default gateway, which may forward traffic from any client)"
-                      : "");
+                      : "",
+                  advice);
     return false;
 }
 
@@ -130,6 +135,18 @@ static bool admits_client(ngx_http_request_t *r, const struct hm_site *site)
     return admitted;
 }
 
+/* Returns true if a route that is not declared may publish the service. Logs a refusal. */
+static bool may_publish(const ngx_http_request_t *r, const struct hm_site *service)
+{
+    if (service->is_exclusive) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: access denied: service \"%*s\" is exclusive, so only a declared "
+                      "site can route to it. See `hivemind site list`",
+                      service->name_size, service->name);
+    }
+    return !service->is_exclusive;
+}
+
 /* Returns true if the target of one of the site's routes allows the client. The table has no
  * allowlist for a service without instances. A request that nginx routes to that service is checked
  * when an instance appears, and so must not get a cached response. Any other request would bypass
@@ -142,7 +159,7 @@ static bool admits_by_route(ngx_http_request_t *r, const struct hm_site *site,
         if (hm_site_is_closed(target)) {
             ngx_http_hivemind_bypass_cache(r); /* a cached page would outlast the route */
         }
-        return admits_client(r, target);
+        return may_publish(r, target) && admits_client(r, target);
     }
     struct hm_name selected;
     if (hm_site_route_path(site, (struct hm_bytes){r->uri.data, r->uri.len}, &selected) &&
@@ -179,6 +196,29 @@ static bool admits_by_guard(ngx_http_request_t *r, const struct hm_guard *guard)
     return is_admitted;
 }
 
+/* Applies the allowlists of a declared site's routes to a path. `stripped` is the request if the
+ * path has lost its prefix, and otherwise NULL. Returns NGX_OK or an HTTP status. */
+static ngx_int_t check_restrictions(ngx_http_request_t *r, const struct hm_site *site,
+                                    const struct hm_request_path *path,
+                                    const struct hm_stripped_request *stripped)
+{
+    static struct hm_site of_route;
+    struct hm_restriction restriction;
+    for (size_t cursor = 0; hm_site_next_restriction(site, &cursor, &restriction);) {
+        bool applies = stripped ? hm_stripped_request_is_restricted(stripped, &restriction)
+                                : hm_site_prefix_covers(site, restriction.prefix, path);
+        if (!applies) {
+            continue;
+        }
+        ngx_http_hivemind_bypass_cache(r); /* a cached page would outlast the route */
+        hm_site_of_restriction(site, &restriction, &of_route);
+        if (!admits_client(r, &of_route)) {
+            return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
+        }
+    }
+    return NGX_OK;
+}
+
 /* Returns NGX_OK if the site's routes allow every interpretation of a path, or an HTTP status. */
 static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, struct hm_bytes text)
 {
@@ -193,6 +233,9 @@ static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, s
                       "segments \".\" and \"..\"",
                       site->name_size, site->name);
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
+    }
+    if (site->is_declared) {
+        return check_restrictions(r, site, &path, NULL);
     }
     struct hm_name service;
     for (size_t cursor = 0; hm_site_next_possible_route(site, &path, &cursor, &service);) {
@@ -239,6 +282,9 @@ static ngx_int_t check_stripped_path(ngx_http_request_t *r, const struct hm_site
                       "hivemind: invalid path: after a route has removed its prefix, the path "
                       "cannot begin with two separators");
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
+    }
+    if (site->is_declared) {
+        return check_restrictions(r, site, &request.path, &request);
     }
     struct hm_name service;
     for (size_t cursor = 0; hm_stripped_request_next_guard(&request, &cursor, &service);) {
@@ -307,14 +353,47 @@ static const struct hm_site *site_of_target(const struct hm_balance_target *targ
                                                                                            : NULL;
 }
 
+/* Returns true if the site's current declaration routes the request to the peer's target. The site
+ * may have changed since the request was routed. */
+static bool has_declared_route(const ngx_http_request_t *r, const struct hm_site *site,
+                               const struct ngx_hivemind_peer *peer)
+{
+    if (!site->is_declared) {
+        return false;
+    }
+    if (site->generation == peer->declared_generation) {
+        return true;
+    }
+    const struct hm_path_route route =
+        hm_site_match_route(site, (struct hm_bytes){r->uri.data, r->uri.len});
+    struct hm_name service;
+    return hm_site_route_service(site, &route, &service) &&
+           hm_name_equal_nocase(&service, &peer->target.service) &&
+           (peer->target.site == HM_POOL_PUBLIC || hm_site_route_pool(site, route.prefix) == 0);
+}
+
+static bool may_follow_route(ngx_http_request_t *r, const struct ngx_hivemind_peer *peer)
+{
+    const struct hm_site *site = ngx_hivemind_find_site(peer->value);
+    if (!has_declared_route(r, site, peer)) {
+        const struct hm_site *service = ngx_http_hivemind_find_service(&peer->target.service);
+        if (!may_publish(r, service) || check_site(r, service) != NGX_OK) {
+            return false;
+        }
+    }
+    return check_site(r, site) == NGX_OK;
+}
+
 bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct ngx_hivemind_peer *peer)
 {
     if (!hm_table_details(&ngx_hivemind_table).has_rules) {
         return true;
     }
+    if (peer->has_path_route) {
+        return may_follow_route(r, peer);
+    }
     const struct hm_site *site = site_of_target(&peer->target, peer->value);
-    return site && check_site(r, site) == NGX_OK &&
-           (!peer->has_path_route || check_site(r, ngx_hivemind_find_site(peer->value)) == NGX_OK);
+    return site && check_site(r, site) == NGX_OK;
 }
 
 bool ngx_hivemind_may_connect(const ngx_connection_t *c, const struct hm_balance_target *target,

@@ -156,10 +156,13 @@ static void follow_path_route(struct request *request)
     const struct hm_site *site = ngx_hivemind_find_site(peer->value);
     struct hm_bytes path = {request->r->uri.data, request->r->uri.len};
     struct hm_name service;
-    peer->has_path_route = hm_site_route_path(site, path, &service);
+    const struct hm_path_route route =
+        site->has_routes ? hm_site_match_route(site, path) : (struct hm_path_route){0};
+    peer->has_path_route = hm_site_route_service(site, &route, &service);
     if (peer->has_path_route) {
         peer->target.service = service;
-        peer->target.site = 0;
+        peer->target.site = hm_site_route_pool(site, route.prefix);
+        peer->declared_generation = site->is_declared ? site->generation : 0;
     }
     struct hm_bytes prefix =
         site->strips ? hm_site_stripped_prefix(site, path) : (struct hm_bytes){0};

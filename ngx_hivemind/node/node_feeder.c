@@ -5,6 +5,7 @@
 #include "core/io/daemon/address_monitor.h"
 #include "core/io/os/address_cache.h"
 #include "core/io/os/loop_handles.h"
+#include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/store_requests.h"
 #include "core/wire/message.h"
 #include "modules/lib/nginx_protocol/requests.h"
@@ -67,7 +68,8 @@ struct hm_feeder {
     /* The local configuration items that this node publishes (local_config.h). */
     struct own_record local_items;
     struct own_record public_address;
-    struct hm_route_builder builder; /* changes of the catalog that are not in the table yet */
+    struct hm_route_builder builder;   /* changes of the catalog that are not in the table yet */
+    struct hm_feed_position published; /* the table has the records of feed `state` up to here */
     struct hm_address_cache *addresses;
     uint64_t networks; /* checksum of the networks in `addresses` */
     bool ready;        /* the catalog is complete */
@@ -140,6 +142,11 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
     return HM_OK;
 }
 
+static void note_published(struct hm_feeder *feeder, const struct hm_view *view)
+{
+    feeder->published = (struct hm_feed_position){view->state_epoch, view->state_position};
+}
+
 /* Updates the table. Until the catalog is complete, the table of the last process is better than a
  * part of the catalog. */
 static void publish_routes(void *user)
@@ -150,8 +157,15 @@ static void publish_routes(void *user)
                                      : NULL;
     const struct hm_catalog *catalog = node ? hm_node_catalog(node) : NULL;
     hm_ms now = uv_now(feeder->loop);
-    if (!catalog || hm_route_builder_is_idle(&feeder->builder)) {
+    if (!catalog) {
         return;
+    }
+    if (hm_route_builder_is_idle(&feeder->builder)) {
+        note_published(feeder, hm_node_view(node));
+        return;
+    }
+    if (hm_initial_sync_has_mixed_records(node)) { /* a grant may still lack its declaration */
+        hm_route_builder_postpone(&feeder->builder, now);
     }
     if (now < hm_route_builder_due_at(&feeder->builder)) {
         hm_timer_set(feeder->publish_timer, hm_route_builder_due_at(&feeder->builder) - now);
@@ -159,6 +173,9 @@ static void publish_routes(void *user)
     }
     hm_route_builder_publish(&feeder->builder, feeder->sink.writer, catalog, hm_node_view(node),
                              feeder->counts ? &feeder->counts->known : NULL, now);
+    if (hm_route_builder_is_idle(&feeder->builder)) {
+        note_published(feeder, hm_node_view(node));
+    }
     if (feeder->builder.is_behind) {
         hm_timer_set(feeder->publish_timer, 1);
     } else {
@@ -250,6 +267,17 @@ static void confirm_split(struct hm_module_ctx *ctx, const struct hm_role_reques
     hm_module_reply(ctx, request->token, &(struct hm_reply){.status = applies ? HM_OK : HM_BUSY});
 }
 
+static void confirm_position(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    struct hm_reader in = hm_reader_of(request->body);
+    struct hm_feed_position wanted = {.epoch = hm_get_varint(&in)};
+    wanted.position = hm_get_varint(&in);
+    publish_routes(only);
+    bool applies = only->ready && wanted.epoch == only->published.epoch &&
+                   wanted.position <= only->published.position;
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.status = applies ? HM_OK : HM_BUSY});
+}
+
 /* The node authorizes requests by role name, so reject requests addressed to any other name. */
 static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
@@ -271,6 +299,10 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
     }
     if (request->number == HM_NGINX_REQUEST_SPLIT) {
         confirm_split(ctx, request);
+        return;
+    }
+    if (request->number == HM_NGINX_REQUEST_POSITION) {
+        confirm_position(ctx, request);
         return;
     }
     if (request->number == HM_NGINX_REQUEST_TRAFFIC) {
@@ -391,6 +423,7 @@ static const struct hm_request_type requests[] = {
     {HM_NGINX_REQUEST_RENEW, "renew", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_SITE_RULES, "list site rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_SPLIT, "confirm split", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_POSITION, "confirm position", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_TRAFFIC, "report traffic", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_DIFFERENCES, "list differences", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},

@@ -18,6 +18,9 @@ enum hm_tier { HM_TIER_PASSING, HM_TIER_BACKUP, HM_TIER_SUSPECT, HM_TIER_DRAININ
 /* Pool ids. The id of a virtual host's pool is hm_route_site, which is odd and has 32 bits. */
 #define HM_POOL_ALL      0u /* all endpoints */
 #define HM_POOL_ANY_SITE 2u /* the endpoints that claim no virtual host, and so serve all */
+/* Used like a virtual host: the endpoints with virtual hosts that a public declared route may use.
+ */
+#define HM_POOL_PUBLIC 4u
 /* Returns the id of the pool of the endpoints with this tag. */
 uint64_t hm_pool_of_tag(struct hm_bytes tag);
 

@@ -2,6 +2,7 @@
 ngx_table_lib = static_library('hm_ngx_table',
   'consistent_hash.c',
   'counter_table.c',
+  'declared_rules.c',
   'endpoint_counts.c',
   'endpoint_index.c',
   'endpoint_index_writer.c',

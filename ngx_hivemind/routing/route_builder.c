@@ -4,6 +4,7 @@
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/node/catalog/pending_rules.h"
+#include "ngx_hivemind/routing/declared_rules.h"
 #include "ngx_hivemind/routing/site_rules.h"
 
 #include <string.h>
@@ -12,7 +13,7 @@
 #define ROUTE_WORK 8u
 /* The time from the start of a batch to the start of the next batch, for each unit of work. */
 #define PAUSE_US_PER_WORK 2u
-/* The pause while hm_retained_sites_must_wait returns true. */
+/* The pause of hm_route_builder_postpone. */
 #define WAIT_PAUSE_MS 5u
 
 /* Marks a route as outdated. Returns its position in `outdated`, or HM_INDEX_END if no route can
@@ -36,6 +37,12 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
         if (note->scope.size) {
             builder->retained.knows_restricted = false;
         }
+    } else if (hm_name_is(&note->scope, HM_SCOPE_SITES)) {
+        add_name(builder, HM_ROUTE_VHOST, note->key);
+        builder->has_changed_wildcard |= hm_bytes_has_prefix(note->key, hm_bytes_of_text("*."));
+    } else if (hm_name_is(&note->scope, HM_SCOPE_SITE_USES)) {
+        struct hm_name service = hm_site_use_service(note->key);
+        add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&service));
     } else if (hm_name_is(&note->scope, HM_SCOPE_SPLITS)) {
         add_name(builder, HM_ROUTE_SERVICE, note->key);
     } else if (hm_name_is(&note->scope, HM_SCOPE_RETAINED_RULES)) {
@@ -76,6 +83,36 @@ static void add_all(struct hm_route_builder *builder, const struct hm_table *tab
         add_name(builder, HM_ROUTE_VHOST, hm_retained_key_parse(view->records.items[i]->key).site);
     }
     hm_retained_sites_note_change(&builder->retained, NULL);
+}
+
+static bool has_outdated_wildcard(const struct hm_route_builder *builder, struct hm_bytes site)
+{
+    HM_LOCAL(hm_buf, wildcard);
+    struct hm_route_key key;
+    for (size_t cursor = 0; hm_site_next_wildcard(site, &cursor, &wildcard);) {
+        if (hm_route_key_set(&key, HM_ROUTE_VHOST, hm_buf_view(&wildcard)) &&
+            hm_route_keys_find(&builder->outdated, &key) != HM_INDEX_END) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Marks the undeclared sites below the outdated wildcards, whose allowlists they may have. */
+static void add_subdomains(struct hm_route_builder *builder, const struct hm_table *table,
+                           const struct hm_records *records)
+{
+    struct hm_table_reader reading;
+    struct hm_route route;
+    uint64_t at = 0;
+    bool begun = hm_table_begin(table, &reading);
+    while (begun && hm_table_next(&reading, &at, &route)) {
+        struct hm_bytes name = hm_route_name(&route);
+        if (route.kind == HM_ROUTE_VHOST && has_outdated_wildcard(builder, name) &&
+            !hm_site_is_declared(records, name)) {
+            add_name(builder, HM_ROUTE_VHOST, name);
+        }
+    }
 }
 
 static bool is_here(const struct hm_route_builder *builder, const struct hm_addr *addr)
@@ -172,6 +209,7 @@ struct batch {
     struct job *jobs; /* one for each key in builder->outdated */
     size_t job_count;
     size_t work;
+    bool has_declarations;
 };
 
 /* ---- the instances of a service ---- */
@@ -222,11 +260,16 @@ static const struct variant *find_variant(struct service *service,
         has_same_settings(last->config, config)) {
         return last;
     }
-    uint32_t *sites = hm_arena_alloc(&service->arena, config->vhosts_count, sizeof *sites);
+    uint32_t *sites = hm_arena_alloc(&service->arena, config->vhosts_count + 1, sizeof *sites);
     for (uint32_t i = 0; i < config->vhosts_count; i++) {
         sites[i] = hm_route_site(config->vhosts[i].name);
     }
     variant.sites = (struct hm_bytes){(const uint8_t *)sites, config->vhosts_count * sizeof *sites};
+    /* Every service has this pool, because a new route is published before its target. */
+    if (hm_instance_has_public_site(&service->batch->view->records, config)) {
+        sites[config->vhosts_count] = HM_POOL_PUBLIC;
+        variant.sites.size += sizeof *sites;
+    }
     uint64_t *tags = hm_arena_alloc(&service->arena, config->tags_count, sizeof *tags);
     for (uint32_t i = 0; i < config->tags_count; i++) {
         tags[i] = hm_pool_of_tag(hm_name_bytes(&config->tags[i].name));
@@ -351,9 +394,17 @@ static void add_split(struct service *service, const struct hm_route_key *key)
 static void make_service(struct service *service, const struct hm_route_key *key,
                          struct hm_buf *out)
 {
+    const struct hm_records *records = &service->batch->view->records;
+    bool has_declarations = service->batch->has_declarations;
     add_split(service, key);
+    if (has_declarations) {
+        hm_rules_add_declared_lists(&service->rules.text, records, &service->name);
+        service->rules.is_exclusive = hm_service_is_exclusive(records, &service->name);
+    }
     HM_EACH(service->variants, service->variant_count, variant) {
         if (!variant->is_refused) {
+            service->rules.ignores_access_tag =
+                has_declarations && !hm_instance_has_undeclared_site(records, variant->config);
             hm_rules_draft_add(&service->rules, variant->config, variant->is_served);
             add_site_rules(service, variant->config);
         }
@@ -370,16 +421,17 @@ static void make_service(struct service *service, const struct hm_route_key *key
 
 /* ---- the route of a site ---- */
 
-/* Builds a site's route. A site without instances keeps its rules from `before`, unless the cluster
- * has retained the rules of its hosts. An internal-only site keeps a route, without a service, even
- * if no service owns the name. A rule that the records lost in a recovery or restore stays in
- * force until it is committed again. */
+/* Builds an undeclared site's route. A site without instances keeps its rules from `before`, unless
+ * the cluster has retained the rules of its hosts. An internal-only site keeps a route, without a
+ * service, even if no service owns the name. A rule that the records lost in a recovery or restore
+ * stays in force until it is committed again. */
 static void make_site(const struct batch *batch, struct hm_rules_draft *draft,
                       const struct hm_route *before, struct hm_buf *out)
 {
     struct hm_bytes site = draft->site;
     struct hm_name service = {0}, owner = before->data ? hm_route_service(before) : service;
     struct hm_bytes had = before->data ? hm_route_rules(before) : (struct hm_bytes){0};
+    had = hm_rules_without_declared(had);
     const struct hm_record *closed =
         hm_records_of(&batch->view->records, HM_SCOPE_VHOST_ALLOWLISTS, site);
     (void)hm_catalog_vhost(batch->catalog, site, &service);
@@ -399,7 +451,10 @@ static void make_site(const struct batch *batch, struct hm_rules_draft *draft,
         batch->builder->lost(site, old);
     }
     if (service.size || draft->text.size) {
-        hm_route_put_vhost(out, site, &service, keeps ? had : hm_rules_draft_end(draft));
+        HM_LOCAL(hm_buf, rules);
+        hm_rules_write_undeclared(&batch->view->records, site,
+                                  keeps ? had : hm_rules_draft_end(draft), &rules);
+        hm_route_put_vhost(out, site, &service, hm_buf_view(&rules));
     }
 }
 
@@ -536,6 +591,32 @@ static void add_jobs(struct batch *batch)
     }
 }
 
+/* Publishes an outdated site if it is declared, or returns false. Its route depends on no instance,
+ * so every batch has all declarations before its first service. */
+static bool publish_declared_site(struct batch *batch, uint32_t position)
+{
+    const struct hm_route_key key = batch->builder->outdated.items[position]; /* the set may grow */
+    const struct hm_bytes name = {key.name, key.size};
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, rules);
+    HM_LOCAL(hm_buf, route);
+    struct hm_declared_name declared;
+    if (!hm_declared_name_find(&batch->view->records, name, &arena, &declared)) {
+        return false;
+    }
+    struct hm_route before = find_route(batch->writer->table, &key);
+    struct hm_name previous = before.data ? hm_route_service(&before) : declared.site.service;
+    if (!hm_name_equal(&previous, &declared.site.service)) { /* it has borrowed the allowlist */
+        add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&previous));
+        add_jobs(batch);
+    }
+    hm_rules_write_declared(&declared, &rules);
+    hm_route_put_vhost(&route, name, &declared.site.service, hm_buf_view(&rules));
+    publish_route(batch, &key, &before, hm_buf_view(&route));
+    batch->jobs[position].is_done = true;
+    return true;
+}
+
 /* Assigns an outdated site to the job of its service, whose route has the rules of its sites.
  * Publishes a site without a service immediately. */
 static void assign_site(struct batch *batch, uint32_t position)
@@ -568,6 +649,10 @@ static void add_due_routes(struct hm_route_builder *builder, const struct hm_tab
         builder->history = history;
         add_all(builder, table, catalog, view);
     }
+    if (builder->has_changed_wildcard) {
+        builder->has_changed_wildcard = false;
+        add_subdomains(builder, table, &view->records);
+    }
     if (!builder->is_behind) { /* otherwise a full table would keep the builder behind forever */
         HM_EACH(builder->failed.items, builder->failed.count, key) {
             hm_route_keys_add(&builder->outdated, key);
@@ -583,21 +668,24 @@ size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writ
     struct batch batch = {builder, writer, catalog, view, known, now};
     if (hm_retained_sites_must_wait(&builder->retained, view, now)) {
         builder->is_behind = true;
-        builder->pause_until_us = (now + WAIT_PAUSE_MS) * 1000;
+        hm_route_builder_postpone(builder, now);
         return 0;
     }
     add_due_routes(builder, writer->table, catalog, view);
     hm_retained_sites_begin_batch(&builder->retained, &view->records,
                                   hm_catalog_pending_rules(catalog), &builder->outdated);
+    struct hm_range declared = hm_records_range(&view->records, HM_SCOPE_SITES);
+    batch.has_declarations = declared.first < declared.end;
     add_jobs(&batch);
     for (uint32_t i = 0; i < batch.job_count; i++) {
-        if (builder->outdated.items[i].kind == HM_ROUTE_VHOST) {
+        if (builder->outdated.items[i].kind == HM_ROUTE_VHOST &&
+            !publish_declared_site(&batch, i)) {
             assign_site(&batch, i);
         }
     }
     size_t largest = 0;
-    for (uint32_t i = 0; i < batch.job_count && batch.work - largest < HM_ROUTE_BUILDER_BATCH_WORK;
-         i++) {
+    size_t work_max = batch.work + HM_ROUTE_BUILDER_BATCH_WORK;
+    for (uint32_t i = 0; i < batch.job_count && batch.work - largest < work_max; i++) {
         size_t work_before = batch.work;
         if (builder->outdated.items[i].kind == HM_ROUTE_SERVICE) {
             publish_service(&batch, i);
@@ -637,6 +725,11 @@ bool hm_route_builder_has_published(const struct hm_route_builder *builder,
 hm_ms hm_route_builder_due_at(const struct hm_route_builder *builder)
 {
     return builder->pause_until_us / 1000;
+}
+
+void hm_route_builder_postpone(struct hm_route_builder *builder, hm_ms now)
+{
+    builder->pause_until_us = (now + WAIT_PAUSE_MS) * 1000;
 }
 
 void hm_route_builder_fini(struct hm_route_builder *builder)

@@ -19,6 +19,7 @@ struct hm_route_builder {
     struct hm_route_keys refusing; /* services that have had an address local to this machine */
     struct hm_name *refused_hosts; /* for each of `refusing`: such a host, or an empty name */
     bool all;                      /* every route may be outdated */
+    bool has_changed_wildcard;     /* the declaration of an outdated wildcard has changed */
     bool is_behind;                /* the last batch left some routes outdated */
     uint64_t pause_until_us;       /* see hm_route_builder_due_at */
     /* Addresses that are local to this machine are routed only if a host at `own` announces
@@ -46,6 +47,9 @@ bool hm_route_builder_has_published(const struct hm_route_builder *builder,
 /* Returns the earliest time for the next batch. A large batch is followed by a pause, in which the
  * node collects further changes instead of rebuilding a service for each of them. */
 hm_ms hm_route_builder_due_at(const struct hm_route_builder *builder);
+
+/* Delays the next batch by a few milliseconds. */
+void hm_route_builder_postpone(struct hm_route_builder *builder, hm_ms now);
 
 /* Returns a host that was rejected for announcing an address local to this machine, or an empty
  * name. */

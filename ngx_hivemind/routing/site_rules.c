@@ -11,6 +11,7 @@
 #define ALLOWLIST  HM_RULE_ALLOWLIST
 #define ROUTE      "\n" HM_PATH_ROUTE_TAG
 #define STRIP      "\n" HM_STRIP_PREFIX_TAG
+#define EXCLUSIVE  "\nexclusive"
 #define HISTORY    "\nhistory="
 #define GUARDS     "\nguards"
 #define RESTRICTED "\nrestricted"
@@ -63,8 +64,9 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     HM_LOCAL(hm_buf, list);
     enum hm_site_access site_access =
         hm_tags_site_access(instance->tags, instance->tags_count, &list);
-    if ((claim || (draft->site.size == 0 && instance->vhosts_count)) &&
-        site_access == HM_ACCESS_ALLOWLIST) {
+    bool restricts_service =
+        draft->site.size == 0 && instance->vhosts_count && !draft->ignores_access_tag;
+    if ((claim || restricts_service) && site_access == HM_ACCESS_ALLOWLIST) {
         hm_rules_add_networks(&draft->text, hm_buf_view(&list));
     }
     if (draft->site.size == 0) {
@@ -206,6 +208,9 @@ struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
     if (draft->has_failed_instances) {
         hm_buf_append_text(&draft->text, HM_RULE_FAILED_INSTANCES);
     }
+    if (draft->is_exclusive) {
+        hm_buf_append_text(&draft->text, EXCLUSIVE);
+    }
     if (draft->has_unlisted_https) {
         hm_buf_append_text(&draft->text, "\n" HM_RULE_UNLISTED_HTTPS);
     }
@@ -251,7 +256,10 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
         site->number = 0;
         site->rules[0] = '\0';
     }
-    site->has_routes = site->rules[0] && strstr(site->rules, ROUTE);
+    site->is_declared = memcmp(site->rules, HM_RULE_DECLARED, strlen(HM_RULE_DECLARED)) == 0;
+    site->is_exclusive = kind == HM_ROUTE_SERVICE && strstr(site->rules, EXCLUSIVE);
+    site->has_routes = (site->rules[0] && strstr(site->rules, ROUTE)) ||
+                       (site->is_declared && strstr(site->rules, HM_RULE_RESTRICTION));
     char *guards = site->has_routes ? strstr(site->rules, GUARDS) : NULL;
     site->guards_at = 0;
     if (guards) {
@@ -294,6 +302,48 @@ bool hm_site_next_guard(const struct hm_site *site, size_t *cursor, struct hm_gu
     return site->guards_at && read_next_guard(site->rules + site->guards_at, cursor, guard);
 }
 
+bool hm_site_next_restriction(const struct hm_site *site, size_t *cursor,
+                              struct hm_restriction *restriction)
+{
+    const char *line = strstr(site->rules + *cursor, HM_RULE_RESTRICTION "/");
+    if (!line) {
+        return false;
+    }
+    const char *prefix = line + strlen(HM_RULE_RESTRICTION), *end = strchrnul(prefix, '\n');
+    const char *space = memchr(prefix, ' ', (size_t)(end - prefix));
+    const char *prefix_end = space ? space : end;
+    const char *networks = space ? space + 1 : end;
+    restriction->prefix = (struct hm_bytes){(const uint8_t *)prefix, (size_t)(prefix_end - prefix)};
+    restriction->networks = (struct hm_bytes){(const uint8_t *)networks, (size_t)(end - networks)};
+    *cursor = (size_t)(end - site->rules);
+    return true;
+}
+
+void hm_site_of_restriction(const struct hm_site *site, const struct hm_restriction *restriction,
+                            struct hm_site *out)
+{
+    const size_t start = strlen(ALLOWLIST);
+    memcpy(out->rules, ALLOWLIST, start);
+    (void)hm_text_copy(restriction->networks, out->rules + start, sizeof out->rules - start);
+    memcpy(out->name, site->name, site->name_size);
+    out->name_size = site->name_size;
+    out->is_declared = true;
+}
+
+uint32_t hm_site_route_pool(const struct hm_site *site, struct hm_bytes prefix)
+{
+    if (!site->is_declared || hm_site_is_closed(site)) {
+        return 0;
+    }
+    struct hm_restriction restriction;
+    for (size_t cursor = 0; hm_site_next_restriction(site, &cursor, &restriction);) {
+        if (hm_bytes_equal(restriction.prefix, prefix)) {
+            return 0;
+        }
+    }
+    return HM_POOL_PUBLIC;
+}
+
 struct hm_path_route hm_site_match_route(const struct hm_site *site, struct hm_bytes path)
 {
     struct hm_path_route route, longest = {.service = hm_name_bytes(&site->service)};
@@ -311,8 +361,14 @@ bool hm_site_route_path(const struct hm_site *site, struct hm_bytes path, struct
         return false;
     }
     const struct hm_path_route route = hm_site_match_route(site, path);
-    return route.prefix.size &&
-           hm_name_set(service, (const char *)route.service.data, route.service.size) &&
+    return hm_site_route_service(site, &route, service);
+}
+
+bool hm_site_route_service(const struct hm_site *site, const struct hm_path_route *route,
+                           struct hm_name *service)
+{
+    return route->prefix.size &&
+           hm_name_set(service, (const char *)route->service.data, route->service.size) &&
            !hm_name_equal_nocase(service, &site->service);
 }
 
@@ -347,11 +403,16 @@ static bool is_in_nested_route(const struct hm_site *site, const struct hm_reque
     return false;
 }
 
+bool hm_site_prefix_covers(const struct hm_site *site, struct hm_bytes prefix,
+                           const struct hm_request_path *path)
+{
+    return hm_request_path_may_match(path, prefix) && !is_in_nested_route(site, path, prefix);
+}
+
 bool hm_site_guard_covers(const struct hm_site *site, const struct hm_guard *guard,
                           const struct hm_request_path *path)
 {
-    return hm_request_path_may_match(path, guard->route.prefix) &&
-           !is_in_nested_route(site, path, guard->route.prefix);
+    return hm_site_prefix_covers(site, guard->route.prefix, path);
 }
 
 bool hm_site_next_possible_route(const struct hm_site *site, const struct hm_request_path *path,
@@ -385,6 +446,9 @@ struct hm_bytes hm_site_target(const struct hm_table *table, const struct hm_sit
 {
     const char *rule = strstr(site->rules, REDIRECT); /* a redirect is always the last rule */
     struct hm_bytes target = hm_bytes_of_text(rule ? rule + strlen(REDIRECT) : "");
+    if (site->is_declared) {
+        return target;
+    }
     bool leads = rule && hm_site_find(table, HM_ROUTE_VHOST, target, other)->status == HM_OK &&
                  hm_name_equal(&other->service, &site->service) && !strstr(other->rules, REDIRECT);
     return leads ? target : (struct hm_bytes){0};

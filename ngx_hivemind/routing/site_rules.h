@@ -1,4 +1,4 @@
-/* Site rules (allowlists and redirects), derived from instance tags (core/service/tags.h). A route
+/* Site rules (allowlists and redirects), derived from instance tags or from a declaration. A route
  * stores them as text, each preceded by a newline: "\nonly=private\nredirect=shop.example". A
  * client must match every only= line. A service's route has the only= lines of all its sites,
  * because an upstream with service= cannot tell which site a request is for. An internal-only
@@ -29,6 +29,11 @@
  * allowlist. */
 #define HM_RULE_FAILED_INSTANCES "\nfailed-instances"
 
+/* The first line in the rules of a declared name, unless the name has no rules. */
+#define HM_RULE_DECLARED "\ndeclared"
+/* Begins a line "restrict=PREFIX NETWORKS" with the allowlist of a declared route. */
+#define HM_RULE_RESTRICTION "\nrestrict="
+
 /* ---- the node ---- */
 
 /* Accumulates one site's rules from the instances of a service. Zero-initialize and set `site`. */
@@ -45,6 +50,8 @@ struct hm_rules_draft {
     const struct hm_split *split; /* of the service, if `site` is empty; may be NULL */
     bool has_unlisted_https;      /* see HM_RULE_UNLISTED_HTTPS */
     bool has_failed_instances;    /* see HM_RULE_FAILED_INSTANCES */
+    bool is_exclusive;            /* only declared sites can publish the service */
+    bool ignores_access_tag;      /* of the next instance, because all of its sites are declared */
     struct hm_site_settings settings;
     struct hm_buf guards;
     struct hm_buf text;
@@ -76,14 +83,16 @@ void hm_rules_draft_fini(struct hm_rules_draft *draft);
 
 /* A cached copy of the table entry for a name. Zero-initialize before the first lookup. */
 struct hm_site {
-    /* HM_NOT_FOUND: there is no such route. HM_BUSY: the table cannot be read. The next six
-     * fields are empty then. */
+    /* HM_NOT_FOUND: there is no such route. HM_BUSY: the table cannot be read. The fields up to
+     * `rules` are empty then. */
     enum hm_status status;
     struct hm_name service;
-    uint32_t number;  /* the site's id from hm_route_site */
-    bool has_routes;  /* `rules` has a path route or a guard */
-    bool strips;      /* `rules` has a route that removes its prefix */
-    size_t guards_at; /* the offset of the guards, a second string in `rules`; 0: no guards */
+    uint32_t number;   /* the site's id from hm_route_site */
+    bool has_routes;   /* `rules` has a path route, a guard or a restriction */
+    bool strips;       /* `rules` has a route that removes its prefix */
+    bool is_declared;  /* `rules` are those of a declaration, so routes borrow no allowlists */
+    bool is_exclusive; /* a service that only declared sites can publish */
+    size_t guards_at;  /* the offset of the guards, a second string in `rules`; 0: no guards */
     char rules[HM_SITE_RULES_BYTES];
     /* The cache key. */
     enum hm_route_kind kind;
@@ -121,6 +130,30 @@ bool hm_site_next_guard(const struct hm_site *site, size_t *cursor, struct hm_gu
 /* Returns true if a guard applies to `path`, by the rule of hm_site_next_possible_route. */
 bool hm_site_guard_covers(const struct hm_site *site, const struct hm_guard *guard,
                           const struct hm_request_path *path);
+
+/* The allowlist of a declared route. The views point into the site. */
+struct hm_restriction {
+    struct hm_bytes prefix;
+    struct hm_bytes networks; /* empty: no client is admitted */
+};
+
+/* Iterates over the restrictions of a site. Start with `*cursor` 0. Returns false at the end. */
+bool hm_site_next_restriction(const struct hm_site *site, size_t *cursor,
+                              struct hm_restriction *restriction);
+/* Returns true if the route with this prefix applies its allowlists to `path`, by the rule of
+ * hm_site_next_possible_route. */
+bool hm_site_prefix_covers(const struct hm_site *site, struct hm_bytes prefix,
+                           const struct hm_request_path *path);
+/* Makes `out`, initially zeroed, a site with the same name and only the restriction's allowlist. */
+void hm_site_of_restriction(const struct hm_site *site, const struct hm_restriction *restriction,
+                            struct hm_site *out);
+/* Returns hm_balance_target.site for a route to another service: HM_POOL_PUBLIC for a public route
+ * of a public declared site, and otherwise 0. */
+uint32_t hm_site_route_pool(const struct hm_site *site, struct hm_bytes prefix);
+/* Like hm_site_route_path, for a result of hm_site_match_route. */
+bool hm_site_route_service(const struct hm_site *site, const struct hm_path_route *route,
+                           struct hm_name *service);
+
 /* Iterates over the routes of a site. Start with `*cursor` 0. Returns false at the end. */
 bool hm_site_next_route(const struct hm_site *site, size_t *cursor, struct hm_path_route *route);
 /* Returns the route with the longest prefix of `path`, a normalized URI. If no route matches,
@@ -146,6 +179,6 @@ struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name)
 /* Returns the redirect target, which points into `site`, or empty. The target must be a directly
  * served site of the same service, which prevents open redirects and loops. Workers check this,
  * not the node, because the target can change independently. `other` is the cache for that
- * lookup. */
+ * lookup. A declared redirect always applies. */
 struct hm_bytes hm_site_target(const struct hm_table *table, const struct hm_site *site,
                                struct hm_site *other);

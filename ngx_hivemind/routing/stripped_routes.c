@@ -61,6 +61,9 @@ static enum hm_application_match compare_applications(const struct hm_stripped_r
     if (hm_name_equal_nocase(&result.services[0], &result.services[1])) {
         return HM_APPLICATION_SAME;
     }
+    if (request->site->is_declared) {
+        return HM_APPLICATION_DIFFERENT;
+    }
     uint64_t hash = hm_hash(hm_hash(0, request->route.service), other->service);
     struct hm_application_comparison *slot =
         &request->cache->slots[hash % HM_APPLICATION_CACHE_SLOTS];
@@ -149,6 +152,17 @@ bool hm_stripped_request_is_guarded(const struct hm_stripped_request *request,
 {
     return !hm_bytes_equal(guard->route.service, request->route.service) &&
            is_restricted_by(request, &guard->route, guard->strips);
+}
+
+bool hm_stripped_request_is_restricted(const struct hm_stripped_request *request,
+                                       const struct hm_restriction *restriction)
+{
+    struct hm_path_route route = hm_site_match_route(request->site, restriction->prefix);
+    if (route.prefix.size < restriction->prefix.size) { /* the route has no service */
+        route = (struct hm_path_route){restriction->prefix, hm_bytes_of_text("")};
+    }
+    return !hm_bytes_equal(route.prefix, request->route.prefix) &&
+           is_restricted_by(request, &route, hm_site_strips(request->site, route.prefix));
 }
 
 bool hm_stripped_request_next_guard(const struct hm_stripped_request *request, size_t *cursor,

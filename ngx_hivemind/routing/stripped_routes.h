@@ -3,7 +3,7 @@
  *
  * A route restricts a path in two applications: in its target, and in the service that would
  * receive the path without the route. Two services are the same application if they have an
- * endpoint in common. */
+ * endpoint in common. In a declared site, only the names of the services count. */
 #pragma once
 
 #include "ngx_hivemind/routing/site_rules.h"
@@ -38,6 +38,9 @@ struct hm_stripped_request {
  * request. */
 bool hm_stripped_request_is_guarded(const struct hm_stripped_request *request,
                                     const struct hm_guard *guard);
+/* Likewise for the allowlist of a declared route, other than the request's own route. */
+bool hm_stripped_request_is_restricted(const struct hm_stripped_request *request,
+                                       const struct hm_restriction *restriction);
 /* Iterates over the targets of the other routes that may restrict the path in the application that
  * receives the request. Set `*cursor` to 0 before the first call. Sets `service`, or returns false
  * after the last route. */

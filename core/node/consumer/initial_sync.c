@@ -361,6 +361,7 @@ static void handle_first_page(struct hm_node *node, const struct hm_records_page
     node->initial_sync->loads = true;
     node->provenance.records = HM_STATE_FROM_CONTROL;
     node->initial_sync->position_min = (struct hm_feed_position){0};
+    node->initial_sync->page_position = (struct hm_feed_position){0};
     hm_records_fini(&view->records);
     view->state_position = page->state_feed_position.position;
     view->state_epoch = page->state_feed_position.epoch;
@@ -507,6 +508,8 @@ void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sende
     }
     if (is_unverified) {
         node->provenance.records = node->provenance.services = HM_STATE_FROM_PEER;
+    } else {
+        bootstrap->page_position = page->state_feed_position;
     }
     for (uint32_t i = 0; i < page->records_count; i++) {
         hm_records_load(&bootstrap->loaded.records, &page->records[i]);
@@ -536,6 +539,13 @@ void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sende
     }
     handle_last_page(node);
     end_bootstrap(node);
+}
+
+bool hm_initial_sync_has_mixed_records(const struct hm_node *node)
+{
+    const struct hm_initial_sync *bootstrap = node->initial_sync;
+    return !bootstrap->loads && bootstrap->page_position.epoch == node->view->state_epoch &&
+           bootstrap->page_position.position > node->view->state_position;
 }
 
 static void init_bootstrap(struct hm_node *node)

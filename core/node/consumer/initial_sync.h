@@ -56,3 +56,7 @@ bool hm_initial_sync_has_reached_quorum(const struct hm_node *node);
 
 /* Marks the initial sync as done on a node that is not a consumer. */
 void hm_initial_sync_skip(struct hm_node *node);
+
+/* Returns true if the records changed while their pages were loaded, and feed `state` has not
+ * delivered those events yet. Until then, the view may have only some records of an event. */
+bool hm_initial_sync_has_mixed_records(const struct hm_node *node);

@@ -33,4 +33,5 @@ struct hm_initial_sync {
     bool queries_all_hosts;  /* even if the log and other consumers can supply the configs */
     size_t next_to_request;  /* index of the next member to query */
     hm_ms request_at;        /* when to send more requests; HM_NEVER: all hosts were queried */
+    struct hm_feed_position page_position; /* of the latest page from a control node */
 };

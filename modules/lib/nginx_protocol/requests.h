@@ -25,6 +25,9 @@ enum hm_nginx_request {
      * commands. Body: empty for all services, their versions and their instances with errors, or
      * the name of a service for that service, its versions and its instances. */
     HM_NGINX_REQUEST_TRAFFIC,
+    /* Body: an epoch and a position in feed `state`, as varints. Returns HM_OK if the workers apply
+     * the records up to that position, and otherwise HM_BUSY. Since release 1.3. */
+    HM_NGINX_REQUEST_POSITION = 48,
 };
 
 /* In the response to HM_NGINX_REQUEST_CERTIFICATES, an entry with a `fix` has the object `details`.

@@ -1,6 +1,7 @@
 unit_tests += [
   ['ngx_balance', files('test_ngx_balance.c'), [ngx_table, base]],
   ['ngx_counts', files('test_ngx_counts.c'), [ngx_table, base]],
+  ['ngx_declared', files('test_ngx_declared.c'), [ngx_table, node]],
   ['ngx_growth', files('test_ngx_growth.c'), [ngx_table, node]],
   ['ngx_paths', files('test_ngx_paths.c'), [ngx_table, node]],
   ['ngx_routes', files('test_ngx_routes.c'), [ngx_table, node]],

@@ -1,0 +1,169 @@
+/* Tests how declarations reach the routing table and the availability of sites. */
+#include "core/node/catalog/outages.h"
+#include "ngx_hivemind/routing/route_builder.h"
+#include "ngx_hivemind/routing/site_rules.h"
+#include "tests/unit/state/site_world.h"
+
+/* An nginx node that follows the events of a state machine. */
+struct proxy {
+    struct world world;
+    uint64_t index; /* of the last event that the catalog has */
+    struct hm_catalog *catalog;
+    struct hm_route_builder builder;
+    struct hm_table table;
+    struct hm_writer writer;
+    struct hm_site site;
+};
+
+static void on_change(void *builder, const struct hm_change_note *note)
+{
+    hm_route_builder_mark_outdated(builder, note);
+}
+
+static struct world *start_proxy(struct proxy *proxy)
+{
+    begin_with_hosts(&proxy->world);
+    proxy->catalog = hm_catalog_new(view_of(&proxy->world), NULL, on_change, &proxy->builder);
+    assert_int_equal(hm_table_create(&proxy->table), HM_OK);
+    assert_int_equal(hm_writer_open(&proxy->writer, &proxy->table), HM_OK);
+    return &proxy->world;
+}
+
+static void proxy_fini(struct proxy *proxy)
+{
+    hm_catalog_free(proxy->catalog);
+    hm_route_builder_fini(&proxy->builder);
+    hm_writer_close(&proxy->writer);
+    hm_table_close(&proxy->table);
+    world_fini(&proxy->world);
+}
+
+/* Publishes one batch with the new events, and returns its work. */
+static size_t publish(struct proxy *proxy)
+{
+    struct world *world = &proxy->world;
+    while (proxy->index < view_of(world)->index) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_message body;
+        const struct hm_event *event = hm_state_event(world->state, ++proxy->index);
+        assert_int_equal(hm_message_decode_first(event->body, &arena, &body), HM_OK);
+        struct hm_records_changed records = {0};
+        if (body.kind == HM_MSG_records_changed) {
+            records = body.records_changed;
+        } else if (body.kind == HM_MSG_record_changed) {
+            records = (struct hm_records_changed){&body.record_changed.change, 1};
+        }
+        HM_EACH(records.changes, records.changes_count, change) {
+            hm_catalog_record(proxy->catalog, &change->scope, change->key, 0);
+        }
+    }
+    for (uint16_t key = FIRST; key <= SECOND; key++) {
+        const struct hm_id host = id_of(world, key);
+        hm_catalog_refresh(proxy->catalog, &host);
+    }
+    return hm_route_builder_publish(&proxy->builder, &proxy->writer, proxy->catalog, view_of(world),
+                                    NULL, 0);
+}
+
+static bool is_closed(struct proxy *proxy, enum hm_route_kind kind, const char *name)
+{
+    publish(proxy);
+    hm_site_find(&proxy->table, kind, hm_bytes_of_text(name), &proxy->site);
+    assert_int_equal(proxy->site.status, HM_OK);
+    return hm_site_is_closed(&proxy->site);
+}
+
+TEST(a_change_among_many_sites_rebuilds_two_routes)
+{
+    HM_LOCAL(proxy, proxy);
+    struct world *world = start_proxy(&proxy);
+    assert_true(announce(world, FIRST, "shop", "", ""));
+    publish(&proxy);
+    declare(world, SHOP, "shop", "any");
+    size_t work = publish(&proxy);
+    for (unsigned i = 0; i < 2000; i++) {
+        char name[32];
+        snprintf(name, sizeof name, "s%u.example", i);
+        declare(world, name, "shop", "any");
+    }
+    publish(&proxy);
+    assert_true(hm_route_builder_is_idle(&proxy.builder));
+    assert_false(hm_table_details(&proxy.table).has_rules);
+    declare(world, SHOP, "shop", "private");
+    assert_int_equal(publish(&proxy), work);
+    assert_true(is_closed(&proxy, HM_ROUTE_VHOST, SHOP));
+}
+
+TEST(a_service_borrows_declared_lists_instead_of_tags)
+{
+    HM_LOCAL(proxy, proxy);
+    struct world *world = start_proxy(&proxy);
+    assert_true(announce(world, FIRST, "shop", SHOP, "allow=private"));
+    assert_true(is_closed(&proxy, HM_ROUTE_SERVICE, "shop"));
+    declare(world, SHOP, "shop", "any");
+    assert_false(is_closed(&proxy, HM_ROUTE_SERVICE, "shop"));
+    declare(world, WWW, "shop", "");
+    assert_true(is_closed(&proxy, HM_ROUTE_SERVICE, "shop"));
+    declare(world, WWW, "other", "");
+    assert_false(is_closed(&proxy, HM_ROUTE_SERVICE, "shop"));
+    assert_int_equal(delete_site(world, SHOP, HM_SITE_DELETE), 0);
+    assert_true(is_closed(&proxy, HM_ROUTE_SERVICE, "shop"));
+}
+
+TEST(undeclared_subdomains_follow_a_declared_wildcard)
+{
+    HM_LOCAL(proxy, proxy);
+    struct world *world = start_proxy(&proxy);
+    struct hm_change allowed[] = {{hm_name_of(HM_SCOPE_VHOSTS_ALLOW), hm_bytes_of_text("z a"), true,
+                                   hm_bytes_of_text("example")},
+                                  {hm_name_of(HM_SCOPE_VHOSTS_ALLOW), hm_bytes_of_text("z b"), true,
+                                   hm_bytes_of_text("*.example")}};
+    assert_int_equal(apply(world, &HM_MSG(request_write, .changes = allowed, .changes_count = 2)),
+                     0);
+    assert_true(announce(world, FIRST, "blog", WWW, ""));
+    declare(world, SHOP, "shop", "any");
+    assert_false(is_closed(&proxy, HM_ROUTE_VHOST, WWW));
+    declare(world, "*.example", "shop", "private");
+    assert_true(is_closed(&proxy, HM_ROUTE_VHOST, WWW));
+    assert_true(is_closed(&proxy, HM_ROUTE_SERVICE, "blog"));
+    assert_false(is_closed(&proxy, HM_ROUTE_VHOST, SHOP));
+    fail_host(world, FIRST); /* the site keeps its own rules, but not those of the wildcard */
+    assert_true(is_closed(&proxy, HM_ROUTE_VHOST, WWW));
+    declare(world, "*.example", "shop", "any");
+    assert_false(is_closed(&proxy, HM_ROUTE_VHOST, WWW));
+}
+
+TEST(an_invalid_record_denies_all_clients)
+{
+    HM_LOCAL(proxy, proxy);
+    struct world *world = start_proxy(&proxy);
+    declare(world, SHOP, "shop", "any");
+    *(uint8_t *)record_of(world, HM_SCOPE_SITES, SHOP)->value.data = 0;
+    assert_true(is_closed(&proxy, HM_ROUTE_VHOST, SHOP));
+    assert_false(hm_site_allows(&proxy.site, &(struct hm_addr){.family = 4, .ip = {127}}, false));
+}
+
+static enum hm_cause find_outage(struct proxy *proxy)
+{
+    HM_LOCAL(hm_outages, outages);
+    publish(proxy);
+    hm_outages_collect(proxy->catalog, 0, &outages);
+    return outages.count ? (enum hm_cause)outages.items->cause : HM_CAUSE_NONE;
+}
+
+TEST(a_site_without_a_matching_instance_is_unavailable)
+{
+    HM_LOCAL(proxy, proxy);
+    struct world *world = start_proxy(&proxy);
+    struct hm_site_change change = declaration_of(world, SHOP, "shop", "any");
+    change.site.redirects = &(struct hm_domain){hm_bytes_of_text(WWW)};
+    change.site.redirects_count = 1;
+    assert_int_equal(change_site(world, change), 0);
+    assert_int_equal(find_outage(&proxy), HM_CAUSE_NONE);
+    assert_true(announce(world, FIRST, "shop", SHOP, ""));
+    assert_int_equal(find_outage(&proxy), HM_CAUSE_NONE);
+    declare(world, PREVIEW, "shop", "any");
+    assert_int_equal(find_outage(&proxy), HM_CAUSE_NO_INSTANCE);
+    assert_true(announce(world, SECOND, "shop", "", ""));
+    assert_int_equal(find_outage(&proxy), HM_CAUSE_NONE);
+}
