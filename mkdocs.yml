@@ -125,6 +125,7 @@ nav:
       - libhivemind: develop/libhivemind.md
   - Internals:
       - Code tour: internals/code-tour.md
+      - How declared sites work: internals/declared-sites.md
       - Wire format: internals/wire-format.md
       - Protocol messages: internals/protocol.md
   - Security:

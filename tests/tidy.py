@@ -91,7 +91,7 @@ LAYERS = {
     "modules/control": ADMIN + ["modules/modules.h"],
     **{"modules/lib/" + name: ADMIN for name in ("admin", "diagnosis", "installed_software", "provisioning")},
     "modules/host/health_checks/run_checks.c": ADMIN + ["modules/host/health_checks/check_run.h"],
-    "modules/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "modules/lib/nginx_protocol/local_config.h"],
+    "modules/nginx/control_side.c": [ABI, "core/base", "core/service/traffic_split.h", "core/service/site_declaration.h", "modules/lib/nginx_protocol/local_config.h"],
     "modules/consul": FOUNDATION + [ABI, "core/conf", "core/output", "core/state", "modules/http"] + IO,
     "modules/host": FOUNDATION + [ABI, "core/private_api", "core/conf", IO[0], "modules/modules.h", "core/cli/framework/plugin_loading/module_loader.h",
                      "core/io/os/netlink.h", "core/io/os/port_lookup.h", "core/io/os/socket_diag.h"],

@@ -246,8 +246,10 @@ void hm_modules_written(struct hm_node *node, const struct hm_call *call,
                         const struct hm_submitted *answer)
 {
     struct hm_module_ctx *ctx = &node->modules[call->user];
-    struct hm_reply reply = {
-        .status = (enum hm_status)answer->status, .reason = answer->reason, .index = answer->index};
+    struct hm_reply reply = {.status = (enum hm_status)answer->status,
+                             .reason = answer->reason,
+                             .index = answer->index,
+                             .body = answer->data};
     if (ctx->module->written) {
         ctx->module->written(ctx, answer->call, &reply);
     }

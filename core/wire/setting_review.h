@@ -15,7 +15,7 @@
 
 /* Like HM_SETTING_REVIEW_REQUEST, for the retained rules that apply to the sites of an instance,
  * and that the instance does not have. The body is the line "INDEX", followed by a host_config
- * message with that instance. */
+ * message with that instance. The reply also has the conflicts with declared sites. */
 #define HM_RETAINED_REVIEW_REQUEST 18u
 
 /* A request to the role `control`, without a body. Returns the line "SITE SERVICE HOST TAG" for

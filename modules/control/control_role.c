@@ -1,11 +1,14 @@
 /* The `control` role. The core implements the replicated log; this module defines the role's
- * configuration, and dispatches its requests: traffic splits, reviews of settings and traffic
- * figures. */
+ * configuration, and dispatches its requests: traffic splits, declared sites, reviews of settings
+ * and traffic figures. */
 #include "core/node/role_messages.h"
 #include "core/service/traffic_split.h"
 #include "core/wire/setting_review.h"
+#include "core/wire/site_requests.h"
 #include "core/wire/traffic_requests.h"
 #include "modules/control/control_settings.h"
+#include "modules/control/declared_sites/site_listing.h"
+#include "modules/control/declared_sites/site_requests.h"
 #include "modules/control/retained_review.h"
 #include "modules/control/setting_review.h"
 #include "modules/control/shared_ports.h"
@@ -17,11 +20,14 @@
 struct control_role {
     struct hm_split_requests splits; /* must be the first member */
     struct hm_traffic_collector traffic;
+    struct hm_site_requests sites;
 };
 
 static const struct hm_request_type request_types[] = {
-    /* The handler is stricter than HM_ACCESS_COMMAND, which admits every DNS server. */
+    /* These two handlers are stricter than HM_ACCESS_COMMAND, which admits every DNS server. */
     {HM_SPLIT_REQUEST_SET, "split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SITE_REQUEST_CHANGE, "change sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SITE_REQUEST_LIST, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_LIST, "list splits", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SHARED_PORTS_REQUEST, "review ports", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
@@ -45,11 +51,20 @@ static void handle_with_state(struct hm_module_ctx *ctx, const struct hm_role_re
         handler(ctx, request);
         return;
     }
-    struct hm_bytes reason =
-        hm_bytes_of_text("this control node has not reached a quorum since it "
-                         "started: see `hivemind control status`" HM_SPLIT_ROLLBACK_ADVICE);
+    HM_LOCAL(hm_buf, reason);
+    hm_buf_append_text(&reason, "this control node has not reached a quorum since it started: see "
+                                "`hivemind control status`");
+    if (request->number == HM_SPLIT_REQUEST_SET || request->number == HM_SPLIT_REQUEST_LIST) {
+        hm_buf_append_text(&reason, HM_SPLIT_ROLLBACK_ADVICE);
+    }
     hm_module_reply(ctx, request->token,
-                    &(struct hm_reply){.status = HM_NO_QUORUM, .reason = reason});
+                    &(struct hm_reply){.status = HM_NO_QUORUM, .reason = hm_buf_view(&reason)});
+}
+
+static void change_sites(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    struct control_role *role = hm_module_state(ctx);
+    hm_site_requests_on_change(&role->sites, ctx, request);
 }
 
 static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
@@ -60,6 +75,14 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
         if (hm_role_messages_authorize_control(ctx, request)) {
             handle_with_state(ctx, request, hm_split_requests_set);
         }
+        break;
+    case HM_SITE_REQUEST_CHANGE:
+        if (hm_role_messages_authorize_control(ctx, request)) {
+            handle_with_state(ctx, request, change_sites);
+        }
+        break;
+    case HM_SITE_REQUEST_LIST:
+        handle_with_state(ctx, request, hm_site_listing_on_request);
         break;
     case HM_SPLIT_REQUEST_LIST:
         handle_with_state(ctx, request, hm_split_requests_list);
@@ -91,24 +114,34 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
     }
 }
 
+static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *reply)
+{
+    struct control_role *role = hm_module_state(ctx);
+    hm_split_requests_on_written(ctx, write, reply);
+    hm_site_requests_on_written(&role->sites, ctx, write, reply);
+}
+
 static void on_reply(struct hm_module_ctx *ctx, uint64_t id, const struct hm_reply *reply)
 {
     struct control_role *role = hm_module_state(ctx);
     hm_split_requests_on_reply(ctx, id, reply);
+    hm_site_requests_on_reply(&role->sites, ctx, id, reply);
     hm_traffic_collector_on_reply(&role->traffic, ctx, id, reply);
 }
 
 static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct control_role *role = hm_module_state(ctx);
-    hm_ms splits_at = hm_split_requests_tick(ctx, now);
-    hm_module_wake(ctx, hm_min(splits_at, hm_traffic_collector_tick(&role->traffic, ctx)));
+    hm_ms due_at = hm_split_requests_tick(ctx, now);
+    due_at = hm_min(due_at, hm_site_requests_tick(&role->sites, ctx));
+    hm_module_wake(ctx, hm_min(due_at, hm_traffic_collector_tick(&role->traffic, ctx)));
 }
 
 static void on_fini(struct hm_module_ctx *ctx)
 {
     struct control_role *role = hm_module_state(ctx);
     hm_split_requests_fini(ctx);
+    hm_site_requests_fini(&role->sites);
     hm_traffic_collector_fini(&role->traffic);
 }
 
@@ -124,7 +157,7 @@ const struct hm_module hm_control_module = {
     .state_size = sizeof(struct control_role),
     .requests = request_types,
     .role_request = on_request,
-    .written = hm_split_requests_on_written,
+    .written = on_written,
     .role_reply = on_reply,
     .tick = on_tick,
     .fini = on_fini,

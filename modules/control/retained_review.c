@@ -1,6 +1,7 @@
 #include "modules/control/retained_review.h"
 
 #include "core/state/rule_sets.h"
+#include "modules/control/declared_sites/announcement_review.h"
 
 #include <hivemind/records.h>
 
@@ -86,6 +87,7 @@ void hm_retained_review_on_request(struct hm_module_ctx *ctx, const struct hm_ro
         status = HM_BUSY;
     } else {
         review_instance(ctx, &message.host_config, &warnings);
+        hm_review_declared_sites(hm_module_records(ctx), message.host_config.services, &warnings);
     }
     hm_module_reply(ctx, request->token,
                     &(struct hm_reply){.status = status, .body = hm_buf_view(&warnings)});

@@ -3,6 +3,7 @@
 #include "core/conf/networks.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/service/split_protocols.h"
+#include "core/state/declared_sites.h"
 
 #include <hivemind/records.h>
 
@@ -58,13 +59,10 @@ static const struct hm_module_record *
 find_wildcard(const struct hm_module_ctx *ctx, struct hm_bytes site, const struct hm_name *service)
 {
     HM_LOCAL(hm_buf, wildcard);
-    for (size_t at = 1; at < site.size; at++) {
-        if (site.data[at] != '.' || site.data[at - 1] == '*') {
-            continue;
+    for (size_t cursor = 0; hm_site_next_wildcard(site, &cursor, &wildcard);) {
+        if (hm_site_is_declared(hm_module_records(ctx), hm_buf_view(&wildcard))) {
+            return NULL; /* nginx applies its allowlist to the undeclared subdomains */
         }
-        hm_buf_clear(&wildcard);
-        hm_put_u8(&wildcard, '*');
-        hm_buf_append(&wildcard, site.data + at, site.size - at);
         const struct hm_module_record *allowlist =
             hm_role_record(ctx, HM_SCOPE_VHOST_ALLOWLISTS, hm_buf_view(&wildcard));
         struct hm_name owner;
@@ -85,7 +83,8 @@ static void review_subdomains(const struct hm_module_ctx *ctx, const struct hm_n
         const struct hm_module_record *wildcard = find_wildcard(ctx, site->key, service);
         const struct hm_module_record *own =
             wildcard ? hm_role_record(ctx, HM_SCOPE_VHOST_ALLOWLISTS, site->key) : NULL;
-        if (!wildcard || (own && hm_bytes_equal(own->value, wildcard->value))) {
+        if (!wildcard || (own && hm_bytes_equal(own->value, wildcard->value)) ||
+            hm_site_is_declared(hm_module_records(ctx), site->key)) {
             continue;
         }
         work += own ? own->value.size * wildcard->value.size : 0;

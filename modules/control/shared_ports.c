@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
+#include "core/state/declared_sites.h"
 
 #include <hivemind/records.h>
 
@@ -69,6 +70,16 @@ static void add_instance_sites(void *context, const struct hm_module_instance *i
     add_sites(context, hm_module_hosts_service(instance));
 }
 
+static void add_declared_sites(struct review *review, const struct hm_name *service)
+{
+    const struct hm_records *records = hm_module_records(review->ctx);
+    struct hm_range sites = hm_site_uses_of(records, service, HM_SITE_USE_SITE);
+    for (size_t i = sites.first; i < sites.end; i++) {
+        struct hm_domain site = {hm_site_use_name(records->items[i]->key)};
+        add_sites(review, &(struct hm_service){.vhosts = &site, .vhosts_count = 1});
+    }
+}
+
 /* An instance without virtual hosts serves all sites of its service. */
 static void classify_backend(struct review *review, struct backend *backend)
 {
@@ -77,6 +88,7 @@ static void classify_backend(struct review *review, struct backend *backend)
         add_sites(review, backend->service);
     } else {
         hm_module_instances(review->ctx, &backend->service->name, add_instance_sites, review);
+        add_declared_sites(review, &backend->service->name);
     }
 }
 

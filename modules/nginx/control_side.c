@@ -2,6 +2,7 @@
  * ngx_hivemind/https/certificate_records.h, modules/lib/nginx_protocol/local_config.h,
  * core/service/traffic_split.h and hivemind/sites.h. */
 #include "core/base/words.h"
+#include "core/service/site_declaration.h"
 #include "core/service/traffic_split.h"
 #include "modules/lib/nginx_protocol/local_config.h"
 #include <hivemind/records.h>
@@ -56,6 +57,25 @@ static void describe_split(struct hm_bytes, struct hm_bytes value, struct hm_buf
     }
 }
 
+static void describe_site(struct hm_bytes, struct hm_bytes value, struct hm_buf *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_declared_name name;
+    if (!hm_declared_name_decode(value, &arena, &name)) {
+        hm_buf_append_text(out, "changed");
+    } else if (name.target.size) {
+        hm_buf_printf(out, "declared as a redirect to %.*s", HM_TEXT(name.target));
+    } else {
+        hm_buf_printf(out, "declared for service %s, routes: %u", name.site.service.text,
+                      name.site.routes_count);
+    }
+}
+
+static void describe_site_use(struct hm_bytes, struct hm_bytes, struct hm_buf *out)
+{
+    hm_buf_append_text(out, "indexed");
+}
+
 static const struct hm_scope_rules scopes[] = {
     {.name = HM_LOCAL_CONFIG_SCOPE,
      .records_max = HM_UNDECLARED_RECORDS_MAX,
@@ -69,6 +89,8 @@ static const struct hm_scope_rules scopes[] = {
     {.name = "nginx" HM_CHALLENGES_SCOPE_SUFFIX, .records_max = 2048},
     {.name = HM_SCOPE_VHOST_ALLOWLISTS},
     {.name = HM_SCOPE_SPLITS, .records_max = SPLITS_MAX, .describe = describe_split},
+    {.name = HM_SCOPE_SITES, .describe = describe_site},
+    {.name = HM_SCOPE_SITE_USES, .describe = describe_site_use},
     {0},
 };
 

@@ -28,6 +28,7 @@ static void print_plan(FILE *out, const struct hm_message *plan)
             "  changes that other nodes committed after event %llu are lost\n"
             "  later `hivemind revoke` commands are lost too: isolate those machines first, then "
             "revoke them again\n"
+            "  later changes of declared sites are lost too: run `hivemind site apply` again\n"
             "  all join tokens become invalid; create new tokens with `hivemind token create`\n",
             (unsigned long long)reply->next_epoch, (unsigned long long)reply->epoch,
             (unsigned long long)reply->last, (unsigned long long)reply->commit,

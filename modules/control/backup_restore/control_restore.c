@@ -383,6 +383,8 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
                            "after the backup, run `hivemind revoke --secrets`.\n"
                            "  - Repeat each `hivemind announce` with --internal, --public or "
                            "--take-over that you ran after the backup.\n"
+                           "  - If you declare sites, run `hivemind site apply` with each of your "
+                           "files: restrictions that you added after the backup are lost.\n"
                            "  - If a control node was stolen or compromised, rotate both keys: see "
                            "`hivemind help compromised-control-node`.\n");
         note_lost_checks(restore, check);

@@ -1,0 +1,24 @@
+/* HM_SITE_REQUEST_CHANGE (core/wire/site_requests.h). A control node checks the request, commits
+ * it, and then polls each nginx node until that node applies the change. */
+#pragma once
+
+#include <hivemind/module.h>
+
+/* A zeroed struct is valid. */
+struct hm_site_requests {
+    struct hm_pending_sites *items;
+    size_t count;
+};
+
+/* The node must have the cluster's state, and the caller must have authorized the request. */
+void hm_site_requests_on_change(struct hm_site_requests *requests, struct hm_module_ctx *ctx,
+                                const struct hm_role_request *request);
+
+/* The role's hooks, which ignore unknown ids. The tick returns the time of the next tick, or
+ * HM_NEVER. */
+void hm_site_requests_on_written(struct hm_site_requests *requests, struct hm_module_ctx *ctx,
+                                 uint64_t write, const struct hm_reply *reply);
+void hm_site_requests_on_reply(struct hm_site_requests *requests, struct hm_module_ctx *ctx,
+                               uint64_t id, const struct hm_reply *reply);
+hm_ms hm_site_requests_tick(struct hm_site_requests *requests, struct hm_module_ctx *ctx);
+void hm_site_requests_fini(struct hm_site_requests *requests);
