@@ -6,6 +6,7 @@
 struct network {
     struct hm_addr addr;
     unsigned bits;
+    bool is_address; /* listed without a prefix length, which also admits a default gateway */
 };
 
 /* The networks of the keyword `private`, besides the loopback addresses. */
@@ -54,8 +55,7 @@ enum hm_network_match hm_networks_find(struct hm_bytes list, const struct hm_add
 
 /* ---- comparing lists ---- */
 
-/* Consumes and returns the first item of a list that is not empty. */
-static struct hm_bytes take_item(struct hm_bytes *list)
+struct hm_bytes hm_networks_take_item(struct hm_bytes *list)
 {
     const uint8_t *comma = memchr(list->data, ',', list->size);
     struct hm_bytes item = {list->data, comma ? (size_t)(comma - list->data) : list->size};
@@ -72,7 +72,7 @@ static bool includes_network(struct hm_bytes list, const struct network *network
         last.ip[bit / 8] |= (uint8_t)(0x80u >> bit % 8);
     }
     while (list.size) {
-        struct hm_bytes item = take_item(&list);
+        struct hm_bytes item = hm_networks_take_item(&list);
         if (find_in_item(item, &network->addr) >= HM_MATCH_NETWORK &&
             find_in_item(item, &last) >= HM_MATCH_NETWORK) {
             return true;
@@ -101,9 +101,101 @@ static bool includes_item(struct hm_bytes list, struct hm_bytes item)
 bool hm_networks_include(struct hm_bytes list, struct hm_bytes other)
 {
     while (other.size) {
-        if (list.size == 0 || !includes_item(list, take_item(&other))) {
+        if (list.size == 0 || !includes_item(list, hm_networks_take_item(&other))) {
             return false;
         }
     }
     return true;
+}
+
+/* ---- intersecting lists ---- */
+
+/* Returns a new array with the networks of a list. Skips invalid items. */
+static struct network *parse_list(struct hm_bytes list, size_t *count)
+{
+    struct network *networks = NULL;
+    while (list.size) {
+        char text[HM_ADDR_TEXT_BYTES];
+        struct hm_addr addr;
+        int64_t bits;
+        (void)hm_text_copy(hm_networks_take_item(&list), text, sizeof text);
+        if (strcmp(text, "private") == 0) {
+            HM_EACH(private_networks, HM_COUNT(private_networks), network) {
+                HM_APPEND(networks, *count) = *network;
+            }
+            HM_APPEND(networks, *count) = (struct network){{.family = 4, .ip = {127}}, 8};
+            HM_APPEND(networks, *count) = (struct network){{.family = 6, .ip = {[15] = 1}}, 128};
+        } else if (hm_addr_parse(text, 0, &addr)) {
+            HM_APPEND(networks, *count) =
+                (struct network){addr, 8 * (unsigned)hm_addr_ip_bytes(&addr), true};
+        } else if (hm_conf_read_prefix(text, &addr, &bits)) {
+            HM_APPEND(networks, *count) = (struct network){addr, (unsigned)bits};
+        }
+    }
+    return networks;
+}
+
+static bool has_item(struct hm_bytes list, struct hm_bytes item)
+{
+    while (list.size) {
+        if (hm_bytes_equal(hm_networks_take_item(&list), item)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool contains_network(const struct network *outer, const struct network *inner)
+{
+    return outer->bits <= inner->bits &&
+           hm_addr_same_network(&outer->addr, outer->bits, &inner->addr);
+}
+
+static void put_item(struct hm_buf *out, struct hm_bytes item)
+{
+    if (!has_item(hm_buf_view(out), item)) {
+        hm_buf_printf(out, "%s%.*s", out->size ? "," : "", HM_TEXT(item));
+    }
+}
+
+/* Appends the network if it lies within one of `others`. */
+static void put_if_contained(struct hm_buf *out, const struct network *network,
+                             const struct network *others, size_t count)
+{
+    if (!HM_FIND(others, count, other, contains_network(other, network))) {
+        return;
+    }
+    HM_LOCAL(hm_buf, item);
+    hm_buf_append_text(&item, HM_IP_TEXT(&network->addr));
+    if (!network->is_address ||
+        !HM_FIND(others, count, other, other->is_address && contains_network(other, network))) {
+        hm_buf_printf(&item, "/%u", network->bits);
+    }
+    put_item(out, hm_buf_view(&item));
+}
+
+/* Appends the networks of `list` that lie within a network of `other`. */
+static void put_contained(struct hm_buf *out, struct hm_bytes list, struct hm_bytes other)
+{
+    size_t other_count = 0;
+    HM_AUTO_FREE struct network *others = parse_list(other, &other_count);
+    while (list.size) {
+        struct hm_bytes item = hm_networks_take_item(&list);
+        if (has_item(other, item)) {
+            put_item(out, item);
+            continue;
+        }
+        size_t count = 0;
+        HM_AUTO_FREE struct network *networks = parse_list(item, &count);
+        HM_EACH(networks, count, network) {
+            put_if_contained(out, network, others, other_count);
+        }
+    }
+}
+
+/* Two CIDR prefixes are either disjoint or nested. */
+void hm_networks_intersect(struct hm_bytes first, struct hm_bytes second, struct hm_buf *out)
+{
+    put_contained(out, first, second);
+    put_contained(out, second, first);
 }

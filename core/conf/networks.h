@@ -23,3 +23,8 @@ enum hm_network_match hm_networks_find(struct hm_bytes list, const struct hm_add
 /* Returns true if each network of `other` lies within one network of `list`. Invalid items match no
  * address. The time is proportional to the product of the sizes. */
 bool hm_networks_include(struct hm_bytes list, struct hm_bytes other);
+/* Fills the empty `out` with a list that matches an address as well as the worse of two valid lists
+ * does. Empty lists match no address. The time is proportional to the product of the sizes. */
+void hm_networks_intersect(struct hm_bytes first, struct hm_bytes second, struct hm_buf *out);
+/* Consumes and returns the first item of a list that is not empty. */
+struct hm_bytes hm_networks_take_item(struct hm_bytes *list);

@@ -2,6 +2,7 @@
 
 #include "core/conf/networks.h"
 #include "core/service/site_settings.h"
+#include "core/wire/site_requests.h"
 
 #include <hivemind/sites.h>
 
@@ -208,6 +209,31 @@ bool hm_site_declaration_equal(const struct hm_site_declaration *a,
     hm_declared_name_encode(&(struct hm_declared_name){.site = *a}, &first);
     hm_declared_name_encode(&(struct hm_declared_name){.site = *b}, &second);
     return hm_bytes_equal(hm_buf_view(&first), hm_buf_view(&second));
+}
+
+void hm_site_allow_restrict(struct hm_buf *allow, struct hm_bytes other)
+{
+    if (hm_site_allow_is_public(other) || hm_bytes_equal(hm_buf_view(allow), other)) {
+        return;
+    }
+    if (hm_site_allow_is_public(hm_buf_view(allow))) {
+        hm_buf_set(allow, other);
+        return;
+    }
+    HM_LOCAL(hm_buf, common);
+    hm_networks_intersect(hm_buf_view(allow), other, &common);
+    hm_buf_set(allow, hm_buf_view(&common));
+}
+
+const char *hm_site_source_name(unsigned source)
+{
+    static const char *const names[] = {
+        [HM_SITE_SOURCE_DECLARED] = "declared",   [HM_SITE_SOURCE_ANNOUNCED] = "announced",
+        [HM_SITE_SOURCE_LOST] = "lost",           [HM_SITE_SOURCE_RESERVED] = "reserved",
+        [HM_SITE_SOURCE_ALLOWLIST] = "allowlist",
+    };
+    HM_ASSERT(source < HM_COUNT(names));
+    return names[source];
 }
 
 /* ---- records ---- */

@@ -47,6 +47,11 @@ static inline bool hm_site_allow_is_public(struct hm_bytes allow)
     return hm_text_is(allow, HM_ALLOW_ANY);
 }
 
+/* Reduces `allow`, a valid value of that field, to the clients that `other` also admits. */
+void hm_site_allow_restrict(struct hm_buf *allow, struct hm_bytes other);
+/* Returns the name in JSON of a valid enum hm_site_source. */
+const char *hm_site_source_name(unsigned source);
+
 /* Appends the value of the record for a name. The declaration must be valid. */
 void hm_declared_name_encode(const struct hm_declared_name *name, struct hm_buf *out);
 /* Decodes and validates the untrusted value of a record. The lists are allocated in `arena`, and
