@@ -109,59 +109,69 @@ int hm_cli_error(const struct hm_cli *, enum hm_status status, const char *forma
     return hm_status_exit_code(status);
 }
 
-static void copy_reply(struct hm_cli *cli, const struct hm_message *reply, struct hm_cli_reply *out)
+static int open_client(struct hm_cli *cli)
 {
-    if (reply->kind != HM_MSG_answer) {
-        return;
+    int code = EXIT_OK;
+    if (!cli->is_open) {
+        code = hm_client_open(&cli->invocation->client, &cli->invocation->options);
+        cli->is_open = code == EXIT_OK;
     }
-    struct hm_answer answer = reply->answer;
-    hm_buf_set(&cli->reason, answer.reason);
-    hm_put_u8(&cli->reason, 0);
-    *out = (struct hm_cli_reply){.status = (enum hm_status)answer.status,
-                                 .reason = (const char *)cli->reason.data,
-                                 .index = answer.index,
-                                 .body = answer.data.data,
-                                 .size = answer.data.size};
+    return code;
+}
+
+int hm_cli_call_role(struct hm_cli *cli, const char *role, uint32_t number, struct hm_bytes body,
+                     uint32_t wait_ms, struct hm_answer *answer)
+{
+    struct hm_client *client = &cli->invocation->client;
+    uint32_t waits_ms = cli->invocation->options.timeout_ms + wait_ms;
+    /* A forwarding node times out before this command does, so that its reason arrives in time. */
+    struct hm_message message =
+        HM_MSG(role_call, .role = hm_name_of(role), .timeout_ms = waits_ms - waits_ms / 8,
+               .number = number, .body = body);
+    int code = open_client(cli);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    hm_ms end = hm_now_ms() + BUSY_MS;
+    do { /* retry here, because callers such as certbot run the command only once */
+        struct hm_message reply = {.kind = HM_MSG_NONE};
+        hm_arena_clear(&client->arena);
+        enum hm_status status = hm_control_request(&client->control, &message, waits_ms,
+                                                   HM_MSG_answer, &client->arena, &reply);
+        if (reply.kind != HM_MSG_answer) {
+            return hm_print_no_response(status, waits_ms);
+        }
+        *answer = reply.answer;
+    } while (answer->status == HM_BUSY && hm_now_ms() < end &&
+             nanosleep(&(struct timespec){.tv_nsec = BUSY_STEP_MS * 1000000L}, NULL) == 0);
+    return EXIT_OK;
 }
 
 int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t size,
-                   uint32_t wait_ms, struct hm_cli_reply *answer)
+                   uint32_t wait_ms, struct hm_cli_reply *reply)
 {
-    struct hm_invocation *invocation = cli->invocation;
-    uint32_t waits_ms = invocation->options.timeout_ms + wait_ms;
-    /* A forwarding node times out before this command does, so that its reason arrives in time. */
-    struct hm_message message =
-        HM_MSG(role_call, .role = hm_name_of(cli->role), .timeout_ms = waits_ms - waits_ms / 8,
-               .number = number, .body = {body, size});
-    struct hm_message reply = {.kind = HM_MSG_NONE};
-    *answer = (struct hm_cli_reply){.status = HM_UNREACHABLE, .reason = ""};
-    if (!cli->is_open) {
-        int code = hm_client_open(&invocation->client, &invocation->options);
-        if (code != EXIT_OK) {
-            return code;
-        }
-        cli->is_open = true;
+    struct hm_answer answer = {0};
+    *reply = (struct hm_cli_reply){.status = HM_UNREACHABLE, .reason = ""};
+    int code =
+        hm_cli_call_role(cli, cli->role, number, (struct hm_bytes){body, size}, wait_ms, &answer);
+    if (code != EXIT_OK) {
+        return code;
     }
-    int code;
-    hm_ms end = hm_now_ms() + BUSY_MS;
-    do { /* retry here, because callers such as certbot run the command only once */
-        invocation->client.silent_status = HM_BUSY; /* reported after the last retry */
-        code = hm_client_request(&invocation->client, &message, wait_ms, HM_MSG_answer, &reply);
-        invocation->client.silent_status = HM_OK;
-        if (reply.kind == HM_MSG_NONE) {
-            return code;
-        }
-        copy_reply(cli, &reply, answer);
-    } while (answer->status == HM_BUSY && hm_now_ms() < end &&
-             nanosleep(&(struct timespec){.tv_nsec = BUSY_STEP_MS * 1000000L}, NULL) == 0);
+    hm_buf_set(&cli->reason, answer.reason);
+    *reply = (struct hm_cli_reply){.status = (enum hm_status)answer.status,
+                                   .reason = hm_buf_text(&cli->reason),
+                                   .index = answer.index,
+                                   .body = answer.data.data,
+                                   .size = answer.data.size};
     /* Reported only if the command fails, because some commands work without the response. */
-    cli->is_unknown = code == EXIT_OK && answer->status == HM_BAD_BYTES;
+    cli->is_unknown = reply->status == HM_BAD_BYTES;
     if (cli->is_unknown) {
-        code = EXIT_FAILED;
-    } else if (answer->status == HM_BUSY || (code == EXIT_OK && answer->status != HM_OK)) {
-        code = hm_print_status_error((uint16_t)answer->status, hm_bytes_of_text(answer->reason));
+        return EXIT_FAILED;
     }
-    return code;
+    if (reply->status != HM_OK) {
+        return hm_print_status_error(answer.status, hm_bytes_of_text(reply->reason));
+    }
+    return EXIT_OK;
 }
 
 bool hm_cli_confirm(struct hm_cli *cli, const char *plan)

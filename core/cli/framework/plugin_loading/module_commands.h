@@ -21,3 +21,7 @@ struct hm_cli {
 /* Prints the JSON value or the table that the command has built. */
 void hm_cli_flush_output(struct hm_cli *cli);
 void hm_cli_free_output(struct hm_cli *cli);
+/* Like hm_cli_request, but for any role, and a refusal is not an error: returns EXIT_OK if a reply
+ * has arrived. `answer` is valid until the next request. */
+int hm_cli_call_role(struct hm_cli *cli, const char *role, uint32_t number, struct hm_bytes body,
+                     uint32_t wait_ms, struct hm_answer *answer);
