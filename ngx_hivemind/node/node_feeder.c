@@ -252,6 +252,24 @@ static void reply_site_list(struct hm_module_ctx *ctx, uint64_t token)
     hm_module_reply(ctx, token, &reply);
 }
 
+static void reply_effective_rules(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    HM_LOCAL(hm_buf, page);
+    struct hm_bytes names = request->body, line = {0};
+    struct hm_name position;
+    struct hm_reply reply = {
+        .status = HM_BUSY,
+        .reason = hm_bytes_of_text("nginx has not applied the latest changes. Retry later")};
+    publish_routes(only);
+    if (!hm_text_line(&names, &line) || !hm_text_name(&line, &position)) {
+        reply = (struct hm_reply){.status = HM_BAD_ARGUMENT};
+    } else if (only->ready && strtoull(position.text, NULL, 10) <= only->published.position) {
+        hm_site_list_encode_rules(ctx, only->sink.writer->table, names, &page);
+        reply = (struct hm_reply){.body = hm_buf_view(&page)};
+    }
+    hm_module_reply(ctx, request->token, &reply);
+}
+
 static void confirm_split(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     struct hm_bytes value = request->body, line = {0};
@@ -295,6 +313,10 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
     }
     if (request->number == HM_NGINX_REQUEST_SITE_RULES) {
         reply_site_list(ctx, request->token);
+        return;
+    }
+    if (request->number == HM_NGINX_REQUEST_EFFECTIVE_RULES) {
+        reply_effective_rules(ctx, request);
         return;
     }
     if (request->number == HM_NGINX_REQUEST_SPLIT) {
@@ -422,6 +444,7 @@ static const struct hm_request_type requests[] = {
     {HM_NGINX_REQUEST_SWITCH, "select CA", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_RENEW, "renew", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_SITE_RULES, "list site rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_EFFECTIVE_RULES, "export site rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_SPLIT, "confirm split", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_POSITION, "confirm position", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_TRAFFIC, "report traffic", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},

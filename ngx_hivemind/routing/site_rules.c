@@ -281,12 +281,23 @@ bool hm_site_is_closed(const struct hm_site *site)
     return site->status == HM_BUSY || strstr(site->rules, ALLOWLIST);
 }
 
+bool hm_site_next_allowlist(const struct hm_site *site, size_t *cursor, struct hm_bytes *list)
+{
+    const char *line = strstr(site->rules + *cursor, ALLOWLIST);
+    if (!line) {
+        return false;
+    }
+    const char *start = line + strlen(ALLOWLIST);
+    *list = (struct hm_bytes){(const uint8_t *)start, strcspn(start, "\n")};
+    *cursor = (size_t)(start - site->rules) + list->size;
+    return true;
+}
+
 bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool by_itself)
 {
     bool allows = site->status != HM_BUSY;
-    for (const char *at = site->rules; allows && (at = strstr(at, ALLOWLIST));) {
-        at += strlen(ALLOWLIST);
-        struct hm_bytes list = {(const uint8_t *)at, strcspn(at, "\n")};
+    struct hm_bytes list;
+    for (size_t cursor = 0; allows && hm_site_next_allowlist(site, &cursor, &list);) {
         allows = hm_networks_find(list, addr) >= (by_itself ? HM_MATCH_ADDRESS : HM_MATCH_NETWORK);
     }
     return allows;

@@ -108,6 +108,8 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
 
 /* Returns true if the site has an allowlist. */
 bool hm_site_is_closed(const struct hm_site *site);
+/* Iterates over the allowlists, as views. Start with `*cursor` 0. Returns false at the end. */
+bool hm_site_next_allowlist(const struct hm_site *site, size_t *cursor, struct hm_bytes *list);
 /* Returns true if every allowlist of the site contains `addr`. With `by_itself`, the address
  * must be listed individually, not as part of a network. */
 bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool by_itself);

@@ -569,7 +569,7 @@ def test_site_list():
             with urllib.request.urlopen(f"http://127.0.0.1:{api}/nginx/{name}", timeout=30) as reply:
                 return json.load(reply)
 
-        assert get("sites") == {"sites": [], "retained": [], "omitted": 0} and get("certificates") == []
+        assert get("sites") == {"sites": [], "unowned": [], "retained": [], "omitted": 0} and get("certificates") == []
         announce(host, "shop", 8080, "--vhost", SHOP, "--route", "/api=api,strip", "--allow-from", "10.0.0.0/8")
         assert get("sites") == {**examples["sites"], "retained": []}, get("sites")
         assert "still restricted" in announce(host, "shop", 8080, "--vhost", SHOP, "--redirect", WIKI, code=1)
