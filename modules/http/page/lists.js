@@ -93,9 +93,19 @@ function makeCell(label, lines, unset = "–") {
     return make("td", {"data-label": label}, make("div", {}, ...lines.map(parts => make("div", {}, ...parts))));
 }
 
-function makeSiteCells({site, service, routes, redirect, allowlists, certificate}) {
+const RULE_SOURCES = {declared: "declaration", announced: "tags", lost: "retained rules", reserved: "stored allowlist", allowlist: "stored allowlist"};
+const describeNetworks = list => list.replaceAll(",", ", ") || "no client";
+
+/* An nginx node of release 1.2 reports no `source`. */
+function describeRuleSource({site, source = "announced"}, sitesWithRetainedRules) {
+    if (source === "announced" && sitesWithRetainedRules.has(site)) return "tags, retained rules";
+    return RULE_SOURCES[source] || source;
+}
+
+function makeSiteCells({site, service, routes, redirect, allowlists, restrictions = [], source, certificate}) {
     const address = `${certificate?.isValid ? "https:" : "http:"}//${site}/`;
-    const networks = allowlists.map((list, i) => [i ? "and " : "", name(list.replaceAll(",", ", ") || "no client")]);
+    const networks = allowlists.map((list, i) => [i ? "and " : "", name(describeNetworks(list))]);
+    for (const {prefix, allowlist} of restrictions) networks.push([make("code", {}, name(prefix)), ": ", name(describeNetworks(allowlist))]);
     const expiry = certificate ? [[mark(certificate.state), make("span", {class: certificate.state === "ok" ? "" : certificate.state}, certificate.text)]] : [];
     if (certificate?.detail) expiry.push([make("span", {class: "soft"}, name(certificate.detail))]);
     return [make("th", {scope: "row"}, /^[\w.-]+$/.test(site) ? make("a", {href: address}, site) : name(site)),
@@ -103,6 +113,7 @@ function makeSiteCells({site, service, routes, redirect, allowlists, certificate
         makeCell("Routes", routes.map(route => [make("code", {}, name(route.prefix)), " → ", link("service", route.service), route.strip ? " (without the prefix)" : ""])),
         makeCell("Redirect", redirect ? [[name(redirect)]] : []),
         makeCell("Allowlist", networks, "any client"),
+        makeCell("Rules from", [[source]]),
         makeCell("Certificate", expiry, "none")];
 }
 
@@ -127,7 +138,9 @@ function showTable(list, rows, keyOf, makeCells, note = "") {
 function showTables() {
     const certificatesByName = new Map();
     for (const one of data.certificates || []) certificatesByName.set(one.site, [...certificatesByName.get(one.site) || [], one]);
-    const sites = (data.sites?.sites || []).map(one => ({...one, certificate: describeCertificate(one.site, certificatesByName)}));
+    const retained = new Set((data.sites?.retained || []).map(one => one.site));
+    const sites = [...data.sites?.sites || [], ...data.sites?.unowned || []].map(one => ({...one,
+        source: describeRuleSource(one, retained), certificate: describeCertificate(one.site, certificatesByName)}));
     showTable("sites", sorted(sites, one => `${rank(one.certificate?.state || "ok")} ${one.site}`), one => one.site, makeSiteCells,
         data.sites?.omitted ? `, and ${data.sites.omitted.toLocaleString("en")} not listed` : "");
     showTable("vips", sorted(data.vips || [], one => `${one.host ? 1 : 0} ${one.address}`), one => one.address, makeVipCells);

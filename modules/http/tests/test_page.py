@@ -295,9 +295,9 @@ def test_sites_and_vips(node, browser):
     browser.until("$('sites')?.hidden === false && !$('vips').hidden", 10)
     wildcard, own = (one["until"] for one in node.plugin_lists["/nginx/certificates"])
     assert read_table(browser, "sites") == [
-        ["api.corp.internal", "api", "–", "–", "10.0.0.0/8", f"{wildcard} (in 61 days)"],
-        ["shop.corp.internal", "web", "/api → api\n/search → search", "–", "any client", f"{wildcard} (in 61 days)"],
-        ["www.shop.corp.internal", "web", "–", "shop.corp.internal", "any client", f"{own} (in 47 days)"]]
+        ["api.corp.internal", "api", "–", "–", "10.0.0.0/8", "tags", f"{wildcard} (in 61 days)"],
+        ["shop.corp.internal", "web", "/api → api\n/search → search", "–", "any client", "tags", f"{wildcard} (in 61 days)"],
+        ["www.shop.corp.internal", "web", "–", "shop.corp.internal", "any client", "tags", f"{own} (in 47 days)"]]
     assert read_table(browser, "vips") == [["10.0.2.100", "postgres", "postgres-1"]]
 
     markup = "<img src=x onerror=alert(1)>"
@@ -308,14 +308,21 @@ def test_sites_and_vips(node, browser):
     node.happen("user_event", "web-1", "deploy")
     browser.until("$('vips').innerText.includes('no holder') && $('sites-count').innerText == '5'")
     rows = read_table(browser, "sites")
-    assert rows[0][0] == "www.shop.corp.internal" and rows[0][5].startswith("expired"), "the problem is listed first"
+    assert rows[0][0] == "www.shop.corp.internal" and rows[0][6].startswith("expired"), "the problem is listed first"
     assert rows[1][4] == f"{markup}\nand no client" and browser.run("document.querySelectorAll('main img').length") == 0, rows
-    assert rows[2][5] == "none", "a wildcard certificate covers only one label"
+    assert rows[2][6] == "none", "a wildcard certificate covers only one label"
     for width in (360, 800, 1280):
         browser.resize(width, 800)
         browser.until(f"document.documentElement.scrollWidth <= {width}", 10)
     browser.run("$('find').value = '/search'; $('find').dispatchEvent(new Event('input'))")
     assert browser.text("#sites-count") == "1 of 5" and browser.run("$('vips').hidden")
+
+    node.plugin_lists["/nginx/sites"]["sites"][1].update(source="declared", restrictions=[{"prefix": "/api", "allowlist": "private"}])
+    node.plugin_lists["/nginx/sites"]["unowned"] = [{**make_site("zoo.corp.internal", "", allowlists=["private"]), "source": "allowlist"}]
+    node.happen("user_event", "web-1", "deploy")
+    browser.run("$('find').value = 'private'; $('find').dispatchEvent(new Event('input'))")
+    browser.until("$('sites-count').innerText == '2 of 6'")
+    assert [row[4:6] for row in read_table(browser, "sites")] == [["/api: private", "declaration"], ["private", "stored allowlist"]]
 
 
 @with_page(company_with_sites)
