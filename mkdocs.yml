@@ -44,6 +44,7 @@ nav:
           - Canary and blue-green deployments: how-to/canary-and-blue-green.md
           - Live traffic: how-to/live-traffic.md
           - Sticky sessions: how-to/sticky-sessions.md
+          - Declared sites: how-to/declared-sites.md
           - Path routing: how-to/path-routing.md
           - HTTPS backends: how-to/https-backends.md
           - gRPC: how-to/grpc.md

@@ -3,7 +3,8 @@
 #pragma once
 
 enum hm_site_request {
-    /* The body is empty, or the last name of the previous page. Returns a message sites_page. */
+    /* The body is empty, or the last name of the previous page. Returns a message sites_page.
+     * The index of the reply is the node's position in the feed `state`. */
     HM_SITE_REQUEST_LIST = 64,
     /* The body is a message sites_command. Returns a message sites_report, also if the change is
      * refused or is not committed in time. The request itself fails if it is malformed or not
@@ -12,6 +13,9 @@ enum hm_site_request {
      * Except in a dry run, a command without changes is also committed. Afterward, the listing of
      * the same control node reflects all earlier changes. */
     HM_SITE_REQUEST_CHANGE,
+    /* The body is a message sites_command. Returns a warning in each line, for the declared sites
+     * and routes that no instance would serve. */
+    HM_SITE_REQUEST_REVIEW,
 };
 
 /* The limits of a sites_command: its encoded size, and its timeout. */

@@ -25,4 +25,11 @@ static const struct hm_cli_command *const top_level[] = {&hm_command_split, &hm_
                                                          NULL};
 
 const struct hm_commands hm_control_commands = {
-    .abi = HM_ABI, .top_level = top_level, .internal = commands};
+    .abi = HM_ABI,
+    .name = "site",
+    .help = "declare the routes and allowlists of sites in a file",
+    .doc = "Manage declared sites, whose rules do not depend on the instances that are running.",
+    .list = hm_site_commands,
+    .top_level = top_level,
+    .internal = commands,
+};

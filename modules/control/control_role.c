@@ -9,6 +9,7 @@
 #include "modules/control/control_settings.h"
 #include "modules/control/declared_sites/site_listing.h"
 #include "modules/control/declared_sites/site_requests.h"
+#include "modules/control/declared_sites/site_review.h"
 #include "modules/control/retained_review.h"
 #include "modules/control/setting_review.h"
 #include "modules/control/shared_ports.h"
@@ -24,10 +25,12 @@ struct control_role {
 };
 
 static const struct hm_request_type request_types[] = {
-    /* These two handlers are stricter than HM_ACCESS_COMMAND, which admits every DNS server. */
+    /* The handlers that change or review splits and sites are stricter than HM_ACCESS_COMMAND,
+       which admits every DNS server. */
     {HM_SPLIT_REQUEST_SET, "split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SITE_REQUEST_CHANGE, "change sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SITE_REQUEST_LIST, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_SITE_REQUEST_REVIEW, "review sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_LIST, "list splits", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SHARED_PORTS_REQUEST, "review ports", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
@@ -79,6 +82,11 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
     case HM_SITE_REQUEST_CHANGE:
         if (hm_role_messages_authorize_control(ctx, request)) {
             handle_with_state(ctx, request, change_sites);
+        }
+        break;
+    case HM_SITE_REQUEST_REVIEW:
+        if (hm_role_messages_authorize_control(ctx, request)) {
+            handle_with_state(ctx, request, hm_site_review_on_request);
         }
         break;
     case HM_SITE_REQUEST_LIST:

@@ -273,6 +273,6 @@ bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce
 bool hm_http_is_in_scope(struct hm_http_call *call)
 {
     const struct hm_http_route *route = call->route;
-    return hm_http_reads(route->method) || route->raw ||
+    return hm_http_reads(route->method) || route->raw || route->checks_scope ||
            hm_http_covers(call, route->subject ? hm_conf_text(call->values, route->subject) : NULL);
 }

@@ -176,7 +176,7 @@ static bool add_body(struct hm_conf *conf, struct hm_bytes body, struct hm_conf_
     return why->size == 0;
 }
 
-static void report_errors(const struct hm_conf_errors *errors, struct hm_buf *why)
+void hm_http_describe_errors(const struct hm_conf_errors *errors, struct hm_buf *why)
 {
     for (size_t i = 0; i < errors->count; i++) {
         const struct hm_conf_error *error = &errors->items[i];
@@ -197,7 +197,7 @@ struct hm_conf *hm_http_routes_read(const struct hm_http_route *route,
     add_url(conf, route, target, &errors);
     if ((body.size == 0 || add_body(conf, body, &errors, why)) &&
         hm_conf_finish(conf, &errors) != HM_OK) {
-        report_errors(&errors, why);
+        hm_http_describe_errors(&errors, why);
     }
     if (why->size) {
         hm_conf_free(conf);

@@ -18,6 +18,7 @@ struct hm_http_route {
     const char *subject; /* parameter that a scope is compared with; NULL: none */
     /* The handler reads the body itself, and calls hm_http_covers for the services in it. */
     bool raw;
+    bool checks_scope; /* the handler compares the token's scope with everything that it changes */
     bool is_unaudited; /* application data, whose many writes would flood the audit log */
     const char *help;  /* a sentence without the final period */
     /* The parameters in the path, in the query of the URL, and in the body, which is one JSON
@@ -54,3 +55,5 @@ const struct hm_http_route *hm_http_routes_find(const struct hm_http_route *cons
 struct hm_conf *hm_http_routes_read(const struct hm_http_route *route,
                                     const struct hm_http_target *target, struct hm_bytes body,
                                     struct hm_buf *why);
+/* Appends the errors in the parameters of a request, separated by semicolons. */
+void hm_http_describe_errors(const struct hm_conf_errors *errors, struct hm_buf *why);

@@ -6,5 +6,6 @@ subdir('nginx_config')
 subdir('installed_software')
 subdir('diagnosis')
 subdir('provisioning')
+subdir('sites')
 module_support_libs = [role_support_lib, connection_probe_lib, dns_protocol_lib, machine_inspection_lib, nginx_config_lib, problems_lib,
-  diagnosis_lib, provisioning_lib]
+  diagnosis_lib, provisioning_lib, sites_lib]

@@ -14,7 +14,7 @@ if [ $# = 2 ]; then
     count=0
     cp -r "$2" "$place/examples"
     for file in "$place"/examples/*.yaml "$place"/examples/*/*.yaml; do
-        if [[ $file = */compose.yaml ]]; then continue; fi
+        if [[ $file = */compose.yaml || $file = */sites.yaml ]]; then continue; fi # these files configure no node
         sed -i "s|/etc/hivemind/|$place/|; s|/tmp/hivemind-demo/|$place/|" "$file"
         "${hivemind[@]}" check-config "$file"
         count=$((count + 1))

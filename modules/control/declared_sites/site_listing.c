@@ -1,5 +1,6 @@
 #include "modules/control/declared_sites/site_listing.h"
 
+#include "core/node/module_sites.h"
 #include "core/state/declared_sites.h"
 
 /* A page ends with the site that reaches one of these limits. */
@@ -71,5 +72,8 @@ void hm_site_listing_on_request(struct hm_module_ctx *ctx, const struct hm_role_
     }
     page->last = name.size == 0;
     hm_message_encode(&body, &message);
-    hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
+    hm_module_reply(
+        ctx, request->token,
+        &(struct hm_reply){.index = hm_state_view(hm_module_state_machine(ctx))->state_position,
+                           .body = hm_buf_view(&body)});
 }

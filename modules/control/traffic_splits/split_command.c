@@ -2,6 +2,7 @@
 #include "core/cli/framework/plugin_loading/module_commands.h"
 #include "core/service/traffic_split.h"
 #include "modules/control/commands.h"
+#include "modules/control/nginx_report.h"
 
 #include <hivemind/json.h>
 
@@ -22,16 +23,6 @@ static struct hm_split read_shares(json_t *shares)
         (void)!hm_split_add(&split, hm_buf_view(&text), &why);
     }
     return split;
-}
-
-static void join_names(json_t *names, struct hm_buf *out)
-{
-    size_t i;
-    json_t *name;
-    json_array_foreach(names, i, name) {
-        hm_buf_printf(out, "%s%s", i ? ", " : "",
-                      json_is_string(name) ? json_string_value(name) : "");
-    }
 }
 
 static void add_json(struct hm_cli *cli, const json_t *json)
@@ -74,7 +65,7 @@ static int list_splits(struct hm_cli *cli, const char *service)
         HM_LOCAL(hm_buf, unavailable);
         struct hm_split split = read_shares(json_object_get(item, "shares"));
         hm_split_describe(&split, &shares);
-        join_names(json_object_get(item, "unavailable"), &unavailable);
+        hm_join_json_names(json_object_get(item, "unavailable"), &unavailable);
         if (listed++ == 0) {
             hm_cli_table(cli, headings);
         }
@@ -124,9 +115,7 @@ static void join_excluded_sites(json_t *report, struct hm_buf *out)
 static void print_warnings(struct hm_cli *cli, json_t *report)
 {
     HM_LOCAL(hm_buf, vhosts);
-    HM_LOCAL(hm_buf, failed);
     join_excluded_sites(report, &vhosts);
-    join_names(json_object_get(report, "failed"), &failed);
     if (vhosts.size) {
         hm_cli_print(cli,
                      "  warning: no healthy instance with a listed tag serves %s, so clients get "
@@ -139,12 +128,7 @@ static void print_warnings(struct hm_cli *cli, json_t *report)
                      "  warning: only some instances have --backend-https, but nginx now uses "
                      "HTTPS for all of them. Requests to an instance without HTTPS get status 502");
     }
-    if (failed.size) {
-        hm_cli_print(cli,
-                     "  warning: these failed nginx nodes are not counted: %s. If such a node "
-                     "still serves clients, it uses its last split until it rejoins",
-                     hm_buf_text(&failed));
-    }
+    hm_nginx_warn_of_failed(cli, report, "split");
 }
 
 static int print_report(struct hm_cli *cli, const char *service, const struct hm_split *split,
@@ -152,7 +136,6 @@ static int print_report(struct hm_cli *cli, const char *service, const struct hm
 {
     HM_LOCAL(hm_buf, shares);
     HM_LOCAL(hm_buf, undo);
-    HM_LOCAL(hm_buf, names);
     struct hm_split previous = read_shares(json_object_get(report, "previous"));
     json_t *missing = json_object_get(report, "missing");
     long long total = json_integer_value(json_object_get(report, "total"));
@@ -170,16 +153,7 @@ static int print_report(struct hm_cli *cli, const char *service, const struct hm
     }
     print_warnings(cli, report);
     add_json(cli, report);
-    if (json_array_size(missing) == 0) {
-        return EXIT_OK;
-    }
-    hm_cli_flush_output(cli);
-    join_names(missing, &names);
-    return hm_cli_error(cli, HM_TIMEOUT,
-                        "the change is committed, but these nginx nodes have not applied it: %s. "
-                        "They apply it when they reach the cluster; repeat the command to wait "
-                        "again",
-                        hm_buf_text(&names));
+    return hm_nginx_report_missing(cli, report);
 }
 
 static int change_split(struct hm_cli *cli, const char *service, const struct hm_split *split)

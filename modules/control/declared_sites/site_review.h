@@ -1,0 +1,7 @@
+/* Finds the services of new declarations that have no instance, which often reveals a typo. */
+#pragma once
+
+#include <hivemind/module.h>
+
+/* Replies to HM_SITE_REQUEST_REVIEW. The node must have the cluster's state. */
+void hm_site_review_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request);

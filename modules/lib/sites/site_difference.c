@@ -1,0 +1,132 @@
+#include "modules/lib/sites/site_difference.h"
+
+#include "core/conf/networks.h"
+#include "core/output/json.h"
+#include "core/service/site_settings.h"
+
+/* ---- rules as lines ---- */
+
+static void describe_route(const struct hm_declared_route *route, struct hm_buf *out)
+{
+    hm_buf_append(out, route->prefix.data, route->prefix.size);
+    if (route->service.size) {
+        hm_buf_printf(out, " -> %s", route->service.text);
+    }
+    if (route->strip) {
+        hm_buf_append_text(out, " (strip)");
+    }
+    hm_buf_printf(out, ", allow %.*s", HM_TEXT(hm_site_spell_allow(route->allow)));
+}
+
+static void add_rule(json_t *rules, const char *kind, struct hm_bytes value)
+{
+    HM_LOCAL(hm_buf, line);
+    hm_buf_printf(&line, "%s %.*s", kind, HM_TEXT(value));
+    json_object_set_new(rules, hm_buf_text(&line), json_true());
+}
+
+/* Returns a new object whose keys are the rules. `site` may be NULL. */
+static json_t *collect_rules(const struct hm_site_declaration *site)
+{
+    json_t *rules = json_object();
+    if (!site) {
+        return rules;
+    }
+    if (site->service.size) {
+        add_rule(rules, "service", hm_name_bytes(&site->service));
+    }
+    add_rule(rules, "allow", hm_site_spell_allow(site->allow));
+    HM_EACH(site->exclusive, site->exclusive_count, service) {
+        add_rule(rules, "exclusive", hm_name_bytes(&service->name));
+    }
+    HM_EACH(site->redirects, site->redirects_count, redirect) {
+        add_rule(rules, "redirect from", redirect->name);
+    }
+    HM_EACH(site->routes, site->routes_count, route) {
+        HM_LOCAL(hm_buf, text);
+        describe_route(route, &text);
+        add_rule(rules, "route", hm_buf_view(&text));
+    }
+    return rules;
+}
+
+static void list_extra_rules(json_t *rules, const json_t *other, char sign, json_t *lines)
+{
+    const char *rule;
+    json_t *value;
+    json_object_foreach(rules, rule, value) {
+        if (!json_object_get(other, rule)) {
+            json_array_append_new(lines, json_sprintf("%c %s", sign, rule));
+        }
+    }
+}
+
+json_t *hm_site_list_differences(const struct hm_site_declaration *before,
+                                 const struct hm_site_declaration *after)
+{
+    json_auto_t *old_rules = collect_rules(before);
+    json_auto_t *new_rules = collect_rules(after);
+    json_t *lines = json_array();
+    list_extra_rules(old_rules, new_rules, '-', lines);
+    list_extra_rules(new_rules, old_rules, '+', lines);
+    return lines;
+}
+
+/* ---- access ---- */
+
+bool hm_site_allow_includes(struct hm_bytes allow, struct hm_bytes other)
+{
+    if (hm_site_allow_is_public(allow) || hm_bytes_equal(allow, other)) {
+        return true;
+    }
+    return !hm_site_allow_is_public(other) && hm_networks_include(allow, other);
+}
+
+static bool selects_backend(const struct hm_declared_route *route, struct hm_bytes path)
+{
+    return route->service.size && hm_path_has_prefix(path, route->prefix);
+}
+
+/* Sets the empty `allow` to the clients that may request the literal `path`. */
+static void find_clients(const struct hm_site_declaration *site, struct hm_bytes path,
+                         struct hm_buf *allow)
+{
+    hm_buf_set(allow, site->allow);
+    HM_EACH(site->routes, site->routes_count, route) {
+        if (hm_path_has_prefix(path, route->prefix) &&
+            !HM_FIND(site->routes, site->routes_count, nested,
+                     nested->prefix.size > route->prefix.size && selects_backend(nested, path))) {
+            hm_site_allow_restrict(allow, route->allow);
+        }
+    }
+}
+
+static void compare_access(const struct hm_site_declaration *before,
+                           const struct hm_site_declaration *after, struct hm_bytes path,
+                           json_t *opened)
+{
+    HM_LOCAL(hm_buf, old_clients);
+    HM_LOCAL(hm_buf, new_clients);
+    find_clients(before, path, &old_clients);
+    find_clients(after, path, &new_clients);
+    if (!hm_site_allow_includes(hm_buf_view(&old_clients), hm_buf_view(&new_clients))) {
+        json_array_append_new(opened, hm_json_text(path));
+    }
+}
+
+json_t *hm_site_list_opened_paths(const struct hm_site_declaration *before,
+                                  const struct hm_site_declaration *after)
+{
+    json_t *opened = json_array();
+    compare_access(before, after, hm_bytes_of_text("/"), opened);
+    HM_EACH(before->routes, before->routes_count, route) {
+        compare_access(before, after, route->prefix, opened);
+    }
+    HM_EACH(after->routes, after->routes_count, route) {
+        if (!HM_FIND(before->routes, before->routes_count, old,
+                     hm_bytes_equal(old->prefix, route->prefix))) {
+            compare_access(before, after, route->prefix, opened);
+        }
+    }
+    return opened;
+}

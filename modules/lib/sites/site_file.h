@@ -1,0 +1,44 @@
+/* The format of a site file (docs/how-to/declared-sites.md), in YAML and in JSON. */
+#pragma once
+
+#include "core/conf/tree.h"
+#include "core/service/site_declaration.h"
+
+#include <jansson.h>
+
+/* The value of `allow` that admits no client. A declaration stores it as an empty list. */
+#define HM_SITE_ALLOW_NONE "none"
+
+/* The keys of one site, and of a whole file. */
+extern const struct hm_conf_schema hm_site_schema, hm_site_file_schema;
+
+/* Valid and sorted declarations. A zeroed struct is an empty file. */
+struct hm_site_file {
+    struct hm_site_declaration *sites;
+    size_t count;
+    uint32_t *lines; /* the line on which each site begins; NULL unless the file was parsed */
+    struct hm_arena arena;
+};
+
+/* Fills the empty `file` from the list `sites` in `root`, which hm_conf_finish has accepted. The
+ * file borrows nothing. Returns false after adding to `errors`; the file must then only be freed.
+ */
+HM_MUST_USE bool hm_site_file_read(struct hm_site_file *file, const struct hm_conf_node *root,
+                                   struct hm_conf_errors *errors);
+/* Likewise for untrusted YAML or JSON text. `name` is the name of the file in the errors. */
+HM_MUST_USE bool hm_site_file_parse(struct hm_site_file *file, const char *name,
+                                    struct hm_bytes text, struct hm_conf_errors *errors);
+void hm_site_file_fini(struct hm_site_file *file);
+
+/* Appends YAML that hm_site_file_parse reads as the same declarations. */
+void hm_site_file_write(const struct hm_site_file *file, struct hm_buf *out);
+/* Return the same content as a new JSON object. */
+json_t *hm_site_file_to_json(const struct hm_site_file *file);
+json_t *hm_site_to_json(const struct hm_site_declaration *site);
+
+/* Returns the field `allow` of a site or a route as a file spells it, without the brackets. */
+struct hm_bytes hm_site_spell_allow(struct hm_bytes allow);
+/* Returns true if the site or one of its routes denies some clients. */
+bool hm_site_has_allowlist(const struct hm_site_declaration *site);
+/* Returns a NUL-terminated copy of a virtual host in lower case. */
+struct hm_bytes hm_site_copy_name(struct hm_arena *arena, const char *text);
