@@ -1,18 +1,28 @@
 #include "core/state/feature_gate.h"
 
 #include "core/base/memory.h"
+#include "core/state/feature_hold.h"
+
+uint32_t hm_feature_minor_release(uint32_t level)
+{
+    return level - HM_FEATURE_1_0; /* each release of 1.x adds one feature level */
+}
+
+void hm_outdated_members_add(struct hm_outdated_members *list, const struct hm_name *name)
+{
+    list->total++;
+    if (list->names_count < HM_OLDER_NAMES_MAX) {
+        list->names[list->names_count++].name = *name;
+    }
+}
 
 struct hm_outdated_members hm_outdated_members_find(const struct hm_members *members,
                                                     uint32_t level)
 {
-    struct hm_outdated_members list = {0};
+    struct hm_outdated_members list = {.is_held = hm_feature_hold_find_member(members) != NULL};
     HM_EACH(members->items, members->count, member) {
-        if ((*member)->feature >= level) {
-            continue;
-        }
-        list.total++;
-        if (list.names_count < HM_OLDER_NAMES_MAX) {
-            list.names[list.names_count++].name = (*member)->name;
+        if (hm_member_supported_level(*member) < level) {
+            hm_outdated_members_add(&list, &(*member)->name);
         }
     }
     return list;
@@ -41,9 +51,16 @@ void hm_outdated_members_print(const struct hm_outdated_members *list, struct hm
 void hm_outdated_members_explain(const struct hm_outdated_members *list, uint32_t level,
                                  const char *what, struct hm_buf *why)
 {
-    /* Each release of 1.x adds one feature level. */
+    if (list->is_held && list->names_count == 0) {
+        hm_buf_printf(
+            why,
+            "%s requires feature level %u, but the upgrade to release 1.%u is on hold; to "
+            "end the hold, run `hivemind upgrade finalize`",
+            what, level, hm_feature_minor_release(level));
+        return;
+    }
     hm_buf_printf(why, "%s requires release 1.%u on all members, but ", what,
-                  level - HM_FEATURE_1_0);
+                  hm_feature_minor_release(level));
     if (list->names_count == 0) {
         hm_buf_append_text(why, "the control plane has not confirmed the upgrade yet; try again in "
                                 "a few seconds");
@@ -52,6 +69,9 @@ void hm_outdated_members_explain(const struct hm_outdated_members *list, uint32_
     hm_outdated_members_print(list, why);
     hm_buf_append_text(why, list->total == 1 ? " runs an older release; upgrade that node first"
                                              : " run an older release; upgrade those nodes first");
+    if (list->is_held) {
+        hm_buf_append_text(why, ", and then end the hold with `hivemind upgrade finalize`");
+    }
 }
 
 bool hm_state_refuses_feature(const struct hm_state *state, uint32_t level, const char *what,

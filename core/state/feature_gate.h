@@ -3,16 +3,22 @@
 
 #include "core/state/state.h"
 
+/* Returns the N of the release 1.N that introduced `level`. */
+uint32_t hm_feature_minor_release(uint32_t level);
+
 /* The members that lack a feature level. A zeroed struct is an empty list. */
 struct hm_outdated_members {
     uint32_t total;       /* number of such members; >= names_count */
     uint32_t names_count; /* <= HM_OLDER_NAMES_MAX */
     struct hm_label names[HM_OLDER_NAMES_MAX];
+    bool is_held; /* the operator holds the level, so upgrading these members is not enough */
 };
 
 /* Returns the members of the table that support less than `level`. Visits every member. */
 struct hm_outdated_members hm_outdated_members_find(const struct hm_members *members,
                                                     uint32_t level);
+/* Counts a member, and stores its name if the list has space. */
+void hm_outdated_members_add(struct hm_outdated_members *list, const struct hm_name *name);
 /* Removes a name from the list, ignoring case. Does nothing if the list lacks the name. */
 void hm_outdated_members_remove(struct hm_outdated_members *list, const struct hm_name *name);
 /* Appends the names, as in "a, b and 3 more". */

@@ -1,6 +1,7 @@
 /* Membership rules: the requests to bootstrap or recover a cluster, to join and to leave. A refusal
  * has a status and states a fact. The node that made the request adds the advice. */
 #include "core/state/authorization_rules.h"
+#include "core/state/feature_hold.h"
 #include "core/state/outage_rules.h"
 #include "core/state/rule_retention.h"
 #include "core/state/scopes.h"
@@ -133,10 +134,21 @@ static bool has_its_name(const struct hm_view *view, const struct hm_member *req
            hm_name_equal_nocase(&authorization.name, &requester->name);
 }
 
+/* Returns the joiner's record. A control node that was offline when the upgrade was finalized still
+ * reports the held level, and must not be mistaken for an older release. */
+static struct hm_member read_joiner(const struct hm_state *state, const struct hm_member *joiner)
+{
+    if (state->feature >= HM_FEATURE_1_3 && joiner->feature < state->feature) {
+        return hm_feature_hold_strip(joiner);
+    }
+    return *joiner;
+}
+
 void hm_decide_join(struct hm_state *state, const struct hm_request_join *request,
                     struct hm_outcome *out)
 {
-    struct hm_member allowed = request->member;
+    const struct hm_member joiner = read_joiner(state, &request->member);
+    struct hm_member allowed = joiner;
     const struct hm_member *requester = &allowed;
     struct hm_role_set roles;
     const struct hm_members *members = &state->view.members;
@@ -159,7 +171,7 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
             out, HM_BAD_ARGUMENT,
             "a member must have an ID, an address, and a name that is a valid DNS label");
     } else if (!has_its_name(&state->view, requester) ||
-               !hm_authorization_restrict(&state->view, &request->member, &roles, &allowed)) {
+               !hm_authorization_restrict(&state->view, &joiner, &roles, &allowed)) {
         hm_state_refuse(out, HM_REMOVED, "the node's key is not authorized for the name %s",
                         requester->name.text);
     } else if (holder && !hm_id_equal(&holder->id, &requester->id)) {

@@ -55,6 +55,7 @@ uint32_t hm_members_number(const struct hm_member *member);
 #define HM_MEMBER_CARRIES_STATE  1u
 #define HM_MEMBER_CONSUMES       2u
 #define HM_MEMBER_LEAVES_CONTROL 4u /* leaves the control role when another node replaces it */
+#define HM_MEMBER_HOLDS_LEVEL    8u /* supports the level after `feature`; see feature_hold.h */
 
 bool hm_member_has_role(const struct hm_member *member, const char *role);
 /* Returns the member in a joined, changed, left or failed event; NULL for any other event. */

@@ -20,7 +20,7 @@ const struct hm_command hm_command_control = {
     .listed_before = "metrics",
 };
 
-static const struct hm_command *const commands[] = {&hm_command_control, NULL};
+static const struct hm_command *const commands[] = {&hm_command_control, &hm_command_upgrade, NULL};
 static const struct hm_cli_command *const top_level[] = {&hm_command_split, &hm_command_traffic,
                                                          NULL};
 

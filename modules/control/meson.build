@@ -25,6 +25,7 @@ module = {
     'traffic_figures/traffic_sums.c',
     'traffic_splits/split_command.c',
     'traffic_splits/split_requests.c',
+    'upgrade_command.c',
   ),
   'dependencies': [connection_probe, jansson, site_operations, sodium],
   'exports': ['commands'],

@@ -3,6 +3,7 @@
 #include "core/base/words.h"
 #include "core/node/control/restore.h"
 #include "core/node/runtime/data_directory.h"
+#include "core/state/feature_hold.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/limits.h"
 #include "modules/doctor/checks.h"
@@ -410,7 +411,14 @@ void hm_check_split_brain(struct hm_doctor *doctor)
 void hm_check_releases(struct hm_doctor *doctor)
 {
     const char *older = hm_doctor_status_field(doctor, "control.older");
+    const char *hold = hm_doctor_status_field(doctor, HM_HOLD_STATUS_FIELD);
     struct hm_name on = {0};
+    if (hold) {
+        hm_doctor_note(doctor,
+                       "%s, so you can reinstall that release, and newer features are unavailable. "
+                       "To end the hold, run `hivemind upgrade finalize`",
+                       hold);
+    }
     if (older) {
         hm_doctor_problem(
             doctor,

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -192,6 +193,18 @@ static bool runs_release(const struct hm_message *reply, const char *prefix)
                        hm_bytes_has_prefix(field->value, hm_bytes_of_text(prefix)));
 }
 
+static uint32_t read_level(const struct hm_message *status_reply)
+{
+    for (uint32_t level = HM_FEATURE_1_0; level < HM_FEATURE_LEVEL; level++) {
+        char prefix[16];
+        snprintf(prefix, sizeof prefix, "1.%u.", level - HM_FEATURE_1_0);
+        if (runs_release(status_reply, prefix)) {
+            return level;
+        }
+    }
+    return HM_FEATURE_LEVEL;
+}
+
 /* A node keeps running its release after a package upgrade until it is restarted, and does not
  * respond to a message that it does not know. */
 static enum hm_status query_level(struct hm_control_client *client, hm_ms timeout)
@@ -201,9 +214,7 @@ static enum hm_status query_level(struct hm_control_client *client, hm_ms timeou
     enum hm_status status =
         exchange_messages(client, &HM_MSG(status_query), timeout, &arena, &reply);
     if (status == HM_OK) {
-        client->level = runs_release(&reply, "1.0.")   ? HM_FEATURE_1_0
-                        : runs_release(&reply, "1.1.") ? HM_FEATURE_1_1
-                                                       : HM_FEATURE_LEVEL;
+        client->level = read_level(&reply);
     }
     return status;
 }

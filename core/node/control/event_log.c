@@ -22,6 +22,7 @@
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
+#include "core/state/feature_hold.h"
 
 #define SILENCE_MS       3000u
 #define VOTER_SILENCE_MS 1000u
@@ -274,19 +275,31 @@ static void on_named_effect(struct hm_node *node, const struct hm_log_effect *ef
     }
 }
 
+/* Returns true if the hold has begun or ended since this node's record was written. */
+static bool has_outdated_level(const struct hm_node *node)
+{
+    const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
+    if (!own || !node->event_log->start_is_accepted) {
+        return false;
+    }
+    bool holds_level = own->feeds & HM_MEMBER_HOLDS_LEVEL;
+    return holds_level != hm_feature_hold_applies(node->control.state, node->config.feature);
+}
+
 /* Submits this node's address, roles and boot number to the log. The log records each start, so
  * that a rolled-back data directory can be detected. That check runs first, and only after this
  * node has applied all committed entries. */
 static void submit_start(struct hm_node *node)
 {
     struct hm_label roles[HM_NODE_ROLES_MAX];
-    bool is_due = !node->event_log->start_is_submitted &&
+    bool is_due = (!node->event_log->start_is_submitted || has_outdated_level(node)) &&
                   node->now >= node->event_log->submit_start_at && node->phase == HM_PHASE_MEMBER;
     if (!is_due || !hm_generation_knows_log(node)) {
         return;
     }
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
     node->event_log->start_is_submitted = true;
+    node->event_log->start_is_accepted = false;
     if (own) { /* the event of the last start may be in a snapshot instead */
         hm_stale_data_directory_note_start(node, &own->id, own->boot);
     }
@@ -453,6 +466,7 @@ void hm_event_log_start_submitted(struct hm_node *node, const struct hm_call *,
     /* The log rejects the address while it belongs to another member. That member may have
      * failed and be about to be removed, so retry. */
     event_log->start_is_submitted = answer->status == HM_OK;
+    event_log->start_is_accepted = answer->status == HM_OK;
     event_log->submit_start_at = node->now + SUBMIT_START_MS;
     if (answer->status != HM_OK && !event_log->refused) {
         event_log->refused = true;

@@ -7,6 +7,7 @@
 struct hm_event_log {
     bool was_leader;
     bool start_is_submitted; /* this node has submitted its start to the log */
+    bool start_is_accepted;  /* the log has accepted the latest submission of the start */
     hm_ms submit_start_at;   /* when to submit the start, or to retry */
     bool refused;        /* the log has rejected the start; only the first rejection is logged */
     uint64_t commit;     /* sum of the commit indexes that were last written to disk */

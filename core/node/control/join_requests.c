@@ -11,6 +11,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
+#include "core/state/feature_hold.h"
 #include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
@@ -108,6 +109,15 @@ static void forward_to_control_node(struct hm_node *node, const struct hm_join *
     send_on(node, &control, join);
 }
 
+/* Ignores a hold. A joiner may not know the latest state of the hold, and corrects its record when
+ * its log is current (event_log.c). */
+static bool has_same_release(const struct hm_member *known, const struct hm_member *requester)
+{
+    struct hm_member before = hm_feature_hold_strip(known);
+    struct hm_member after = hm_feature_hold_strip(requester);
+    return before.feature == after.feature && before.feeds == after.feeds;
+}
+
 /* Returns true if the joiner is already a member with the same name, address and allowed roles. */
 static bool is_as_known(const struct hm_node *node, const struct hm_member *requester)
 {
@@ -117,11 +127,10 @@ static bool is_as_known(const struct hm_node *node, const struct hm_member *requ
     if (hm_authorization_restrict(node->view, requester, &roles, &allowed)) {
         requester = &allowed;
     }
-    bool is_unchanged = known && known->boot <= requester->boot &&
-                        hm_addr_equal(&known->addr, &requester->addr) &&
-                        hm_name_equal(&known->name, &requester->name) &&
-                        known->roles_count == requester->roles_count &&
-                        known->feature == requester->feature && known->feeds == requester->feeds;
+    bool is_unchanged =
+        known && known->boot <= requester->boot && hm_addr_equal(&known->addr, &requester->addr) &&
+        hm_name_equal(&known->name, &requester->name) &&
+        known->roles_count == requester->roles_count && has_same_release(known, requester);
     for (uint32_t i = 0; is_unchanged && i < known->roles_count; i++) {
         is_unchanged = hm_name_equal(&known->roles[i].name, &requester->roles[i].name);
     }

@@ -8,6 +8,7 @@
 #include "core/service/lost_check.h"
 #include "core/service/lost_instance.h"
 #include "core/state/authorization.h"
+#include "core/state/feature_hold.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -220,6 +221,7 @@ struct restore_job {
     hm_restore_write *write;
     void *context;
     struct hm_logs *logs;
+    struct hm_member survivor; /* the record of the restored node */
     uint64_t epoch;
     uint64_t generation;
 };
@@ -265,7 +267,7 @@ static enum hm_status restore_log(const struct restore_job *restoring,
                .voters = &self, .voters_count = 1, .state = state);
     HM_LOCAL(hm_buf, recover);
     hm_message_encode(&recover, &HM_MSG(request_recover, .epoch = restoring->epoch,
-                                        .history = config->history, .survivor = config->self,
+                                        .history = config->history, .survivor = restoring->survivor,
                                         .key = {config->public_key, sizeof config->public_key}));
     struct hm_submission submission = {.request = hm_buf_view(&recover)};
     enum hm_status status = hm_logs_begin(restoring->logs, 0, log->log, &snapshot);
@@ -393,6 +395,8 @@ enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_back
                                     .epoch =
                                         hm_restore_epoch(&check->file.head, config->known_epoch)};
     restoring.generation = restoring.epoch << 32 | chance;
+    restoring.survivor = config->self;
+    hm_feature_hold_lower_level(check->state, &restoring.survivor);
     restoring.logs = hm_logs_new(&(struct hm_logs_config){
         .self = {config->self.id, config->self.addr}, .secret = config->seed, .durable = true});
     enum hm_status status = begin_restore(&restoring, check->file.head.cluster);

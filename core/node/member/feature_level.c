@@ -1,6 +1,7 @@
 #include "core/node/member/feature_level.h"
 
 #include "core/node/runtime/io_queue.h"
+#include "core/state/feature_hold.h"
 
 /* Pause between two queries, with up to 100% jitter. All members poll until the level is raised. */
 #define REQUEST_MS 20000u
@@ -52,8 +53,12 @@ static void tick_level(struct hm_node *node)
 static struct hm_outdated_members list_older_members(const struct hm_node *node, uint32_t level)
 {
     bool has_report = !node->control.state && node->outdated_members.names_count > 0;
-    return has_report ? node->outdated_members
-                      : hm_outdated_members_find(&node->view->members, level);
+    if (!has_report) {
+        return hm_outdated_members_find(&node->view->members, level);
+    }
+    struct hm_outdated_members older = node->outdated_members;
+    older.is_held = hm_feature_hold_find_member(&node->view->members) != NULL;
+    return older;
 }
 
 bool hm_node_refuses_feature(const struct hm_node *node, uint32_t level, const char *what,
@@ -64,18 +69,19 @@ bool hm_node_refuses_feature(const struct hm_node *node, uint32_t level, const c
         return false;
     }
     struct hm_outdated_members older = list_older_members(node, level);
-    if (committed == 0 && older.total == 0) {
+    if (committed == 0 && older.total == 0 && !older.is_held) {
         return false;
     }
     hm_outdated_members_explain(&older, level, what, why);
     return true;
 }
 
-/* Brings the next query forward if no older member is known any more. All members reach that point
+/* Brings the next query forward if no hold and no older member remain. All members reach that point
  * together, so the queries are spread over one millisecond per member. */
 static void query_if_upgraded(struct hm_node *node, hm_ms delay_ms)
 {
-    if (list_older_members(node, node->config.feature).total == 0) {
+    if (!hm_feature_hold_find_member(&node->view->members) &&
+        list_older_members(node, node->config.feature).total == 0) {
         hm_ms jitter_ms = hm_random_below(&node->random, node->view->total + 1);
         node->level_at = hm_min(node->level_at, node->now + delay_ms + jitter_ms);
     }
@@ -92,7 +98,7 @@ void hm_feature_level_on_member(struct hm_node *node, const struct hm_member *me
         node->level_pause_ms = 0;
         node->level_at = node->now + hm_random_below(&node->random, QUERY_FIRST_MS);
     }
-    if (is_removed || member->feature >= node->config.feature) {
+    if (is_removed || hm_member_supported_level(member) >= node->config.feature) {
         hm_outdated_members_remove(&node->outdated_members, &member->name);
         query_if_upgraded(node, 0);
     }
@@ -130,7 +136,7 @@ static void remember_older_members(struct hm_node *node, const struct hm_older_m
     HM_EACH(report->names, report->names_count, label) {
         /* The control node may not have applied the latest upgrade yet. */
         const struct hm_member *known = hm_members_find_name(&node->view->members, &label->name);
-        if (!known || known->feature < node->config.feature) {
+        if (!known || hm_member_supported_level(known) < node->config.feature) {
             older->names[older->names_count++] = *label;
         }
     }

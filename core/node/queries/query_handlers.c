@@ -18,6 +18,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
+#include "core/state/feature_hold.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/message.h"
 #include "core/wire/node_conditions.h"
@@ -55,6 +56,19 @@ static void add_feature_fields(struct hm_node *node)
         HM_LOCAL(hm_buf, names);
         hm_outdated_members_print(&older, &names);
         add_field(node, "control.older", "%s", hm_buf_text(&names));
+    }
+}
+
+/* A node outside the control plane learns of a hold when the first control node is upgraded. */
+static void add_hold_field(struct hm_node *node)
+{
+    const struct hm_state *state = node->control.state;
+    const struct hm_member *holder = hm_feature_hold_find_member(&node->view->members);
+    bool is_held = state ? hm_feature_hold_is_set(state) : holder != NULL;
+    if (is_held) {
+        uint32_t level = state ? hm_state_feature(state) : holder->feature;
+        add_field(node, HM_HOLD_STATUS_FIELD, "the feature level is held at %u (release 1.%u)",
+                  level, hm_feature_minor_release(level));
     }
 }
 
@@ -156,6 +170,7 @@ void hm_query_on_status_query(struct hm_node *node, const struct hm_request *req
     add_field(node, "name", "%s", node->config.name.text);
     add_field(node, "addr", "%s", hm_addr_format(&node->config.addr, addr));
     add_field(node, "release", "%s", HM_VERSION);
+    add_hold_field(node);
     add_field(node, "phase", "%s", hm_health_phase_text(node));
     add_field(node, HM_NODE_CONDITIONS_FIELD, "%s", hm_buf_text(&condition_names));
     if (node->phase == HM_PHASE_JOINING && hm_joining_obstacle(node)) {

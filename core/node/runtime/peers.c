@@ -1,6 +1,7 @@
 /* Finds peers among the members and voters that this node knows. */
 #include "core/node/runtime/peers.h"
 
+#include "core/state/feature_hold.h"
 #include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
@@ -20,6 +21,9 @@ struct hm_member hm_peers_own_member(const struct hm_node *node, struct hm_label
     member.feeds = (uint8_t)((node->carries_state ? HM_MEMBER_CARRIES_STATE : 0) |
                              (node->is_consumer ? HM_MEMBER_CONSUMES : 0) |
                              (node->gives_up_control ? HM_MEMBER_LEAVES_CONTROL : 0));
+    if (node->control.state) {
+        hm_feature_hold_lower_level(node->control.state, &member);
+    }
     return member;
 }
 
@@ -126,9 +130,9 @@ bool hm_peers_pick_with_role(struct hm_node *node, const char *role, uint32_t at
      * any node that appears alive, and the third pass accepts any node. */
     for (size_t i = 0; i < 3 * count; i++) {
         *out = peers[(start + i) % count];
-        bool is_older =
-            i < count && attempt == 0 &&
-            hm_members_find(&node->view->members, &out->id)->feature < node->config.feature;
+        bool is_older = i < count && attempt == 0 &&
+                        hm_member_supported_level(hm_members_find(&node->view->members, &out->id)) <
+                            node->config.feature;
         if (!hm_id_equal(&out->id, &node->id) && !is_older &&
             (i >= 2 * count || !is_suspect_peer(node, &out->id))) {
             return true;

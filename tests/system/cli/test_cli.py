@@ -30,7 +30,7 @@ pytestmark = pytest.mark.exclusive
 # Every group of commands, by the words that lead to it, and what is in it.
 GROUPS = {
     (): ["init", "join", "token", "allow", "revoke", "role", "run", "dev", "check-config", "keygen", "rotate-keys", "status", "members", "nodes", "services",
-         "events", "emit", "announce", "withdraw", "register", "deregister", "drain", "undrain", "log", "control", "names",
+         "events", "emit", "announce", "withdraw", "register", "deregister", "drain", "undrain", "log", "control", "upgrade", "names",
           "leave", "forget", "backup", "restore", "doctor", "metrics", "version", "schema", "protocol", "split", "traffic", "dc", "dns", "http", "https",
           "store", "vip"],
     ("token",): ["create", "list", "revoke"],
@@ -38,6 +38,7 @@ GROUPS = {
     ("log",): ["create", "list", "delete", "append", "session", "read", "follow", "members", "add",
                "remove", "transfer", "snapshot"],
     ("control",): ["status", "bootstrap", "backup", "restore", "recover", "rejoin"],
+    ("upgrade",): ["hold", "finalize"],
     ("names",): ["register", "check", "release", "list"],
     ("dns",): ["zones", "forget", "commit", "add", "set", "remove", "list", "import", "export", "serial",
               "transfer", "notify", "query", "key add",

@@ -119,6 +119,10 @@ def read_releases(*hosts):
     return {read_status(host, suffix)["release"] for host in hosts for suffix in ("", "-nginx")}
 
 
+def read_epochs(*hosts):
+    return {read_status(host, suffix)["epoch"] for host in hosts for suffix in ("", "-nginx")}
+
+
 def count_voters(host):
     return host.run("hivemind control status", check=False).stdout.count(" yes ")
 
@@ -127,7 +131,7 @@ def await_cluster(controls, workers):
     """Waits until all nodes follow one control plane, and serve what create_cluster() has registered."""
     hosts = controls + workers
     until("all control nodes vote", lambda: count_voters(controls[0]) == len(controls), SETTLE_S)
-    until("all nodes have one epoch", lambda: len({read_status(host, suffix)["epoch"] for host in hosts for suffix in ("", "-nginx")}) == 1, SETTLE_S)
+    until("all nodes have one epoch", lambda: len(read_epochs(*hosts)) == 1, SETTLE_S)
     for host in hosts:
         until(f"{host.name} has the record", lambda: resolves(host, "mail"), SETTLE_S)
         for other in hosts:
@@ -163,7 +167,7 @@ def check_mixed_packages(host):
 
 def roll_back_after_commit(controls, workers):
     """The first control node has the backup."""
-    save, stop, downgrade, move_log, restore, start, import_rows = read_blocks(UPGRADE, "After the new feature level is committed")
+    save, stop, downgrade, move_log, restore, start, set_split, import_rows = read_blocks(UPGRADE, "After the upgrade is final")
     first = controls[0]
     run_block(save.replace("DATASET", "newer"), first)
     run_block(stop, *controls)
@@ -171,15 +175,30 @@ def roll_back_after_commit(controls, workers):
     run_block(move_log, *controls)
     run_block(restore, first)
     run_block(start, *controls)
+    until("the restored split excludes the running version", lambda: "v1" in first.run("hivemind split", check=False).stdout, SETTLE_S)
+    until("all nodes have one epoch", lambda: len(read_epochs(*controls, *workers)) == 1, SETTLE_S)
+    assert "v2" in first.read("/root/splits.txt")
+    run_block(set_split.replace("SERVICE", "canary"), first)
     await_cluster(controls, workers)
+    assert proxies(first, "www-canary")
     run_block(import_rows.replace("DATASET", "newer"), first)
     await_dataset(first, "newer")
 
 
+def deploy_version(host, tag):
+    host.run(f"hivemind announce canary 8080 --tag {tag} --vhost www-canary.{ZONE} && hivemind split canary {tag}=100")
+
+
+def install_on_all(block, controls, workers):
+    for host in controls + workers:
+        run_block(block, host)
+        await_cluster(controls, workers)
+
+
 def test_upgrade_and_rollback(boot):
     old_packages = previous_release.build_packages()
-    back_up, upgrade, verify = read_blocks(UPGRADE, "Upgrade the cluster")
-    downgrade, = read_blocks(UPGRADE, "Before the new feature level is committed")
+    back_up, hold, hold_from_1_2, upgrade, verify, finalize = read_blocks(UPGRADE, "Upgrade the cluster")
+    downgrade, = read_blocks(UPGRADE, "Before the upgrade is final")
     hosts = [boot(number) for number in (1, 2, 3, 4)]
     controls, workers, first = hosts[:3], hosts[3:], hosts[0]
     for host in hosts:
@@ -187,17 +206,22 @@ def test_upgrade_and_rollback(boot):
         add_repository(host)
     create_cluster(controls, workers)
     installed = list_packages(first)
+    deploy_version(first, "v1")
 
     run_block(back_up, controls[-1])  # no other node lists this node under `join`
-    run_block(upgrade, first)
-    until("the machine runs this release", lambda: previous_release.VERSION not in read_releases(first), SETTLE_S)
-    assert read_status(first)["control.older"]
-    run_block(downgrade, first)
-    until("the machine runs the previous release", lambda: read_releases(first) == {previous_release.VERSION}, SETTLE_S)
+    run_block(hold_from_1_2, first)
+    install_on_all(upgrade, controls, workers)
+    until("all machines run this release", lambda: previous_release.VERSION not in read_releases(*hosts), SETTLE_S)
+    assert "hivemind upgrade finalize" in run_block(verify, *hosts)
+    first.run(f"hivemind dns add {ZONE} trial 1h A 192.0.2.27")
+    deploy_version(first, "v2")
+    install_on_all(downgrade, controls, workers)
+    until("all machines run the previous release", lambda: read_releases(*hosts) == {previous_release.VERSION}, SETTLE_S)
+    assert all(resolves(host, "trial") and proxies(host, "www-canary") for host in hosts)
 
-    for host in hosts:
-        await_cluster(controls, workers)
-        run_block(upgrade, host)
+    install_on_all(upgrade, controls, workers)
+    run_block(hold, first)
+    run_block(finalize, first)
     until("the new level is committed", lambda: int(read_status(first)["control.feature"]) > previous_release.FEATURE_LEVEL, SETTLE_S)
     await_cluster(controls, workers)
     run_block(verify, *hosts)

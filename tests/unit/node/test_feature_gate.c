@@ -1,6 +1,7 @@
 /* Tests that every node refuses a feature during an upgrade, and names the older members. */
 #include "core/base/release.h"
 #include "core/node/member/feature_level.h"
+#include "core/state/feature_hold.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 
@@ -91,6 +92,51 @@ TEST(test_a_host_names_a_control_node_of_release_1_0)
     assert_false(hm_node_refuses_feature(cluster.nodes[HOST], HM_FEATURE_1_1, "a split", &why));
     run_for(&cluster, 2 * PROMPTLY_MS);
     expect_refusal(&cluster, HOST, "but c1 runs an older release; upgrade that node first");
+    finish(&cluster);
+}
+
+/* Runs the cluster, and returns how often the host schedules a query of the level. */
+static size_t count_level_queries(struct cluster *cluster, hm_ms duration)
+{
+    size_t count = 0;
+    for (hm_ms end = cluster->now + duration; cluster->now < end;) {
+        hm_ms planned_at = cluster->nodes[HOST]->level_at;
+        step(cluster);
+        if (cluster->nodes[HOST]->level_at != planned_at) {
+            count++;
+        }
+    }
+    return count;
+}
+
+TEST(test_a_refusal_names_the_hold)
+{
+    HM_LOCAL(hm_buf, why);
+    struct cluster cluster = {.feature = HM_FEATURE_1_0, .as_owner = true};
+    start(&cluster, "c1", &control_module, true);
+    start(&cluster, "h1", &host_module, false);
+    run_for(&cluster, PROMPTLY_MS);
+    do_on(&cluster, 0, &HM_MSG(log_create, .name = hm_name_of(HM_HOLD_LOG)));
+    cluster.feature = HM_FEATURE_1_1;
+    start(&cluster, "c2", &control_module, false);
+    start(&cluster, "c3", &control_module, false);
+    run_for(&cluster, 2 * PROMPTLY_MS);
+    upgrade_node(&cluster, HOST);
+    expect_refusal(&cluster, HOST,
+                   "but c1 runs an older release; upgrade that node first, and then");
+
+    cluster.dead[0] = true;
+    run_for(&cluster, 60000);
+    expect_refusal(&cluster, HOST, "the upgrade to release 1.1 is on hold");
+    expect_refusal(&cluster, CONTROL, "the upgrade to release 1.1 is on hold");
+
+    /* A hold can last for days, so the hosts must poll slowly. */
+    size_t queries = count_level_queries(&cluster, 60000);
+    assert_in_range(queries, 1, 3);
+
+    do_on(&cluster, CONTROL, &HM_MSG(log_delete, .name = hm_name_of(HM_HOLD_LOG)));
+    run_for(&cluster, PROMPTLY_MS);
+    assert_false(hm_node_refuses_feature(cluster.nodes[HOST], HM_FEATURE_1_1, "a split", &why));
     finish(&cluster);
 }
 

@@ -1,0 +1,106 @@
+"""The hold of the feature level, with the programs of the previous release (docs/how-to/rolling-upgrade.md)."""
+
+import shutil
+
+import pytest
+
+import previous_release
+from cluster import BUILD, DEADLINE_S, hivemind, until
+from secure import run_ok, run_refused, voters
+from upgrade_cluster import UpgradeCluster
+
+pytestmark = pytest.mark.plain
+
+OLD_LEVEL = previous_release.FEATURE_LEVEL
+BOOTSTRAP = "control: {bootstrap: true}"
+
+
+def start_controls(cluster, count):
+    cluster.join = cluster.join[:count]
+    cluster.controls = [cluster.add_machine(f"c{number + 1}", "control, host", BOOTSTRAP).start() for number in range(count)]
+    for node in cluster.controls:
+        until(f"{node.name} is healthy", node.is_healthy, 3 * DEADLINE_S)
+    until("all control nodes vote", lambda: len(voters(cluster.controls[0])) == count)
+    return cluster.controls
+
+
+def install(cluster, build, *nodes):
+    for node in nodes:
+        assert node.stop() == 0
+        cluster.start_build(node, build)
+
+
+def await_trial(cluster):
+    """Waits until the log records the new release for every member. Without the hold, the level would then be raised."""
+    until("no member is older", lambda: all("control.older" not in node.facts() for node in cluster.controls), 3 * DEADLINE_S)
+    assert cluster.read_feature_levels() == {OLD_LEVEL}
+
+
+def test_only_node_is_rolled_back_after_a_restore():
+    with UpgradeCluster() as cluster:
+        node, = start_controls(cluster, 1)
+        run_ok(node, "log create", "hivemind-upgrade-hold")
+        install(cluster, BUILD, node)
+        await_trial(cluster)
+        assert "hivemind upgrade finalize" in node.cli("doctor").stdout
+        run_ok(node, "log create", "trial")
+        backup = cluster.dir / "control.backup"
+        run_ok(node, "control backup", backup)
+
+        node.kill()
+        shutil.rmtree(node.data)
+        node.file.write_text(node.text.replace(BOOTSTRAP, ""))
+        assert hivemind("control", "restore", backup, "-c", node.file, "--yes").returncode == 0
+        cluster.start_build(node, BUILD)
+        await_trial(cluster)
+        install(cluster, cluster.old_build, node)
+        assert "trial" in run_ok(node, "log list")
+
+        install(cluster, BUILD, node)
+        await_trial(cluster)
+        assert node.cli("upgrade finalize").returncode == 1, "the command needs a confirmation"
+        assert "upgrade_hold" in node.facts()
+        for _ in range(2):
+            assert node.json("upgrade finalize", "--yes") == {"feature_level": OLD_LEVEL + 1, "held": False}
+        assert cluster.read_feature_levels() == {OLD_LEVEL + 1}
+        assert "upgrade_hold" not in node.facts()
+        assert "already final" in run_ok(node, "upgrade hold")
+
+
+@pytest.mark.full
+def test_hold_under_an_old_leader_survives_failures():
+    with UpgradeCluster() as cluster:
+        controls = list(start_controls(cluster, 3))
+        host = cluster.add_machine("h1", "host")
+        cluster.start_build(host, BUILD)
+        leader = cluster.nodes[controls[0].facts()["control.leader"]]
+        first, second = (node for node in controls if node is not leader)
+        install(cluster, BUILD, first)
+        assert first.facts()["control.leader"] != first.name
+        for node in first, host:
+            assert node.json("upgrade hold") == {"feature_level": OLD_LEVEL, "held": True}
+        assert leader.name in run_refused(first, "upgrade finalize", "--yes")
+        until("the host shows the hold", lambda: "upgrade_hold" in host.facts())
+
+        install(cluster, BUILD, second, leader)
+        await_trial(cluster)
+        run_ok(first, "announce", "web", 8081, "--check", "none", "--tag", "v1")
+        run_ok(first, "split", "web", "v1=100")
+        for node in controls:
+            node.kill()
+        for node in controls:
+            node.start()
+        until("the control plane is healthy", lambda: all(node.is_healthy() for node in controls), 3 * DEADLINE_S)
+        await_trial(cluster)
+        install(cluster, cluster.old_build, *controls, host)
+        assert "v1" in run_ok(first, "split", "web")
+
+        install(cluster, BUILD, host, *controls)
+        await_trial(cluster)
+        assert "control" in run_refused(host, "upgrade finalize", "--yes")
+        second.kill()
+        until("the node is removed", lambda: second.name not in (first.members() or [second.name]), 3 * DEADLINE_S)
+        run_ok(first, "upgrade finalize", "--yes")
+        cluster.start_build(second, BUILD)
+        until("the offline node has the new level", lambda: cluster.read_feature_levels() == {OLD_LEVEL + 1})
+        until("the hold is gone", lambda: not any("upgrade_hold" in node.facts() for node in (*controls, host)))
