@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/base/words.h"
+#include "core/service/ttl_tag.h"
 
 #include <string.h>
 
@@ -71,8 +72,13 @@ void hm_service_write_announce_command(const struct hm_service *service, struct 
         hm_buf_append_text(out, " --vhost=");
         hm_text_put_word(out, text);
     }
+    struct hm_service plain = *service;
+    uint32_t ttl_s = hm_ttl_tag_remove(&plain);
+    if (ttl_s) {
+        hm_buf_printf(out, " --ttl=%us", ttl_s);
+    }
     /* A check stays a tag, because --check would treat a program's path as a command. */
-    for (uint32_t at = 0; hm_tags_next(service->tags, service->tags_count, &at, text);) {
+    for (uint32_t at = 0; hm_tags_next(plain.tags, plain.tags_count, &at, text);) {
         if (!hm_lost_check_is_marker(text)) {
             hm_buf_append_text(out, " --tag=");
             hm_text_put_word(out, text);

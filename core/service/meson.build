@@ -5,6 +5,7 @@ service_sources = files(
   'dropped_settings.c',
   'rule_tags.c',
   'host_config.c',
+  'instance_key.c',
   'instance_pager.c',
   'legacy_listing.c',
   'lost_check.c',
@@ -15,6 +16,7 @@ service_sources = files(
   'split_protocols.c',
   'tags.c',
   'traffic_split.c',
+  'ttl_tag.c',
 )
 service_lib = static_library('hm_service', service_sources, dependencies: wire)
 service = declare_dependency(link_with: service_lib, dependencies: wire)

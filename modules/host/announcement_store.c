@@ -7,6 +7,7 @@
 #include "core/private_api/host_calls.h"
 #include "core/service/service_rules.h"
 #include "core/service/tags.h"
+#include "core/service/ttl_tag.h"
 #include "modules/host/host.h"
 
 #define ANNOUNCEMENTS_FILE "announcements"
@@ -56,12 +57,18 @@ bool hm_host_restore_announcement(struct hm_host *host, struct hm_host_service *
     return same;
 }
 
+static void start_ttl(const struct hm_host *host, struct hm_host_service *own, uint32_t ttl_s)
+{
+    own->ttl_s = ttl_s;
+    own->expires = hm_module_now(host->ctx) + 1000 * (hm_ms)ttl_s;
+}
+
 enum hm_status hm_host_load_announcements(struct hm_host *host, struct hm_buf *error)
 {
     struct hm_bytes bytes = hm_module_load_file(host->ctx, ANNOUNCEMENTS_FILE);
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
-    bool replaced = false;
+    bool is_outdated = false;
     if (bytes.size == 0) {
         return HM_OK;
     }
@@ -72,10 +79,17 @@ enum hm_status hm_host_load_announcements(struct hm_host *host, struct hm_buf *e
     }
     HM_EACH(message.node_announcements.services, message.node_announcements.services_count,
             service) {
-        replaced = hm_host_restore_announcement(host, hm_host_service_new(service, NULL, NULL)) ||
-                   replaced;
+        /* Only the restore of a backup writes an instance with a TTL to this file. */
+        uint32_t ttl_s = hm_ttl_tag_remove(service);
+        struct hm_host_service *own = hm_host_service_new(service, NULL, NULL);
+        if (ttl_s) {
+            start_ttl(host, own, ttl_s);
+        }
+        if (hm_host_restore_announcement(host, own) || ttl_s) {
+            is_outdated = true;
+        }
     }
-    if (replaced) {
+    if (is_outdated) {
         hm_host_save_announcements(host);
     }
     return HM_OK;
@@ -152,8 +166,7 @@ void hm_host_restore_temporary(struct hm_host *host, uint64_t joined)
     for (uint32_t i = 0; counts && i < message.node_temporary.services_count; i++) {
         const struct hm_temporary_service *saved = &message.node_temporary.services[i];
         struct hm_host_service *own = hm_host_service_new(&saved->service, NULL, NULL);
-        own->ttl_s = saved->ttl_s;
-        own->expires = hm_module_now(host->ctx) + 1000 * (hm_ms)saved->ttl_s;
+        start_ttl(host, own, saved->ttl_s);
         hm_host_carry_over(host, NULL, own);
         hm_host_restore_announcement(host, own);
     }

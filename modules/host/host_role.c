@@ -6,6 +6,7 @@
 #include "core/service/lost_check.h"
 #include "core/service/name_list.h"
 #include "core/service/tags.h"
+#include "core/service/ttl_tag.h"
 #include "core/wire/legacy_phrases.h"
 #include "modules/host/extension.h"
 #include "modules/host/host.h"
@@ -71,6 +72,41 @@ static const struct hm_service *read_service(struct hm_module_ctx *ctx, size_t i
     return index < services->count ? &services->items[index]->service : NULL;
 }
 
+static bool fits_host_limits(const struct hm_service *list, uint32_t count)
+{
+    HM_LOCAL(hm_buf, why);
+    struct hm_service_usage usage = {0};
+    HM_EACH(list, count, service) {
+        hm_service_usage_add(&usage, service);
+    }
+    return hm_service_usage_fits(&usage, &why);
+}
+
+/* Fills `list` with the services to publish, and returns their number. The TTL tags are omitted if
+ * they would exceed the size limit of a host. */
+static uint32_t describe_services(const struct hm_host *host, struct hm_arena *arena,
+                                  struct hm_service *list)
+{
+    const struct hm_host_services *services = &host->settings.services;
+    uint32_t count = 0;
+    HM_EACH(services->items, services->count, own) {
+        if (hm_host_is_withheld(host, &(*own)->service)) {
+            continue;
+        }
+        struct hm_service *service = &list[count++];
+        *service = describe_service(*own);
+        if ((*own)->ttl_s) {
+            hm_ttl_tag_append(service, (*own)->ttl_s, arena);
+        }
+    }
+    if (!fits_host_limits(list, count)) {
+        HM_EACH(list, count, service) {
+            (void)hm_ttl_tag_remove(service);
+        }
+    }
+    return count;
+}
+
 uint64_t hm_host_publish(struct hm_host *host)
 {
     if (host->undecided) {
@@ -80,12 +116,8 @@ uint64_t hm_host_publish(struct hm_host *host)
     const struct hm_host_services *services = &host->settings.services;
     HM_AUTO_FREE struct hm_service *list =
         hm_alloc(services->count + host->lost.count + 1, sizeof *list);
-    uint32_t count = 0;
-    HM_EACH(services->items, services->count, own) {
-        if (!hm_host_is_withheld(host, &(*own)->service)) {
-            list[count++] = describe_service(*own);
-        }
-    }
+    HM_LOCAL(hm_arena, arena);
+    uint32_t count = describe_services(host, &arena, list);
     hm_host_list_lost(host, list, &count);
     host->feature_poll_at =
         hm_host_awaits_feature(host) ? hm_module_now(host->ctx) + FEATURE_POLL_MS : HM_NEVER;

@@ -1,8 +1,8 @@
 #include "modules/host/services.h"
 
-#include "core/base/hash.h"
 #include "core/conf/networks.h"
 #include "core/conf/value.h"
+#include "core/service/instance_key.h"
 #include "core/service/lost_check.h"
 #include "core/service/service_rules.h"
 #include "core/service/tags.h"
@@ -103,11 +103,7 @@ struct hm_host_service *hm_host_services_find(const struct hm_host_services *ser
 
 struct hm_name hm_host_service_key(const struct hm_host_service *service, uint64_t state)
 {
-    struct hm_bytes ip = {service->address.ip, sizeof service->address.ip};
-    uint64_t hash = hm_hash(hm_hash_name_nocase(&service->service.name) ^ state, ip);
-    char text[HM_NAME_MAX + 1];
-    snprintf(text, sizeof text, "@%016llx", (unsigned long long)hash);
-    return hm_addr_is_none(&service->address) && !state ? service->service.name : hm_name_of(text);
+    return hm_instance_key(&service->service.name, &service->address, state);
 }
 
 void hm_host_service_list(const struct hm_host_service *service, struct hm_buf *out)

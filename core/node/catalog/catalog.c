@@ -127,7 +127,7 @@ static enum hm_status apply_config(struct hm_catalog *catalog, struct hm_catalog
     struct hm_host_config *config = &held.config;
     uint32_t count = config->addresses_count;
     hm_catalog_drop_addresses(config, catalog->own);
-    if (config->addresses_count < count) {
+    if (config->addresses_count < count && held.original.size == 0) {
         held.original = hm_bytes_copy(state->config);
     }
     entry->ended = !hm_id_is_none(&entry->host.lease_holder) && config->addresses_count == 0;

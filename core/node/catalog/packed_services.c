@@ -1,6 +1,7 @@
 #include "core/node/catalog/packed_services.h"
 
 #include "core/base/memory.h"
+#include "core/service/ttl_tag.h"
 
 #include <string.h>
 
@@ -49,6 +50,18 @@ static void pack_config(struct packer *packer, const struct hm_host_config *from
     }
 }
 
+/* Returns true if the config had such a tag. */
+static bool remove_ttl_tags(struct hm_host_config *config)
+{
+    bool is_changed = false;
+    HM_EACH(config->services, config->services_count, service) {
+        if (hm_ttl_tag_remove(service)) {
+            is_changed = true;
+        }
+    }
+    return is_changed;
+}
+
 enum hm_status hm_packed_config_read(struct hm_bytes bytes, struct hm_packed_config *out)
 {
     HM_LOCAL(hm_arena, arena);
@@ -60,6 +73,9 @@ enum hm_status hm_packed_config_read(struct hm_bytes bytes, struct hm_packed_con
         status = HM_BAD_BYTES; /* pushed configs are not validated anywhere else */
     }
     if (status == HM_OK) {
+        if (remove_ttl_tags(&message.host_config)) {
+            held.original = hm_bytes_copy(bytes);
+        }
         pack_config(&packer, &message.host_config, &held.config);
         held.bytes = packer.used + 1;
         held.memory = hm_alloc(held.bytes, 1);

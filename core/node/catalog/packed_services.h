@@ -10,7 +10,7 @@ struct hm_packed_config {
     void *memory;
     size_t bytes;                 /* size of `memory` */
     struct hm_host_config config; /* its lists and texts are in `memory` */
-    /* The received bytes, if addresses were removed from `config`; owned. */
+    /* The received bytes, if addresses or tags were removed from `config`; owned. */
     struct hm_bytes original;
     struct hm_bytes signature; /* the host's signature, as appended to a pushed config; owned */
 };

@@ -5,6 +5,7 @@
 #include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/data_format.h"
+#include "core/service/instance_key.h"
 #include "core/service/lost_check.h"
 #include "core/service/lost_instance.h"
 #include "core/state/authorization.h"
@@ -285,15 +286,15 @@ static bool is_declared(const struct hm_name *declared, size_t count, const stru
     return HM_FIND(declared, count, one, hm_name_equal_nocase(one, name)) != NULL;
 }
 
-struct hm_node_announcements hm_restore_list_services(const struct hm_restore_config *config,
-                                                      const struct hm_state *known,
-                                                      struct hm_arena *arena)
+/* Returns the last config of the host with this node's name, in `arena`. The config is empty if the
+ * node keeps its own announcements. */
+static struct hm_host_config read_host_config(const struct hm_restore_config *config,
+                                              const struct hm_state *known, struct hm_arena *arena)
 {
     const struct hm_view *view = hm_state_view(known);
     const struct hm_member *was = hm_members_find_name(&view->members, &config->self.name);
     struct hm_host_state state;
     struct hm_message served;
-    struct hm_node_announcements list = {0};
     bool needs_announcements =
         !config->has_announcements && hm_member_has_role(&config->self, HM_ROLE_HOST);
     bool has_host_state = needs_announcements &&
@@ -301,11 +302,19 @@ struct hm_node_announcements hm_restore_list_services(const struct hm_restore_co
                            hm_state_failed_host_config(known, &config->self.name, arena, &state));
     if (!has_host_state ||
         hm_message_decode_only(state.config, HM_MSG_host_config, arena, &served) != HM_OK) {
-        return list;
+        return (struct hm_host_config){0};
     }
-    list.services =
-        hm_arena_alloc(arena, served.host_config.services_count + 1, sizeof *list.services);
-    HM_EACH(served.host_config.services, served.host_config.services_count, service) {
+    return served.host_config;
+}
+
+struct hm_node_announcements hm_restore_list_services(const struct hm_restore_config *config,
+                                                      const struct hm_state *known,
+                                                      struct hm_arena *arena)
+{
+    const struct hm_host_config host = read_host_config(config, known, arena);
+    struct hm_node_announcements list = {0};
+    list.services = hm_arena_alloc(arena, host.services_count + 1, sizeof *list.services);
+    HM_EACH(host.services, host.services_count, service) {
         if (!hm_instance_is_lost(service) &&
             !is_declared(config->declared, config->declared_count, &service->name)) {
             list.services[list.services_count] = *service;
@@ -313,6 +322,49 @@ struct hm_node_announcements hm_restore_list_services(const struct hm_restore_co
         }
     }
     return list;
+}
+
+struct hm_node_announcements hm_restore_list_drained(const struct hm_restore_config *config,
+                                                     const struct hm_state *known,
+                                                     struct hm_arena *arena)
+{
+    const struct hm_host_config host = read_host_config(config, known, arena);
+    struct hm_node_announcements list = {0};
+    /* A machine drains all its instances when it shuts down, but only until its next start. */
+    bool was_shut_down =
+        !hm_members_find_name(&hm_state_view(known)->members, &config->self.name) &&
+        !HM_FIND(host.services, host.services_count, service, !service->draining);
+    if (config->has_drains || was_shut_down) {
+        return list;
+    }
+    list.services = hm_arena_alloc(arena, host.services_count + 1, sizeof *list.services);
+    HM_EACH(host.services, host.services_count, service) {
+        if (service->draining && !hm_instance_is_lost(service)) {
+            list.services[list.services_count++] = *service;
+        }
+    }
+    return list;
+}
+
+static enum hm_status restore_drains(const struct restore_job *restoring,
+                                     const struct hm_state *known)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, bytes);
+    struct hm_node_announcements list = hm_restore_list_drained(restoring->config, known, &arena);
+    if (list.services_count == 0) {
+        return HM_OK;
+    }
+    struct hm_drained_service *drains = hm_arena_alloc(&arena, list.services_count, sizeof *drains);
+    for (uint32_t i = 0; i < list.services_count; i++) {
+        const struct hm_service *service = &list.services[i];
+        struct hm_addr address = hm_tags_address(service->tags, service->tags_count);
+        drains[i].name = hm_instance_key(&service->name, &address, 0);
+        drains[i].port = service->port;
+    }
+    hm_message_encode(&bytes, &HM_MSG(node_drained, .exceptions = drains,
+                                      .exceptions_count = list.services_count));
+    return write_file(restoring, HM_RESTORE_DRAINS, &bytes);
 }
 
 /* Adds HM_LOST_CHECK_TAG if the service needs the tag. Returns false if the tag does not fit. */
@@ -405,6 +457,9 @@ enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_back
         hm_buf_fini(&check->states[i]);
     }
     hm_logs_free(restoring.logs);
+    if (status == HM_OK) {
+        status = restore_drains(&restoring, check->state);
+    }
     if (status == HM_OK) {
         status = restore_announcements(&restoring, check->state);
     }

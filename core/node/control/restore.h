@@ -23,6 +23,7 @@ struct hm_restore_config {
     /* The directory already has the announcements file of role host, which is newer than the
      * backup. */
     bool has_announcements;
+    bool has_drains;                /* likewise, for the file with the drained instances */
     const struct hm_name *declared; /* names of the services in the node's configuration */
     size_t declared_count;
 };
@@ -79,7 +80,13 @@ HM_MUST_USE enum hm_status hm_restore_clean(const struct hm_disk_file *files, si
 struct hm_node_announcements hm_restore_list_services(const struct hm_restore_config *config,
                                                       const struct hm_state *known,
                                                       struct hm_arena *arena);
+/* Like hm_restore_list_services, for the instances that stay drained. Includes declared services.
+ */
+struct hm_node_announcements hm_restore_list_drained(const struct hm_restore_config *config,
+                                                     const struct hm_state *known,
+                                                     struct hm_arena *arena);
 
+#define HM_RESTORE_DRAINS        "host-drained"
 #define HM_RESTORE_ANNOUNCEMENTS "host-announcements"
 /* Restores a verified backup, and frees the states in `check`. Writes the journal with all logs,
  * then the services that the node with this name had announced, and finally renames the identity

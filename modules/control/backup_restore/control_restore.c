@@ -273,6 +273,7 @@ static enum hm_status inspect_directory(struct restore *restore, const struct hm
         for (size_t i = 0; i < restore->file_count; i++) {
             restore->config.has_announcements |=
                 strcmp(restore->files[i].name, HM_RESTORE_ANNOUNCEMENTS) == 0;
+            restore->config.has_drains |= strcmp(restore->files[i].name, HM_RESTORE_DRAINS) == 0;
         }
     }
     return status;
@@ -347,6 +348,26 @@ static void note_lost_checks(const struct restore *restore, const struct hm_back
     }
 }
 
+static void note_drains(const struct restore *restore, const struct hm_backup_check *check)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, names);
+    const struct hm_node_announcements list =
+        hm_restore_list_drained(&restore->config, check->state, &arena);
+    HM_EACH(list.services, list.services_count, service) {
+        if (hm_name_is_service(&service->name)) {
+            hm_buf_printf(&names, "%s%s:%u", names.size ? ", " : "", service->name.text,
+                          service->port);
+        }
+    }
+    if (names.size) {
+        hm_buf_printf(restore->notes,
+                      "  - These instances are drained in the backup, and receive no traffic until "
+                      "you run `hivemind undrain SERVICE`: %s\n",
+                      hm_buf_text(&names));
+    }
+}
+
 /* The node always gets a new key: the machine that made the backup may still have the old key. */
 static enum hm_status write_all(struct restore *restore, struct hm_backup_check *check,
                                 struct hm_buf *error)
@@ -388,6 +409,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
                            "  - If a control node was stolen or compromised, rotate both keys: see "
                            "`hivemind help compromised-control-node`.\n");
         note_lost_checks(restore, check);
+        note_drains(restore, check);
         hm_backup_reader_describe_splits(check, restore->notes);
     } else {
         hm_buf_printf(error, "cannot write to %s: %s. Fix the problem and run the command again",

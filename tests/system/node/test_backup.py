@@ -429,6 +429,34 @@ def test_an_instance_whose_check_is_lost_is_not_served():
         await_served("db", "both", "plain", "web")
 
 
+def test_drains_and_ttls_are_restored():
+    with Cluster() as cluster:
+        text = "control: {bootstrap: true}\nservices: [{name: declared, port: 81}]\n"
+        node = cluster.add("c1", free_ports(1)[0], "control, host", text).start()
+        file = cluster.dir / "backup"
+
+        def read_served():
+            return {one["service"]: one["served"] for one in node.json("services") or []}
+
+        until("the node is ready", node.is_healthy)
+        for name, *options in ("old",), ("new",), ("remote", "--address", "192.0.2.7"), ("long", "--ttl", "1h"):
+            run_ok(node, "announce", name, 80, "--check", "none", *options)
+        for name in "old", "remote", "declared":
+            run_ok(node, "drain", name)
+        assert node.json("services", "long")[0]["tags"] == node.json("services", "new")[0]["tags"]
+        run_ok(node, "announce", "short", 80, "--check", "none", "--ttl", "3s")
+        run_ok(node, "control backup", file)
+        node.kill()
+        shutil.rmtree(node.data)
+        done = restore(node, file, "--yes")
+        expected = {"old": False, "remote": False, "declared": False, "new": True, "long": True}
+        for _ in range(2):
+            until("the node is ready", node.start().is_healthy)
+            until("the drains remain, and the short TTL has expired", lambda: read_served() == expected)
+            assert node.stop() == 0
+        assert "old:80" in done.stdout and "new:80" not in done.stdout, done
+
+
 def test_an_offline_machine_regains_its_services():
     """The log forgets a host that fails, and the backup has what it announced."""
     with Cluster() as cluster:

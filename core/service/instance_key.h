@@ -1,0 +1,9 @@
+/* The key of an instance in a host's files, which identify instances only by a name and a port. */
+#pragma once
+
+#include "core/wire/message.h"
+
+/* Returns the service's name, or a hash if `address` is set or `state` is nonzero. `address` is the
+ * custom address of the instance. The keys are stored, so the result must never change. */
+struct hm_name hm_instance_key(const struct hm_name *service, const struct hm_addr *address,
+                               uint64_t state);
