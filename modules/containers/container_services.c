@@ -12,6 +12,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 /* Name of the container label; further services use hivemind.ANYTHING. */
 #define LABEL      "hivemind"
@@ -147,6 +148,31 @@ static void read_labels(struct hm_container *container, const json_t *labels)
     }
 }
 
+/* Returns a number that identifies the network namespace of a process, or 0 if it is unknown. Each
+ * namespace has its own inodes in /proc/PID/net. Reading /proc/PID/ns would require CAP_SYS_PTRACE.
+ */
+static ino_t identify_namespace(int pid)
+{
+    char path[40];
+    struct stat file;
+    snprintf(path, sizeof path, "/proc/%d/net/dev", pid);
+    return stat(path, &file) == 0 ? file.st_ino : 0;
+}
+
+/* Returns true if the owner of the network has stopped, or has restarted in a new namespace. The
+ * process `pid` then still listens, but no client can reach its namespace. */
+static bool has_lost_network(int pid, const json_t *owner)
+{
+    int owner_pid =
+        (int)json_integer_value(json_object_get(json_object_get(owner, "State"), "Pid"));
+    if (owner_pid <= 0) {
+        return true;
+    }
+    ino_t own = identify_namespace(pid);
+    ino_t of_owner = identify_namespace(owner_pid);
+    return own && of_owner && own != of_owner;
+}
+
 bool hm_container_read(struct hm_container *container, json_t *details, json_t *network)
 {
     const char *name;
@@ -172,7 +198,9 @@ bool hm_container_read(struct hm_container *container, json_t *details, json_t *
     container->pid = pid;
     json_decref(container->details);
     container->details = json_incref(details);
-    if (pid > 0) { /* a stopped container keeps its last ports */
+    container->is_detached = network != details && has_lost_network(pid, network);
+    bool keeps_last_ports = pid <= 0 || (container->is_detached && container->network);
+    if (!keeps_last_ports) {
         json_decref(container->network);
         container->network = json_incref(network);
     }
@@ -298,6 +326,11 @@ static enum hm_health find_fault(const struct hm_container *container,
             hm_buf_printf(why, " with exit code %d",
                           (int)json_integer_value(json_object_get(state, "ExitCode")));
         }
+        return HM_HEALTH_CLOSED;
+    }
+    if (container->is_detached) {
+        hm_buf_append_text(why, "the container that owns the network has stopped or restarted, so "
+                                "restart this container too");
         return HM_HEALTH_CLOSED;
     }
     if (strcmp(hm_json_text_at(state, "Status"), "paused") == 0) {

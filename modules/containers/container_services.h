@@ -32,6 +32,8 @@ struct hm_container {
     json_t *details;          /* the last inspection result */
     /* The last inspection result of the running container that owns this container's network. */
     json_t *network;
+    char owner_id[72]; /* the container that owns the network; empty: this container */
+    bool is_detached;  /* the owner has left the network namespace of this container */
     int pid;           /* PID of the main process; 0: exited */
     int process;       /* pidfd of the main process; -1: exited */
     hm_ms stops_until; /* the container is stopping, and gets no new requests until then */

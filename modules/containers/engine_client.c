@@ -181,6 +181,17 @@ static struct hm_container *find_container(const struct reader *reader, const ch
     return found ? *found : NULL;
 }
 
+/* Schedules the inspection of a container, and of the containers that use its network. */
+static void schedule_inspections(const struct reader *reader, const char *id)
+{
+    HM_EACH(reader->items, reader->count, container) {
+        bool is_owner = *id && strcmp((*container)->owner_id, id) == 0;
+        if (is_owner || strcmp((*container)->id, id) == 0) {
+            (*container)->inspections_due = 2; /* Podman sends events before it updates its state */
+        }
+    }
+}
+
 static void handle_event(struct reader *reader, json_t *event)
 {
     const char *what;
@@ -198,9 +209,7 @@ static void handle_event(struct reader *reader, json_t *event)
     struct hm_container *container = find_container(reader, is_network ? connected : id);
     if (strcmp(what, "kill") != 0) {
         reader->list_at = 0;
-        if (container) {
-            container->inspections_due = 2; /* Podman sends events before its state is updated */
-        }
+        schedule_inspections(reader, is_network ? connected : id);
     } else if (container) {
         (void)json_unpack(container->details, "{s:{s?i, s?s}}", "Config", "StopTimeout", &stop_s,
                           "StopSignal", &stop);
@@ -285,18 +294,30 @@ static json_t *request_json(struct reader *reader, const char *id, const char *w
     return json;
 }
 
+/* Returns a new reference to the details of the container that owns the network, which may be
+ * `details`. The details of a removed owner have no state. Returns NULL if the engine fails. */
+static json_t *inspect_network_owner(struct reader *reader, struct hm_container *container,
+                                     json_t *details)
+{
+    const char prefix[] = "container:";
+    const char *mode = hm_json_text_at(json_object_get(details, "HostConfig"), "NetworkMode");
+    unsigned http_status;
+    if (strncmp(mode, prefix, strlen(prefix)) != 0) {
+        return json_incref(details);
+    }
+    const char *name = mode + strlen(prefix); /* usually an ID */
+    json_auto_t *owner = request_json(reader, name, "/json", &http_status);
+    const char *id = hm_json_text_at(owner, "Id");
+    snprintf(container->owner_id, sizeof container->owner_id, "%s", *id ? id : name);
+    return http_status == 200 || http_status == 404 ? json_incref(owner) : NULL;
+}
+
 /* Inspects a container, and the container whose network it shares. */
 static void inspect_container(struct reader *reader, struct hm_container *container)
 {
-    const char shared[] = "container:";
     unsigned http_status;
-    unsigned network_http_status;
     json_auto_t *details = request_json(reader, container->id, "/json", &http_status);
-    const char *mode = hm_json_text_at(json_object_get(details, "HostConfig"), "NetworkMode");
-    json_auto_t *network =
-        strncmp(mode, shared, sizeof shared - 1) == 0
-            ? request_json(reader, mode + sizeof shared - 1, "/json", &network_http_status)
-            : json_incref(details);
+    json_auto_t *network = inspect_network_owner(reader, container, details);
     if (network && hm_container_read(container, details, network)) {
         struct epoll_event end = {.events = EPOLLIN};
         (void)epoll_ctl(reader->exit_fd, EPOLL_CTL_ADD, container->process, &end);

@@ -5,6 +5,7 @@ import pathlib
 import re
 import signal
 import socket
+import subprocess
 
 import pytest
 
@@ -332,6 +333,22 @@ def test_bad_answers():
         engine.run("last", ports[3], {"hivemind": ""})
         until("the next list has come", lambda: services(node, "last") == {ports[3]: "served"})
         assert services(node, "inner") == {ports[2]: "served"}
+
+
+@pytest.mark.needs("root", "mounts")
+def test_owner_of_the_network_restarts():
+    port, = free_ports(1)
+    with machine() as (_, node, engine):
+        owner = engine.run("vpn", port, {})
+        engine.run("shop", port, {"hivemind": ""}, listens=False, network="container:" + "vpn".ljust(64, "_"), Health={"Status": "healthy"})
+        restarted = subprocess.Popen(["unshare", "--net", "sleep", "120"])
+        engine.processes.append(restarted)
+        until("the namespace exists", lambda: pathlib.Path(f"/proc/{restarted.pid}/comm").read_text() == "sleep\n")
+        for event, pid in ("restart", restarted.pid), ("die", 0):
+            engine.change("vpn", "start", Pid=owner.pid)
+            until("the instance is served", lambda: services(node) == {port: "served"})
+            engine.change("vpn", event, Pid=pid)
+            until("the instance fails", lambda: services(node).get(port, "served") != "served")
 
 
 def test_no_answer_about_one():
