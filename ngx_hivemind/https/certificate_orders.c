@@ -312,6 +312,37 @@ static struct hm_bytes directory_of(struct hm_bytes url)
     return (struct hm_bytes){url.data, mark ? (size_t)(mark - url.data) : url.size};
 }
 
+static uint64_t hash_authority(const struct hm_module_record *authority)
+{
+    return hm_hash(0, directory_of(authority->value));
+}
+
+struct hm_module_change hm_orders_record_issuer(const struct hm_https *https, hm_ms until_ms,
+                                                struct hm_arena *arena)
+{
+    HM_LOCAL(hm_buf, value);
+    hm_buf_printf(&value, "%llu %llx", (unsigned long long)until_ms,
+                  (unsigned long long)https->order.ca_hash);
+    return hm_https_change(HM_HTTPS_ISSUER, hm_bytes_of_text(https->order.site),
+                           hm_arena_copy(arena, hm_buf_view(&value)), arena);
+}
+
+bool hm_orders_has_previous_issuer(const struct hm_https *https, struct hm_bytes site,
+                                   hm_ms until_ms)
+{
+    const struct hm_module_record *issuer = hm_https_find(https, HM_HTTPS_ISSUER, site);
+    const struct hm_module_record *authority = hm_orders_authority(https, site);
+    char text[64];
+    unsigned long long recorded_until_ms;
+    unsigned long long ca_hash;
+    if (!issuer || !authority || !hm_text_copy(issuer->value, text, sizeof text) ||
+        sscanf(text, "%llu %llx", &recorded_until_ms, &ca_hash) != 2) {
+        return false;
+    }
+    /* An upload, or an order by release 1.2, replaces the certificate but not the record. */
+    return recorded_until_ms == until_ms && ca_hash != hash_authority(authority);
+}
+
 /* Returns an error message if this CA cannot issue certificates for the zone, otherwise NULL. */
 static const char *check_zone(struct hm_bytes zone, struct hm_bytes url)
 {
@@ -487,6 +518,7 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     }
     hm_buf_reserve(&input, HM_MODULE_INPUT_BYTES_MAX); /* avoid stray copies of the key */
     hm_buf_printf(&input, "KEY='%.*s'\neval \"$SCRIPT\"\n", HM_TEXT(key));
+    order->ca_hash = hash_authority(authority);
     order->is_by_dns = hm_bytes_has_prefix(authority->key, hm_bytes_of_text(ON "*."));
     order->was_cut = order->was_cut && order->is_by_dns;
     order->renewal_check_at = read_current(https, &current);
@@ -656,13 +688,20 @@ void hm_orders_stop(struct hm_https *https)
     }
 }
 
+bool hm_orders_is_wanted(const struct hm_https *https, struct hm_bytes site)
+{
+    struct hm_name service;
+    /* A wildcard certificate also covers the zone apex, and is renewed for both. */
+    return hm_module_vhost(https->ctx, site, &service) ||
+           hm_https_find(https, ON "*.", is_wildcard(site) ? parent_of(site) : site);
+}
+
 /* Removes the certificate and order of a site that has had no service for days, so that
  * transient names do not use up the limit. The certificate is ordered again if the site returns. */
 static void forget_site(const struct hm_https *https)
 {
     const struct hm_module_record *record;
     struct hm_bytes site;
-    struct hm_name service;
     unsigned count;
     for (size_t cursor = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &cursor, &site));) {
         HM_LOCAL(hm_arena, arena);
@@ -670,12 +709,10 @@ static void forget_site(const struct hm_https *https)
         hm_ms retention_ms =
             (hm_https_find(https, HM_HTTPS_SITE, site) ? GONE_DAYS : 1) * (hm_ms)DAY_MS;
         bool is_old = hm_wall_ms() > hm_orders_read(record->value, &count, &words) + retention_ms;
-        /* A wildcard certificate also covers the zone apex, and is renewed for both. */
-        bool is_wanted = hm_module_vhost(https->ctx, site, &service) ||
-                         hm_https_find(https, ON "*.", is_wildcard(site) ? parent_of(site) : site);
-        if (is_old && !is_wanted) {
+        if (is_old && !hm_orders_is_wanted(https, site)) {
             struct hm_module_change changes[] = {
                 hm_https_change(HM_HTTPS_ORDER, site, (struct hm_bytes){0}, &arena),
+                hm_https_change(HM_HTTPS_ISSUER, site, (struct hm_bytes){0}, &arena),
                 hm_https_change(HM_HTTPS_SITE, site, (struct hm_bytes){0}, &arena)};
             (void)hm_https_write_if_same(https, changes[0].key, changes, HM_COUNT(changes));
             return;

@@ -10,6 +10,7 @@
  *   an order by compare-and-swap on this record; another node takes over after five minutes. During
  *   an order, HM_HTTPS_CHALLENGES_SCOPE has the http-01 response, which every nginx node serves,
  *   including those in other data centers.
+ * - "issuer NAME": the expiry time of the last ordered certificate, and a hash of its CA's URL.
  * - "account ": the encrypted account key, followed by the keys of up to three exposed accounts,
  *  which later orders deactivate. */
 #pragma once
@@ -24,6 +25,16 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
 void hm_orders_stop(struct hm_https *https);
 /* Call from the `role_reply` hook. Returns false if the reply belongs to another request. */
 bool hm_orders_answered(struct hm_https *https, uint64_t request_id, const struct hm_reply *reply);
+/* Returns true if a service or an automatic wildcard certificate needs the site's certificate. */
+bool hm_orders_is_wanted(const struct hm_https *https, struct hm_bytes site);
+/* Returns the change that records the CA of the running order, whose certificate expires at the
+ * Unix time `until_ms`. The change points into `arena`. */
+struct hm_module_change hm_orders_record_issuer(const struct hm_https *https, hm_ms until_ms,
+                                                struct hm_arena *arena);
+/* Returns true if the site's certificate, which expires at `until_ms`, was ordered from a CA other
+ * than the site's current CA. Returns false if the issuer is unknown. */
+bool hm_orders_has_previous_issuer(const struct hm_https *https, struct hm_bytes site,
+                                   hm_ms until_ms);
 /* Appends a line with the URLs of all CAs, followed by the account's private key. Appends
  * nothing if there is no account. */
 void hm_orders_export_account(const struct hm_https *https, struct hm_buf *out);

@@ -379,6 +379,33 @@ static bool has_exposed_key(const struct hm_https *https, const struct hm_certif
     return false;
 }
 
+/* Appends a warning if a certificate that expires at `until_ms` replaces a longer-lived
+ * certificate. The replacement is not refused, because the current certificate may be revoked or
+ * wrong. */
+static void warn_of_earlier_expiry(const struct hm_https *https,
+                                   const struct hm_certificate_names *names, hm_ms until_ms,
+                                   struct hm_buf *out)
+{
+    struct hm_bytes last = {0}; /* the previous certificate, since many sites may share one */
+    for (size_t i = 0; i < names->count; i++) {
+        struct hm_certificate_details current;
+        const struct hm_module_record *record =
+            hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(names->names[i]));
+        if (!record || hm_bytes_equal(last, record->value)) {
+            continue;
+        }
+        last = record->value;
+        if (hm_https_read_sealed(https, last, &current) &&
+            current.until_ms > until_ms + CLOCKS_APART_MS) {
+            hm_buf_printf(out,
+                          ". Warning: the replaced certificate for %s was valid longer, until "
+                          "%.10s; if this file is outdated, add the current file again",
+                          names->names[i], HM_TIME_TEXT(current.until_ms));
+            return;
+        }
+    }
+}
+
 /* Adds a certificate, and replies to `token`. If `ordered` is true, it is renewed automatically. */
 static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint64_t token,
                             bool ordered)
@@ -389,7 +416,7 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     HM_LOCAL(hm_buf, from_scratch);
     HM_LOCAL_KEY(text);
     HM_LOCAL(hm_certificate, certificate);
-    struct hm_module_change changes[2 * HM_CERTIFICATE_NAMES_MAX];
+    struct hm_module_change changes[2 * HM_CERTIFICATE_NAMES_MAX + 1];
     struct hm_buf *reply_text = &https->reply_text;
     struct hm_certificate_details details;
     struct hm_certificate_names names = {0};
@@ -441,6 +468,7 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     hm_buf_printf(reply_text, "added a certificate valid until %.10s",
                   hm_time_format(details.until_ms, until));
     size_t size_without_warnings = reply_text->size;
+    warn_of_earlier_expiry(https, &names, details.until_ms, reply_text);
     if (names.left_out) {
         hm_buf_printf(reply_text,
                       ". Warning: skipped %zu names that are invalid or exceed the limit of %u",
@@ -466,12 +494,17 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
         changes[names.count + i] =
             hm_https_change(HM_HTTPS_ORDER, name, hm_buf_view(&next), &arena);
     }
-    bool is_long = 2 * names.count > CHANGES_MAX;
-    if (is_long) {
+    size_t count = 2 * names.count;
+    size_t written = 0;
+    if (ordered) {
+        changes[count++] = hm_orders_record_issuer(https, details.until_ms, &arena);
+    }
+    if (count > CHANGES_MAX) {
+        written = names.count;
         (void)hm_https_write_if_same(https, hm_bytes_of_text(HM_SHARED_SECRET_RECORD), changes,
                                      names.count);
     }
-    hm_https_write(https, token, changes + is_long * names.count, (2 - is_long) * names.count);
+    hm_https_write(https, token, changes + written, count - written);
 }
 
 void hm_https_add_ordered(struct hm_https *https, struct hm_bytes text)
@@ -489,6 +522,7 @@ static void remove_certificate(struct hm_https *https, const struct hm_role_requ
     struct hm_module_change changes[] = {
         hm_https_change(site.size ? HM_HTTPS_SITE : HM_HTTPS_ACCOUNT, site, (struct hm_bytes){0},
                         &arena),
+        hm_https_change(HM_HTTPS_ISSUER, site, (struct hm_bytes){0}, &arena),
         hm_https_change(HM_HTTPS_ORDER, site, (struct hm_bytes){0}, &arena)};
     if (site.size && !hm_https_find(https, HM_HTTPS_SITE, site) &&
         !hm_https_find(https, HM_HTTPS_ORDER, site)) {
@@ -499,7 +533,7 @@ static void remove_certificate(struct hm_https *https, const struct hm_role_requ
                   site.size ? "certificate for %.*s removed"
                             : "the next certificate request will use a new ACME account%.*s",
                   HM_TEXT(site));
-    hm_https_write(https, request->token, changes, 2);
+    hm_https_write(https, request->token, changes, HM_COUNT(changes));
 }
 
 static void export_certificate(const struct hm_https *https, const struct hm_role_request *request)

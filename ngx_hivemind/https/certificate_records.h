@@ -30,6 +30,7 @@ struct hm_acme_order {
     bool is_renewal;        /* forced renewal of a valid certificate */
     bool was_cut;     /* the site's last order was interrupted, and may have left a DNS record */
     size_t authority; /* index of the order's CA in silent_until */
+    uint64_t ca_hash; /* identifies the order's CA in the record HM_HTTPS_ISSUER */
     /* Challenge state. */
     bool is_by_dns;
     /* When the challenge should have propagated; 0: uacme has not provided a challenge yet. */
@@ -67,6 +68,7 @@ struct hm_https {
 #define HM_HTTPS_SITE "site "
 /* Key prefix; certificate_orders.h describes this record kind and the next. */
 #define HM_HTTPS_ORDER   "order "
+#define HM_HTTPS_ISSUER  "issuer "
 #define HM_HTTPS_ACCOUNT "account "
 #define HM_HTTPS_ON      "on "
 #define HM_HTTPS_VHOST   "" /* for hm_https_next: the virtual hosts of the cluster */

@@ -9,10 +9,20 @@
 
 #include <string.h>
 
+#define STATE_UNUSED "unused: no service has this virtual host"
+
 static bool is_announced(const struct hm_https *https, struct hm_bytes site)
 {
     struct hm_name service;
     return site.data[0] == '*' || hm_module_vhost(https->ctx, site, &service);
+}
+
+/* Returns true for an automatic certificate that is left to expire because its site is gone. An
+ * uploaded certificate can be in use without a service, for example on a mail server. */
+static bool is_retired(const struct hm_https *https, struct hm_bytes site)
+{
+    return hm_https_find(https, HM_HTTPS_ORDER, site) && !is_announced(https, site) &&
+           !hm_orders_is_wanted(https, site);
 }
 
 /* Describes the certificate in `state`, and returns true if it has no problem. */
@@ -26,6 +36,10 @@ static bool describe_state(const struct hm_https *https, struct hm_bytes site,
         details->from_ms = now;
         details->until_ms = until;
     }
+    if (is_retired(https, site)) {
+        hm_buf_append_text(state, STATE_UNUSED);
+        return true;
+    }
     hm_ms left = details->until_ms > now ? details->until_ms - now : 0;
     bool ends = left < (details->until_ms - details->from_ms) / 6;
     if (left == 0) {
@@ -36,9 +50,11 @@ static bool describe_state(const struct hm_https *https, struct hm_bytes site,
     } else if (ends) {
         hm_buf_printf(state, "expires in %u days", (unsigned)(left / 86400000));
     } else {
-        hm_buf_append_text(state, is_announced(https, site)
-                                      ? "served"
-                                      : "unused: no service has this virtual host");
+        hm_buf_append_text(state, is_announced(https, site) ? "served" : STATE_UNUSED);
+    }
+    if (hm_orders_has_previous_issuer(https, site, details->until_ms)) {
+        hm_buf_append_text(state, "; issued by a previous CA: to replace the certificate now, run "
+                                  "`hivemind https renew SITE`");
     }
     return !ends && https->uses_certificates;
 }

@@ -155,6 +155,8 @@ def check_certificates(hivemind, nginx, cluster, ports):
     alone = authority.make("alone", "shop.example", extension="authorityInfoAccess=caIssuers;URI:http://ca.example/issuer")
     assert "fullchain.pem" in https("add", alone), "certbot's cert.pem lacks the certificate that browsers need"
 
+    assert "was valid longer" in https("add", authority.make("stale", "shop.example", days="1"))
+
     response = https("add", shop, node=other)
     assert response.startswith("added a certificate valid until 20") and "for shop.example, www.shop.example, committed" in response, response
     response = [line.split(maxsplit=4) for line in https("list").splitlines()[1:]]

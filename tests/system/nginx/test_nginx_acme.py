@@ -282,6 +282,11 @@ def test_orders(nginx_and_cluster, ports):
         until("both have HTTPS", lambda: pages("shop.example") == [str(ports[0])] * 2)
         assert plain("shop.example") == ["200 "] * 2, "another nginx may have no certificate yet"
         assert https("export", "shop.example").endswith(" KEY-----\n"), "nothing follows the PEM text"
+        assert "previous CA" not in https("list")
+        https("on", "--yes", "--directory", "https://127.0.0.1:9/directory", "--zone", "shop.example")
+        until("the certificate is marked", lambda: "served; issued by a previous CA" in https("list"))
+        https("off", "--zone", "shop.example")
+        until("the certificate has the current CA again", lambda: "previous CA" not in https("list"))
         output = https(*on, "--zone", "Example")
         assert "HTTPS is enabled" in output and ":\n  blocked.example\n  shop.example\n" in output, output
         until("the authority's words are told", lambda: "forbidden by policy" in https("list"))
@@ -474,6 +479,7 @@ def test_orders(nginx_and_cluster, ports):
         until("it is renewed", lambda: not set(certificates) & set(pages("shop.example", "-w", "%{certs}")))
         assert "blocked.example" not in https("list"), "no service has it any more"
         assert "killed.example" in https("list"), "its service may come back"
+        assert re.search(r"^killed\.example .* unused", https("list"), re.M), "the expiry is not a problem"
         until("an order that failed is forgotten with its site",
               lambda: re.search(r"order blocked\.example.*(removed|deleted)", events(nginx)))
         pass_time(3600)  # until somebody corrects the clocks
