@@ -24,6 +24,7 @@ plugin_headers = files(
   'hivemind/machine.h',
   'hivemind/module.h',
   'hivemind/ordered_request.h',
+  'hivemind/pending_requests.h',
   'hivemind/records.h',
   'hivemind/sites.h',
   'hivemind/system.h',

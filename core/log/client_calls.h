@@ -27,8 +27,9 @@ struct hm_call {
     uint32_t attempt;      /* number of attempts, each to a different node */
     /* Session and seq of a log request. Zero if not assigned yet or not needed. */
     struct hm_request_id request_id;
-    hm_ms retry_at; /* set by hm_calls_try_at; HM_NEVER: no retry */
-    hm_ms deadline; /* HM_NEVER: no timeout */
+    hm_ms retry_at;    /* set by hm_calls_try_at; HM_NEVER: no retry */
+    hm_ms deadline;    /* HM_NEVER: no timeout */
+    bool is_abandoned; /* the owner will discard the response */
 };
 
 /* The calls of one client. A zeroed struct is valid and empty. */

@@ -432,6 +432,9 @@ static void open_and_request(struct hm_node *node, const struct hm_sender *sende
     }
     origin->call = *call;
     origin->requested = message->kind;
+    if (message->kind == HM_MSG_role_call && !origin->local && message->role_call.timeout_ms) {
+        origin->awaited_until = node->now + message->role_call.timeout_ms;
+    }
     struct hm_request request = {
         .message = message, .owner = origin->owner || origin->wraps_response, .sender = sender};
     request.from = origin->local || origin->wraps_response ? (struct hm_id){{0}}

@@ -10,6 +10,8 @@
 #include "core/wire/role_request.h"
 #include "core/wire/secret_requests.h"
 
+#include <hivemind/pending_requests.h>
+
 #define WAIT_MS 5000u
 
 _Static_assert(HM_ROLE_REQUEST_BYTES_MAX == HM_MODULE_REQUEST_BYTES_MAX, "one limit");
@@ -135,6 +137,20 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
                        &(struct hm_message){.kind = HM_MSG_answer, .answer = answer});
 }
 
+bool hm_module_reply_is_awaited(const struct hm_module_ctx *ctx, uint64_t token)
+{
+    const struct hm_node *node = ctx->node;
+    const struct hm_origin *origin = hm_incoming_origin(node, token);
+    if (!origin) {
+        return false;
+    }
+    if (!origin->local && hm_id_equal(&origin->peer.id, &node->id)) {
+        const struct hm_call *call = hm_calls_find(&node->calls, origin->call);
+        return call && !call->is_abandoned;
+    }
+    return origin->awaited_until == 0 || node->now < origin->awaited_until;
+}
+
 bool hm_module_authorize_command(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     return request->is_federated ||
@@ -199,6 +215,14 @@ enum hm_status hm_module_request(struct hm_module_ctx *ctx,
                                  const struct hm_outgoing_request *request, uint64_t *number)
 {
     return send_request(ctx, &(struct hm_addr){0}, request, number);
+}
+
+void hm_module_abandon_request(struct hm_module_ctx *ctx, uint64_t id)
+{
+    struct hm_call *call = hm_calls_find(&ctx->node->calls, id);
+    if (call && call->kind == HM_CALL_ROLE) {
+        call->is_abandoned = true;
+    }
 }
 
 enum hm_status hm_module_request_cluster(struct hm_module_ctx *ctx, const struct hm_addr *to,

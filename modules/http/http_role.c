@@ -9,6 +9,7 @@
 #include "modules/http/settings.h"
 
 #include <hivemind/module.h>
+#include <hivemind/pending_requests.h>
 
 #include <stdlib.h>
 #include <string.h>
@@ -88,13 +89,15 @@ static bool has_left(struct client *client, hm_ms now)
 
 /* Fails the queries of disconnected clients, so that their connections close. The node's later
  * reply is ignored. Takes one system call for each client. */
-static void release_left(struct http *http, hm_ms now)
+static void release_left(struct hm_module_ctx *ctx, hm_ms now)
 {
+    struct http *http = hm_module_state(ctx);
     struct hm_reply none = {.status = HM_TIMEOUT};
     for (size_t i = http->queried_count; i > 0; i--) {
         struct pending_request one = http->requested[i - 1];
         if (has_left(&http->requested[i - 1].client, now)) {
             http->requested[i - 1] = http->requested[--http->queried_count];
+            hm_module_abandon_request(ctx, one.number);
             one.deliver(one.user, &none);
         }
     }
@@ -316,7 +319,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     }
     if (now >= http->sweep_at) {
         http->sweep_at = now + HALF_CLOSE_MS;
-        release_left(http, now);
+        release_left(ctx, now);
     }
     wake_by(ctx, http->beat_at);
     if (http->queried_count || http->waiting_count) {

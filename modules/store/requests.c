@@ -5,6 +5,7 @@
 #include "modules/store/store.h"
 
 #include <hivemind/base.h>
+#include <hivemind/pending_requests.h>
 #include <hivemind/system.h>
 
 #include <sodium.h>
@@ -215,6 +216,11 @@ void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
     const struct hm_store_message *record = &job->dataset->record;
     hm_buf_clear(&job->why); /* clear the local replica's result */
     hm_buf_clear(&job->answer);
+    if (job->message.kind == HM_KIND_store_read && !hm_module_reply_is_awaited(ctx, job->token)) {
+        job->status = HM_BUSY;
+        hm_store_end_job(ctx, job);
+        return;
+    }
     uint32_t count = record->dataset.replicas_count;
     for (; job->tries < count; job->tries++) {
         job->peer = (job->dataset->answered_last + job->tries) % count;
@@ -438,6 +444,7 @@ static void read_slowly(struct hm_module_ctx *ctx, struct hm_store_job *job)
     struct hm_store *store = hm_module_state(ctx);
     hm_buf_clear(&job->answer);
     job->run = run_slowly;
+    job->needs_client = true;
     job->until = hm_now_ms() + QUEUED_MS;
     hm_worker_add(job->message.store_read.sql.size ? &store->queries : &store->slow, job);
 }

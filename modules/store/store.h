@@ -102,7 +102,8 @@ struct hm_store_job {
     struct hm_buf why;
     enum hm_status status;
     hm_ms until;
-    bool is_of_host; /* requested by a host-only node; see worker.h */
+    bool needs_client; /* the worker skips the job if its client has left */
+    bool is_of_host;   /* requested by a host-only node; see worker.h */
     /* The number of the in-flight peer request or record write. */
     uint64_t call;
     /* When the request to a peer was sent; initially when the client's request arrived. */

@@ -1,6 +1,7 @@
 #include "modules/store/store.h"
 
 #include <hivemind/base.h>
+#include <hivemind/pending_requests.h>
 #include <hivemind/system.h>
 
 /* Minimum length of the time slice for jobs from host-only nodes (see worker.h). */
@@ -23,11 +24,43 @@ void hm_worker_post(struct hm_worker *worker, struct hm_store_job *job)
     }
 }
 
+static void check_client(struct hm_module_ctx *ctx, void *argument)
+{
+    struct hm_worker *worker = argument;
+    if (!ctx) {
+        return; /* the node has stopped, and the worker is already freed */
+    }
+    HM_SCOPED_LOCK(&worker->lock);
+    worker->has_client = hm_module_reply_is_awaited(ctx, worker->checked_token);
+    worker->checked_token = 0;
+    pthread_cond_signal(&worker->changed);
+}
+
+/* Returns true if the job's client still waits. Only the node's thread knows that, so this function
+ * blocks until that thread responds or stops the worker. */
+static bool await_client_check(struct hm_worker *worker, const struct hm_store_job *job)
+{
+    pthread_mutex_lock(&worker->lock);
+    worker->checked_token = job->token;
+    pthread_mutex_unlock(&worker->lock);
+    if (!hm_module_post(worker->ctx, check_client, worker)) {
+        return false;
+    }
+    HM_SCOPED_LOCK(&worker->lock);
+    while (worker->checked_token && !worker->is_stopping) {
+        pthread_cond_wait(&worker->changed, &worker->lock);
+    }
+    return worker->has_client && !worker->is_stopping;
+}
+
 static void run_round(struct hm_worker *worker, struct hm_store_job *jobs)
 {
     for (struct hm_store_job *job = jobs, *next; job; job = next) {
         next = job->next;
-        if (job->run) {
+        if (job->needs_client && !await_client_check(worker, job)) {
+            job->status = HM_BUSY;
+            job->is_delayed = true;
+        } else if (job->run) {
             job->run(job);
         }
         if (!worker->finish) { /* post now: a batch's responses may be large */

@@ -25,6 +25,9 @@ struct hm_worker {
     /* Jobs requested by host-only nodes; unused if `finish` is set. */
     struct hm_job_queue host_jobs;
     bool is_stopping;
+    /* The request whose client the node's thread is checking; 0: none. */
+    uint64_t checked_token;
+    bool has_client; /* the result of that check */
     /* Called after a batch has run, before any job's `done`. May be NULL. */
     void (*finish)(struct hm_worker *worker, struct hm_store_job *jobs);
 };
@@ -36,5 +39,5 @@ hm_worker_start(struct hm_worker *worker, struct hm_module_ctx *ctx, const char 
 void hm_worker_add(struct hm_worker *worker, struct hm_store_job *job);
 /* Schedules the job's `done` in the node's thread. For jobs that the worker thread created. */
 void hm_worker_post(struct hm_worker *worker, struct hm_store_job *job);
-/* Runs the remaining jobs and joins the thread. */
+/* Runs the remaining jobs, except those that need a client, and joins the thread. */
 void hm_worker_stop(struct hm_worker *worker);

@@ -24,7 +24,8 @@ struct hm_origin {
     /* A module of this node sent the command. The response is wrapped in a message `answer`. */
     bool wraps_response;
     hm_ms forget_at;
-    size_t body_bytes; /* body size of a large role request; otherwise 0 */
+    hm_ms awaited_until; /* when the requesting node stops waiting; 0: unknown */
+    size_t body_bytes;   /* body size of a large role request; otherwise 0 */
     /* Counter of open requests from the source address; NULL: not counted. */
     uint16_t *address_counter;
     /* Counter of open requests for the key that signed the stream; NULL: not counted. */

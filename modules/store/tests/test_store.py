@@ -48,6 +48,38 @@ def between_answers(node, act):
     return path
 
 
+@pytest.mark.parametrize("transport", ["cli", "http"])
+def test_queries_of_disconnected_clients_are_not_started(transport):
+    """Each query takes a second, so about five queries would start within the queueing time."""
+    endless = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT max(x) FROM n"
+    port, http_port = free_ports(2)
+    with Cluster() as cluster, ThreadPoolExecutor(1) as pool:
+        node = cluster.add("s1", port, "control, store, http", f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{http_port}'}}\n").start()
+        until("the node is healthy", node.is_healthy)
+        run(node, "create", "blog")
+        run(node, "set", "blog", "a", "x=1")
+        started = set()
+
+        def count_queries():
+            started.update(subprocess.run(["pgrep", "-P", str(node.process.pid)], capture_output=True, check=False).stdout.split())
+            return len(started)
+
+        with contextlib.ExitStack() as clients:
+            for _ in range(10):
+                if transport == "cli":
+                    command = [HIVEMIND, "store", "query", "blog", endless, "--socket", node.socket]
+                    clients.callback(clients.enter_context(subprocess.Popen(command, env=ENVIRONMENT)).kill)
+                else:
+                    connection = clients.enter_context(socket.create_connection(("127.0.0.1", http_port)))
+                    connection.sendall(f"GET /store/blog?sql={urllib.parse.quote(endless)} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+            until("the clients are queued", lambda: count_queries() >= (2 if transport == "cli" else 1))
+        # Only the last query may start, but the HTTP server needs two seconds to distinguish a half-close.
+        limit = count_queries() + (1 if transport == "cli" else 4)
+        last = pool.submit(node.cli, "store query", "blog", endless, "--timeout", "15s")
+        until("the last query has ended", lambda: count_queries() and last.done())
+        assert "time limit" in last.result().stderr and len(started) <= limit, (last.result(), started)
+
+
 def test_a_query_behind_slow_queries():
     endless = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT max(x) FROM n"
     with Cluster() as cluster, ThreadPoolExecutor(12) as clients:
