@@ -40,10 +40,11 @@ static bool review_record(const struct hm_module_record *record, const struct hm
     if (rules.size == 0 || !hm_name_is_label(&key.host)) {
         return false;
     }
-    hm_buf_printf(out,
-                  "%.*s also has the retained rules of a former instance on %s, which add to this "
-                  "announcement or override it:%s. To end them, run `hivemind forget %s`\n",
-                  HM_TEXT(key.site), key.host.text, hm_buf_text(&rules), key.host.text);
+    hm_buf_printf(
+        out,
+        "%.*s also has the retained rules of a former instance on %s, which can deny "
+        "clients that this announcement admits:%s. To end them, run `hivemind forget %s`\n",
+        HM_TEXT(key.site), key.host.text, hm_buf_text(&rules), key.host.text);
     return true;
 }
 

@@ -1,4 +1,4 @@
-/* Finds the retained rules that override an announcement, or add to it. */
+/* Finds the retained rules that add to an announcement. */
 #pragma once
 
 #include <hivemind/module.h>

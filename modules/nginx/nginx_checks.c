@@ -347,9 +347,16 @@ void hm_check_retained_rules(struct hm_doctor *doctor)
     json_array_foreach(json_object_get(sites, "retained"), i, entry) {
         if (i == RETAINED_NOTES_MAX) {
             hm_doctor_note(doctor, "more rules are retained; see /nginx/sites in the HTTP API");
-            return;
+            break;
         }
         note_retained_rules(doctor, entry);
+    }
+    if (json_array_size(json_object_get(sites, "retained"))) {
+        hm_doctor_note(doctor, "to make the rules of a site independent of failures and "
+                               "deployments, declare the site: run "
+                               "`hivemind site export > sites.yaml`, review the file, and run "
+                               "`hivemind site apply sites.yaml`. "
+                               "See `hivemind help declared-sites`");
     }
 }
 

@@ -124,6 +124,7 @@ static void check_queries(struct report *report)
         [HM_SURVEY_EVENTS] = "event log",
         [HM_SURVEY_TOKENS] = "join tokens",
         [HM_SURVEY_RETAINED_ROUTES] = "routes of failed hosts",
+        [HM_SURVEY_RETAINED_DENIALS] = "rules of failed hosts",
         [HM_SURVEY_TOKEN_LIFETIMES] = "lifetimes of the join tokens",
         [HM_SURVEY_SPLITS] = "traffic splits",
         [HM_SURVEY_TRAFFIC] = "traffic figures",
@@ -362,6 +363,15 @@ static void check_route(struct report *report, json_t *seen, const struct hm_rou
                         route->target.text);
     set_cause(report, HM_CAUSE_NO_INSTANCE);
     track_route(report, route);
+    if (route->is_retained && hm_name_is_label(&route->host)) {
+        hm_problem_set_detail(
+            &report->list,
+            "requests for that route get status 502. The route is retained from a former "
+            "instance on %s. Register %s, or end the route with `hivemind forget %s`",
+            route->host.text, route->target.text, route->host.text);
+        hm_problem_set_command(&report->list, NULL, "hivemind services");
+        return;
+    }
     hm_problem_set_detail(&report->list,
                           "requests for that route get status 502. Register %s, or correct `%s` of "
                           "service %s on %s",
@@ -398,6 +408,33 @@ static void check_services(struct report *report)
     }
     HM_EACH(all->site_outages, all->site_outage_count, outage) {
         report_site(report, outage);
+    }
+}
+
+static void check_retained_rules(struct report *report)
+{
+    for (struct hm_bytes rest = report->survey->retained_denials, line;
+         hm_text_line(&rest, &line);) {
+        HM_LOCAL(hm_buf, site);
+        struct hm_name service, host;
+        hm_buf_set(&site, hm_text_word(&line));
+        if (!hm_text_name(&line, &service) || !hm_text_name(&line, &host) ||
+            !hm_name_is_label(&host)) {
+            continue;
+        }
+        struct hm_bytes path = hm_text_word(&line);
+        const char *name = hm_buf_text(&site);
+        hm_problem_list_add(&report->list, HM_PROBLEM_RETAINED_RULE, name,
+                            "a retained rule of %s denies clients of %s%.*s", host.text, name,
+                            HM_TEXT(path));
+        hm_problem_set_detail(&report->list,
+                              "an instance of %s on %s is gone, and its rule causes status 403 for "
+                              "clients that the running "
+                              "instances admit. If the restriction is obsolete, run `hivemind "
+                              "forget %s`. To keep the "
+                              "restriction, declare the site: see `hivemind help declared-sites`",
+                              service.text, host.text, host.text);
+        hm_problem_set_command(&report->list, NULL, "hivemind forget %s", host.text);
     }
 }
 
@@ -516,6 +553,7 @@ json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_
     check_roles(&report);
     report.list.source = HM_PROBLEM_SOURCE_CATALOG;
     check_services(&report);
+    check_retained_rules(&report);
     check_splits(&report);
     check_tokens(&report);
     check_modules(&report);

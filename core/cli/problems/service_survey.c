@@ -98,6 +98,7 @@ void hm_service_survey_add_page(struct hm_service_survey *survey,
 
 void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, struct hm_bytes lines)
 {
+    size_t first = survey->route_count;
     for (struct hm_bytes line; hm_text_line(&lines, &line);) {
         struct hm_domain site = {hm_text_word(&line)};
         struct hm_instance_view instance = {.vhosts = &site, .vhosts_count = 1};
@@ -106,6 +107,9 @@ void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, str
             hm_text_copy(hm_text_word(&line), tag, sizeof tag)) {
             add_route(survey, &instance, tag);
         }
+    }
+    for (size_t i = first; i < survey->route_count; i++) {
+        survey->routes[i].is_retained = true;
     }
 }
 

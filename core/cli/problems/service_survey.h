@@ -28,6 +28,7 @@ struct hm_route_summary {
     struct hm_name target;
     struct hm_name service; /* the service and the host of the instance with the route */
     struct hm_name host;
+    bool is_retained; /* the instance is gone */
     const char *tag;
     struct hm_bytes vhost;
 };

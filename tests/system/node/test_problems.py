@@ -106,6 +106,11 @@ def test_retained_route_to_an_unknown_service():
         host.kill()
         until("the instance is removed", lambda: len(observer.node.json("services", "shop")) == 1)
         observer.expect(("node_failed", "h2"))  # the retained route selects no backend
+        last = observer.add("h3", "host", "services: [{name: shop, port: 3, vhosts: [last.test], routes: [/a=api]}]\n")
+        until("the instance is registered", lambda: len(observer.node.json("services", "shop")) == 2)
+        last.kill()
+        until("the problem names the command", lambda: any(problem["kind"] == "route_broken" and "`hivemind forget h3`" in problem["detail"]
+                                                           for problem in observer.problems()))
 
 
 def test_expiring_token():
