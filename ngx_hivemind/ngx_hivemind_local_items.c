@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "modules/lib/nginx_config/config_tree.h"
+#include "modules/lib/nginx_config/login_servers.h"
 #include "modules/lib/nginx_protocol/local_config.h"
 
 #include <inttypes.h>
@@ -150,8 +151,15 @@ static void add_http_server(struct hm_buf *items, const struct hm_nginx_directiv
     }
 }
 
-ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle)
+static ngx_str_t copy_to_pool(ngx_pool_t *pool, const struct hm_buf *text)
 {
+    u_char *copy = text->size ? ngx_pstrdup(pool, &(ngx_str_t){text->size, text->data}) : NULL;
+    return (ngx_str_t){copy ? text->size : 0, copy};
+}
+
+ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle, ngx_str_t *login_servers)
+{
+    HM_LOCAL(hm_buf, servers);
     HM_LOCAL(hm_buf, items);
     HM_LOCAL(hm_nginx_config, config);
     hm_nginx_config_read((const char *)cycle->conf_file.data, &config);
@@ -166,7 +174,7 @@ ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle)
             add_http_server(&items, server);
         }
     }
-    u_char *copy =
-        items.size ? ngx_pstrdup(cycle->pool, &(ngx_str_t){items.size, items.data}) : NULL;
-    return (ngx_str_t){copy ? items.size : 0, copy};
+    hm_login_servers_list(&config, HM_NGINX_ZONE_PATTERN, &servers);
+    *login_servers = copy_to_pool(cycle->pool, &servers);
+    return copy_to_pool(cycle->pool, &items);
 }

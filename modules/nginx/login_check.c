@@ -3,8 +3,11 @@
  * lets clients forge the identity that `auth_request` should supply. */
 #include "modules/nginx/admin.h"
 
+#include "core/wire/setting_review.h"
 #include "modules/lib/installed_software/nginx_install.h"
 #include "modules/lib/nginx_config/config_tree.h"
+
+#include <hivemind/sites.h>
 
 #include <string.h>
 #include <strings.h>
@@ -150,8 +153,24 @@ static void check_directives(struct hm_doctor *doctor, const struct hm_nginx_dir
     }
 }
 
+/* A second name without a login can be intended, so a bypass is only a note. */
+static void note_bypasses(struct hm_doctor *doctor)
+{
+    const struct hm_message query =
+        HM_MSG(role_call, .role = hm_name_of(HM_NGINX_ROLE), .number = HM_LOGIN_REVIEW_REQUEST,
+               .timeout_ms = hm_doctor_role_timeout_ms(doctor));
+    struct hm_message reply;
+    if (!doctor->answers || !hm_doctor_query(doctor, &query, HM_MSG_answer, &reply)) {
+        return;
+    }
+    for (struct hm_bytes line; hm_text_line(&reply.answer.data, &line);) {
+        hm_doctor_note(doctor, "%.*s", HM_TEXT(line));
+    }
+}
+
 void hm_check_nginx_logins(struct hm_doctor *doctor)
 {
+    note_bypasses(doctor);
     struct hm_nginx_install nginx;
     HM_LOCAL(hm_nginx_config, config);
     if (hm_nginx_find(&nginx) && nginx.is_member) {

@@ -8,10 +8,12 @@
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/runtime/store_requests.h"
 #include "core/wire/message.h"
+#include "core/wire/setting_review.h"
 #include "modules/lib/nginx_protocol/requests.h"
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/node/config_comparison.h"
 #include "ngx_hivemind/node/feeder.h"
+#include "ngx_hivemind/node/login_review.h"
 #include "ngx_hivemind/node/site_list.h"
 #include "ngx_hivemind/node/traffic_report.h"
 #include "ngx_hivemind/routing/route_builder.h"
@@ -67,6 +69,7 @@ struct hm_feeder {
     hm_ms next_tick_at;
     /* The local configuration items that this node publishes (local_config.h). */
     struct own_record local_items;
+    struct hm_bytes login_servers;
     struct own_record public_address;
     struct hm_route_builder builder;   /* changes of the catalog that are not in the table yet */
     struct hm_feed_position published; /* the table has the records of feed `state` up to here */
@@ -305,6 +308,14 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
         hm_module_reply(ctx, request->token, &reply);
         return;
     }
+    if (request->number == HM_LOGIN_REVIEW_REQUEST) {
+        HM_LOCAL(hm_buf, warnings);
+        publish_routes(only);
+        hm_login_review_append(hm_module_records(ctx), only->sink.writer->table,
+                               only->login_servers, request->body, &warnings);
+        hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&warnings)});
+        return;
+    }
     if (request->number == HM_NGINX_REQUEST_DIFFERENCES) {
         HM_LOCAL(hm_buf, json);
         hm_local_config_compare(ctx, &json);
@@ -448,6 +459,7 @@ static const struct hm_request_type requests[] = {
     {HM_NGINX_REQUEST_SPLIT, "confirm split", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_POSITION, "confirm position", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_TRAFFIC, "report traffic", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
+    {HM_LOGIN_REVIEW_REQUEST, "review logins", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_DIFFERENCES, "list differences", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
@@ -562,6 +574,7 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->modules[0] = &role;
     feeder->counts = config->counts;
     feeder->local_items = (struct own_record){HM_LOCAL_CONFIG_SCOPE, config->local_items};
+    feeder->login_servers = config->login_servers;
     feeder->public_address = (struct own_record){HM_NGINX_SCOPE_PUBLIC, config->public_address};
     feeder->builder.lost = write_lost_rule;
     feeder->https.writer = sink->certificates;
