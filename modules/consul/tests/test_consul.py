@@ -32,6 +32,19 @@ def index_of(api, path):
     return int(headers["X-Consul-Index"]), response
 
 
+def test_registration_keeps_the_rules_of_the_replaced_instance():
+    with Cluster() as cluster:
+        node, api = start(cluster, tokens=True)
+        ports = free_ports(2)
+        assert node.cli("announce", "admin", ports[0], "--vhost", "panel.test", "--internal", "--tag", "v1").returncode == 0
+        for port in ports:
+            assert api.send("PUT", "/v1/agent/service/register", {"Name": "admin", "Port": port, "Tags": ["v2", "allow=any"]})[0] == 200
+            assert [(one["vhosts"], one["tags"]) for one in node.json("services", "admin")] == [(["panel.test"], ["v2", "allow=private"])]
+        assert api.send("PUT", "/v1/agent/service/deregister/admin")[0] == 200
+        until("the instance is removed", lambda: not node.json("services"))
+        assert "retained allowlists" in node.cli("forget", "admin").stdout
+
+
 def test_tls_server_name():
     with Cluster() as cluster:
         node, api = start(cluster, tokens=True)
