@@ -57,6 +57,7 @@ cli_files = files(
   'framework/plugin_loading/module_output.c',
   'framework/printer.c',
   'framework/prompt.c',
+  'framework/reviews.c',
   'framework/settings_reader.c',
   'main.c',
 )

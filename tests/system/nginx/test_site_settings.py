@@ -497,6 +497,13 @@ def test_login_and_local_files():
         second.reload_with({**files, "stream.conf": stream % 2, "hivemind.d/limits.location": "client_max_body_size 2k;"})
         until("doctor reports no problem", lambda: not diagnose()[0])
         assert [note.split(" differs")[0] for note in diagnose()[1]] == [items[-1]]
+        assert "bypass" not in host.cli("doctor").stdout
+        route = host.cli("announce", "shop", start_application("shop"), "--vhost", SHOP, "--route", "/docs=wiki,strip")
+        name = host.cli("announce", "wiki", start_application("wiki"), "--vhost", f"old-{WIKI}")
+        report = " ".join(host.cli("doctor").stdout.split())
+        for done, bypass in (route, f"route {SHOP}/docs"), (name, f"virtual host old-{WIKI}"):
+            warning = f"the {bypass} bypasses the login that service wiki has on {WIKI}"
+            assert warning in done.stderr and warning in report, (done, report)
         assert host.cli("withdraw", "login").returncode == 0
         sites.expect("500", WIKI, Cookie="user=alice")
 

@@ -4,14 +4,17 @@
 #include "core/cli/commands/services/health_wait.h"
 #include "core/cli/commands/services/propagation_output.h"
 #include "core/cli/commands/services/setting_warnings.h"
+#include "core/cli/framework/reviews.h"
 #include "core/conf/networks.h"
 #include "core/conf/quoting.h"
 #include "core/io/os/text_file.h"
 #include "core/local_system/http_probe.h"
+#include "core/service/availability.h"
 #include "core/service/check_tag.h"
 #include "core/service/dropped_settings.h"
 #include "core/service/site_settings.h"
 #include "core/service/traffic_split.h"
+#include "core/state/retained_rules.h"
 #include "core/wire/feature.h"
 #include "core/wire/message.h"
 
@@ -680,6 +683,36 @@ static void print_advice(struct hm_invocation *invocation, const struct hm_annou
     }
 }
 
+/* Records the restrictions that the announcement could end. `before` may be NULL. */
+static void record_restrictions(struct hm_client *client, const struct hm_announce *announce,
+                                const struct hm_instance_view *before,
+                                struct hm_opened_paths *opened)
+{
+    HM_LOCAL(hm_buf, networks);
+    HM_LOCAL(hm_buf, paths);
+    if (before) { /* renewing a TTL must stay cheap */
+        const struct hm_instance_facts listed = hm_instance_facts_of_view(before);
+        const struct hm_instance_facts requested = {listed.condition, announce->tags,
+                                                    announce->tags_count, announce->vhosts,
+                                                    announce->vhosts_count};
+        if (hm_instance_facts_equal(&listed, &requested)) {
+            return;
+        }
+    }
+    char tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag);) {
+        struct hm_retained_route route;
+        if (hm_retained_read_route(hm_bytes_of_text(tag), &route)) {
+            hm_buf_printf(&paths, " %.*s", HM_TEXT(route.prefix));
+        }
+    }
+    bool sets_access = hm_tags_site_access(announce->tags, announce->tags_count, &networks) !=
+                       HM_ACCESS_UNSPECIFIED;
+    hm_opened_paths_begin(opened, client,
+                          sets_access ? HM_RESTRICTIONS_OF_ROUTES : HM_RESTRICTIONS_OF_SERVICE,
+                          &announce->service, hm_buf_text(&paths));
+}
+
 static int announce_instance(struct hm_invocation *invocation)
 {
     const struct arguments *own = invocation->own;
@@ -688,6 +721,8 @@ static int announce_instance(struct hm_invocation *invocation)
     const struct hm_instance_view *before =
         HM_FIND(effect.before.instances, effect.before.instances_count, instance,
                 instance->addr.port == own->announce.port);
+    HM_LOCAL(hm_opened_paths, opened);
+    record_restrictions(&invocation->client, &own->announce, before, &opened);
     struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
     struct hm_message reply;
     if (own->command_count) {
@@ -712,6 +747,12 @@ static int announce_instance(struct hm_invocation *invocation)
     if (hm_change_is_applied(&reply)) {
         effect.mixes_protocols = hm_setting_warnings_print(&invocation->client, &own->announce,
                                                            reply.change_report.index);
+        hm_opened_paths_find(&opened, &invocation->client, reply.change_report.index, "");
+        hm_opened_paths_warn(&opened);
+        if (own->announce.vhosts_count && has_role(&reply.change_report, "nginx")) {
+            hm_review_print(&invocation->client, "nginx", HM_LOGIN_REVIEW_REQUEST,
+                            hm_name_bytes(&own->announce.service));
+        }
     }
     code = hm_health_wait_and_print(invocation, &request, &reply, &effect,
                                     own->announce.service.text, "");

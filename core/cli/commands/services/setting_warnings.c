@@ -1,5 +1,6 @@
 #include "core/cli/commands/services/setting_warnings.h"
 
+#include "core/cli/framework/reviews.h"
 #include "core/service/site_settings.h"
 #include "core/service/split_protocols.h"
 #include "core/wire/setting_review.h"
@@ -7,10 +8,8 @@
 #include <hivemind/system.h>
 
 #include <string.h>
-#include <time.h>
 
 #define QUERY_MS 1000u
-#define RETRY_MS 20
 
 static bool query_node(struct hm_client *client, const struct hm_message *query,
                        enum hm_message_kind kind, struct hm_message *reply)
@@ -144,31 +143,12 @@ static bool warn_other_versions(struct hm_client *client, const struct hm_announ
 
 /* ---- reviews by a control node ---- */
 
-static void print_review(struct hm_client *client, uint32_t number, struct hm_bytes body)
-{
-    const struct hm_message query =
-        HM_MSG(role_call, .role = hm_name_of("control"), .number = number,
-               .timeout_ms = hm_min(client->timeout_ms / 2, QUERY_MS), .body = body);
-    for (hm_ms end = hm_now_ms() + QUERY_MS; hm_now_ms() < end;) {
-        struct hm_message reply = {.kind = HM_MSG_NONE};
-        struct hm_bytes line;
-        bool has_reply = query_node(client, &query, HM_MSG_answer, &reply);
-        while (has_reply && hm_text_line(&reply.answer.data, &line)) {
-            hm_print_error("warning: %.*s", HM_TEXT(line));
-        }
-        if (reply.kind != HM_MSG_answer || reply.answer.status != HM_BUSY) {
-            return;
-        }
-        nanosleep(&(struct timespec){.tv_nsec = RETRY_MS * 1000000L}, NULL);
-    }
-}
-
 static void warn_open_subdomains(struct hm_client *client, const struct hm_name *service,
                                  uint64_t index)
 {
     HM_LOCAL(hm_buf, body);
     hm_buf_printf(&body, "%s %llu", service->text, (unsigned long long)index);
-    print_review(client, HM_SETTING_REVIEW_REQUEST, hm_buf_view(&body));
+    hm_review_print(client, "control", HM_SETTING_REVIEW_REQUEST, hm_buf_view(&body));
 }
 
 static void warn_shared_port(struct hm_client *client, const struct hm_announce *announce,
@@ -187,7 +167,7 @@ static void warn_shared_port(struct hm_client *client, const struct hm_announce 
         HM_LOCAL(hm_buf, body);
         hm_buf_printf(&body, "%s %u %llu", other->host.text, announce->port,
                       (unsigned long long)index);
-        print_review(client, HM_SHARED_PORTS_REQUEST, hm_buf_view(&body));
+        hm_review_print(client, "control", HM_SHARED_PORTS_REQUEST, hm_buf_view(&body));
     }
 }
 
@@ -202,7 +182,7 @@ static void warn_retained_rules(struct hm_client *client, const struct hm_announ
                                   .vhosts_count = announce->vhosts_count};
     hm_buf_printf(&body, "%llu\n", (unsigned long long)index);
     hm_message_encode(&body, &HM_MSG(host_config, .services = &instance, .services_count = 1));
-    print_review(client, HM_RETAINED_REVIEW_REQUEST, hm_buf_view(&body));
+    hm_review_print(client, "control", HM_RETAINED_REVIEW_REQUEST, hm_buf_view(&body));
 }
 
 bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,

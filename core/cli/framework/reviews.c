@@ -1,0 +1,79 @@
+#include "core/cli/framework/reviews.h"
+
+#include <hivemind/system.h>
+
+#include <stdio.h>
+#include <time.h>
+
+#define QUERY_MS 1000u
+#define RETRY_MS 20
+
+/* Stores the reply in `out`. Retries while the node has not applied the event in the request. */
+static void request_review(struct hm_client *client, const char *role, uint32_t number,
+                           struct hm_bytes body, struct hm_buf *out)
+{
+    const struct hm_message query =
+        HM_MSG(role_call, .role = hm_name_of(role), .number = number,
+               .timeout_ms = hm_min(client->timeout_ms / 2, QUERY_MS), .body = body);
+    for (hm_ms end = hm_now_ms() + QUERY_MS; hm_now_ms() < end;) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_message reply = {.kind = HM_MSG_NONE};
+        if (hm_control_request(&client->control, &query, client->timeout_ms, HM_MSG_answer, &arena,
+                               &reply) == HM_OK) {
+            hm_buf_set(out, reply.answer.data);
+        }
+        if (reply.kind != HM_MSG_answer || reply.answer.status != HM_BUSY) {
+            return;
+        }
+        nanosleep(&(struct timespec){.tv_nsec = RETRY_MS * 1000000L}, NULL);
+    }
+}
+
+static void print_warnings(struct hm_bytes text)
+{
+    fflush(stdout);
+    for (struct hm_bytes line; hm_text_line(&text, &line);) {
+        hm_print_error("warning: %.*s", HM_TEXT(line));
+    }
+}
+
+void hm_review_print(struct hm_client *client, const char *role, uint32_t number,
+                     struct hm_bytes body)
+{
+    HM_LOCAL(hm_buf, warnings);
+    request_review(client, role, number, body, &warnings);
+    print_warnings(hm_buf_view(&warnings));
+}
+
+void hm_opened_paths_begin(struct hm_opened_paths *opened, struct hm_client *client,
+                           const char *scope, const struct hm_name *name, const char *paths)
+{
+    HM_LOCAL(hm_buf, body);
+    hm_buf_printf(&body, "%s %s %s", scope, name->text, paths);
+    request_review(client, "control", HM_RESTRICTIONS_REQUEST, hm_buf_view(&body),
+                   &opened->restrictions);
+}
+
+void hm_opened_paths_find(struct hm_opened_paths *opened, struct hm_client *client, uint64_t index,
+                          const char *leaving_host)
+{
+    HM_LOCAL(hm_buf, body);
+    if (opened->restrictions.size == 0) {
+        return;
+    }
+    hm_buf_printf(&body, "%llu %s\n%.*s", (unsigned long long)index, leaving_host,
+                  HM_TEXT(opened->restrictions));
+    request_review(client, "control", HM_OPENED_PATHS_REQUEST, hm_buf_view(&body),
+                   &opened->warnings);
+}
+
+void hm_opened_paths_warn(const struct hm_opened_paths *opened)
+{
+    print_warnings(hm_buf_view(&opened->warnings));
+}
+
+void hm_opened_paths_fini(struct hm_opened_paths *opened)
+{
+    hm_buf_fini(&opened->restrictions);
+    hm_buf_fini(&opened->warnings);
+}
