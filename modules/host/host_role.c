@@ -239,6 +239,8 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
 void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
                         struct hm_host_service *after)
 {
+    /* After `undrain`, only a pass releases the instance, even if its check is replaced. */
+    bool is_held = before && hm_check_waits(before->check);
     if (before && hm_service_has_lost_check(&before->service)) {
         before = NULL; /* the remaining checks do not show whether the instance is healthy */
     }
@@ -246,6 +248,9 @@ void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
         before && before->check ? hm_check_health(before->check) : HM_HEALTH_UNKNOWN;
     if (before && !before->service.checked && !after->plan.listens && health == HM_HEALTH_UNKNOWN) {
         health = HM_HEALTH_PASSING;
+    }
+    if (is_held && after->plan.reported) {
+        health = HM_HEALTH_UNKNOWN; /* hm_check_wait cannot hold a TTL check */
     }
     struct hm_addr addr = hm_host_addr(host, &after->service);
     after->service.draining = hm_host_is_drained(host, after);
@@ -255,6 +260,7 @@ void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
     } else {
         start_check(host, after, health);
         hm_check_inherit(after->check, before ? before->check : NULL);
+        hm_check_wait(after->check, is_held);
     }
 }
 

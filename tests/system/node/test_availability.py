@@ -135,3 +135,15 @@ def test_doctor_names_the_check_that_delays_an_undrain(shop):
     assert "503" in report.partition("was undrained")[2] and "hivemind undrain" not in report, report
     shop.change(f"announce front {shop.ports[1]} --vhost {BETA} --route /shop=web")
     shop.expect_problems(("route_broken", "warning", "front", "drained"))
+
+
+def test_a_new_check_does_not_release_an_undrained_instance(shop):
+    announce = f"announce web {shop.ports[0]} --check"
+    shop.change(f"{announce} /health --wait-healthy")
+    shop.change("drain web")
+    shop.backends[0].status = 503
+    assert shop.node.cli("undrain", "web", "--timeout", "1s").returncode == 1
+    shop.node.cli(*announce.split(), "/ready", "--timeout", "1s")
+    assert shop.node.json("services")[0]["condition"] == "draining"
+    shop.backends[0].status = 200
+    until("the new check releases the instance", lambda: shop.node.json("services")[0]["condition"] == "healthy")
