@@ -243,6 +243,7 @@ enum hm_status ngx_hivemind_choose(struct ngx_hivemind_peer *peer, struct hm_tab
         return status;
     }
     ngx_hivemind_begin_try(peer);
+    peer->host = out->host;
     if (format_endpoint(peer->pc, peer, &out->addr) != NGX_OK) {
         ngx_hivemind_end_try(peer, HM_BALANCE_UNTRIED);
         return HM_IO;
@@ -314,9 +315,35 @@ static struct hm_balance_target current_target(const struct ngx_hivemind_peer *p
 static bool is_out_of_rotation(const struct ngx_hivemind_peer *peer)
 {
     return peer->endpoint_status == HM_BALANCE_GONE ||
-           (peer->endpoint_status != HM_BALANCE_USABLE &&
+           (peer->endpoint_status >= HM_BALANCE_FAILING &&
             hm_balance_has_passing(&ngx_hivemind_balance, &ngx_hivemind_table, current_target(peer),
                                    ngx_current_msec));
+}
+
+/* Returns true if the cluster has found that the endpoint or its host does not respond. An endpoint
+ * that was withdrawn, or that answers its check with an error, may still finish its requests. */
+static bool is_reported_unresponsive(const struct ngx_hivemind_peer *peer)
+{
+    if (peer->endpoint_status == HM_BALANCE_GONE) {
+        /* The table follows a removal with a delay, in which the attempt may have begun. */
+        hm_ms since = peer->since - ngx_min(peer->since, WATCH_MS);
+        return hm_failure_cache_has_failed_host(ngx_hivemind_balance.known, &peer->host, since);
+    }
+    return peer->endpoint_status >= HM_BALANCE_TIMED_OUT;
+}
+
+/* Returns true if close=unresponsive should abort the attempt. A request moves only once, because
+ * the request itself may be what blocks its instance. */
+static bool should_move(struct ngx_hivemind_peer *peer, bool is_late)
+{
+    if (!peer->may_move || peer->was_moved || peer->endpoint_status == HM_BALANCE_USABLE) {
+        return false;
+    }
+    if (!hm_balance_can_move(&ngx_hivemind_balance, &ngx_hivemind_table, &peer->target,
+                             &peer->tries, ngx_current_msec)) {
+        return false;
+    }
+    return is_reported_unresponsive(peer) || is_late || is_silent(peer, peer->pc->connection);
 }
 
 void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connected, bool reads)
@@ -340,6 +367,13 @@ void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connecte
         ngx_log_error(NGX_LOG_ERR, peer->pool->log, 0,
                       "hivemind: instance %V was removed from service \"%s\", closing the "
                       "connection (close=failing)",
+                      peer->pc->name, peer->target.service.text);
+    } else if (should_move(peer, late)) {
+        peer->was_moved = true;
+        peer->tries.is_moving = true;
+        ngx_log_error(NGX_LOG_ERR, peer->pool->log, 0,
+                      "hivemind: instance %V of service \"%s\" does not respond, retrying on "
+                      "another instance (close=unresponsive)",
                       peer->pc->name, peer->target.service.text);
     } else if (peer->endpoint_status < HM_BALANCE_BRAKED ||
                !(late || is_silent(peer, connection))) {

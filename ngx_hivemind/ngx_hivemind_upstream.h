@@ -79,6 +79,9 @@ struct ngx_hivemind_peer {
     bool is_in_flight;
     bool awaits_endpoint;                   /* the request is waiting for an endpoint */
     bool has_keepalive;                     /* TCP keepalive probes are enabled */
+    bool may_move;                          /* close=unresponsive applies to the attempt */
+    bool was_moved;                         /* close=unresponsive has ended an attempt */
+    struct hm_name host;                    /* the host of the current endpoint */
     ngx_queue_t queue;                      /* link in the in-flight list */
     ngx_msec_t since;                       /* when the request was sent to the current endpoint */
     enum hm_balance_status endpoint_status; /* cached state of the current endpoint */
@@ -107,9 +110,9 @@ enum hm_try_outcome ngx_hivemind_classify_connect_failure(const struct ngx_hivem
 bool ngx_hivemind_is_late(const struct ngx_hivemind_peer *peer);
 
 /* Aborts an attempt, as nginx's own timeout would, if its endpoint was removed and the machine
- * is unresponsive, or if close=failing applies. `proxy_next_upstream` then decides whether to
- * retry. Suspicion alone never aborts an attempt. `reads` is true if nginx is waiting for the
- * response. */
+ * is unresponsive, or if close=failing or close=unresponsive applies. `proxy_next_upstream` then
+ * decides whether to retry. Suspicion alone never aborts an attempt. `reads` is true if nginx is
+ * waiting for the response. */
 void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connected, bool reads);
 
 #pragma GCC visibility pop

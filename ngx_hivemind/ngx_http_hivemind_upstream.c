@@ -51,6 +51,7 @@ struct upstream_conf {
     ngx_int_t cookie_header;     /* index of the variable $http_cookie */
     /* Read timeout for WebSocket connections; 0: `proxy_read_timeout` applies. */
     ngx_msec_t websocket_timeout;
+    bool closes_unresponsive; /* the parameter close=unresponsive */
     /* The handler that free_authenticated_peer replaces, usually that of "keepalive". */
     ngx_event_free_peer_pt outer_free_peer;
 };
@@ -370,6 +371,22 @@ static void set_websocket_timeout(ngx_http_request_t *r, ngx_msec_t timeout)
     }
 }
 
+/* Returns true if the request has no side effects and no response yet, and if nginx would retry the
+ * request after a timeout. Otherwise ending the attempt would only turn a delay into an error. */
+static bool is_safe_to_retry(const struct request *request)
+{
+    const ngx_http_request_t *r = request->r;
+    const ngx_http_upstream_t *upstream = request->upstream;
+    if (!(r->method & (NGX_HTTP_GET | NGX_HTTP_HEAD)) || upstream->state->bytes_received > 0 ||
+        r->request_body_no_buffering) {
+        return false;
+    }
+    ngx_msec_t limit = upstream->conf->next_upstream_timeout;
+    bool has_time = limit == 0 || ngx_current_msec - upstream->peer.start_time < limit;
+    return (upstream->conf->next_upstream & NGX_HTTP_UPSTREAM_FT_TIMEOUT) &&
+           request->tries_left > 1 && has_time;
+}
+
 static void poll_active_request(struct ngx_hivemind_peer *peer)
 {
     const struct request *request = (struct request *)peer;
@@ -386,6 +403,7 @@ static void poll_active_request(struct ngx_hivemind_peer *peer)
     if (peer->target.router.counts && upstream->state->header_time != (ngx_msec_t)-1) {
         hm_balance_note_stream(&ngx_hivemind_balance, &peer->tries);
     }
+    peer->may_move = request->conf->closes_unresponsive && is_safe_to_retry(request);
     ngx_hivemind_check_attempt(peer, is_connected(request),
                                upstream->request_body_sent || upstream->header_sent);
 }
@@ -745,6 +763,10 @@ static char *set_upstream(ngx_conf_t *cf, ngx_command_t *command, void *data)
     }
     for (ngx_uint_t i = 2; i < cf->args->nelts; i++) {
         ngx_str_t *parameter = (ngx_str_t *)cf->args->elts + i;
+        if (ngx_strcmp(parameter->data, "close=unresponsive") == 0) {
+            upstream->closes_unresponsive = true;
+            continue;
+        }
         if (!ngx_hivemind_set_parameter(&upstream->common, *parameter) &&
             !ngx_hivemind_read_time(*parameter,
                                     "websocket_timeout=", &upstream->websocket_timeout) &&
@@ -753,7 +775,8 @@ static char *set_upstream(ngx_conf_t *cf, ngx_command_t *command, void *data)
                 NGX_LOG_EMERG, cf, 0,
                 "\"hivemind\" in an upstream accepts the parameters tag=TAG (at most 63 bytes), "
                 "hash=$VARIABLE, wait=TIME, "
-                "max_fails=NUMBER, fail_timeout=TIME, close=failing, sticky=COOKIE, "
+                "max_fails=NUMBER, fail_timeout=TIME, close=failing, close=unresponsive, "
+                "sticky=COOKIE, "
                 "websocket_timeout=TIME, dataset=NAME, client=LATITUDE,LONGITUDE, delay=NUMBER, "
                 "response=NUMBER, distance=NUMBER and errors=NUMBER, not \"%V\"",
                 parameter);

@@ -123,3 +123,7 @@ void hm_message_generate(struct hm_random *random, enum hm_message_kind kind,
 
 /* Returns the next message kind in the table. Start with HM_MSG_NONE, which also marks the end. */
 enum hm_message_kind hm_message_kind_after(enum hm_message_kind kind);
+
+/* A further value of service.health: like HM_HEALTH_FAILING, for a check that gets no response.
+ * Only published configurations have this value, from feature level 10 on. */
+#define HM_HEALTH_TIMED_OUT 4

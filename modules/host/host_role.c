@@ -7,6 +7,7 @@
 #include "core/service/name_list.h"
 #include "core/service/tags.h"
 #include "core/service/ttl_tag.h"
+#include "core/wire/feature.h"
 #include "core/wire/legacy_phrases.h"
 #include "modules/host/extension.h"
 #include "modules/host/host.h"
@@ -48,7 +49,8 @@ bool hm_host_is_selected(const struct hm_host *host, const struct hm_host_servic
 }
 
 /* Returns the service with its current health. The result borrows the service's lists. */
-static struct hm_service describe_service(const struct hm_host_service *own)
+static struct hm_service describe_service(const struct hm_host *host,
+                                          const struct hm_host_service *own)
 {
     struct hm_service service = own->service;
     service.health = own->check ? (uint8_t)hm_check_health(own->check) : HM_HEALTH_UNKNOWN;
@@ -60,6 +62,10 @@ static struct hm_service describe_service(const struct hm_host_service *own)
     /* The failure of a remaining check must not make the instance a last resort. */
     if (service.health == HM_HEALTH_FAILING && hm_service_has_lost_check(&service)) {
         service.health = HM_HEALTH_UNKNOWN;
+    }
+    if (service.health == HM_HEALTH_FAILING && hm_check_is_timed_out(own->check) &&
+        hm_module_feature(host->ctx) >= HM_FEATURE_1_3) {
+        service.health = HM_HEALTH_TIMED_OUT;
     }
     service.draining = own->service.draining || hm_check_waits(own->check);
     return service;
@@ -94,7 +100,7 @@ static uint32_t describe_services(const struct hm_host *host, struct hm_arena *a
             continue;
         }
         struct hm_service *service = &list[count++];
-        *service = describe_service(*own);
+        *service = describe_service(host, *own);
         if ((*own)->ttl_s) {
             hm_ttl_tag_append(service, (*own)->ttl_s, arena);
         }

@@ -92,6 +92,14 @@ static void advance_tick(struct hm_module_ctx *ctx, hm_ms at)
     hm_module_wake(ctx, only->next_tick_at);
 }
 
+static void on_event(struct hm_module_ctx *, const struct hm_module_event *event)
+{
+    if (event->kind == HM_EVENT_MEMBER_FAILED && only->counts) {
+        hm_failure_cache_note_failed_host(&only->counts->known, &event->member->name,
+                                          uv_now(only->loop));
+    }
+}
+
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     hm_route_builder_mark_outdated(&only->builder, note);
@@ -475,6 +483,7 @@ static const struct hm_module role = {
     .tracked_roles = tracked_roles,
     .feeds = HM_FEEDS_STATE,
     .start = on_start,
+    .event = on_event,
     .change = on_change,
     .tick = on_tick,
     .fini = on_fini,

@@ -55,6 +55,22 @@ struct hm_balance_service *hm_failure_cache_service(struct hm_failure_cache *kno
     return find_mark(known->services, sizeof *known->services, hash, take);
 }
 
+void hm_failure_cache_note_failed_host(struct hm_failure_cache *known, const struct hm_name *host,
+                                       hm_ms now)
+{
+    struct hm_balance_mark *mark =
+        find_mark(known->failed_hosts, sizeof *mark, hm_hash_name_nocase(host), true);
+    mark->used_at = now;
+}
+
+bool hm_failure_cache_has_failed_host(struct hm_failure_cache *known, const struct hm_name *host,
+                                      hm_ms since)
+{
+    const struct hm_balance_mark *mark =
+        find_mark(known->failed_hosts, sizeof *mark, hm_hash_name_nocase(host), false);
+    return mark && mark->used_at >= since;
+}
+
 /* Failures add up only within fail_timeout. */
 static void add_failures(struct hm_balance *balance, const struct hm_balance_target *target,
                          const struct hm_balance_tries *tries, uint32_t count, bool refused,

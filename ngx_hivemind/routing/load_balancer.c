@@ -441,7 +441,8 @@ static bool has_reachable_share(const struct choice *choice)
  * must not be able to activate a version that was rolled back. */
 static bool choose_without_share(struct choice *choice)
 {
-    if (choice->listed_count == choice->share_count || has_reachable_share(choice)) {
+    if (choice->listed_count == choice->share_count || choice->tries->is_moving ||
+        has_reachable_share(choice)) {
         return false;
     }
     choice->group_count = choice->listed_count;
@@ -580,6 +581,20 @@ static bool find_service(const struct hm_table_reader *reading, struct choice *c
     return name->size && hm_table_find(reading, &balance->key, &choice->service);
 }
 
+static enum hm_balance_status status_of(const struct hm_table_endpoint *endpoint)
+{
+    if (endpoint->removed) {
+        return HM_BALANCE_BRAKED;
+    }
+    if (endpoint->is_timed_out && endpoint->state != HM_TABLE_DRAINING) {
+        return HM_BALANCE_TIMED_OUT;
+    }
+    if (endpoint->failing) {
+        return HM_BALANCE_FAILING;
+    }
+    return endpoint->state == HM_TABLE_SUSPECT ? HM_BALANCE_SUSPECT : HM_BALANCE_USABLE;
+}
+
 enum hm_balance_status hm_balance_status(const struct hm_table *table,
                                          const struct hm_balance_target *target,
                                          const struct hm_addr *addr)
@@ -594,10 +609,7 @@ enum hm_balance_status hm_balance_status(const struct hm_table *table,
                         hm_route_find(&route, addr, &endpoint) &&
                         hm_endpoint_serves(&endpoint, target->site);
         if (hm_table_end(&reading)) {
-            return !is_found          ? HM_BALANCE_GONE
-                   : endpoint.removed ? HM_BALANCE_BRAKED
-                   : endpoint.failing ? HM_BALANCE_FAILING
-                                      : HM_BALANCE_USABLE;
+            return is_found ? status_of(&endpoint) : HM_BALANCE_GONE;
         }
     }
     return HM_BALANCE_USABLE; /* an unreadable table is no evidence of failure */
@@ -720,6 +732,7 @@ enum hm_status hm_balance_choose(struct hm_balance *balance, const struct hm_tab
     tries->waited |= choice.worst == SILENT;
     tries->since = now;
     tries->is_slow = false;
+    tries->is_moving = false;
     ++*busy_at(balance, addr);
     choice.known->tested_at = tries->probing ? now : choice.known->tested_at;
     if (choice.worst == SILENT) {
@@ -748,6 +761,17 @@ bool hm_balance_has_passing(struct hm_balance *balance, const struct hm_table *t
     struct choice choice = {.balance = balance, .target = &target, .tries = &none, .now = now};
     target.cookie_count = 0;
     return find_choice(table, &choice) == HM_OK && choice.endpoint.state == HM_TABLE_PASSING;
+}
+
+bool hm_balance_can_move(struct hm_balance *balance, const struct hm_table *table,
+                         const struct hm_balance_target *target,
+                         const struct hm_balance_tries *tries, hm_ms now)
+{
+    struct hm_balance_tries moving = *tries;
+    moving.is_moving = true;
+    struct choice choice = {.balance = balance, .target = target, .tries = &moving, .now = now};
+    return find_choice(table, &choice) == HM_OK && choice.endpoint.state == HM_TABLE_PASSING &&
+           choice.worst <= FAILED_ONCE;
 }
 
 bool hm_balance_should_wait(const struct hm_balance *balance,

@@ -93,10 +93,12 @@ struct hm_balance_target {
 
 /* The current catalog state of a previously chosen endpoint, from best to worst. */
 enum hm_balance_status {
-    HM_BALANCE_USABLE, /* the endpoint is usable; includes draining endpoints and suspected hosts */
-    HM_BALANCE_FAILING, /* the endpoint's check fails, or nothing listens on its port */
-    HM_BALANCE_BRAKED, /* the endpoint's host failed; only the removal brake retains the endpoint */
-    HM_BALANCE_GONE,   /* the endpoint no longer belongs to the service or to the target's site */
+    HM_BALANCE_USABLE,    /* the endpoint is usable; includes draining endpoints */
+    HM_BALANCE_SUSPECT,   /* the endpoint's host may have failed */
+    HM_BALANCE_FAILING,   /* the endpoint's check fails, or nothing listens on its port */
+    HM_BALANCE_TIMED_OUT, /* the check gets no response, and the endpoint is not draining */
+    HM_BALANCE_BRAKED,    /* the host failed; only the removal brake retains the endpoint */
+    HM_BALANCE_GONE,      /* the endpoint has left the service or the target's site */
 };
 
 enum hm_balance_status hm_balance_status(const struct hm_table *table,
@@ -117,6 +119,7 @@ struct hm_balance_tries {
     bool is_slow;     /* hm_balance_note_slow was called for the endpoint in flight */
     bool streams;     /* hm_balance_note_stream was called */
     bool may_retest;  /* the request has waited, and may now retest down endpoints */
+    bool is_moving;   /* the next choice follows hm_balance_can_move */
     /* For each entry of `tried`, whether the connection failed. */
     bool refused[HM_BALANCE_TRIES];
 };
@@ -141,6 +144,12 @@ bool hm_balance_has_more(struct hm_balance *balance, const struct hm_table *tabl
 /* True if a new request without a cookie would get a passing endpoint now. */
 bool hm_balance_has_passing(struct hm_balance *balance, const struct hm_table *table,
                             struct hm_balance_target target, hm_ms now);
+
+/* True if the request could leave the endpoint in flight for a passing endpoint that works, as far
+ * as this nginx knows. Tags with 0 do not count. To make the move, set `tries->is_moving`. */
+bool hm_balance_can_move(struct hm_balance *balance, const struct hm_table *table,
+                         const struct hm_balance_target *target,
+                         const struct hm_balance_tries *tries, hm_ms now);
 
 /* True if a request for which there is no endpoint should wait for one. */
 bool hm_balance_should_wait(const struct hm_balance *balance,

@@ -299,6 +299,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
                                                            : HM_TABLE_PASSING,
         .removed = instance->host->braked,
         .failing = !instance->healthy,
+        .is_timed_out = !instance->healthy && instance->service->health == HM_HEALTH_TIMED_OUT,
         .is_port_unseen = instance->service->health == HM_HEALTH_UNKNOWN,
         .is_backup = variant->is_backup,
         .host = instance->host->name,

@@ -42,6 +42,8 @@ struct hm_balance_service {
 struct hm_failure_cache {
     struct hm_balance_failures failures[HM_BALANCE_MARKS];
     struct hm_balance_service services[HM_BALANCE_MARKS];
+    /* The routing table does not show whether an endpoint was withdrawn or has lost its host. */
+    struct hm_balance_mark failed_hosts[HM_BALANCE_MARKS];
 };
 
 /* Minimum interval between updates of `answered`, which all workers read. */
@@ -55,6 +57,13 @@ struct hm_balance_failures *hm_failure_cache_endpoint(struct hm_failure_cache *k
                                                       bool take);
 struct hm_balance_service *hm_failure_cache_service(struct hm_failure_cache *known, uint64_t hash,
                                                     bool take);
+
+/* Records that the cluster has removed a host as failed. */
+void hm_failure_cache_note_failed_host(struct hm_failure_cache *known, const struct hm_name *host,
+                                       hm_ms now);
+/* Returns true if such a removal was recorded at or after `since`. */
+bool hm_failure_cache_has_failed_host(struct hm_failure_cache *known, const struct hm_name *host,
+                                      hm_ms since);
 
 /* Returns the elapsed time, clamped to 0 because worker clocks can differ by a few milliseconds. */
 static inline hm_ms hm_elapsed_ms(hm_ms since, hm_ms now)

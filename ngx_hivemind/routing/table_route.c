@@ -188,8 +188,9 @@ static void put_endpoint(const struct encoder *encoder, size_t number,
                            (uint32_t)endpoint->is_located << 21 |
                            (uint32_t)endpoint->is_port_unseen << 22 | (uint32_t)(sites != 0) << 23 |
                            (uint32_t)endpoint->state << 24;
-    words[ENDPOINT_WEIGHT] =
-        endpoint->weight | (uint32_t)endpoint->failing << 16 | (uint32_t)endpoint->is_backup << 17;
+    words[ENDPOINT_WEIGHT] = endpoint->weight | (uint32_t)endpoint->failing << 16 |
+                             (uint32_t)endpoint->is_backup << 17 |
+                             (uint32_t)endpoint->is_timed_out << 18;
     words[ENDPOINT_BEFORE] = *words_at(encoder, ROUTE_WEIGHTS + endpoint->state);
     words[ENDPOINT_HOST] = host;
     words[ENDPOINT_HOST_SIZE] = endpoint->host.size;
@@ -419,6 +420,7 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
     out->weight = weight & HM_TABLE_WEIGHT_MAX;
     out->failing = weight >> 16 & 1;
     out->is_backup = weight >> 17 & 1;
+    out->is_timed_out = weight >> 18 & 1;
     out->state = (enum hm_table_state)state;
     out->removed = port >> 20 & 1;
     out->is_port_unseen = port >> 22 & 1;

@@ -26,6 +26,7 @@ struct hm_table_endpoint {
     enum hm_table_state state;
     bool removed;        /* the endpoint's host failed, and the removal brake keeps it as suspect */
     bool failing;        /* the endpoint's check has not passed, or nothing listens on its port */
+    bool is_timed_out;   /* the check fails for lack of a response */
     bool is_port_unseen; /* the host has not yet seen the endpoint's port open */
     bool is_backup;      /* the endpoint gets requests only while no other endpoint works */
     struct hm_name host; /* the host that announced the endpoint */

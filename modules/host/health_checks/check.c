@@ -41,6 +41,7 @@ struct hm_check {
     enum hm_health reported; /* last reported health; HM_HEALTH_UNKNOWN: none yet */
     bool listening;          /* result of the last port scan, for a plan with `listens` */
     bool awaits_pass;        /* hm_check_wait was called, and the check has not passed since */
+    bool is_timed_out;       /* see hm_check_is_timed_out */
     char why[320];           /* id and reason of the last failure; empty: none */
     hm_ms last_pass_at;      /* time of the last pass, or of creation */
     uint32_t passes;         /* number of consecutive passes */
@@ -405,6 +406,7 @@ void hm_check_inherit(struct hm_check *check, const struct hm_check *before)
             if (matches_plan(check, &old->plan, &old->addr)) {
                 check->health = old->health;
                 check->reported = old->reported;
+                check->is_timed_out = old->is_timed_out;
                 check->last_pass_at = old->last_pass_at;
                 memcpy(check->why, old->why, sizeof check->why);
             }
@@ -430,6 +432,11 @@ bool hm_check_is_closed(const struct hm_check *check)
     return check && (check->health == HM_HEALTH_CLOSED ||
                      (check->plan.listens && check->health == HM_HEALTH_FAILING) ||
                      hm_check_is_closed(check->next_of_service));
+}
+
+bool hm_check_is_timed_out(const struct hm_check *check)
+{
+    return check && (check->is_timed_out || hm_check_is_timed_out(check->next_of_service));
 }
 
 /* Returns the health after a reported failure. An application that reports its own failure gets
@@ -595,12 +602,26 @@ bool hm_check_report(struct hm_check *check, const char *id, enum hm_health heal
     return check;
 }
 
+static void handle_timeout(struct hm_check *check)
+{
+    bool was_passing = check->health == HM_HEALTH_PASSING;
+    cancel_check(check);
+    handle_result(check, false, "timed out");
+    if (was_passing && check->health == HM_HEALTH_FAILING && !check->plan.listens) {
+        check->is_timed_out = true;
+    }
+}
+
 static void end_check(void *user, bool passed, const char *why)
 {
     struct hm_check *check = user;
     check->finished_probe = check->probe;
     check->probe = NULL;
     check->run = NULL;
+    if (check->is_timed_out) {
+        check->is_timed_out = false;
+        check->checks->changed = true;
+    }
     handle_result(check, passed, why);
     hm_module_wake(check->checks->ctx, 0);
 }
@@ -760,8 +781,7 @@ bool hm_checks_tick(struct hm_checks *checks, hm_ms now)
     }
     for (struct hm_check *check = checks->first; check; check = check->next) {
         if (is_running(check) && now >= check->deadline) {
-            cancel_check(check);
-            handle_result(check, false, "timed out");
+            handle_timeout(check);
         } else if (is_reading_body(check) && now >= check->deadline) {
             cancel_check(check);
         }

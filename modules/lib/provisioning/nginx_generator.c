@@ -225,9 +225,8 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf 
     hm_buf_append_text(
         out, "# Proxies the virtual hosts registered with `hivemind announce NAME PORT --vhost "
              "HOSTNAME`.\n"
-             "upstream hivemind_sites { hivemind vhost=$host wait=10s websocket_timeout=1h; "
-             "keepalive 64; "
-             "keepalive_timeout 1s; }\n"
+             "upstream hivemind_sites { hivemind vhost=$host wait=10s websocket_timeout=1h "
+             "close=unresponsive; keepalive 64; keepalive_timeout 1s; }\n"
              "map $hivemind_upgrade $hivemind_connection { default upgrade; '' ''; }  # WebSocket\n"
              "\n"
              "server {\n");

@@ -145,3 +145,26 @@ def test_recovery(nginx, machines):
     back = time.monotonic()
     until("it is used again", lambda: nginx.get("/", "ill.example") == (200, "ill"))
     assert time.monotonic() - back < 3, f"after {time.monotonic() - back:.1f} s"
+
+
+def test_requests_leave_a_suspect_machine_only_if_it_is_silent(nginx, machines):
+    well, ill = machines
+    nginx.stop()
+    nginx.write(CONFIG.replace("hivemind vhost=$host", "hivemind vhost=$host close=unresponsive"))
+    nginx.start()
+    port = start_backend()
+    vhosts = "vhost well.example well", "vhost ill.example ill"
+    expect(nginx.feed(well.endpoint("well"), ill.endpoint("ill"), *vhosts), "ok")
+    slow, lost = (Person(nginx, "/wait", site) for site in ("well.example", "ill.example"))
+    order = Person(nginx, "/wait", "ill.example", "POST", b"once")
+    until("the requests have arrived", lambda: (well.query("/count"), ill.query("/count")) == ("1", "2"))
+    ill.cut()
+    others = [f"endpoint {service} 127.0.0.1:{port} 1 passing h" for service in ("well", "ill")]
+    expect(nginx.feed(well.endpoint("well", "suspect"), others[0], ill.endpoint("ill", "suspect"), others[1], *vhosts), "ok")
+    until("the GET request has moved", lambda: not lost.waits())
+    expect(lost.answer, (200, str(port)))
+    ill.heal()
+    for machine in machines:
+        machine.query("/go")
+    until("the other requests are answered", lambda: not slow.waits() and not order.waits())
+    expect([slow.answer, order.answer], [(200, "well"), (200, "ill 4")])

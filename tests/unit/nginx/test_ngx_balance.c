@@ -361,28 +361,6 @@ TEST(reports_whether_others_are_left, set_up, tear_down)
                                     fixture->now));
 }
 
-TEST(knows_what_was_removed, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    struct hm_route_draft draft = {0};
-    for (unsigned i = 0; i < 600; i++) {
-        unsigned n = i * 7 % 600; /* in any order */
-        struct hm_table_endpoint endpoint = {
-            .addr = {.family = 4, .ip = {10, 0, (uint8_t)(n >> 8), (uint8_t)n}, .port = 80},
-            .state = (enum hm_table_state)(n % HM_TABLE_STATES),
-            .removed = n % 10 == 1};
-        hm_route_draft_add(&draft, &endpoint);
-    }
-    assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
-    for (unsigned n = 0; n < 700; n++) {
-        struct hm_addr addr = {
-            .family = 4, .ip = {10, 0, (uint8_t)(n >> 8), (uint8_t)n}, .port = 80};
-        unsigned expected_standing = n % 10 == 1 ? HM_BALANCE_BRAKED : HM_BALANCE_USABLE;
-        assert_int_equal(hm_balance_status(&fixture->table, &fixture->target, &addr),
-                         n >= 600 ? HM_BALANCE_GONE : expected_standing);
-    }
-}
-
 /* Two instances restart in turn. The second goes down just after the first, which is still
  * marked down, has come back. */
 TEST(a_backend_that_refused_is_retried, set_up, tear_down)

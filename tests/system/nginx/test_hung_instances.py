@@ -1,0 +1,86 @@
+"""close=unresponsive moves requests away from an instance that hangs, and leaves all other requests alone."""
+
+import concurrent.futures
+import urllib.request
+
+import pytest
+
+from cluster import free_ports, until
+from stalling_backend import StallingBackend
+from traffic_cluster import TrafficCluster
+
+pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
+
+SERVER = """access_log off;
+    upstream moving { hivemind service=$arg_service close=unresponsive; }
+    server {
+        listen 127.0.0.1:%d;
+        location / { proxy_pass http://moving; }
+        location /default { proxy_pass http://named; }
+        location /errors { proxy_pass http://moving; proxy_next_upstream error; }
+        location /tries { proxy_pass http://moving; proxy_next_upstream_tries 1; }
+        location /time { proxy_pass http://moving; proxy_next_upstream_timeout 100ms; }
+    }"""
+
+
+class Site:
+    def __init__(self, cluster, pool):
+        self.cluster, self.pool, self.port = cluster, pool, free_ports(1)[0]
+        self.proxy = cluster.add_proxy("n1", SERVER % self.port)
+
+    def add_instance(self, service, name, node=None):
+        """Announces a backend that passes its check, and holds all other requests."""
+        backend = StallingBackend(self.cluster, name)
+        done = (node or self.cluster.control).cli("announce", service, backend.port, "--tag", name, "--check", "/health", "--wait-healthy")
+        assert done.returncode == 0, done
+        return backend
+
+    def send(self, service, backend, path="/", body=None):
+        """Waits until `backend` holds a new request, and returns the future name of the backend that responds."""
+        def fetch():
+            with urllib.request.urlopen(f"http://127.0.0.1:{self.port}{path}?service={service}", body, 120) as response:
+                return response.read().decode()
+        future = self.pool.submit(fetch)
+        until(f"{backend.name} has {path}", lambda: path in backend.paths)
+        return future
+
+
+@pytest.fixture
+def site():
+    with concurrent.futures.ThreadPoolExecutor(16) as pool, TrafficCluster() as cluster:
+        yield Site(cluster, pool)
+
+
+def test_only_safe_requests_leave_a_hung_instance(site):
+    first = {service: site.add_instance(service, "first") for service in ("web", "graceful", "withdrawn", "drained", "split", "alone", "slow")}
+    requests = {service: site.send(service, backend) for service, backend in first.items()}
+    requests.update({path: site.send("web", first["web"], path) for path in ("/begun", "/default", "/errors", "/tries", "/time")})
+    requests["post"] = site.send("web", first["web"], "/post", b"")
+    for service in first.keys() - {"alone", "slow"}:
+        site.add_instance(service, "second").running.set()
+    second = site.add_instance("slow", "second")
+    site.cluster.run("split", "split", "first=100", "second=0")
+    site.cluster.run("withdraw", "withdrawn", first["withdrawn"].port)
+    site.cluster.run("drain", "drained", first["drained"].port)
+    for service, backend in first.items():
+        backend.health = 503 if service == "graceful" else None
+    assert requests.pop("web").result(30) == "second"
+
+    # A later request shows when nginx knows that the second instance hangs too.
+    until("the slow page has moved", lambda: "/" in second.paths)
+    later = site.send("slow", second, "/later")
+    second.health = first["graceful"].health = None
+    site.add_instance("slow", "third").running.set()
+    assert later.result(30) == "third"
+    for backend in (second, *first.values()):
+        backend.running.set()
+    assert requests.pop("slow").result(30) == "second"
+    assert {name: request.result(30) for name, request in requests.items()} == dict.fromkeys(requests, "first")
+
+
+def test_requests_leave_a_removed_host_that_still_acknowledges(site):
+    host = site.cluster.add_node("h1", "host")
+    request = site.send("web", site.add_instance("web", "first", host))
+    site.add_instance("web", "second").running.set()
+    host.kill()
+    assert request.result(30) == "second"
