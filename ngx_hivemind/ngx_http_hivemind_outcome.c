@@ -1,6 +1,11 @@
 #include "ngx_hivemind/ngx_http_hivemind_outcome.h"
 
 #include "core/base/hash.h"
+#include "ngx_hivemind/ngx_http_hivemind_response_headers.h"
+
+/* Of the responses that are faster, a busy endpoint adds only one per millisecond to the history.
+ */
+#define FAST_RESPONSE_MS 100
 
 static const struct {
     const char *code;
@@ -129,9 +134,112 @@ static void count_outcome(void *data)
                                                   .errors = is_error,
                                                   .unserved = !outcome->was_tried,
                                                   .first_byte_ms = outcome->first_byte_ms};
-        hm_counter_slot_add(find_service_slot(outcome->peer), &request, ngx_current_msec);
+        struct hm_counter_slot *slot = find_service_slot(outcome->peer);
+        hm_counter_slot_add(slot, &request, ngx_current_msec);
+        if (outcome->has_hidden_error && !is_error && !outcome->is_preview) {
+            hm_counter_slot_add_hidden_error(slot, true, 0, ngx_current_msec);
+        }
     }
 }
+
+static struct hm_counter_slot *find_endpoint_slot(const struct ngx_hivemind_peer *peer)
+{
+    return hm_endpoint_counts_find(ngx_hivemind_counts, &peer->target.service, peer->tries.hash,
+                                   &peer->tries.tried[peer->tries.count - 1], ngx_current_msec);
+}
+
+static uint64_t page_of(const struct ngx_http_hivemind_outcome *outcome)
+{
+    const ngx_http_request_t *r = outcome->r;
+    return hm_page_key(outcome->peer->tries.hash, r->method,
+                       (struct hm_bytes){r->uri.data, r->uri.len});
+}
+
+void ngx_http_hivemind_count_attempt(struct ngx_http_hivemind_outcome *outcome,
+                                     const ngx_http_upstream_t *upstream, enum hm_try_outcome end)
+{
+    bool is_counted = end != HM_BALANCE_UNTRIED;
+    if (!ngx_hivemind_counts || !(is_counted || outcome->has_hidden_error)) {
+        return;
+    }
+    const ngx_http_upstream_state_t *state = upstream->state;
+    struct hm_counter_slot *slot = find_endpoint_slot(outcome->peer);
+    ngx_msec_t took = ngx_current_msec - outcome->peer->since;
+    bool is_error = is_counted &&
+                    (end != HM_BALANCE_ANSWERED || state->status >= NGX_HTTP_INTERNAL_SERVER_ERROR);
+    if (is_counted) {
+        hm_endpoint_counts_add(ngx_hivemind_counts, slot, ngx_current_msec, took,
+                               ngx_min(state->header_time, took), is_error);
+    }
+    if (outcome->has_hidden_error && !is_error) {
+        hm_counter_slot_add_hidden_error(slot, is_counted, took, ngx_current_msec);
+    }
+    bool has_response = state->header_time != (ngx_msec_t)-1;
+    if (has_response && (slot->answered_at != ngx_current_msec || took >= FAST_RESPONSE_MS)) {
+        slot->answered_at = ngx_current_msec;
+        /* A long poll, too, is refused immediately. */
+        if (state->status < NGX_HTTP_BAD_REQUEST) {
+            hm_page_times_add(&ngx_hivemind_counts->pages, page_of(outcome), state->header_time,
+                              ngx_current_msec);
+        }
+    }
+}
+
+/* ---- failures that no HTTP status shows ---- */
+
+/* Returns true if an attempt without a response has waited unusually long for its page, and the
+ * endpoint has completed no other response in that time. */
+static bool has_hung(const struct ngx_http_hivemind_outcome *outcome)
+{
+    const struct ngx_hivemind_peer *peer = outcome->peer;
+    ngx_msec_t waited = ngx_current_msec - peer->since;
+    return outcome->r->upstream->request_body_sent &&
+           hm_page_times_is_overdue(&ngx_hivemind_counts->pages, page_of(outcome), waited) &&
+           find_endpoint_slot(peer)->answered_at <= peer->since + FAST_RESPONSE_MS;
+}
+
+/* Returns true if the backend did not complete the body. A stream has no regular end, so it usually
+ * ends with a restart of the application or with an idle timeout. */
+static bool is_cut_off(const ngx_http_request_t *r, ngx_int_t result)
+{
+    const ngx_http_upstream_t *upstream = r->upstream;
+    if (result != NGX_HTTP_BAD_GATEWAY && result != NGX_HTTP_GATEWAY_TIME_OUT) {
+        return false;
+    }
+    const ngx_connection_t *connection = upstream->peer.connection;
+    bool is_idle_stream =
+        connection && connection->read->timedout && upstream->headers_in.content_length_n < 0;
+    return !is_idle_stream && !upstream->upgrade && !ngx_http_hivemind_is_event_stream(r);
+}
+
+/* Finds the outcome of the request's current upstream, which must have an outcome. */
+static struct ngx_http_hivemind_outcome *find_current_outcome(const ngx_http_request_t *r)
+{
+    for (const ngx_pool_cleanup_t *cleanup = r->pool->cleanup;; cleanup = cleanup->next) {
+        struct ngx_http_hivemind_outcome *outcome = cleanup->data;
+        if (cleanup->handler == count_outcome && outcome->r == r && outcome->peer) {
+            return outcome;
+        }
+    }
+}
+
+/* Only this handler learns how a response has ended. nginx calls it before it frees the peer. */
+static void finalize_request(ngx_http_request_t *r, ngx_int_t result)
+{
+    struct ngx_http_hivemind_outcome *outcome = find_current_outcome(r);
+    const struct ngx_hivemind_peer *peer = outcome->peer;
+    if (ngx_hivemind_counts && peer->is_in_flight && !peer->awaits_endpoint) {
+        if (r->upstream->header_sent) {
+            outcome->has_hidden_error =
+                is_cut_off(r, result) || ngx_http_hivemind_has_grpc_error(r);
+        } else if (r->upstream->state->header_time == (ngx_msec_t)-1) {
+            outcome->has_hidden_error = has_hung(outcome);
+        }
+    }
+    outcome->finalize_request(r, result);
+}
+
+/* ---- recording ---- */
 
 bool ngx_http_hivemind_begin_outcome(ngx_http_request_t *r,
                                      struct ngx_http_hivemind_outcome *outcome,
@@ -146,6 +254,10 @@ bool ngx_http_hivemind_begin_outcome(ngx_http_request_t *r,
     outcome->r = r;
     outcome->peer = peer;
     outcome->started_at = ngx_current_msec;
+    if (peer) {
+        outcome->finalize_request = r->upstream->finalize_request;
+        r->upstream->finalize_request = finalize_request;
+    }
     return true;
 }
 

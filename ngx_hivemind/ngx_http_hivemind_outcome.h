@@ -34,6 +34,9 @@ struct ngx_http_hivemind_outcome {
     bool is_preview;       /* a variable has selected a tag */
     bool was_tried;        /* an attempt to reach an instance has ended */
     bool has_error_status; /* the last attempt returned a 5xx status */
+    bool has_hidden_error; /* the last attempt failed although no HTTP status shows that */
+    /* The handler of the proxying module, which this module wraps. */
+    void (*finalize_request)(ngx_http_request_t *r, ngx_int_t result);
     ngx_msec_t started_at;
     ngx_msec_t
         first_byte_ms; /* from `started_at` to the last attempt's first byte, or to its end */
@@ -48,6 +51,9 @@ bool ngx_http_hivemind_begin_outcome(ngx_http_request_t *r,
  */
 void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
                                       const ngx_http_upstream_state_t *state, bool has_failed);
+/* Counts an attempt for its endpoint. Call before ngx_hivemind_end_try. */
+void ngx_http_hivemind_count_attempt(struct ngx_http_hivemind_outcome *outcome,
+                                     const ngx_http_upstream_t *upstream, enum hm_try_outcome end);
 /* Returns the reason for an error of ngx_hivemind_choose. */
 enum ngx_hivemind_reason ngx_http_hivemind_explain_no_endpoint(const struct ngx_hivemind_peer *peer,
                                                                enum hm_status status);

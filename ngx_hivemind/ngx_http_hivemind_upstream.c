@@ -99,21 +99,10 @@ static bool is_connected(const struct request *request)
     return request->upstream->state->connect_time != (ngx_msec_t)-1;
 }
 
-/* Ends a try, and counts it for the metrics if the endpoint answered or failed. */
 static void end_try(struct request *request, enum hm_try_outcome end)
 {
-    struct ngx_hivemind_peer *peer = &request->peer;
-    const ngx_http_upstream_state_t *state = request->upstream->state;
-    if (ngx_hivemind_counts && end != HM_BALANCE_UNTRIED) {
-        ngx_msec_t took = ngx_current_msec - peer->since;
-        struct hm_counter_slot *slot =
-            hm_endpoint_counts_find(ngx_hivemind_counts, &peer->target.service, peer->tries.hash,
-                                    &peer->tries.tried[peer->tries.count - 1], ngx_current_msec);
-        hm_endpoint_counts_add(ngx_hivemind_counts, slot, ngx_current_msec, took,
-                               ngx_min(state->header_time, took),
-                               end != HM_BALANCE_ANSWERED || state->status >= 500);
-    }
-    ngx_hivemind_end_try(peer, end);
+    ngx_http_hivemind_count_attempt(&request->outcome, request->upstream, end);
+    ngx_hivemind_end_try(&request->peer, end);
 }
 
 static bool may_wait(const struct ngx_hivemind_peer *peer)

@@ -86,6 +86,33 @@ struct hm_counter_slot *hm_counter_table_allocate(struct hm_counter_table *table
     return &table->overflow_slot;
 }
 
+void hm_counter_slot_add_hidden_error(struct hm_counter_slot *slot, bool is_counted,
+                                      uint64_t waited_ms, hm_ms now)
+{
+    __atomic_store_n(&slot->used_at, now, __ATOMIC_RELAXED);
+    if (!is_counted) {
+        hm_counter_add(&slot->hidden.requests, 1);
+        hm_counter_add(&slot->hidden.first_byte_ms, waited_ms);
+    }
+    hm_counter_add(&slot->hidden.errors, 1);
+}
+
+static struct hm_traffic_counts load_counts(const struct hm_traffic_counts *counts)
+{
+    return (struct hm_traffic_counts){.requests = load_number(&counts->requests),
+                                      .errors = load_number(&counts->errors),
+                                      .unserved = load_number(&counts->unserved),
+                                      .first_byte_ms = load_number(&counts->first_byte_ms)};
+}
+
+static struct hm_traffic_counts load_figures(const struct hm_counter_slot *slot)
+{
+    struct hm_traffic_counts sum = load_counts(&slot->counts);
+    const struct hm_traffic_counts hidden = load_counts(&slot->hidden);
+    hm_traffic_counts_add(&sum, &hidden);
+    return sum;
+}
+
 uint32_t hm_counter_table_size(const struct hm_counter_table *table)
 {
     uint32_t used = __atomic_load_n(&table->used, __ATOMIC_RELAXED);
@@ -96,14 +123,13 @@ void hm_counter_table_sample(struct hm_counter_table *table, uint32_t sample)
 {
     uint32_t size = hm_counter_table_size(table);
     HM_EACH(table->slots, size, slot) {
-        slot->samples[sample] = slot->counts;
+        slot->samples[sample] = load_figures(slot);
     }
 }
 
 /* A sample exceeds its counter if the slot was reused while the sample was taken. */
-static uint64_t subtract_sample(const uint64_t *counter, uint64_t sample)
+static uint64_t subtract_sample(uint64_t value, uint64_t sample)
 {
-    uint64_t value = load_number(counter);
     return value >= sample ? value - sample : value;
 }
 
@@ -111,11 +137,13 @@ static struct hm_traffic_counts count_since(const struct hm_counter_slot *slot, 
 {
     struct hm_traffic_counts start =
         sample < HM_COUNTER_SAMPLES ? slot->samples[sample] : (struct hm_traffic_counts){0};
+    struct hm_traffic_counts end =
+        sample < HM_COUNTER_SAMPLES ? load_figures(slot) : load_counts(&slot->counts);
     struct hm_traffic_counts counts = {
-        .requests = subtract_sample(&slot->counts.requests, start.requests),
-        .errors = subtract_sample(&slot->counts.errors, start.errors),
-        .unserved = subtract_sample(&slot->counts.unserved, start.unserved),
-        .first_byte_ms = subtract_sample(&slot->counts.first_byte_ms, start.first_byte_ms),
+        .requests = subtract_sample(end.requests, start.requests),
+        .errors = subtract_sample(end.errors, start.errors),
+        .unserved = subtract_sample(end.unserved, start.unserved),
+        .first_byte_ms = subtract_sample(end.first_byte_ms, start.first_byte_ms),
     };
     /* A worker may be between two of its increments. */
     counts.errors = hm_min(counts.errors, counts.requests);

@@ -12,7 +12,7 @@
 #define HM_COUNTER_SLOTS_MAX 16384u
 #define HM_COUNTER_IDLE_MS   3600000u
 #define HM_COUNTER_SAMPLES   7u
-/* In place of the number of a sample: since the slot was allocated. */
+/* In place of the number of a sample: since the slot was allocated, and without `hidden`. */
 #define HM_COUNTER_LIFETIME HM_COUNTER_SAMPLES
 
 /* The counters of an endpoint, or of a service. */
@@ -20,12 +20,16 @@ struct hm_counter_slot {
     uint64_t key;     /* from hm_counter_key; 0: the slot is unused, or is being changed */
     uint64_t used_at; /* time of the last use, as hm_ms */
     struct hm_traffic_counts counts;
+    /* What the traffic figures add to `counts`: failures that no HTTP status shows. The released
+     * metrics are defined without these failures. */
+    struct hm_traffic_counts hidden;
     /* Only for an endpoint: the total duration of the attempts, and moving averages over the last
      * 64 attempts or so. */
     uint64_t time_ms;
     uint64_t averaged;
     uint64_t response_us; /* time to first byte */
     uint64_t errors_ppm;
+    uint64_t answered_at; /* when an attempt with a response last ended, as hm_ms */
     struct hm_name service;
     struct hm_addr addr; /* none for a service */
     struct hm_traffic_counts samples[HM_COUNTER_SAMPLES];
@@ -71,6 +75,10 @@ static inline void hm_counter_slot_add(struct hm_counter_slot *slot,
     hm_counter_add(&slot->counts.unserved, more->unserved);
     hm_counter_add(&slot->counts.first_byte_ms, more->first_byte_ms);
 }
+
+/* Adds an error to `hidden`, and also its request unless `counts` has that request. */
+void hm_counter_slot_add_hidden_error(struct hm_counter_slot *slot, bool is_counted,
+                                      uint64_t waited_ms, hm_ms now);
 
 /* ---- reading; a compromised worker may have written anything ---- */
 

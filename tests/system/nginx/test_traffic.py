@@ -1,14 +1,17 @@
 """Traffic figures, the problem and the events `service_errors`, and $hivemind_reason."""
 
 import concurrent.futures
+import contextlib
 import json
 import re
+import socket
 import subprocess
 
 import pytest
 
 from cluster import ENVIRONMENT, HIVEMIND, free_ports, until
 from paths import ROOT
+from stalling_backend import StallingBackend
 from traffic_cluster import TrafficCluster, send_request
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
@@ -89,6 +92,39 @@ def test_retries_do_not_hide_a_broken_instance():
         until("the service is first", lambda: re.search(r"NOTE\nmail +\S+ +0% .* errors on 1 instance\nbusy .* ms *\n", cluster.run("traffic")))
         assert cluster.get("/traffic/mail")["instances_with_errors"] == 1
         assert "service_errors" not in [one["kind"] for one in cluster.get("/problems")]
+
+
+def test_errors_without_an_error_status():
+    with TrafficCluster() as cluster, concurrent.futures.ThreadPoolExecutor(24) as pool:
+        grpc, = free_ports(1)
+        proxy = cluster.add_proxy("n1", f"""access_log off;
+            server {{ listen 127.0.0.1:{grpc} http2; default_type application/grpc;
+                      add_header grpc-status $arg_header; add_trailer grpc-status $arg_trailer; return 200 x; }}""")
+        backend = StallingBackend(cluster, "backend")
+
+        def send(service, path, patience_s=30):
+            with socket.create_connection(("127.0.0.1", proxy.port), patience_s) as client, contextlib.suppress(socket.timeout):
+                client.sendall(f"GET /named{path}?service={service} HTTP/1.0\r\nHost: x\r\n\r\n".encode())
+                while client.recv(4096):
+                    pass
+
+        backend.running.set()
+        for service in ("cut", "events", "hung", "poll", "impatient"):
+            cluster.run("announce", service, backend.port, "--tag", "v2")
+            send(service, "/item/1")
+        cluster.run("split", "hung", "v2=100")
+        backend.running.clear()
+        requests = [("cut", "/cut"), ("events", "/events"), ("poll", "/poll", 2), ("impatient", "/item/1", 0.3)]
+        list(pool.map(lambda request: send(*request), requests + [("hung", f"/item/{i}", 2) for i in range(10)]))
+        cluster.run("announce", "orders", grpc, "--vhost", SHOP)
+        for status in ("header=13", "trailer=14", "trailer=0", "header=5"):
+            assert proxy.get(SHOP, f"/grpc?{status}")[0] == 200
+
+        until("the errors are counted", lambda: {one["service"]: one["errors"] for one in cluster.get("/traffic")["services"]}
+              == {"cut": 1, "events": 0, "hung": 10, "poll": 0, "impatient": 0, "orders": 2})
+        assert [one["title"] for one in cluster.get("/problems") if one["kind"] == "service_errors"] == ["service hung returns errors in version v2"]
+        metrics = proxy.get(SHOP, "/status", {"Accept": "text/plain"})[1]
+        assert set(re.findall(r"^hivemind_nginx\w+errors_total\S+ (\d+)", metrics, re.M)) == {"0"}
 
 
 def test_readers_of_many_services_wait_for_their_turn():
