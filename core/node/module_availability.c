@@ -40,7 +40,7 @@ static bool needs_host(const struct hm_module_ctx *ctx, const struct hm_name *se
     hm_module_evaluate_split(ctx, service, &split, &before);
     hm_indexed_service_evaluate(find_offer(ctx, service), ctx->node->view, &split, host, &after);
     hm_availability_losses(&before, &after, &losses);
-    return losses.count > 0;
+    return HM_FIND(losses.items, losses.count, loss, !loss->was_last_resort);
 }
 
 bool hm_module_is_host_needed(const struct hm_module_ctx *ctx, const struct hm_id *host)

@@ -276,18 +276,20 @@ void hm_service_availability_fini(struct hm_service_availability *service)
 /* ---- the effect of a change ---- */
 
 static void add_loss(const struct hm_service_availability *before, struct hm_bytes vhost,
-                     enum hm_cause cause_after, struct hm_losses *out)
+                     struct hm_availability after, struct hm_losses *out)
 {
-    if (cause_after != HM_CAUSE_NONE &&
-        hm_service_availability_of(before, vhost).verdict != HM_VERDICT_UNAVAILABLE) {
-        HM_APPEND(out->items, out->count) = (struct hm_loss){vhost, cause_after};
+    const struct hm_availability old = hm_service_availability_of(before, vhost);
+    bool has_worked = old.verdict != HM_VERDICT_UNAVAILABLE;
+    bool loses_last_resort = old.best_rank != HM_RANK_NONE && after.best_rank == HM_RANK_NONE;
+    if (after.cause != HM_CAUSE_NONE && (has_worked || loses_last_resort)) {
+        HM_APPEND(out->items, out->count) = (struct hm_loss){vhost, after.cause, !has_worked};
     }
 }
 
 void hm_availability_losses(const struct hm_service_availability *before,
                             const struct hm_service_availability *after, struct hm_losses *out)
 {
-    add_loss(before, (struct hm_bytes){0}, hm_instance_set_evaluate(&after->all).cause, out);
+    add_loss(before, (struct hm_bytes){0}, hm_instance_set_evaluate(&after->all), out);
     HM_EACH(before->sites, before->site_count, site) {
         const struct hm_site_instances *successor = find_site(after, site->vhost);
         if (!site->is_granted || site->is_redirect || (successor && successor->is_redirect)) {
@@ -295,14 +297,15 @@ void hm_availability_losses(const struct hm_service_availability *before,
         }
         /* The grant ends with the last announcement, so no other instance can take over. Only a
          * declaration or the failure of a host leaves a grant without an announcement. */
-        enum hm_cause cause = hm_service_availability_of(after, site->vhost).cause;
+        struct hm_availability result = hm_service_availability_of(after, site->vhost);
         bool keeps_grant = is_announced(successor) || (successor && successor->is_granted);
         if (is_announced(site) && !keeps_grant) {
-            cause = HM_CAUSE_NO_INSTANCE;
-        } else if (cause == HM_CAUSE_NO_INSTANCE && !site->is_declared) {
-            cause = HM_CAUSE_HOST_FAILED;
+            result.cause = HM_CAUSE_NO_INSTANCE;
+            result.best_rank = HM_RANK_NONE;
+        } else if (result.cause == HM_CAUSE_NO_INSTANCE && !site->is_declared) {
+            result.cause = HM_CAUSE_HOST_FAILED;
         }
-        add_loss(before, site->vhost, cause, out);
+        add_loss(before, site->vhost, result, out);
     }
 }
 

@@ -181,6 +181,7 @@ void hm_service_availability_fini(struct hm_service_availability *service);
 struct hm_loss {
     struct hm_bytes vhost; /* empty: the service itself */
     enum hm_cause cause;
+    bool was_last_resort; /* it was already unavailable, but clients still reached an instance */
 };
 
 /* A zeroed struct is an empty list. */
@@ -189,8 +190,9 @@ struct hm_losses {
     size_t count;
 };
 
-/* Appends what works in `before` and is unavailable in `after`: first the service, and then the
- * sites that are granted in `before`, except redirects. The names point into `before`. */
+/* Appends what works in `before` and is unavailable in `after`, and what loses its last resort:
+ * first the service, and then the sites that are granted in `before`, except redirects. The names
+ * point into `before`. */
 void hm_availability_losses(const struct hm_service_availability *before,
                             const struct hm_service_availability *after, struct hm_losses *out);
 void hm_losses_fini(struct hm_losses *losses);

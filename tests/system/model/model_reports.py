@@ -109,7 +109,8 @@ def losses(before, after, services):
             cause = "no_instance" if is_gone else cause_of(after, service, site)
             if site and not is_gone and cause == "no_instance":
                 cause = "host_failed"  # even if the host is forgotten
-            if cause_of(before, service, site) == "none" and cause != "none" and not redirect_target(after, site):
+            loses_last_resort = Pool(before, service, site).best_rank() != "none" and (is_gone or Pool(after, service, site).best_rank() == "none")
+            if (cause_of(before, service, site) == "none" or loses_last_resort) and cause != "none" and not redirect_target(after, site):
                 found.add((service, site, cause))
         if SUBDOMAIN in sites_of(after, service) and after.announcers(SUBDOMAIN) and not before.announcers(SUBDOMAIN):
             cause, wildcard_owner = cause_of(after, service, SUBDOMAIN), after.committed.owners.get(WILDCARD)

@@ -147,3 +147,11 @@ def test_a_new_check_does_not_release_an_undrained_instance(shop):
     assert shop.node.json("services")[0]["condition"] == "draining"
     shop.backends[0].status = 200
     until("the new check releases the instance", lambda: shop.node.json("services")[0]["condition"] == "healthy")
+
+
+def test_draining_the_last_resort_is_a_loss(shop):
+    shop.change(f"announce web {shop.ports[0]} --vhost {SHOP} --check /health")
+    shop.backends[0].status = 503
+    shop.expect_problems(("service_down", "critical", "web", "unhealthy"))
+    assert shop.change("drain web") == {"": "drained", SHOP: "drained"}
+    assert shop.change("withdraw web") == {}
