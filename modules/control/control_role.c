@@ -12,6 +12,7 @@
 #include "modules/control/declared_sites/site_review.h"
 #include "modules/control/path_access/access_requests.h"
 #include "modules/control/retained_review.h"
+#include "modules/control/route_listing.h"
 #include "modules/control/setting_review.h"
 #include "modules/control/shared_ports.h"
 #include "modules/control/short_lived_tokens.h"
@@ -34,6 +35,7 @@ static const struct hm_request_type request_types[] = {
     {HM_SITE_REQUEST_REVIEW, "review sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_LIST, "list splits", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_ROUTES_TO_SERVICES_REQUEST, "list routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SHARED_PORTS_REQUEST, "review ports", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_RETAINED_REVIEW_REQUEST, "review retained rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_RETAINED_DENIALS_REQUEST, "list retained denials", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
@@ -101,6 +103,9 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
         break;
     case HM_SPLIT_REQUEST_GET:
         handle_with_state(ctx, request, hm_split_requests_get);
+        break;
+    case HM_ROUTES_TO_SERVICES_REQUEST:
+        handle_with_state(ctx, request, hm_route_listing_on_request);
         break;
     case HM_SHARED_PORTS_REQUEST:
         handle_with_state(ctx, request, hm_shared_ports_on_request);

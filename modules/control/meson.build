@@ -17,6 +17,7 @@ module = {
     'path_access/access_map.c',
     'path_access/access_requests.c',
     'retained_review.c',
+    'route_listing.c',
     'setting_review.c',
     'shared_ports.c',
     'short_lived_tokens.c',

@@ -3,6 +3,7 @@
 
 #include "core/output/show.h"
 #include "core/service/site_settings.h"
+#include "modules/http/instance_change.h"
 #include "modules/http/instance_ids.h"
 
 static uint32_t read_tags(struct hm_http_call *call, struct hm_label **out)
@@ -31,8 +32,8 @@ static uint32_t read_vhosts(struct hm_http_call *call, struct hm_domain **out)
 
 static void post_service(struct hm_http_call *call, const struct hm_message *reply)
 {
-    if (reply && reply->kind != HM_MSG_instances_reply) {
-        hm_http_respond_report(call, reply);
+    if (call->own) {
+        hm_http_change_continue(call, reply);
         return;
     }
     const struct hm_conf_node *values = call->values;
@@ -57,7 +58,7 @@ static void post_service(struct hm_http_call *call, const struct hm_message *rep
         return;
     }
     if (hm_http_covers_announce(call, announce)) {
-        hm_http_query(call, &message, announce->timeout_ms);
+        hm_http_change_start(call, &message);
     }
 }
 
@@ -97,5 +98,5 @@ const struct hm_http_route hm_http_post_service = {
     .example = "$URL/services -d '{\"name\": \"web\", \"port\": 8080, \"ttl\": 30}'",
     .answer = "{\"status\": \"OK\", \"reason\": \"\", \"index\": 12, \"addr\": \"10.0.0.5:8080\", "
               "\"serving\": [{\"role\": \"dns\", \"served\": 2, \"total\": 2, \"missing\": \"\"}], "
-              "\"took_us\": 3104}",
+              "\"took_us\": 3104, \"losses\": []}",
 };

@@ -30,6 +30,7 @@ module = {
     'events.c',
     'http_command.c',
     'http_role.c',
+    'instance_change.c',
     'instance_ids.c',
     'json_tokens.c',
     'listener.c',

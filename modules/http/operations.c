@@ -6,6 +6,7 @@
 #include "core/conf/tree.h"
 #include "core/output/request_builder.h"
 #include "core/output/show.h"
+#include "modules/http/instance_change.h"
 #include "modules/http/listing.h"
 
 /* ---- building queries ---- */
@@ -45,59 +46,14 @@ void hm_http_respond_answer(struct hm_http_call *call, const struct hm_message *
     }
 }
 
-/* 200: the change is committed, and all nodes serve it. 202: it is committed, but some nodes have
- * not confirmed yet that they serve it. The health of the instance affects only the body. */
-static unsigned status_of_report(const struct hm_change_report *report)
+static void change_instances(struct hm_http_call *call, const struct hm_message *reply)
 {
-    if (report->status == HM_NOT_READY) {
-        return 200;
-    }
-    bool late = report->status == HM_TIMEOUT && report->index;
-    return late ? 202 : hm_http_status_of((enum hm_status)report->status);
-}
-
-/* A response that is delayed until the change is visible on this node. */
-struct delayed_response {
-    unsigned status;
-    json_t *json;
-};
-
-static void free_report(void *own)
-{
-    json_decref(((struct delayed_response *)own)->json);
-}
-
-void hm_http_respond_report(struct hm_http_call *call, const struct hm_message *reply)
-{
-    struct delayed_response *reported = call->own;
-    if (!reply) {
-        send_request(call, build_request(call));
+    if (reply) {
+        hm_http_change_continue(call, reply);
         return;
     }
-    if (reported) {
-        hm_http_respond(call, reported->status, json_incref(reported->json));
-        return;
-    }
-    if (hm_http_refused(call, reply, HM_MSG_change_report)) {
-        return;
-    }
-    const struct hm_change_report *report = &reply->change_report;
-    call->own = reported = hm_arena_alloc(&call->arena, 1, sizeof *reported);
-    call->free_user_data = free_report;
-    reported->status = status_of_report(report);
-    reported->json = hm_show_json(reply);
-    if (reported->status >= 400) {
-        struct hm_bytes reason =
-            report->reason.size ? report->reason
-                                : hm_bytes_of_text(hm_status_text((enum hm_status)report->status));
-        json_object_set_new(reported->json, "error",
-                            json_stringn((const char *)reason.data, reason.size));
-    }
-    if (report->index) {
-        hm_http_await_local_apply(call, report->index);
-    } else {
-        hm_http_respond_report(call, reply);
-    }
+    const struct hm_message request = build_request(call);
+    hm_http_change_start(call, &request);
 }
 
 /* ---- services ---- */

@@ -162,6 +162,13 @@ void hm_http_await(struct hm_http_call *call, const _Atomic uint64_t *watched, u
                                                .request = call->request});
 }
 
+void hm_http_pause(struct hm_http_call *call, uint32_t wait_ms)
+{
+    start_waiting(call, &(struct hm_http_wait){.watched = &call->api->changes,
+                                               .index = UINT64_MAX,
+                                               .timeout_ms = wait_ms});
+}
+
 /* Moves the content of `bytes` into a newly allocated buffer. */
 static struct hm_buf *move_buffer(struct hm_buf *bytes)
 {

@@ -137,6 +137,9 @@ void hm_http_await_local_apply(struct hm_http_call *call, uint64_t index);
 void hm_http_await(struct hm_http_call *call, const _Atomic uint64_t *watched, uint64_t index,
                    uint32_t wait_ms);
 
+/* Calls the handler again after `wait_ms`, even if the client has disconnected. */
+void hm_http_pause(struct hm_http_call *call, uint32_t wait_ms);
+
 /* Makes a suspended call wait for the shared response of `leader`, which has the same target. The
  * call's own followers move with it, and its handler is not called again. */
 void hm_http_follow_call(struct hm_http_call *call, struct hm_http_call *leader);

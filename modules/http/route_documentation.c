@@ -120,8 +120,24 @@ static json_t *schema_of_example(const json_t *example, const char *varying, con
     }
 }
 
+/* The response to a change is the node's report with the further key `losses`. */
+static json_t *change_schema(void)
+{
+    json_auto_t *example = json_pack("{s:[{s:s, s:s, s:s, s:s}]}", "losses", "service", "", "site",
+                                     "", "path", "", "cause", "");
+    json_auto_t *losses = schema_of_example(example, "path", "losses");
+    json_t *schema = hm_show_schema(HM_MSG_change_report);
+    json_object_update(json_object_get(schema, "properties"),
+                       json_object_get(losses, "properties"));
+    json_array_extend(json_object_get(schema, "required"), json_object_get(losses, "required"));
+    return schema;
+}
+
 static json_t *answer_schema(const struct hm_http_route *route, const json_t *example)
 {
+    if (route->reply == HM_MSG_change_report) {
+        return change_schema();
+    }
     bool has_message_schema = route->reply != HM_MSG_NONE && route->reply != HM_MSG_answer;
     return has_message_schema ? hm_show_schema(route->reply)
                               : schema_of_example(example, route->varying, route->nullable);

@@ -10,6 +10,3 @@
 
 /* Responds with the node's reply as JSON. */
 void hm_http_respond_answer(struct hm_http_call *call, const struct hm_message *reply);
-/* Responds with the node's report on a change to this host's services, once the change is
- * visible on this node. */
-void hm_http_respond_report(struct hm_http_call *call, const struct hm_message *reply);

@@ -253,7 +253,7 @@ def command_output(run):
 def warning_text(run):
     """Returns the part of a command's output that can report a loss."""
     if run.step.options.format == "json":
-        return str(json.loads(run.result.stdout or "{}").get("losses"))
+        return " ".join(f"{loss['service']} {loss['site']}{loss.get('path', '')}" for loss in json.loads(run.result.stdout or "{}").get("losses") or ())
     return "\n".join(re.findall(r"warning: .*", command_output(run)))
 
 
@@ -263,10 +263,11 @@ def check_exit_code(run):
 
 def check_losses(run):
     expected = reports.losses(run.previous_router.state, run.state, SERVICES)
+    expected |= reports.route_losses(run.previous_router.state, run.state, run.step.actor)
     if run.step.options.format == "json" and (expected or run.result.returncode == 0):
         losses = json.loads(run.result.stdout or "{}").get("losses")
         ensure(losses is not None, f"`losses` is missing, expected {expected}: {command_output(run)}")
-        compare("`losses`", {(loss["service"], loss["site"], loss["cause"]) for loss in losses}, expected)
+        compare("`losses`", {(loss["service"], loss["site"] + loss.get("path", ""), loss["cause"]) for loss in losses}, expected)
     for service, site, _ in expected:
         ensure((site or service) in warning_text(run), f"no warning names {site or service}: {command_output(run)}")
 

@@ -2,7 +2,7 @@
 
 from model_balancing import Pool, working_instances
 from model_names import SERVICES, SUBDOMAIN, WILDCARD
-from model_routing import redirect_target
+from model_routing import Router, redirect_target
 from model_state import Route
 
 WORKING = {"healthy", "suspect"}
@@ -116,4 +116,22 @@ def losses(before, after, services):
             cause, wildcard_owner = cause_of(after, service, SUBDOMAIN), after.committed.owners.get(WILDCARD)
             if cause != "none" and wildcard_owner and cause_of(after, wildcard_owner, WILDCARD) == "none":
                 found.add((service, SUBDOMAIN, cause))
+    return found
+
+
+def route_losses(before, after, host):
+    """Returns a set of (target, site with prefix, cause) for the routes that a command on this host breaks."""
+    def announces(state, site, route):
+        return any((own.prefix, own.target) == (route.prefix, route.target)
+                   for instance in state.announcers(site) if instance.host == host for own in instance.routes)
+
+    lost = {service for service, site, _ in losses(before, after, SERVICES) if not site}
+    found = set()
+    for owner in SERVICES:
+        for site in filter(after.announcers, sites_of(after, owner)):
+            for route in Router(after).routes(site):
+                cause = cause_of(after, route.target).replace("host_failed", "no_instance")
+                is_new = route.target != owner and announces(after, site, route) and not announces(before, site, route)
+                if cause != "none" and (route.target in lost or is_new):
+                    found.add((route.target, site + route.prefix, cause))
     return found

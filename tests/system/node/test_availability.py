@@ -11,6 +11,11 @@ import pytest
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 
 SHOP, BETA = "shop.test", "beta.test"
+TOKEN = "0123456789abcdef" * 2
+
+
+def read_losses(report):
+    return {loss["site"] + loss.get("path", ""): loss["cause"] for loss in json.loads(report)["losses"]}
 
 
 class Backend(http.server.BaseHTTPRequestHandler):
@@ -29,8 +34,11 @@ class Shop:
     def __init__(self, stack):
         self.cluster = stack.enter_context(Cluster())
         port, self.api = free_ports(2)
+        tokens = self.cluster.dir / "api.tokens"
+        tokens.touch(0o600)
+        tokens.write_text(f"{TOKEN} announce\n")
         self.node = self.cluster.add("c1", port, "control, http, host",
-                                     f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{self.api}'}}\n").start()
+                                     f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{self.api}', tokens: {tokens}}}\n").start()
         until("the control node is healthy", self.node.is_healthy)
         self.backends = [stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Backend)) for _ in range(2)]
         self.ports = [backend.server_port for backend in self.backends]
@@ -55,11 +63,21 @@ class Shop:
         done = self.node.cli(*command.split(), "--format", "json")
         assert done.returncode == code, done
         self.warnings = done.stderr
-        return {loss["site"]: loss["cause"] for loss in json.loads(done.stdout)["losses"]}
+        return read_losses(done.stdout)
+
+    def open(self, method, path, body=None):
+        request = urllib.request.Request(f"http://127.0.0.1:{self.api}{path}", json.dumps(body).encode() if body else None,
+                                         {"Authorization": f"Bearer {TOKEN}"}, method=method)
+        return urllib.request.urlopen(request, timeout=30)
+
+    def request(self, method, path, **body):
+        """Like change(), for the HTTP API."""
+        with self.open(method, path, body) as reply:
+            return read_losses(reply.read())
 
     def expect_problems(self, *wanted):
         def read_problems():
-            with urllib.request.urlopen(f"http://127.0.0.1:{self.api}/problems", timeout=30) as reply:
+            with self.open("GET", "/problems") as reply:
                 return [(one["kind"], one["severity"], one["subject"], one["cause"]) for one in json.load(reply)
                         if one["kind"] in ("service_down", "site_unavailable", "route_broken")]
         until(f"the problems are {wanted}", lambda: read_problems() == list(wanted), 60)
@@ -155,3 +173,25 @@ def test_draining_the_last_resort_is_a_loss(shop):
     shop.expect_problems(("service_down", "critical", "web", "unhealthy"))
     assert shop.change("drain web") == {"": "drained", SHOP: "drained"}
     assert shop.change("withdraw web") == {}
+
+
+def test_losses_include_routed_paths(shop):
+    front, api = shop.ports
+    announce = f"announce web {front} --vhost {SHOP} --route"
+    shop.change(f"announce api {api}")
+    assert shop.change(f"{announce} /api=apj") == {f"{SHOP}/api": "no_instance"}
+    assert f"{SHOP}/api is routed to service apj" in shop.warnings
+    assert shop.change(f"{announce} /api=api") == {}
+    assert shop.change(f"announce web {api} --vhost {SHOP} --route /api=overridden") == {}
+    assert shop.change("drain api") == {"": "drained", f"{SHOP}/api": "drained"}
+
+
+def test_losses_in_the_http_api(shop):
+    front = {"name": "web", "port": shop.ports[0], "vhosts": [SHOP], "tags": ["route=/api=api"]}
+    assert shop.request("POST", "/services", **front) == {f"{SHOP}/api": "no_instance"}
+    assert shop.request("POST", "/services", **front) == {}
+    assert shop.request("POST", "/services", name="api", port=shop.ports[1]) == {}
+    assert shop.request("POST", "/services/api/drain") == {"": "drained", f"{SHOP}/api": "drained"}
+    assert shop.request("POST", "/services/api/undrain") == {}
+    assert shop.request("POST", "/services", name="web", port=shop.ports[0]) == {SHOP: "no_instance"}
+    assert shop.request("DELETE", "/services/web") == {"": "no_instance"}

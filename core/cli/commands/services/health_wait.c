@@ -158,7 +158,9 @@ static int await_traffic(struct hm_invocation *invocation, const struct hm_messa
 static bool has_left_split(const struct hm_change_effect *effect,
                            const struct hm_change_instance *selector)
 {
-    return json_array_size(effect->losses) > 0 &&
+    /* Routes come last. A new route whose target is missing has nothing to do with the split. */
+    const json_t *first = json_array_get(effect->losses, 0);
+    return first && !json_object_get(first, "path") &&
            HM_FIND(effect->after.instances, effect->after.instances_count, instance,
                    hm_change_selects(selector, instance) && instance->passing &&
                        instance->rank == HM_RANK_NONE);
@@ -197,7 +199,9 @@ static void warn_unavailable_sites(const struct hm_change_effect *effect,
     const json_t *loss;
     size_t i;
     json_array_foreach(effect->losses, i, loss) {
-        json_object_set_new(reported, hm_json_text_at(loss, "site"), json_true());
+        if (!json_object_get(loss, "path")) {
+            json_object_set_new(reported, hm_json_text_at(loss, "site"), json_true());
+        }
     }
     HM_EACH(effect->after.instances, effect->after.instances_count, instance) {
         HM_EACH(instance->sites, hm_change_selects(selector, instance) ? instance->sites_count : 0,

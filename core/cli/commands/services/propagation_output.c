@@ -101,16 +101,6 @@ static bool is_propagated(const struct hm_change_report *report)
     return report->status == HM_OK || report->status == HM_NOT_READY;
 }
 
-bool hm_change_is_applied(const struct hm_message *reply)
-{
-    const struct hm_change_report *report = &reply->change_report;
-    if (reply->kind != HM_MSG_change_report) {
-        return false;
-    }
-    return report->index || is_propagated(report) || report->status == HM_TIMEOUT ||
-           report->status == HM_NOT_COMMITTED;
-}
-
 void hm_change_print_json(const struct hm_message *reply, const struct hm_change_effect *effect)
 {
     json_t *report = hm_show_json(reply);

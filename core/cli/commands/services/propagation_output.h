@@ -8,8 +8,6 @@
  * Otherwise prints the error, and returns the exit code. */
 int hm_change_send(struct hm_invocation *invocation, const struct hm_message *request,
                    struct hm_message *reply);
-/* Returns true if the reply is the report of a change that the node has made. */
-bool hm_change_is_applied(const struct hm_message *reply);
 /* Prints a report as JSON, with the losses of its effect. */
 void hm_change_print_json(const struct hm_message *reply, const struct hm_change_effect *effect);
 /* Prints the reply and its measured effect, and returns the exit code. `subject` is what changes,
