@@ -70,6 +70,9 @@ function mark(state, title = "") {
 }
 
 const name = text => make("bdi", {}, text);
+/* A message of the node, in which backticks enclose commands. */
+const prose = text => make("bdi", {}, ...text.split(/`([^`]*)`/).map((part, i) => i % 2 ? make("code", {}, part) : part));
+const shellWord = word => /^[\w=.:\/@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 const plain = parts => parts.map(part => part.textContent ?? part).join("");
 const link = (kind, text) => make("a", {href: `#${kind}=${encodeURIComponent(text)}`}, name(text));
 const sentence = words => words.join(", ").replace(/, ([^,]*)$/, " and $1");

@@ -19,7 +19,7 @@ const told = (list, all) => list.length === all.length ? all.length.toLocaleStri
 function instanceRow(one, kind) {
     const text = {ok: "healthy", rest: "out of service", doubt: "degraded", bad: "unhealthy"}[one.state];
     return make("li", {}, mark(one.state, text), link(kind, one[kind === "member" ? "host" : "service"]), make("span", {class: "address"}, one.addr || ""),
-        one.reason || one.weight !== 1 ? make("span", {class: `why ${one.state === "ok" ? "soft" : one.state}`}, name([one.reason, one.weight !== 1 ? `weight ${one.weight}` : ""].filter(Boolean).join(", "))) : null);
+        one.reason || one.weight !== 1 ? make("span", {class: `why ${one.state === "ok" ? "soft" : one.state}`}, prose([one.reason, one.weight !== 1 ? `weight ${one.weight}` : ""].filter(Boolean).join(", "))) : null);
 }
 
 /* The number of instances and failed hosts of a service that are not shown. */
@@ -107,7 +107,7 @@ function makeSiteCells({site, service, routes, redirect, allowlists, restriction
     const networks = allowlists.map((list, i) => [i ? "and " : "", name(describeNetworks(list))]);
     for (const {prefix, allowlist} of restrictions) networks.push([make("code", {}, name(prefix)), ": ", name(describeNetworks(allowlist))]);
     const expiry = certificate ? [[mark(certificate.state), make("span", {class: certificate.state === "ok" ? "" : certificate.state}, certificate.text)]] : [];
-    if (certificate?.detail) expiry.push([make("span", {class: "soft"}, name(certificate.detail))]);
+    if (certificate?.detail) expiry.push([make("span", {class: "soft"}, prose(certificate.detail))]);
     return [make("th", {scope: "row"}, /^[\w.-]+$/.test(site) ? make("a", {href: address}, site) : name(site)),
         makeCell("Service", service ? [[link("service", service)]] : []),
         makeCell("Routes", routes.map(route => [make("code", {}, name(route.prefix)), " → ", link("service", route.service), route.strip ? " (without the prefix)" : ""])),
@@ -146,7 +146,7 @@ function showTables() {
     showTable("vips", sorted(data.vips || [], one => `${one.host ? 1 : 0} ${one.address}`), one => one.address, makeVipCells);
 }
 
-const eventText = (host, text) => host && text.startsWith(host) ? [link("member", host), text.slice(host.length)] : [name(text)];
+const eventText = (host, text) => host && text.startsWith(host) ? [link("member", host), prose(text.slice(host.length))] : [prose(text)];
 $("events-own").addEventListener("change", () => showEvents());
 
 /* Does the other event tell all of this one? An nginx comes and goes with its machine, and who uses a token is written twice. */

@@ -65,7 +65,7 @@ function explain(text) {
         const hasPassing = one.instances.some(instance => instance.served && instance.status.condition !== "failing");
         const isReturned = instance => instance.served && !(hasPassing && instance.status.condition === "failing");
         for (const instance of sortedInstances(one).slice(0, INSTANCES)) {
-            say(instance.state, link("member", instance.host), ` ${instance.addr}`, isReturned(instance) ? " is returned" : " is excluded", instance.reason ? ": " : "", name(instance.reason));
+            say(instance.state, link("member", instance.host), ` ${instance.addr}`, isReturned(instance) ? " is returned" : " is excluded", instance.reason ? ": " : "", prose(instance.reason));
             if (isReturned(instance)) addresses.push(srv ? instance.addr : ipOf(instance.addr));
         }
         for (const gone of one.gone.slice(0, INSTANCES)) say(outageOf(gone).state, link("member", gone.name), ` hosted an instance but ${outageOf(gone).verb} at ${clock(gone.gone.time)}`);
@@ -104,7 +104,7 @@ function explain(text) {
         secondary() { say("ok", "This is a secondary zone, transferred from its primary DNS server"); },
         role() { say("ok", "A plugin publishes the addresses of this name. For details, run ", name("hivemind dns list")); },
         federation() { say("ok", "The name resolves to the nearest data center of the federation. For details, run ", name("hivemind dc gip list")); },
-        unknown() { say("doubt", "Cannot query a DNS server about this name: ", name(told.error)); },
+        unknown() { say("doubt", "Cannot query a DNS server about this name: ", prose(told.error)); },
     };
     if (told) (rules[told.holder] || (() => say("ok", "The name is resolved by a rule that this version of the web UI does not recognize: ", name(told.holder))))();
     return {domain, steps, addresses: [...new Set(addresses)], type: srv ? "SRV " : "", about: told?.vhost_of || label,

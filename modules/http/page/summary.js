@@ -43,7 +43,7 @@ function showVerdict() {
     const icon = `data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='-1 -1 2 2'><path fill='${colour}' d='M0-1 .87-.5V.5L0 1-.87.5V-.5Z'/></svg>`;
     const rel = document.querySelector("link[rel=icon]");
     if (rel.getAttribute("href") !== icon) rel.setAttribute("href", icon);
-    const shown = unreachable && loaded ? [{key: "unreachable", detail: [`The data below was last updated at ${clock(reached)}. `, name(unreachable.message)],
+    const shown = unreachable && loaded ? [{key: "unreachable", detail: [`The data below was last updated at ${clock(reached)}. `, prose(unreachable.message)],
         ...(needsToken() ? {state: "doubt", title: ["The token is no longer valid"]}
             : {state: "bad", title: ["The node is unreachable"], run: "hivemind doctor", on: data.status.details.name})}, ...view.problems] : view.problems;
     const items = matching(shown.map(one => ({...one, title: plain(one.title), detail: plain(one.detail)})).map(one => ({...one, text: `${one.title} ${one.detail}`.toLowerCase()})));

@@ -95,12 +95,24 @@ function makeVersion(service, version) {
         ...makeFigures(version, service));
 }
 
+/* Returns the command that gives the shares of the failing versions to the largest version that works, or "". A version
+ * with a share of 0 is chosen only if it is the only choice, as after a blue-green switch. */
+function rollbackCommand({service, versions}) {
+    const kept = versions.filter(one => !one.failing);
+    const freed = 100 - kept.reduce((sum, one) => sum + one.share, 0);
+    const working = kept.filter(one => !(one.error_ratio >= HIGH_ERROR_RATIO)).sort((a, b) => b.share - a.share);
+    if (!freed || !working.length || (!working[0].share && working.length > 1)) return "";
+    const shares = kept.map(one => `${one.tag}=${one === working[0] ? one.share + freed : one.share}`);
+    const separator = shares.some(share => share.startsWith("-")) ? ["--"] : [];
+    return ["hivemind split", ...[service, ...separator, ...shares].map(shellWord)].join(" ");
+}
+
 function makeInstanceRows({instances = [], omitted, note}) {
     const rows = instances.map(one => make("li", {class: "figures"},
         make("div", {class: "subject"}, makeTrafficMark(one), one.host ? link("member", one.host) : "removed", make("span", {class: "address soft"}, one.addr), name(one.versions.join(", "))),
         ...makeFigures(one)));
     const remark = omitted ? `and ${omitted.toLocaleString("en")} more` : note;
-    return remark ? [...rows, make("li", {class: "soft"}, name(remark))] : rows;
+    return remark ? [...rows, make("li", {class: "soft"}, prose(remark))] : rows;
 }
 
 function toggleTrafficDetails(service) {
@@ -115,7 +127,8 @@ function toggleTrafficDetails(service) {
 function createTrafficRow({service: {service}}) {
     const button = make("button", {type: "button", "aria-label": `Instances of ${service}`, onclick: () => toggleTrafficDetails(service)}, "Instances");
     const subject = make("div", {class: "subject"}, mark("ok"), make("span", {class: "name"}, link("service", service)), button, make("span", {class: "bad"}));
-    return make("li", {}, make("div", {class: "figures"}, subject), make("ul", {class: "versions"}), make("ul", {class: "backends"}));
+    return make("li", {}, make("div", {class: "figures"}, subject), make("ul", {class: "versions"}), make("ul", {class: "rollback"}),
+        make("ul", {class: "backends"}));
 }
 
 function describeTrafficErrors(service) {
@@ -126,7 +139,7 @@ function describeTrafficErrors(service) {
 }
 
 function updateTrafficRow(row, {service, details}) {
-    const [figures, versions, instances] = row.children;
+    const [figures, versions, rollback, instances] = row.children;
     const [subject, ...outdated] = figures.children;
     const [symbol, , button, remark] = subject.children;
     symbol.replaceWith(makeTrafficMark(service));
@@ -135,6 +148,8 @@ function updateTrafficRow(row, {service, details}) {
     outdated.forEach(figure => figure.remove());
     figures.append(...makeFigures(service, service));
     versions.replaceChildren(...service.versions.map(version => makeVersion(service, version)));
+    fill(rollback, [rollbackCommand(service)].filter(Boolean), () => 0, () => make("li"),
+        (item, text) => item.replaceChildren("To roll back, run", command(text, "a control node")));
     instances.replaceChildren(...details ? makeInstanceRows(details) : []);
 }
 
@@ -154,7 +169,7 @@ function showTraffic() {
     $("traffic").hidden = !hasNginx() || !(report || error) || (asked.length > 0 && !services.length);
     $("traffic-count").textContent = report ? `last minute, from ${reporting} of ${count(report.nginx.length, "nginx node")}` : "";
     if (report?.omitted) $("traffic-count").append(`; ${count(report.omitted, "more service")} not listed`);
-    $("traffic-warning").textContent = warning;
+    $("traffic-warning").replaceChildren(...warning ? [prose(warning)] : []);
     $("traffic-empty").hidden = services.length > 0 || !reporting;
     $("traffic-head").hidden = !services.length;
     const rows = services.slice(0, shownRows.traffic).map(service => ({service, details: traffic.details.get(service.service), time: traffic.samples.at(-1).time}));

@@ -87,14 +87,14 @@ function formatProblem({kind, severity, title, detail, command, node, subject}) 
     const at = target && subject ? title.indexOf(` ${subject}`) + 1 : 0;
     const results = target === "service" ? [...checks].filter(([key]) => key.startsWith(`${subject} `)).map(([, result]) => result).filter(Boolean) : [];
     return {kind, subject, state: STATE_OF_SEVERITY[severity] || "doubt", key: `${kind} ${subject || title}`, run: command, on: node,
-        title: at ? [name(title.slice(0, at)), link(target, subject), name(title.slice(at + subject.length))] : [name(title)],
-        detail: [name(detail + (results.length ? ` (${[...new Set(results)].slice(0, 3).join("; ")})` : ""))]};
+        title: at ? [prose(title.slice(0, at)), link(target, subject), prose(title.slice(at + subject.length))] : [prose(title)],
+        detail: [prose(detail + (results.length ? ` (${[...new Set(results)].slice(0, 3).join("; ")})` : ""))]};
 }
 
 /* The problems of the cluster, followed by the requests of this page that failed. */
 function listProblems() {
     const errors = Object.entries(unreachable ? {} : failed).filter(([list]) => !TOLD_BY[list] || data.members.some(one => one.roles.includes(TOLD_BY[list])));
     return [...data.problems.map(formatProblem),
-        ...errors.map(([list, error]) => ({state: "bad", key: `list ${list}`, title: [`Cannot load the ${list}`], detail: [name(error.message)]}))]
+        ...errors.map(([list, error]) => ({state: "bad", key: `list ${list}`, title: [`Cannot load the ${list}`], detail: [prose(error.message)]}))]
         .sort((a, b) => rank(a.state) - rank(b.state));
 }

@@ -217,6 +217,13 @@ def test_failing_canary(node, browser):
     browser.until("!$('traffic').hidden")
     assert browser.text("#verdict") == "service web returns errors in version v2"
     assert re.search(r"v2\s+share 10%.*24.0/s.*48.0%.*112 ms", browser.text(".versions .failing"), re.S)
+    assert browser.text(".rollback code") == "hivemind split web v1=100"
+    assert "`" not in browser.text("body") and browser.text("#problems .soft code") == "hivemind traffic"
+    for others, shares in [("{tag: 'a', share: 20}, {tag: 'b c', share: 70}", "a=20 'b c=80'"), ("{tag: 'blue', share: 0}", "blue=100"),
+                           ("{tag: 'a', share: 0}, {tag: 'b', share: 0}", ""), ("{tag: 'a', share: 100}", ""),
+                           ("{tag: 'a', share: 10, error_ratio: 1}", "")]:
+        command = browser.run(f"rollbackCommand({{service: 'web', versions: [{{failing: true}}, {others}]}})")
+        assert command == (shares and f"hivemind split web {shares}")
     assert "<0.1%" in browser.text("#traffic-list")
     browser.run("document.querySelector('#traffic-list button').click()")
     browser.until("/web-2[^]*0.s\\s+Errors\\s+–/.test($('traffic-list').innerText)")
