@@ -2,7 +2,7 @@
 
 #include "core/service/site_settings.h"
 
-bool hm_tag_is_rule(const char *tag)
+static bool is_rule_tag(const char *tag)
 {
     static const char *const prefixes[] = {HM_ALLOW_TAG, HM_PATH_ROUTE_TAG, HM_STRIP_PREFIX_TAG,
                                            HM_REDIRECT_TAG};
@@ -15,7 +15,7 @@ bool hm_rule_tags_copy(const struct hm_label *tags, uint32_t count, bool selects
 {
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
-        if (hm_tag_is_rule(tag) == selects_rules && !hm_tags_add(out, out_count, tag)) {
+        if (is_rule_tag(tag) == selects_rules && !hm_tags_add(out, out_count, tag)) {
             return false;
         }
     }

@@ -4,8 +4,6 @@
 
 #include "core/wire/message.h"
 
-/* Returns true if a tag, or the first label of a long tag, is a rule. */
-bool hm_tag_is_rule(const char *tag);
 /* Appends either the rules among `tags`, or the other tags, to `out`, which has a capacity of
  * HM_TAGS_MAX labels. Returns false, with some tags appended, if a tag does not fit. */
 HM_MUST_USE bool hm_rule_tags_copy(const struct hm_label *tags, uint32_t count, bool selects_rules,

@@ -119,8 +119,8 @@ void hm_host_free_health_waits(struct hm_host *host);
  * port. */
 struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service);
 
-/* Records a copy of an instance that disappears without being withdrawn, if the instance has site
- * rules. The caller removes the instance, and publishes. */
+/* Records a copy of an instance that disappears without being withdrawn, if the instance has a
+ * virtual host. The caller removes the instance, and publishes. */
 void hm_host_add_lost(struct hm_host *host, const struct hm_service *instance);
 /* Removes the virtual hosts of a new instance from the lost instances. */
 void hm_host_replace_lost(struct hm_host *host, const struct hm_service *successor);

@@ -3,7 +3,6 @@
  * removing such an instance at once would suspend its rules. */
 #include "core/private_api/host_calls.h"
 #include "core/service/lost_instance.h"
-#include "core/service/rule_tags.h"
 #include "core/service/tags.h"
 #include "modules/host/host.h"
 
@@ -26,13 +25,12 @@ static void store_instances(struct hm_host *host)
     hm_module_save_file(host->ctx, LOST_FILE, hm_buf_view(&bytes));
 }
 
-/* Returns false if the instance has no rules, or does not fit. */
+/* Returns false if the instance has no virtual host, or does not fit. An instance without tags can
+ * have a rule too: the stored allowlist of its site. */
 static bool add_instance(struct hm_host *host, const struct hm_service *instance)
 {
     HM_LOCAL(hm_buf, why);
-    bool has_rules = instance->vhosts_count && HM_FIND(instance->tags, instance->tags_count, tag,
-                                                       hm_tag_is_rule(tag->name.text));
-    if (!has_rules || !hm_service_is_valid(instance, &why) ||
+    if (instance->vhosts_count == 0 || !hm_service_is_valid(instance, &why) ||
         !hm_host_services_have_room(&host->lost, instance, &why)) {
         return false;
     }

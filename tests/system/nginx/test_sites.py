@@ -474,6 +474,18 @@ def test_rules_of_an_expired_instance_keep_applying():
         sites.answer("200 app", SHOP, "/admin", source=VISITOR)
 
 
+def test_stored_allowlist_of_an_expired_instance_keeps_restricting_routes():
+    with Sites() as sites:
+        (one, two), admin = sites.hosts, ("admin", start_application("admin"))
+        announce(two, *admin)
+        announce(two, "shop", start_application("shop"), "--vhost", SHOP, "--route", "/admin=admin")
+        announce(one, *admin, "--vhost", INTRA, f"--allow-from={OFFICE}")
+        one.cli("announce", *admin, "--vhost", INTRA, "--ttl", "1s")
+        until("the instance is removed", lambda: '"h0"' not in sites.proxies[0].get("any", "/status"))
+        assert sites.proxies[0].get(SHOP, "/admin", VISITOR) == "403"
+        assert f"a retained rule of h0 denies clients of {SHOP}/admin" in sites.control.cli("doctor").stdout
+
+
 def test_a_route_without_instances_bypasses_the_cache():
     with Sites() as sites:
         host = sites.hosts[0]
