@@ -477,7 +477,7 @@ def test_rules_of_an_expired_instance_keep_applying():
 def test_stored_allowlist_of_an_expired_instance_keeps_restricting_routes():
     with Sites() as sites:
         (one, two), admin = sites.hosts, ("admin", start_application("admin"))
-        announce(two, *admin)
+        announce(two, "admin", start_application("admin"))
         announce(two, "shop", start_application("shop"), "--vhost", SHOP, "--route", "/admin=admin")
         announce(one, *admin, "--vhost", INTRA, f"--allow-from={OFFICE}")
         one.cli("announce", *admin, "--vhost", INTRA, "--ttl", "1s")
