@@ -324,8 +324,8 @@ static void check_lost_services(struct report *report, json_t *seen)
                                    view->member.feature < HM_FEATURE_1_3) != NULL;
     HM_EACH(report->failed, report->failed_count, node) {
         HM_EACH((*node)->services, (*node)->service_count, service) {
-            bool may_be_lost =
-                is_list_partial || hm_service_survey_has_outage(&survey->services, service);
+            bool may_be_lost = is_list_partial || (*node)->predates_records ||
+                               hm_service_survey_has_outage(&survey->services, service);
             if (may_be_lost &&
                 !hm_node_history_is_service_updated(&survey->history, *node, service)) {
                 check_lost_service(report, seen, service, *node);

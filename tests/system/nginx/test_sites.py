@@ -14,7 +14,6 @@ import cluster as system
 import namespaces
 from cluster import BUILD, DEADLINE_S, Cluster, free_ports, until
 from nginx_program import load_stream_directive, nginx_version
-from paths import ROOT
 from site_proxy import CONFIG, INTRA, OFFICE, OFFICE_6, SHOP, VISITOR, VISITOR_6, WWW, Proxy, announce, start_application
 
 pytestmark = [

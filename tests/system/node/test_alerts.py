@@ -23,7 +23,7 @@ GUIDE = (ROOT / "docs/how-to/alerts.md").read_text()
 @contextlib.contextmanager
 def run_events(node, *arguments):
     """Runs `hivemind ARGUMENTS` in the background, and yields a function that returns its output so far."""
-    output = node.dir / f"{node.name}.events"
+    output = node.dir / "events.out"
     with output.open("w") as file:
         process = subprocess.Popen([HIVEMIND, *arguments, "--socket", node.socket], stdout=file, stderr=file, env=ENVIRONMENT)
 
@@ -208,7 +208,7 @@ def test_outages_and_dismissals_reach_a_node_that_starts_later():
 def watch_problems(node):
     """Yields a function that waits for exactly these further alerts: "+ID" for a start, and "-ID" for an end."""
     expected = []
-    with run_events(node, "events", "--follow", "--state", node.dir / f"{node.name}.alerts", "--kind", "problem_started,problem_ended",
+    with run_events(node, "events", "--follow", "--state", node.dir / "alerts.state", "--kind", "problem_started,problem_ended",
                     "--exec", "cat") as read_output:
         def list_alerts():
             events = map(json.loads, re.findall(r"^\{.*\n", read_output(), re.M))
@@ -227,7 +227,7 @@ def test_a_broken_route_sends_one_alert():
         host = Observer(cluster).add("h1", "host", "services: [{name: shop, port: 1, vhosts: [shop.test], routes: [/a=api, /b=api]}]\n")
         with watch_problems(host) as expect:
             expect("+route_broken:api")
-            until("the alert is saved", lambda: json.loads((host.dir / "h1.alerts").read_text()).get("problems"))
+            until("the alert is saved", lambda: json.loads((host.dir / "alerts.state").read_text()).get("problems"))
         with watch_problems(host) as expect:
             assert host.cli("announce", "api", free_ports(1)[0]).returncode == 0
             expect("-route_broken:api")
