@@ -22,6 +22,7 @@ cli_files = files(
   'commands/events/event_delivery.c',
   'commands/events/events.c',
   'commands/events/problem_watch.c',
+  'commands/events/recovery_watch.c',
   'commands/events/service_watch.c',
   'commands/logs/log.c',
   'commands/logs/log_append.c',

@@ -1,6 +1,7 @@
 /* Implements <hivemind/availability.h> and core/private_api/availability_calls.h. */
 #include "core/node/catalog/catalog.h"
 #include "core/node/catalog/service_index.h"
+#include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/modules.h"
 #include "core/node/runtime/node_struct.h"
 #include "core/private_api/availability_calls.h"
@@ -10,6 +11,11 @@ static const struct hm_indexed_service *find_offer(const struct hm_module_ctx *c
 {
     const struct hm_catalog *catalog = ctx->node->catalog;
     return catalog ? hm_service_index_find(hm_catalog_offers(catalog), service) : NULL;
+}
+
+bool hm_module_has_verified_members(const struct hm_module_ctx *ctx)
+{
+    return hm_liveness_sweep_has_verified_all(ctx->node);
 }
 
 void hm_module_evaluate_split(const struct hm_module_ctx *ctx, const struct hm_name *service,

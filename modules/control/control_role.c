@@ -2,7 +2,9 @@
  * configuration, and dispatches its requests: traffic splits, declared sites, reviews of settings
  * and traffic figures. */
 #include "core/node/role_messages.h"
+#include "core/private_api/availability_calls.h"
 #include "core/service/traffic_split.h"
+#include "core/wire/recovery_requests.h"
 #include "core/wire/setting_review.h"
 #include "core/wire/site_requests.h"
 #include "core/wire/traffic_requests.h"
@@ -46,6 +48,7 @@ static const struct hm_request_type request_types[] = {
     /* The handler applies HM_ACCESS_COMMAND, and also admits the role http. */
     {HM_TRAFFIC_REQUEST_FIGURES, "traffic", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_TRAFFIC_REQUEST_ERRORS, "list failing services", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_VERIFIED_MEMBERS_REQUEST, "verify members", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SHORT_LIVED_TOKENS_REQUEST, "list short-lived tokens", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
@@ -74,6 +77,12 @@ static void change_sites(struct hm_module_ctx *ctx, const struct hm_role_request
 {
     struct control_role *role = hm_module_state(ctx);
     hm_site_requests_on_change(&role->sites, ctx, request);
+}
+
+static void report_verification(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    enum hm_status status = hm_module_has_verified_members(ctx) ? HM_OK : HM_NOT_READY;
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.status = status});
 }
 
 static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
@@ -131,6 +140,9 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
     case HM_TRAFFIC_REQUEST_FIGURES:
     case HM_TRAFFIC_REQUEST_ERRORS:
         hm_traffic_collector_on_request(&role->traffic, ctx, request);
+        break;
+    case HM_VERIFIED_MEMBERS_REQUEST:
+        report_verification(ctx, request);
         break;
     case HM_SHORT_LIVED_TOKENS_REQUEST:
         hm_short_lived_tokens_on_request(ctx, request);

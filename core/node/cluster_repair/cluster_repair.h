@@ -155,6 +155,9 @@ void hm_stale_data_directory_note_start(struct hm_node *node, const struct hm_id
 void hm_liveness_sweep_answered(struct hm_node *node, const struct hm_id *id);
 /* Extends the grace period of a member that has sent a message from the old generation. */
 void hm_liveness_sweep_is_alive(struct hm_node *node, const struct hm_id *id);
+/* Returns true if this node is the leader, and all members have responded since the last recovery.
+ */
+bool hm_liveness_sweep_has_verified_all(const struct hm_node *node);
 /* Returns true if failure reports about the member must be ignored for now, because the member
  * may be alive in the old generation. */
 bool hm_liveness_sweep_is_in_grace_period(const struct hm_node *node, const struct hm_id *id);

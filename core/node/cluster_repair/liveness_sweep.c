@@ -18,6 +18,7 @@ struct hm_sweep_entry {
     struct hm_id id;
     hm_ms grace_until; /* failure reports are ignored until then */
     bool follows;      /* the member has responded in this generation, or was removed */
+    bool is_alive;     /* the member has sent a message from the old generation */
 };
 
 /* A zeroed struct means that no sweep is in progress. */
@@ -147,8 +148,9 @@ void hm_liveness_sweep_answered(struct hm_node *node, const struct hm_id *id)
 void hm_liveness_sweep_is_alive(struct hm_node *node, const struct hm_id *id)
 {
     struct hm_sweep_entry *entry = find_entry(node, id);
-    if (entry && entry->grace_until < node->now + CONTACT_GRACE_MS) {
-        entry->grace_until = node->now + CONTACT_GRACE_MS;
+    if (entry) {
+        entry->is_alive = true;
+        entry->grace_until = hm_max(entry->grace_until, node->now + CONTACT_GRACE_MS);
     }
 }
 
@@ -167,6 +169,20 @@ bool hm_liveness_sweep_is_in_grace_period(const struct hm_node *node, const stru
 {
     const struct hm_sweep_entry *entry = find_entry(node, id);
     return entry && !entry->follows && node->now < entry->grace_until;
+}
+
+bool hm_liveness_sweep_has_verified_all(const struct hm_node *node)
+{
+    const struct hm_liveness_sweep *sweep = node->liveness_sweep;
+    if (!hm_node_is_leader(node)) {
+        return false;
+    }
+    if (node->generation && sweep->term != hm_raft_term(node->control.raft)) {
+        return false; /* the sweep has not begun */
+    }
+    return !HM_FIND(sweep->entries, sweep->count, entry,
+                    !entry->follows && !entry->is_alive &&
+                        hm_members_find(&node->view->members, &entry->id));
 }
 
 const struct hm_subsystem hm_subsystem_liveness_sweep = {

@@ -5,6 +5,7 @@ import http.server
 import json
 import re
 import shlex
+import shutil
 import signal
 import subprocess
 import textwrap
@@ -13,7 +14,7 @@ import threading
 import pytest
 
 from api_node import Observer
-from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from paths import ROOT
 from web_servers import Webhook
 
@@ -290,6 +291,34 @@ def test_only_a_lasting_failure_of_the_control_plane_alerts():
         expect_everywhere("-control_plane")
         host.start()
         expect_everywhere("-service_down:web")
+
+
+@pytest.mark.full
+def test_a_restore_that_lists_a_failed_host_ends_no_alert():
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        observer = Observer(cluster)
+        control = observer.node
+        server = observer.add("d1", "dns", f"dns: {{listen: ['127.0.0.1:{free_ports(1)[0]}'], zones: [{{name: test}}]}}\n")
+        plain, host = observer.add("h1", "host"), observer.add("h2", "host", "services: [{name: web, port: 1}]\n")
+        until("web is registered", lambda: control.json("services"))
+        assert control.cli("control backup", cluster.dir / "backup").returncode == 0
+        outputs = [stack.enter_context(run_events(node, "events", "--follow", "--kind", "service_down,service_up", "--exec", "cat"))
+                   for node in (control, server, plain)]
+
+        def has_delivered(*summaries):
+            return all(list_delivered(read_output()) == list(summaries) for read_output in outputs)
+
+        host.kill()
+        until("the outage is reported", lambda: has_delivered("service web is down"))
+        control.kill()
+        shutil.rmtree(control.data)
+        control.file.write_text(control.text + "restart_grace: 45s\n")  # delays the removal of h2
+        assert hivemind("control", "restore", cluster.dir / "backup", "-c", control.file, "--yes").returncode == 0
+        until("the control node is healthy", control.start().is_healthy)
+        until("h2 is removed again", lambda: "h2" not in control.members(), 90)
+        assert has_delivered("service web is down")
+        host.start()
+        until("the recovery is reported", lambda: has_delivered("service web is down", "service web is no longer down"), 60)
 
 
 def test_kind_filter():

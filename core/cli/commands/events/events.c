@@ -3,6 +3,7 @@
 #include "core/cli/commands/events/event_cursor.h"
 #include "core/cli/commands/events/event_delivery.h"
 #include "core/cli/commands/events/problem_watch.h"
+#include "core/cli/commands/events/recovery_watch.h"
 #include "core/cli/commands/events/service_watch.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/plugin_loading/module_loader.h"
@@ -10,7 +11,7 @@
 #include "core/output/request_builder.h"
 #include "core/output/service_errors.h"
 #include "core/service/availability_text.h"
-#include "core/state/view.h"
+#include "core/state/members.h"
 
 #include <hivemind/system.h>
 
@@ -24,8 +25,6 @@
 #define BATCH_MS    250  /* pause in which a busy log accumulates events, if problems are watched */
 #define RETRY_MS    500  /* pause after a failed request */
 #define SAVE_MS     5000 /* interval at which the state file records events that were filtered out */
-/* A restored state can list failed hosts as members until the leader has checked all members. */
-#define RECOVERY_MS 30000
 
 /* The kinds of the events that are derived from the service catalog. */
 #define SERVICE_DOWN     "service_down"
@@ -77,9 +76,9 @@ struct events_command {
     struct hm_problem_watch problem_watch;
     struct hm_event_delivery delivery;
     struct hm_event_cursor cursor;
-    bool is_rereading;     /* the log is read from its start, and may turn out to be restored */
-    hm_ms uncertain_until; /* no alert ends before this time; see RECOVERY_MS */
-    bool is_failing;       /* the last request failed, and a warning was printed */
+    struct hm_recovery_watch recovery_watch;
+    bool may_end;    /* the last result of `recovery_watch` */
+    bool is_failing; /* the last request failed, and a warning was printed */
     /* The log has reached the cursor since the connection was opened. Until then, a restarted node
      * may still be replaying old states of the services. */
     bool is_caught_up;
@@ -256,6 +255,7 @@ static bool load_state(const struct hm_invocation *invocation)
     if (path && !hm_event_cursor_load(path, &own->cursor, &alerts)) {
         return false;
     }
+    hm_recovery_watch_note_epoch(&own->recovery_watch, own->cursor.epoch);
     own->watch.down = alerts.down;
     own->watch.sites = alerts.sites;
     own->error_watch.failing = alerts.failing;
@@ -400,11 +400,8 @@ static void print_event(const struct hm_invocation *invocation, const struct hm_
     struct events_command *own = invocation->own;
     HM_LOCAL(hm_arena, arena);
     struct hm_message body;
-    const struct hm_event_cursor before = own->cursor;
     bool is_new = hm_event_cursor_advance(&own->cursor, event);
-    if (is_new && before.index && event->epoch >= before.epoch + HM_EPOCH_RECOVERY / 2) {
-        own->uncertain_until = hm_now_ms() + RECOVERY_MS;
-    }
+    hm_recovery_watch_note_epoch(&own->recovery_watch, event->epoch);
     own->is_unsaved |= is_new;
     if (event->index >= own->from) {
         own->from = 0; /* after a restore, new events can have lower indexes */
@@ -444,18 +441,18 @@ static void poll_watches(struct hm_invocation *invocation)
 {
     struct events_command *own = invocation->own;
     struct hm_client *client = &invocation->client;
-    bool may_be_restored = own->is_rereading && !own->is_failing;
-    bool may_end = own->is_caught_up && !may_be_restored && hm_now_ms() >= own->uncertain_until;
     if (own->watches_services && own->is_caught_up && hm_now_ms() >= own->watch_at) {
         own->watch_at = hm_now_ms() + WATCH_MS / 2;
-        hm_service_watch_poll(&own->watch, client, may_end, report_outage, invocation);
+        own->may_end = hm_recovery_watch_poll(&own->recovery_watch, client);
+        hm_service_watch_poll(&own->watch, client, own->may_end, report_outage, invocation);
     }
     if (own->watches_errors && own->is_caught_up) {
         hm_error_watch_poll(&own->error_watch, client, report_errors, invocation);
     }
     if (own->watches_problems && (own->is_caught_up || own->is_failing)) {
         own->problem_watch.is_urgent |= own->is_failing || !own->watch.is_current;
-        hm_problem_watch_poll(&own->problem_watch, client, may_end, report_problem, invocation);
+        hm_problem_watch_poll(&own->problem_watch, client, own->may_end, report_problem,
+                              invocation);
     }
     hm_event_delivery_run(&own->delivery, save_progress, invocation);
     if (own->is_unsaved && hm_now_ms() >= own->save_at) {
@@ -480,6 +477,7 @@ static void reconnect_client(struct hm_invocation *invocation)
     struct hm_control_client control;
     HM_LOCAL(hm_buf, error);
     own->is_caught_up = false;
+    own->may_end = false;
     if (hm_control_connect(invocation->client.socket, &control, &error) == HM_OK) {
         hm_control_close(&invocation->client.control);
         invocation->client.control = control;
@@ -544,6 +542,7 @@ static int learn_members(struct hm_invocation *invocation)
             poll_watches(invocation);
         }
     } while (own->is_failing);
+    hm_recovery_watch_note_epoch(&own->recovery_watch, reply.members_reply.epoch);
     hm_event_hosts_note_members(&own->hosts, &reply.members_reply);
     bool has_start = own->cursor.index || hm_invocation_option(invocation, 'n') ||
                      hm_invocation_option(invocation, 's');
@@ -576,12 +575,9 @@ static uint64_t print_page(const struct hm_invocation *invocation,
     for (uint32_t i = 0; i < page->events_count; i++) {
         print_event(invocation, &page->events[i]);
     }
-    if (page->next > own->cursor.index && page->events_count < PAGE_EVENTS) {
-        own->is_rereading = false;
-        if (!own->is_caught_up) {
-            own->is_caught_up = true;
-            save_state(invocation);
-        }
+    if (!own->is_caught_up && page->next > own->cursor.index && page->events_count < PAGE_EVENTS) {
+        own->is_caught_up = true;
+        save_state(invocation);
     }
     return page->next;
 }
@@ -605,9 +601,6 @@ static int print_pages(struct hm_invocation *invocation)
         }
         from = own->is_failing ? 0 : print_page(invocation, &reply.events_reply);
         bool is_done = !follow && reply.events_reply.events_count == 0;
-        if (from == 0) {
-            own->is_rereading = true;
-        }
         poll_watches(invocation);
         uint32_t count = own->is_failing ? 0 : reply.events_reply.events_count;
         if (own->watches_problems && count > 0 && count < PAGE_EVENTS) {
