@@ -479,7 +479,7 @@ def test_orders(nginx_and_cluster, ports):
         until("it is renewed", lambda: not set(certificates) & set(pages("shop.example", "-w", "%{certs}")))
         assert "blocked.example" not in https("list"), "no service has it any more"
         assert "killed.example" in https("list"), "its service may come back"
-        assert re.search(r"^killed\.example .* unused", https("list"), re.M), "the expiry is not a problem"
+        assert re.search(r"^one\.added\.example .* unused", https("list"), re.M), "the expiry is not a problem"
         until("an order that failed is forgotten with its site",
               lambda: re.search(r"order blocked\.example.*(removed|deleted)", events(nginx)))
         pass_time(3600)  # until somebody corrects the clocks
