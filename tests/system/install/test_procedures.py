@@ -167,7 +167,7 @@ def check_mixed_packages(host):
 
 def roll_back_after_commit(controls, workers):
     """The first control node has the backup."""
-    save, stop, downgrade, move_log, restore, start, set_split, import_rows = read_blocks(UPGRADE, "After the upgrade is final")
+    save, stop, downgrade, move_log, restore, start, import_rows = read_blocks(UPGRADE, "After the new feature level is committed")
     first = controls[0]
     run_block(save.replace("DATASET", "newer"), first)
     run_block(stop, *controls)
@@ -178,6 +178,7 @@ def roll_back_after_commit(controls, workers):
     until("the restored split excludes the running version", lambda: "v1" in first.run("hivemind split", check=False).stdout, SETTLE_S)
     until("all nodes have one epoch", lambda: len(read_epochs(*controls, *workers)) == 1, SETTLE_S)
     assert "v2" in first.read("/root/splits.txt")
+    set_split = re.search("`(hivemind split SERVICE v2.*?)`", (ROOT / "docs" / UPGRADE).read_text(encoding="utf-8"))[1]
     run_block(set_split.replace("SERVICE", "canary"), first)
     await_cluster(controls, workers)
     assert proxies(first, "www-canary")
@@ -198,7 +199,7 @@ def install_on_all(block, controls, workers):
 def test_upgrade_and_rollback(boot):
     old_packages = previous_release.build_packages()
     back_up, hold, hold_from_1_2, upgrade, verify, finalize = read_blocks(UPGRADE, "Upgrade the cluster")
-    downgrade, = read_blocks(UPGRADE, "Before the upgrade is final")
+    downgrade, = read_blocks(UPGRADE, "Before the new feature level is committed")
     hosts = [boot(number) for number in (1, 2, 3, 4)]
     controls, workers, first = hosts[:3], hosts[3:], hosts[0]
     for host in hosts:
