@@ -169,7 +169,8 @@ static bool send_next(struct service *service, struct connection *connection, hm
 }
 
 /* Enlarges the buffer for an oversized message at `at`. Returns false unless the message may be
- * a DNS UPDATE. */
+ * a DNS UPDATE. An incomplete message moves to the front before the next read, so the buffer never
+ * needs more space than one message. */
 static bool make_room(const struct service *service, struct connection *connection, size_t at,
                       size_t size)
 {
@@ -179,8 +180,8 @@ static bool make_room(const struct service *service, struct connection *connecti
          connection->in[opcode_at] >> 3 != HM_DNS_OPCODE_UPDATE)) {
         return false;
     }
-    if (opcode_at < connection->in_size && connection->in_capacity < at + LENGTH_SIZE + size) {
-        connection->in_capacity = at + LENGTH_SIZE + size;
+    if (opcode_at < connection->in_size && connection->in_capacity < LENGTH_SIZE + size) {
+        connection->in_capacity = LENGTH_SIZE + size;
         connection->in = hm_resize(connection->in, connection->in_capacity, 1);
     }
     return true;
@@ -347,6 +348,21 @@ static void watch_listeners(struct service *service, uint32_t events)
     }
 }
 
+static void add_connection(struct service *service, int fd, struct hm_addr client, hm_ms now)
+{
+    struct connection *connection = free_slot(service);
+    connection->source.fd = fd;
+    connection->client = client;
+    mark_active(service, connection, now);
+    connection->number = ++service->tcp->accepted;
+    connection->waiting = 0;
+    connection->in = hm_alloc(IN_SIZE, 1);
+    connection->in_capacity = IN_SIZE;
+    connection->in_size = 0;
+    service->open_count++;
+    watch_source(service, &connection->source, EPOLL_CTL_ADD, EPOLLIN);
+}
+
 static void accept_one(struct service *service, int listener, hm_ms now)
 {
     struct sockaddr_storage from;
@@ -359,17 +375,7 @@ static void accept_one(struct service *service, int listener, hm_ms now)
         }
         return;
     }
-    struct connection *connection = free_slot(service);
-    connection->source.fd = fd;
-    connection->client = hm_socket_addr(&from);
-    mark_active(service, connection, now);
-    connection->number = ++service->tcp->accepted;
-    connection->waiting = 0;
-    connection->in = hm_alloc(IN_SIZE, 1);
-    connection->in_capacity = IN_SIZE;
-    connection->in_size = 0;
-    service->open_count++;
-    watch_source(service, &connection->source, EPOLL_CTL_ADD, EPOLLIN);
+    add_connection(service, fd, hm_socket_addr(&from), now);
 }
 
 static void serve_connection(struct service *service, struct connection *connection, hm_ms now)
