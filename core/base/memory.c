@@ -54,7 +54,13 @@ static bool is_full(void *array, size_t count, size_t size)
 
 void *hm_grow(void *array, size_t count, size_t size)
 {
-    return is_full(array, count, size) ? hm_resize(array, capacity_for(count), size) : array;
+    if (is_full(array, count, size)) {
+        return hm_resize(array, capacity_for(count), size);
+    }
+    /* The block can be larger than the size that was requested for it. Hide the pointer's origin,
+     * or _FORTIFY_SOURCE=3 would check writes against that size wherever this code is inlined. */
+    __asm__("" : "+r"(array));
+    return array;
 }
 
 void *hm_make_queue_room(void *array, size_t *first, size_t count, size_t size)
