@@ -540,7 +540,7 @@ do_install() {
 }
 
 do_deb() {
-    local log=build/deb.log
+    local log=build/deb.log file
     if [ $# -gt 0 ] && { [ "$1" != --sign ] || [ $# != 2 ]; }; then usage_error "deb: only --sign KEY"; fi
     is_installed dpkg || fail "packages can be built only on Debian and Ubuntu; use ./build.sh install, or the tarball"
     need $compiler $libraries $packaging
@@ -551,13 +551,17 @@ do_deb() {
     fi
     build_for /usr
     rm -rf build/deb
-    mkdir -p build/deb
-    export HIVEMIND_BUILD=$PWD/build HIVEMIND_DEBS=$PWD/build/deb DEB_BUILD_OPTIONS=noautodbgsym
+    mkdir -p build/deb/debug
+    export HIVEMIND_BUILD=$PWD/build HIVEMIND_DEBS=$PWD/build/deb
     if ! { debian/rules binary && debian/rules clean; } >"$log" 2>&1 </dev/null; then
         tail -20 "$log" >&2
         echo "build.sh: cannot build the packages; the output is in $log" >&2
         exit 1
     fi
+    # In their own folder, the debug symbols match no pattern of an install command. Ubuntu names these files *.ddeb.
+    for file in build/deb/*-dbgsym_*; do
+        if [ -e "$file" ]; then mv "$file" "build/deb/debug/$(basename "${file%.*}").deb"; fi
+    done
     debian/repository.sh build/deb "${2:-}"
     ls build/deb/*.deb
     echo "to install on many machines, serve build/deb as an apt repository; see docs/how-to/apt-repository.md"
@@ -601,6 +605,7 @@ do_tarball() {
     # These files work with one version of libc or nginx only.
     rm -rf "$stage/$name"/{include,lib64,lib/*-linux-*,lib/hivemind/modules,lib/nginx,lib/pkgconfig,lib/libhivemind*}
     install -s build/modules/static_binary/hivemind-static "$stage/$name/bin/hivemind"
+    strip "$stage/$name/bin/hivemind-lite"
     copy_static_licenses "$stage/$name/share/doc/hivemind/licenses"
     tar -C "$stage" --owner=0 --group=0 --numeric-owner -czf "build/$name.tar.gz" "$name"
     rm -rf "$stage"

@@ -39,6 +39,13 @@ if is_optimized and get_option('b_sanitize') == 'none' and not has_fortify_level
   add_project_arguments('-D_FORTIFY_SOURCE=2', language: 'c')
 endif
 add_project_arguments(hardening_args, language: 'c')
+# Full RELRO: all symbols are resolved at startup, and the relocated tables then become read-only.
+hardening_link = ['-Wl,-z,relro,-z,now']
+add_project_link_arguments(hardening_link, language: 'c')
+# A static program is position-independent if the toolchain and its static libraries support that.
+sodium_program = 'int sodium_init(void); int main(void) { return sodium_init(); }'
+has_static_pie = compiler.links(sodium_program, args: ['-fPIC', '-static-pie', '-lsodium', '-pthread'], name: 'a static PIE')
+static_link = has_static_pie ? '-static-pie' : '-static'
 
 # Packed relocations (DT_RELR) need one bit per pointer instead of 24 bytes. A libc that defines DT_RELR can load them.
 if meson.get_compiler('c').has_header_symbol('elf.h', 'DT_RELR')

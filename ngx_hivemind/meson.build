@@ -19,8 +19,8 @@ nginx_build = custom_target('ngx_hivemind_build', output: 'ngx_hivemind_build.h'
     meson.current_source_dir(), meson.project_version(), '"'],
   depends: ngx_table_lib, depend_files: [nginx_sources, stream_sources, 'ngx_hivemind.h', 'ngx_hivemind_upstream.h'])
 nginx_sources += nginx_build
-# Hide all symbols from nginx's other modules, and resolve all symbols at startup.
-nginx_module_link = ['-Wl,--exclude-libs,ALL', '-Wl,-z,relro,-z,now']
+# Hide all symbols from nginx's other modules.
+nginx_module_link = ['-Wl,--exclude-libs,ALL']
 
 # The input of nginx's own build (see the file `config`). It is built even if meson finds no nginx headers.
 nginx_archives = [nginx_node_lib, nginx_https_lib, ngx_table_lib, role_support_lib, nginx_config_lib,
@@ -35,7 +35,8 @@ configure_file(input: 'config.vars.in', output: 'config.vars', configuration: {
   'stream_sources': ' '.join(nginx_stream_names),
   'archives': ' '.join(nginx_archive_paths),
   'packages': ' '.join([jansson.name(), sodium.name(), uv.name(), yaml.name()]),
-  'link_flags': ' '.join(nginx_module_link),
+  'link_flags': ' '.join(nginx_module_link + hardening_link),
+  'hardening_flags': ' '.join(hardening_args),
 })
 
 if nginx_module

@@ -36,6 +36,7 @@ jobs:
           name: ${{ matrix.name }}
           path: |
             build/deb/*.deb
+            build/deb/debug/*.deb
             build/hivemind-*.tar.gz
 
   nginx:

@@ -1,15 +1,14 @@
-# Resolve all symbols at startup, so that no lookup has to map symbol tables later.
-hivemind_link = ['-Wl,-z,now']
+hivemind_link = ['-pie']
 if get_option('b_sanitize') != 'none'
   # Link at a fixed address. Otherwise every start relocates 4 MiB of UBSan metadata.
-  hivemind_link += '-no-pie'
+  hivemind_link = ['-no-pie']
   # A second shared runtime takes a quarter of the time of a command.
   hivemind_link += meson.get_compiler('c').get_id() == 'gcc' ? ['-static-libubsan'] : []
 endif
 
 subdir('problems')
 
-cli_files = files(
+cli_files_without_main = files(
   'commands/aliases.c',
   'commands/authorization/authorization_commands.c',
   'commands/authorization/join_token.c',
@@ -60,8 +59,8 @@ cli_files = files(
   'framework/prompt.c',
   'framework/reviews.c',
   'framework/settings_reader.c',
-  'main.c',
 )
+cli_files = cli_files_without_main + files('main.c')
 # The program. Modules resolve the node's functions in the program, so the lower layers are linked whole.
 hivemind = executable('hivemind', cli_files,
   include_directories: [root, public_headers],

@@ -14,7 +14,7 @@ dns_objects = dns_role_lib.extract_all_objects(recursive: false)
 static_hivemind = custom_target('hivemind-static', output: 'hivemind-static',
   input: [static_modules.extract_all_objects(recursive: false),
     hivemind.extract_all_objects(recursive: false), dns_objects],
-  command: [meson.get_compiler('c').cmd_array(), '-static', '-s', get_option('c_link_args'), '-o', '@OUTPUT@',
+  command: [meson.get_compiler('c').cmd_array(), static_link, hardening_link, get_option('c_link_args'), '-o', '@OUTPUT@',
     '@INPUT@', '-Wl,--start-group', static_libraries, modules_static_link_args, '-Wl,--end-group',
     '-l:libuv_a.a', '-lsodium',
     '-lyaml', '-ljansson', '-lurcu-qsbr', '-lurcu-common', '-lpthread', '-lresolv',

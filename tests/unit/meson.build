@@ -1,5 +1,5 @@
-# The runner of test.h.
-unit_test = declare_dependency(dependencies: cmocka,
+# The runner of test.h. The tests' own code is not optimized, and glibc can warn if such code is fortified.
+unit_test = declare_dependency(dependencies: cmocka, compile_args: is_optimized ? ['-U_FORTIFY_SOURCE'] : [],
   link_with: static_library('unit_test', 'test.c', dependencies: [base, cmocka]))
 
 foreach subject : [

@@ -6,15 +6,14 @@
 #include <dlfcn.h>
 #include <stdio.h>
 
-/* control.so lists this command of the CLI, and references to data are not resolved lazily. */
-const struct hm_command hm_command_control_status;
+/* Replaces the definition in main.c, the only file of the program that this test lacks. */
+const struct hm_command hm_command_hivemind;
 
 static void *load(const char *name, const struct hm_module **module)
 {
     char path[512];
     snprintf(path, sizeof path, "%s/%s.so", MODULES, name);
-    /* Lazy, because the commands of a module call functions of the CLI, which this test lacks. */
-    void *library = dlopen(path, RTLD_LAZY | RTLD_LOCAL);
+    void *library = dlopen(path, RTLD_NOW | RTLD_LOCAL);
     if (!library) {
         fail_msg("%s", dlerror());
     }
