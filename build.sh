@@ -189,13 +189,17 @@ await_updates() {
 
 # install_packages PACKAGE..: installs packages without starting their services, because tests need the
 # program nginx and not a server on port 80.
-install_packages() {
-    local log policy=/usr/sbin/policy-rc.d ours= failed=
-    export LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive
+install_packages() (
+    local log failed=
+    # The policy applies only to processes with this variable. It therefore affects no other run of apt, even if SIGKILL
+    # or a power failure leaves the file behind.
+    export HIVEMIND_STARTS_NO_SERVICES=1 LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive
+    policy=/usr/sbin/policy-rc.d
     log=$(mktemp)
-    if [ ! -e "$policy" ]; then
-        ours=1
-        printf '#!/bin/sh\nexit 101\n' >"$policy" && chmod +x "$policy"
+    if [[ ! -e $policy && ! -L $policy ]] || grep -qs HIVEMIND_STARTS_NO_SERVICES "$policy"; then
+        trap 'rm -f "$policy"' EXIT
+        printf '#!/bin/sh\n[ -z "$HIVEMIND_STARTS_NO_SERVICES" ] || exit 101\n' >"$policy"
+        chmod +x "$policy"
     fi
     {
         await_updates >&3
@@ -204,14 +208,13 @@ install_packages() {
             echo "phase::0:downloading" >&3 &&
             apt-get install -o APT::Status-Fd=3 -o DPkg::Lock::Timeout=600 -y --no-install-recommends "$@"
     } 3>&1 >"$log" 2>&1 </dev/null | show_progress || failed=1
-    if [ -n "$ours" ]; then rm -f "$policy"; fi
     if [ -n "$failed" ]; then
         tail -20 "$log" >&2
         echo "build.sh: apt-get failed; the output is in $log" >&2
         exit 1
     fi
     rm -f "$log"
-}
+)
 
 # unpack DIR PACKAGE..: unpacks packages below DIR without installing them or their dependencies. Returns 1 if the
 # packages are unavailable.
