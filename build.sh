@@ -86,6 +86,9 @@ nginx             | nginx                | nginx
 prefix=/usr/local
 nginx_source= # the source tree of nginx; empty: configure_plain looks for it; none: build no nginx module
 werror=${HIVEMIND_WERROR:-false} # true makes compiler warnings errors; the integration tests and CI set it
+# Meson reads these variables only for a new build directory, so they are passed as options. -g1 is enough for backtraces,
+# and compiles faster than -g.
+compiler_flags=("-Dc_args=-g1 ${CPPFLAGS:-} ${CFLAGS:-}" "-Dc_link_args=${CFLAGS:-} ${LDFLAGS:-}")
 
 help() {
     echo "usage: ./build.sh [VERB] [ARGUMENTS]; without a verb: build"
@@ -307,9 +310,8 @@ configure_plain() {
     choose_nginx_source
     # The tests must not find modules that were built for an earlier nginx.
     if [ "$nginx_source" = none ]; then rm -f build/ngx_hivemind/ngx_*.so; fi
-    # -g1 is enough for backtraces, and compiles faster than -g.
     CC=${CC:-gcc} configure build -Dtests=$tests -Dnginx_src="$nginx_source" -Dnginx_options="$(nginx_options)" \
-        -Dc_args=-g1 -Dwerror="$werror" -Dprefix="$prefix" ${multiarch:+-Dlibdir=lib/$multiarch}
+        "${compiler_flags[@]}" -Dwerror="$werror" -Dprefix="$prefix" ${multiarch:+-Dlibdir=lib/$multiarch}
 }
 
 # compile DIR TARGET..: shows progress on a terminal. Compiler output is shown only on failure, because the linker
@@ -630,7 +632,7 @@ do_nginx() {
     fi
     choose_nginx_source
     version=$(source_version "$nginx_source")
-    CC=${CC:-gcc} configure build-nginx -Dtests=false -Dnginx_src="$nginx_source" -Dnginx_options="$(nginx_options)" -Dc_args=-g1
+    CC=${CC:-gcc} configure build-nginx -Dtests=false -Dnginx_src="$nginx_source" -Dnginx_options="$(nginx_options)" "${compiler_flags[@]}"
     compile build-nginx ngx_hivemind/ngx_hivemind.so ngx_hivemind/ngx_stream_hivemind.so
     if [ "$version" != "$(installed_nginx_version)" ]; then
         echo "built build-nginx/nginx/ngx_hivemind.so, and ngx_stream_hivemind.so for TCP and UDP"

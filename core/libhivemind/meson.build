@@ -17,9 +17,14 @@ embed = declare_dependency(link_with: [embed_lib] + below_embed, dependencies: [
   include_directories: [root, public_headers])
 
 if get_option('b_sanitize') == 'none'
+  # With link-time optimization, the object must be machine code: objcopy cannot hide symbols in the compiler's own format.
+  archive_args = get_option('c_args') + (get_option('b_lto') ? ['-flto'] : [])
+  if compiler.get_id() == 'gcc'
+    archive_args += '-flinker-output=nolto-rel'
+  endif
   libhivemind_a = custom_target('libhivemind_a', output: 'libhivemind.a',
     input: [embed_lib] + below_embed,
-    command: [find_program('archive.sh'), meson.get_compiler('c').cmd_array(), '--', '@OUTPUT@',
+    command: [find_program('archive.sh'), compiler.cmd_array(), archive_args, '--', '@OUTPUT@',
       '@INPUT@'],
     build_by_default: true, install: true, install_tag: 'devel',
     install_dir: get_option('libdir'))

@@ -4,6 +4,7 @@ import hashlib
 import os
 import re
 import shutil
+import signal
 import subprocess
 import tarfile
 
@@ -43,9 +44,9 @@ class Tree:
             archive.add(self.dir / f"nginx-{version}", f"nginx-{version}")
         return f"{version}.tar.gz"
 
-    def run(self, *arguments, code):
-        environment = {"PATH": f"{self.dir}/bin:{os.environ['PATH']}"}
-        done = subprocess.run(["./build.sh", *arguments], cwd=self.dir, env=environment, text=True, check=False,
+    def run(self, *arguments, code, **variables):
+        environment = {"PATH": f"{self.dir}/bin:{os.environ['PATH']}", **variables}
+        done = subprocess.run(["./build.sh", *arguments], cwd=self.dir, env=environment, text=True, check=False, start_new_session=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         assert done.returncode == code, done.stdout
         return done.stdout
@@ -89,6 +90,38 @@ def test_nginx_module(tree):
     tree.add_nginx("1.99.0", test="echo 'nginx: [emerg] module is not binary compatible'; exit 1")
     output = tree.run("nginx", code=1)
     assert "is not binary compatible" in output and "install -D" not in output
+
+
+def test_compiler_flags(tree):
+    tree.add_program("pkg-config", "exit 0")
+    tree.add_program("meson", 'printf "%s\\n" "$@" >meson-arguments; touch build/build.ninja')
+    tree.add_program("ninja", "exit 0")
+    tree.add_nginx("1.99.0")
+    tree.run(code=0)
+    for verb in ["build"], ["nginx", tree.add_archive("1.99.0")]:
+        tree.run(*verb, code=0, CPPFLAGS="-DA", CFLAGS="-O3 -flto", LDFLAGS="-Wl,-O1")
+        assert "-Dc_args=-g1 -DA -O3 -flto\n-Dc_link_args=-O3 -flto -Wl,-O1\n" in (tree.dir / "meson-arguments").read_text()
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
+def test_interrupted_installation(tree, number):
+    policy = tree.dir / "policy-rc.d"
+    tree.write("build.sh", (ROOT / "build.sh").read_text().replace("/usr/sbin/policy-rc.d", str(policy)))
+    tree.add_program("id", "echo 0")
+    tree.add_program("lslocks", "exit 0")
+    tree.add_program("dpkg-query", 'case "$*" in *libuv1-dev) exit 1 ;; esac; printf installed')
+    tree.add_program("apt-get", f"{policy} nginx start; echo $? >verdict; kill -{number.value} 0")
+    tree.run(code=-number, TMPDIR=str(tree.dir))
+    assert (tree.dir / "verdict").read_text() == "101\n"
+    tree.add_program("apt-get", "exit 1")
+    if number == signal.SIGKILL:
+        assert subprocess.run([policy, "ssh", "restart"], check=False).returncode == 0
+        tree.run(code=1, TMPDIR=str(tree.dir))
+    assert not policy.exists()
+
+    policy.write_text("the operator's policy")
+    tree.run(code=1, TMPDIR=str(tree.dir))
+    assert policy.read_text() == "the operator's policy"
 
 
 def test_release(tree):
