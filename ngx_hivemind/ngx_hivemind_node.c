@@ -3,6 +3,7 @@
  * drops privileges before it reads from the network. */
 #include "core/io/control_socket/control_socket.h"
 #include "core/io/disk/disk.h"
+#include "core/io/os/crash_report.h"
 #include "core/io/os/loop_handles.h"
 #include "core/io/os/process.h"
 #include "ngx_hivemind/ngx_hivemind.h"
@@ -506,6 +507,7 @@ void ngx_hivemind_run(struct ngx_hivemind_conf *conf)
     static const int ends[] = {SIGTERM, SIGINT, SIGQUIT};
     sigset_t none;
     hm_process_hide_memory();
+    hm_crash_report_install();
     hm_process_allow_descriptors();
     ngx_process = NGX_PROCESS_HELPER;
     ngx_setproctitle("hivemind node");

@@ -1,6 +1,7 @@
 /* The program `hivemind`: the table of its commands, and main(). */
 #include "core/base/release.h"
 #include "core/cli/framework/cli.h"
+#include "core/io/os/crash_report.h"
 #include "core/io/os/process.h"
 
 #include <errno.h>
@@ -69,6 +70,7 @@ int main(int argc, char **argv)
     sigprocmask(SIG_SETMASK, &none, NULL); /* the mask is inherited, too */
     hm_process_hide_memory(); /* many commands read the cluster key, a token or a private key */
     fill_closed_streams();
+    hm_crash_report_install();
     /* The node's user must be able to read what root creates. Secrets get explicit modes. */
     umask(022);
     argp_program_version = "hivemind " HM_VERSION;

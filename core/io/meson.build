@@ -15,6 +15,7 @@ io_sources = files(
   'disk/token_file.c',
   'os/address_cache.c',
   'os/command_runner.c',
+  'os/crash_report.c',
   'os/default_gateways.c',
   'os/interface_addresses.c',
   'os/journald.c',
@@ -45,6 +46,7 @@ io = declare_dependency(link_with: io_lib, dependencies: [node, conf, uv])
 
 io_lite_lib = static_library('hm_io_lite',
   'disk/key_file.c',
+  'os/crash_report.c',
   'os/interface_addresses.c',
   'os/journald.c',
   'os/netlink.c',

@@ -2,6 +2,7 @@
  * one socket and one poll loop. */
 #include "core/crypto/seal.h"
 #include "core/io/disk/key_file.h"
+#include "core/io/os/crash_report.h"
 #include "core/io/os/interface_addresses.h"
 #include "core/io/os/process.h"
 #include "core/lite/address_monitor.h"
@@ -331,6 +332,7 @@ int main(int argc, char **argv)
         return EXIT_FAILED;
     }
     hm_process_hide_memory();
+    hm_crash_report_install();
     if (hm_key_file_read(lite.options.key, &lite.key, &error) != HM_OK) {
         lite_print_warning("%.*s", HM_TEXT(error));
         return EXIT_FAILED;
