@@ -2,9 +2,9 @@
 
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
+#include "ngx_hivemind/routing/cookie_header.h"
 
 #define DEFAULT_NAME "hivemind"
-#define DIGITS       16
 
 bool ngx_http_hivemind_make_cookie(struct hm_bytes setting, const struct hm_name *service,
                                    bool has_path_route, struct ngx_http_hivemind_cookie *out)
@@ -28,42 +28,16 @@ bool ngx_http_hivemind_make_cookie(struct hm_bytes setting, const struct hm_name
     return true;
 }
 
-/* Parses `pair` if it consists of `name`, an equals sign and a valid value. */
-static bool parse_cookie(struct hm_bytes pair, struct hm_bytes name, uint64_t *value)
-{
-    char digits[DIGITS + 1] = "";
-    if (pair.size != name.size + 1 + DIGITS || !hm_bytes_has_prefix(pair, name) ||
-        pair.data[name.size] != '=') {
-        return false;
-    }
-    memcpy(digits, pair.data + name.size + 1, DIGITS);
-    if (strspn(digits, "0123456789abcdef") != DIGITS) {
-        return false;
-    }
-    *value = strtoull(digits, NULL, 16);
-    return true;
-}
-
 size_t ngx_http_hivemind_read_cookies(ngx_http_request_t *r, ngx_int_t header_index,
                                       const struct ngx_http_hivemind_cookie *cookie,
                                       uint64_t *values, size_t count_max)
 {
     const ngx_http_variable_value_t *header = ngx_http_get_indexed_variable(r, header_index);
-    struct hm_bytes name = hm_bytes_of_text(cookie->name);
-    size_t end = header && !header->not_found ? header->len : 0;
-    size_t count = 0;
-    while (end > 0 && count < count_max) {
-        size_t start = end;
-        while (start > 0 && header->data[start - 1] != ' ' && header->data[start - 1] != ';') {
-            start--;
-        }
-        if (parse_cookie((struct hm_bytes){header->data + start, end - start}, name,
-                         &values[count])) {
-            count++;
-        }
-        end = start > 0 ? start - 1 : 0;
+    if (header == NULL || header->not_found) {
+        return 0;
     }
-    return count;
+    return hm_cookie_header_read((struct hm_bytes){header->data, header->len},
+                                 hm_bytes_of_text(cookie->name), values, count_max);
 }
 
 /* Returns true if a browser would send a cookie with this path in the request. Otherwise the
@@ -91,7 +65,8 @@ ngx_table_elt_t *ngx_http_hivemind_write_cookie(ngx_http_request_t *r,
                                                 uint64_t value)
 {
     const struct hm_sticky_cookie *attributes = &cookie->attributes;
-    size_t size = sizeof cookie->name + DIGITS + attributes->path.size + attributes->domain.size +
+    size_t size = sizeof cookie->name + HM_STICKY_DIGITS + attributes->path.size +
+                  attributes->domain.size +
                   sizeof "=; Path=; Domain=; HttpOnly; SameSite=Strict; Secure";
     u_char *text = is_within_path(r, attributes->path) ? ngx_pnalloc(r->pool, size) : NULL;
     if (text == NULL) {

@@ -1,6 +1,7 @@
 # The routing table and the load balancer, for the node process and the workers.
 ngx_table_lib = static_library('hm_ngx_table',
   'consistent_hash.c',
+  'cookie_header.c',
   'counter_table.c',
   'declared_rules.c',
   'effective_rules.c',
