@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Builds, tests and packages the project, with one verb for each task; `./build.sh help` lists them. A
 # verb first installs the Debian or Ubuntu packages that it needs and that are missing; on other distributions, it lists them.
+# Lists of packages are strings, which the script splits into words.
+# shellcheck disable=SC2046,SC2206
 set -euo pipefail
 caller_directory=$PWD
 cd "$(dirname "$0")"
@@ -19,6 +21,7 @@ model    | [OPTION..]           | compare a real cluster with a model of the man
 fuzz     | [NAME] [SECONDS]     | run one fuzzer, or all, for SECONDS (60) each
 bench    | [NAME] [OPTION..]    | run a benchmark, or list them; --runs N prints medians and ranges; --json FILE saves the figures
 tidy     |                      | check formatting and coding rules
+lint     | [FILE..]             | run clang-tidy, shellcheck and pyflakes, on the tree or on some files
 docs     |                      | build the manual as a searchable website in build/site
 install  | [PREFIX]             | install under PREFIX (default /usr/local); $DESTDIR is prepended
 deb      | [--sign KEY]         | build packages for this Debian or Ubuntu release, and an apt repository, in build/deb
@@ -39,6 +42,7 @@ if ! has_foreign_nginx; then running+=' nginx libnginx-mod-stream'; fi
 if can_use_nginx_dev; then running+=' libpcre2-dev zlib1g-dev'; fi
 nginx_testing='make openssl pebble uacme'
 checking='python3 clang-format git'
+linting='clang-tidy git pyflakes3 shellcheck'
 fuzzing='clang libclang-rt-dev libcmocka-dev llvm' # llvm provides the symbolizer, which suppressions by function name need
 quick_testing='bind9-dnsutils libcmocka-dev python3-pytest'
 testing='bind9-dnsutils chromium libcmocka-dev g++ man-db openssl pebble python3-grpcio python3-hypothesis python3-pytest uacme zsh'
@@ -408,7 +412,7 @@ run_tests() {
     nginx) packages+=" $nginx_testing" ;;
     integration) packages+=" $integration" ;;
     full | soak)
-        packages+=" $integration lintian valgrind"
+        packages+=" $integration $linting lintian valgrind"
         if [ "$(uname -m)" != aarch64 ]; then packages+=" $(packages_of tests/arm64.sh)"; fi
         npm=$(command -v npm) || packages+=' npm' # npm may be installed without Debian's package
         ;;
@@ -522,6 +526,14 @@ do_tidy() {
     exec tests/tidy.sh
 }
 
+do_lint() {
+    need $linting
+    do_build plain # clang-tidy needs the generated headers
+    local root=$PWD
+    cd "$caller_directory"
+    exec python3 -B "$root/tests/lint.py" "$@"
+}
+
 do_docs() {
     need $compiler $libraries $website
     configure_plain
@@ -608,7 +620,7 @@ do_tarball() {
     DESTDIR=$stage meson install -C build --no-rebuild --quiet
     mv "$stage/usr/local" "$stage/$name"
     # These files work with one version of libc or nginx only.
-    rm -rf "$stage/$name"/{include,lib64,lib/*-linux-*,lib/hivemind/modules,lib/nginx,lib/pkgconfig,lib/libhivemind*}
+    rm -rf "${stage:?}/$name"/{include,lib64,lib/*-linux-*,lib/hivemind/modules,lib/nginx,lib/pkgconfig,lib/libhivemind*}
     install -s build/modules/static_binary/hivemind-static "$stage/$name/bin/hivemind"
     strip "$stage/$name/bin/hivemind-lite"
     copy_static_licenses "$stage/$name/share/doc/hivemind/licenses"

@@ -10,7 +10,7 @@
 # The files are parsed here because `nginx -T` prints nothing if the configuration has an unrelated error.
 if command -v nginx >/dev/null; then
     nginx_conf=$(nginx -V 2>&1 | sed -n 's|.*--conf-path=\(/[^ ]*\).*|\1|p')
-    perl - "$deleted" "${nginx_conf:=/usr/local/nginx/conf/nginx.conf}" <<'PERL' || exit 1
+    perl - "${deleted:?}" "${nginx_conf:=/usr/local/nginx/conf/nginx.conf}" <<'PERL' || exit 1
 use strict;
 use warnings;
 use File::Glob 'bsd_glob';

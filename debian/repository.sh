@@ -8,7 +8,7 @@ key=${2:-}
 if [ -z "$key" ]; then
     key=packages@hivemind
     export GNUPGHOME=${XDG_DATA_HOME:-$HOME/.local/share}/hivemind/gnupg
-    mkdir -p -m 700 "$GNUPGHOME"
+    install -d -m 700 "$GNUPGHOME"
     if ! gpg --list-secret-keys "$key" >/dev/null 2>&1; then
         gpg --batch --quiet --passphrase '' --quick-generate-key "Hivemind packages <$key>" ed25519 sign never
     fi

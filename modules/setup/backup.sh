@@ -145,7 +145,7 @@ copy() {
     case $COPY_TO in *[!A-Za-z0-9@:._/-]*) fail "invalid COPY_TO=$COPY_TO: use only letters, digits and the characters @:._/-" ;; esac
     name=hivemind-$(about "$here/control.backup" | tac | xargs | tr ' ' -)
     seen=:
-    case $COPY_TO in *:*) move=mv ;; *) move='mv -T' ;; esac # -T keeps root from following a link; a server's mv may lack the option
+    case $COPY_TO in *:*) move='mv' ;; *) move='mv -T' ;; esac # -T keeps root from following a link; a server's mv may lack the option
     if grep -qsxF "$COPY_TO" "$here/copied"; then
         seen="if [ ! -d $name ]; then echo 'the previous copy is missing. Check that the destination is mounted. If the copy was deleted on purpose, run there: mkdir $name' >&2; exit 1; fi"
     fi

@@ -25,7 +25,7 @@ printf '%s' "$2 $4" >name && mv name proof
 until read -r how <proved; do [ -e begin ] && sleep 0.1 || exit; done 2>/dev/null
 [ "$how" = ok ] || { echo "$how" >&2; exit 1; }
 END
-: >done
+: >./done
 : >failed
 
 # Run in the foreground, because the node kills the whole process group when it exits.

@@ -28,6 +28,7 @@ source=$place$(pkg-config --variable=examplesdir hivemind | sed "s|^$place||")/r
 mkdir "$place/modules"
 (
     cd "$place" # so that no file of the source tree is found by accident
+    # shellcheck disable=SC2046 # the flags are separate words
     cc -Wall -Wextra -Werror -shared -fPIC $(pkg-config --cflags hivemind) "$source" \
         -o modules/webhook.so
 )

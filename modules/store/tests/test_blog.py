@@ -96,7 +96,7 @@ def test_in_a_browser():
     """An open page behind nginx shows what is posted anywhere, also when the site that it came from has gone."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net = Demo.free_net()
-        nodes = start(stack, cluster, [f"{net}{i}" for i in (1, 2, 3)])
+        start(stack, cluster, [f"{net}{i}" for i in (1, 2, 3)])
         assert start_nginx(stack, cluster, net)
         browser = Browser()
         stack.callback(browser.close)

@@ -390,10 +390,10 @@ def test_check_config_detects_conflicts():
         sibling = running.dir / "second.yaml"
         sibling.write_text(other.text)
         expect(0, "check-config", sibling)
-        for free, taken, resource in ((other.data, running.data, "data directory"), (other.socket, running.socket, "control socket"),
+        for free, taken, label in ((other.data, running.data, "data directory"), (other.socket, running.socket, "control socket"),
                                       *((f":{ports[i + 3]}", f":{ports[i]}", "port") for i in range(3))):
             sibling.write_text(other.text.replace(str(free), str(taken)))
-            assert str(running.file) in expect(2, "check-config", sibling, expected=f"cannot use {resource}").stderr
+            assert str(running.file) in expect(2, "check-config", sibling, expected=f"cannot use {label}").stderr
         expect(0, "check-config", "--reload", running.process.pid, running.file)
         other.file.write_text(running.text)  # Ansible validates a copy in another directory
         expect(0, "check-config", other.file)

@@ -299,7 +299,7 @@ def test_a_zone_that_no_server_configures_is_removed():
         more = "    - name: lab.internal\n"
         servers = Servers(cluster, [section, lambda s: section(s) + more,
                                     lambda s: section(s) + more]).start()
-        host, (d1, d2, d3) = servers.control, servers.nodes
+        host, (d1, _, d3) = servers.control, servers.nodes
 
         def namers(zone):
             report = d1.json("dns zones")

@@ -115,7 +115,7 @@ def test_nginx_is_revoked(cluster, stack):
 def test_no_other_name_of_the_role_gets_its_secret(cluster, stack):
     """An nginx with `sites off` has a second role, for which the node guards no question."""
     cluster.dir.chmod(0o755)
-    control = cluster.found()
+    cluster.found()
     back = add_nginx(cluster, stack, "back", more="sites off;")
     front = add_nginx(cluster, stack, "front")
     until("it is added", lambda: "added a certificate" in https(front, "add", nginx_https.Authority(

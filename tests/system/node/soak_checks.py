@@ -11,7 +11,7 @@ import urllib.request
 
 from cluster import until
 from dnsquery import A, NXDOMAIN, lookup, ttl
-from soak_cluster import API, CONTROLS, HOSTS, NAMES, PROXY, SERVERS, SIGNED, ZONE, command_output
+from soak_cluster import API, CONTROLS, HOSTS, PROXY, SERVERS, SIGNED, ZONE, command_output
 
 IDLE_S = 130  # until the last stream is closed that nobody needs
 REST_S = 4  # for which the processor time at rest is measured

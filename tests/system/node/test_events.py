@@ -67,7 +67,7 @@ def test_a_role_of_ones_own_sees_events():
         for name, role in (("c1", "control"), ("h1", "host")):
             want = f"user|{name}|{role}|deploy|{index}|version 7"
             until(f"{name} ran its command", lambda: want in lines(name))
-        assert f"member-join|c1|control|||h1\t127.0.0.1\thost,webhook\t" in lines("c1"), lines("c1")
+        assert "member-join|c1|control|||h1\t127.0.0.1\thost,webhook\t" in lines("c1"), lines("c1")
 
         # Data from standard input, whatever bytes they are.
         done = subprocess.run([BUILD / "bin" / "hivemind", "emit", "--socket",

@@ -64,7 +64,7 @@ def test_what_no_node_reads_ends_with_the_revocation():
         server, = cluster.begin(1)
         control, old = cluster.control, keys(server)
         build_forger(cluster)
-        thief = cluster.node("junk", "dns, forger", f"modules: [{cluster.dir}/forger.so]\n").start()
+        cluster.node("junk", "dns, forger", f"modules: [{cluster.dir}/forger.so]\n").start()
         until("its last record is listed", lambda: "6.6.6.6" in server.cli("dns list", ZONE).stdout)
         run_ok(control, "revoke", "junk")
         until("doctor says why nothing is replaced", lambda: "has the secret of role dns" in server.cli("doctor").stdout, 60)

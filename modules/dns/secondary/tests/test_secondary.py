@@ -230,10 +230,10 @@ def follow(kind):
         with running(kind, port, [server[1] for server in servers], done.stdout) as primary:
             for server in servers:
                 until("the zone is there", lambda at=server: serial(at, ZONE) == 1)
-            for query in QUERIES.replace("\n", "|").split("|"):
-                name, record = query.split()
+            for question in QUERIES.replace("\n", "|").split("|"):
+                name, record = question.split()
                 ours, theirs = (simplified(dig(at, name, record)) for at in (servers[0][1], port))
-                assert ours == theirs, (query, ours, theirs)
+                assert ours == theirs, (question, ours, theirs)
             for change in range(2, 5):
                 primary.change(RECORDS.replace("mail A 10.0.0.25", f"mail A 10.0.1.{change}\nm{change} A 10.0.0.1"))
                 for server in servers:
@@ -476,9 +476,9 @@ def follow_signed(policy, proved=True, alike=True):
             primary.change(RECORDS + "m.new A 10.0.0.1\nsvc HTTPS 1 CDN.Example.ORG.")
             until("the change is there", lambda: serial(server, ZONE) == serial(("127.0.0.1", port), ZONE) > 100)
             assert node.logged("how=changes"), node.log.read_text()
-            for query in queries if alike else ():
-                ours, theirs = (simplified_proof(dig(at, *query.split(), "+dnssec")) for at in (server[1], port))
-                assert ours == theirs, (query, ours, theirs)
+            for question in queries if alike else ():
+                ours, theirs = (simplified_proof(dig(at, *question.split(), "+dnssec")) for at in (server[1], port))
+                assert ours == theirs, (question, ours, theirs)
             assert any(" in https 1 " in one for one in dig_answer(server[1], "svc", "ANY")[2]), "not signatures alone"
             if policy == "nsec3: off":  # the zone is read from the disk
                 node.stop()
@@ -487,9 +487,9 @@ def follow_signed(policy, proved=True, alike=True):
             resolver = unbound(server, resolver_port, pathlib.Path(folder), f"{ZONE}. IN DNSKEY {key[0]}")
             try:
                 until("unbound answers", resolver.answers)
-                for query in queries:
-                    if "lab" not in query:  # which other servers have
-                        check(resolver, server, *query.split(), proved)
+                for question in queries:
+                    if "lab" not in question:  # which other servers have
+                        check(resolver, server, *question.split(), proved)
                 check(resolver, server, "svc", "HTTPS", proved)  # its capitals are signed
             finally:
                 resolver.stop()
