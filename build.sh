@@ -11,7 +11,7 @@ export NINJA_STATUS='  %p ' # the same format as show_progress
 
 # verb | arguments | description. The function do_VERB below runs it.
 verbs='
-build    | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, full, nginx, san, fuzz
+build    | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, full, nginx, debug, lto, san, tsan, fuzz
 demo     | [--once or WHICH]    | run a complete cluster on this machine; --once runs the failure scenarios and exits; WHICH: blog, federation
 test     | [TIER]               | run the quick tests (6 minutes); TIER: --integration (27 minutes), --full (all, 2 hours), --nginx [PROGRAM [SRC]]
 soak     | [MINUTES]            | run the long seed searches, soak tests and fuzzers for MINUTES (120); the next soak continues
@@ -304,6 +304,12 @@ use_nginx_source() {
     nginx_source=$(import_nginx_source "$(resolve_argument "$1")")
 }
 
+# configure_with_nginx DIR [MESON-ARGUMENT..]: configures a build that includes the nginx modules, if that is possible.
+configure_with_nginx() {
+    choose_nginx_source
+    CC=${CC:-gcc} configure "$@" -Dnginx_src="$nginx_source" -Dnginx_options="$(nginx_options)"
+}
+
 # configure_plain [tests]: configures build/ for installation below $prefix. Every option that meson would otherwise
 # guess from the installed packages is explicit, so that no result depends on which verb ran first. The tests take as
 # long to configure as the product, so they are omitted until a verb needs them.
@@ -337,8 +343,11 @@ compile() {
 #   tests  the product, the benchmarks, and the integration tests that run without sanitizers
 #   full   both quick and tests
 #   nginx  the product and the programs of the nginx tests
+#   debug  the product and the programs of the quick tests, without optimization and with full debug information
+#   lto    the product with the flags of Ubuntu and Fedora: link-time optimization and _FORTIFY_SOURCE=3
 #   san    the product and the other tests, built by gcc with ASan and UBSan. Warnings in the product are not errors
 #          here, because gcc reports false positives for instrumented code.
+#   tsan   the daemon and its modules, built by gcc with ThreadSanitizer, for tests/tsan.sh
 #   fuzz   the product and the fuzzers, built by clang with sanitizers
 do_build() {
     local kind=${1:-plain} dir=build-${1:-plain} target=all
@@ -367,17 +376,32 @@ do_build() {
         configure_plain tests
         [ "$nginx_source" != none ] || exit 1
         ;;
+    debug)
+        target='product quick_tests'
+        need $compiler $libraries $quick_testing
+        configure_with_nginx $dir -Dbuildtype=debug
+        ;;
+    lto)
+        target=product
+        need $compiler $libraries
+        configure_with_nginx $dir -Dtests=false -Ddebug=false -Dc_args='-flto=auto -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3' -Dc_link_args=-flto=auto
+        ;;
     san)
         need $compiler $libraries $testing
         CC=gcc configure $dir -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 \
             -Dwerror=false "$strict"
+        ;;
+    tsan)
+        target=demo
+        need $compiler $libraries $quick_testing
+        CC=gcc configure $dir -Db_sanitize=thread -Db_lundef=false -Doptimization=0 -Dnginx_src=none -Dc_args=-g1
         ;;
     fuzz)
         need $compiler $libraries $fuzzing
         CC=clang configure $dir -Db_sanitize=address,undefined -Db_lundef=false -Doptimization="${HIVEMIND_FUZZ_OPTIMIZATION:-1}" \
             -Dfuzz=true -Dwerror="$werror" "$strict"
         ;;
-    *) usage_error "build: no kind \"$kind\": plain, quick, tests, full, nginx, san (gcc, sanitizers), fuzz (clang, fuzzers)" ;;
+    *) usage_error "build: no kind \"$kind\": plain, quick, tests, full, nginx, debug, lto, san (gcc, sanitizers), tsan, fuzz (clang, fuzzers)" ;;
     esac
     compile "$dir" $target
 }

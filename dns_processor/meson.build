@@ -1,5 +1,14 @@
 # The DNS server without its plugins. modules/dns/meson.build links both into dns.so.
 urcu_qsbr = dependency('liburcu-qsbr', version: '>=0.12')
+if get_option('b_sanitize') == 'thread'
+  rcu_wrappers = []
+  foreach function : ['barrier', 'call_rcu', 'quiescent_state', 'synchronize_rcu', 'thread_offline', 'unregister_thread']
+    rcu_wrappers += '-Wl,--wrap=urcu_qsbr_' + function
+  endforeach
+  urcu_qsbr = declare_dependency(dependencies: urcu_qsbr, link_args: rcu_wrappers,
+    link_with: static_library('hm_rcu_annotations', 'answers/rcu_annotations.c', dependencies: urcu_qsbr,
+      include_directories: root))
+endif
 ldns = dependency('ldns', version: '>=1.7.1')
 dns_deps = [dns_protocol, role_support, urcu_qsbr, threads, sodium, ldns, jansson]
 

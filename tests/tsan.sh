@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# Runs the threaded parts under ThreadSanitizer, after `./build.sh build tsan`: the DNS server, the disk thread,
+# libhivemind, the HTTP server and the store.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+unit_tests=(dns_module dns_name_table dns_server dns_writer embed_closing http_server io_disk thread_queue)
+system_tests=(
+    modules/http/tests/test_http.py::test_stop_while_queried
+    modules/store/tests/test_store.py::test_over_http
+)
+export HIVEMIND_BUILD=build-tsan TSAN_OPTIONS="suppressions='$PWD/tests/tsan.supp'"
+# The runtime of gcc 12 does not start on kernels that randomize more than 28 address bits. A container may forbid setarch.
+launcher=()
+if setarch -R true 2>/dev/null; then launcher=(setarch -R); fi
+"${launcher[@]}" meson test -C build-tsan --timeout-multiplier 5 --print-errorlogs "${unit_tests[@]}"
+"${launcher[@]}" tests/python.sh -m pytest "${system_tests[@]}"
