@@ -87,6 +87,9 @@ static bool allows_header(const ngx_connection_t *c, const struct hm_site *site,
                           const ngx_table_elt_t *header)
 {
     struct hm_bytes key = {header->lowcase_key, header->lowcase_key ? header->key.len : 0};
+    if (key.size == 0 || (key.data[0] != 'x' && key.data[0] != 'f')) {
+        return true; /* spares most headers the comparisons */
+    }
     if (hm_text_is(key, "x-forwarded-for") || hm_text_is(key, "x-real-ip")) {
         return allows_all(c, site, header->value);
     }

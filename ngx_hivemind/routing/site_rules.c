@@ -246,7 +246,7 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
         bool is_found = hm_table_find_domain(&reading, kind, name, &route);
         if (is_found) {
             site->service = hm_route_service(&route);
-            site->number = hm_route_site(hm_route_name(&route));
+            site->number = kind == HM_ROUTE_VHOST ? hm_route_site(hm_route_name(&route)) : 0;
             (void)hm_text_copy(hm_route_rules(&route), site->rules, sizeof site->rules);
         }
         site->status = !hm_table_end(&reading) ? HM_BUSY : is_found ? HM_OK : HM_NOT_FOUND;
