@@ -215,7 +215,11 @@ static void add_instance(const struct hm_instance_view *instance, const struct h
     const struct hm_instance_facts facts = hm_instance_facts_of_view(instance);
     hm_service_availability_add(out, &facts, split);
     HM_EACH(instance->sites, instance->sites_count, site) {
-        hm_service_availability_grant(out, site->vhost);
+        if (hm_site_view_is_declared(site)) {
+            hm_service_availability_declare(out, site->vhost, false);
+        } else {
+            hm_service_availability_grant(out, site->vhost);
+        }
     }
 }
 
@@ -369,7 +373,7 @@ static void survey_wildcards(struct new_site *added, const struct hm_instances_r
 
 static void add_wildcard_loss(struct hm_change_effect *effect, const struct new_site *added)
 {
-    struct hm_loss loss = {.vhost = added->site->vhost, .cause = (enum hm_cause)added->site->cause};
+    struct hm_loss loss = {.vhost = added->site->vhost, .cause = hm_site_view_cause(added->site)};
     if (added->has_other_host || !added->wildcard_works || has_loss(effect, loss.vhost)) {
         return;
     }

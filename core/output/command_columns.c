@@ -74,11 +74,16 @@ static json_t *cause_json(const void *, const void *field)
     return json_string(hm_cause_name(*(const uint8_t *)field));
 }
 
+static json_t *site_cause_json(const void *site, const void *)
+{
+    return json_string(hm_cause_name(hm_site_view_cause(site)));
+}
+
 static const struct hm_column site_columns[] = {
     {NULL, "site", HM_AT(site_view, vhost)},
     {NULL, "availability", HM_AT(site_view, verdict), .value = verdict_json,
      .value_type = "string"},
-    {NULL, "cause", HM_AT(site_view, cause), .value = cause_json, .value_type = "string"},
+    {NULL, "cause", HM_AT(site_view, cause), .value = site_cause_json, .value_type = "string"},
     {0}};
 static const struct hm_rows sites = {site_columns, sizeof(struct hm_site_view), NULL};
 

@@ -31,6 +31,12 @@ struct hm_instance_facts hm_instance_facts_of_view(const struct hm_instance_view
         .vhost_count = view->vhosts_count};
 }
 
+bool hm_instance_view_has_declared(const struct hm_instance_view *view, struct hm_bytes vhost)
+{
+    return HM_FIND(view->sites, view->sites_count, site,
+                   hm_site_view_is_declared(site) && hm_bytes_equal(site->vhost, vhost));
+}
+
 bool hm_instance_facts_equal(const struct hm_instance_facts *a, const struct hm_instance_facts *b)
 {
     if (a->condition != b->condition || a->tag_count != b->tag_count ||
@@ -223,7 +229,7 @@ void hm_service_availability_add(struct hm_service_availability *service,
     }
     HM_EACH(facts->vhosts, facts->vhost_count, vhost) {
         struct hm_site_instances *site = find_or_add_site(service, vhost->name);
-        if (site->is_redirect || !is_announced(site)) {
+        if (!site->is_declared && (site->is_redirect || !is_announced(site))) {
             /* The first virtual host is the target of the redirects. */
             site->is_redirect = vhost != facts->vhosts &&
                                 hm_tags_redirect(facts->tags, facts->tag_count, vhost->name);
@@ -298,7 +304,7 @@ void hm_availability_losses(const struct hm_service_availability *before,
         /* The grant ends with the last announcement, so no other instance can take over. Only a
          * declaration or the failure of a host leaves a grant without an announcement. */
         struct hm_availability result = hm_service_availability_of(after, site->vhost);
-        bool keeps_grant = is_announced(successor) || (successor && successor->is_granted);
+        bool keeps_grant = site->is_declared || is_announced(successor);
         if (is_announced(site) && !keeps_grant) {
             result.cause = HM_CAUSE_NO_INSTANCE;
             result.best_rank = HM_RANK_NONE;

@@ -96,6 +96,24 @@ enum hm_cause {
     HM_CAUSE_SITE_UNLISTED,  /* only instances without a listed tag announce the site */
 };
 
+/* A flag in the field `cause` of a site_view, from feature level 10: the site is declared. */
+#define HM_SITE_VIEW_DECLARED 0x80u
+
+static inline enum hm_cause hm_site_view_cause(const struct hm_site_view *site)
+{
+    return (enum hm_cause)(site->cause & ~HM_SITE_VIEW_DECLARED);
+}
+
+static inline bool hm_site_view_is_declared(const struct hm_site_view *site)
+{
+    return site->cause & HM_SITE_VIEW_DECLARED;
+}
+
+/* Returns true if the instance serves `vhost` as a declared site, so that its rule tags are
+ * ignored.
+ */
+bool hm_instance_view_has_declared(const struct hm_instance_view *view, struct hm_bytes vhost);
+
 struct hm_availability {
     enum hm_verdict verdict;
     enum hm_cause cause; /* HM_CAUSE_NONE unless the verdict is HM_VERDICT_UNAVAILABLE */
@@ -165,7 +183,7 @@ void hm_service_availability_add(struct hm_service_availability *service,
  * announce the site, because a grant outlasts the failure of a host. */
 void hm_service_availability_grant(struct hm_service_availability *service, struct hm_bytes vhost);
 /* Like hm_service_availability_grant, for a declared name. The declaration overrides the redirect
- * tags, so call this function after the last instance. */
+ * tags. */
 void hm_service_availability_declare(struct hm_service_availability *service, struct hm_bytes vhost,
                                      bool is_redirect);
 /* Returns the entry of a site, which is valid until the next change, or NULL. */

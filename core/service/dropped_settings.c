@@ -170,7 +170,8 @@ static const char *describe_allowlist(const struct hm_announce *previous,
             return " (the IP allowlist stays in effect)";
         }
     }
-    return " (its IP allowlist no longer protects routes to the service)";
+    return " (its IP allowlist no longer protects routes to the service, unless the site is "
+           "declared)";
 }
 
 void hm_dropped_settings_describe(const struct hm_announce *previous,

@@ -61,6 +61,12 @@ struct hm_bytes hm_declared_wildcard_allow(const struct hm_records *records, str
     return hm_bytes_of_text(HM_ALLOW_ANY);
 }
 
+bool hm_site_has_allowlist(const struct hm_records *records, struct hm_bytes name)
+{
+    return hm_records_of(records, HM_SCOPE_VHOST_ALLOWLISTS, name) ||
+           !hm_site_allow_is_public(hm_declared_wildcard_allow(records, name));
+}
+
 enum hm_site_source hm_site_source_of(const struct hm_records *records, struct hm_bytes name)
 {
     if (hm_site_is_declared(records, name)) {

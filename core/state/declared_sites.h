@@ -29,6 +29,8 @@ bool hm_site_next_wildcard(struct hm_bytes name, size_t *cursor, struct hm_buf *
 /* Returns the field `allow` of the nearest declared wildcard above `name`, which points into its
  * record, or HM_ALLOW_ANY if there is no such wildcard. */
 struct hm_bytes hm_declared_wildcard_allow(const struct hm_records *records, struct hm_bytes name);
+/* Returns true if a stored allowlist or a declared wildcard restricts an undeclared name. */
+bool hm_site_has_allowlist(const struct hm_records *records, struct hm_bytes name);
 /* Returns where the rules of a name come from. An unknown name is HM_SITE_SOURCE_ALLOWLIST. */
 enum hm_site_source hm_site_source_of(const struct hm_records *records, struct hm_bytes name);
 /* Returns the service to which a name is granted or for which it is reserved, or an empty name. */

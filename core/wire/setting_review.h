@@ -22,6 +22,11 @@
  * each retained route that still selects a backend, up to a limit. Release 1.1 refuses the request.
  */
 #define HM_RETAINED_ROUTES_REQUEST 19u
+/* That reply also has a line for each service that a declared route cannot use. In place of HOST,
+ * the line has one of these words: the service is unavailable, or only instances work that the
+ * public route skips. */
+#define HM_DECLARED_ROUTE_UNAVAILABLE "(unavailable)"
+#define HM_DECLARED_ROUTE_INTERNAL    "(internal)"
 
 /* Release 1.2 refuses the following requests. */
 

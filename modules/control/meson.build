@@ -8,6 +8,7 @@ module = {
     'control_role.c',
     'control_settings.c',
     'declared_sites/announcement_review.c',
+    'declared_sites/broken_routes.c',
     'declared_sites/site_command.c',
     'declared_sites/site_listing.c',
     'declared_sites/site_requests.c',

@@ -2,6 +2,7 @@
 
 #include "core/state/rule_sets.h"
 #include "modules/control/declared_sites/announcement_review.h"
+#include "modules/control/declared_sites/broken_routes.h"
 
 #include <hivemind/records.h>
 
@@ -126,5 +127,6 @@ void hm_retained_routes_on_request(struct hm_module_ctx *ctx, const struct hm_ro
             listed = record->value;
         }
     }
+    hm_list_broken_declared_routes(ctx, &routes);
     hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&routes)});
 }

@@ -5,6 +5,7 @@
 #include "core/node/runtime/node_struct.h"
 #include "core/service/instance_pager.h"
 #include "core/service/site_settings.h"
+#include "core/state/declared_sites.h"
 
 #include <hivemind/json.h>
 
@@ -94,11 +95,30 @@ static void add_announced_routes(struct listing *listing, const struct hm_indexe
     }
     for (size_t i = 0; i < service->site_count; i++) {
         const struct hm_site_instances *site = &service->sites[i];
-        if (!site->is_redirect &&
+        if (!site->is_redirect && !site->is_declared &&
             hm_catalog_is_granted(listing->catalog, site->vhost, &offer->name)) {
             add_merged_routes(listing, site->vhost, &routes[i]);
         }
         hm_site_settings_fini(&routes[i]);
+    }
+}
+
+static void add_declared_routes(struct listing *listing, const struct hm_records *records,
+                                const struct hm_name *target)
+{
+    struct hm_range sites = hm_site_uses_of(records, target, HM_SITE_USE_ROUTE);
+    for (size_t i = sites.first; i < sites.end && listing->route_count < ROUTES_MAX; i++) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_bytes site = hm_site_use_name(records->items[i]->key);
+        struct hm_declared_name declared;
+        if (!hm_declared_name_find(records, site, &arena, &declared)) {
+            continue;
+        }
+        HM_EACH(declared.site.routes, declared.site.routes_count, route) {
+            if (hm_name_equal_nocase(&route->service, target)) {
+                add_route(listing, site, route->prefix, route->service.text);
+            }
+        }
     }
 }
 
@@ -110,6 +130,7 @@ static void list_routes(const struct hm_module_ctx *ctx, struct hm_bytes service
     struct hm_name name;
     for (size_t i = 0; i < HM_LISTED_SERVICES_MAX && hm_text_name(&services, &name); i++) {
         json_object_set_new(targets, hm_name_lower(&name).text, json_true());
+        add_declared_routes(&listing, hm_module_records(ctx), &name);
     }
     const struct hm_service_index *offers = hm_catalog_offers(listing.catalog);
     HM_EACH(offers->items, offers->count, offer) {

@@ -112,7 +112,7 @@ static bool probe_instances(struct hm_doctor *doctor, bool is_nginx)
         return true;
     }
     HM_EACH(all->instances, all->instances_count, one) {
-        if (!one->served || !(one->vhosts_count || is_nginx)) {
+        if (!one->served) {
             continue;
         }
         if (tried++ == INSTANCES_MAX) {
@@ -121,7 +121,8 @@ static bool probe_instances(struct hm_doctor *doctor, bool is_nginx)
             break;
         }
         if (hm_connection_probe_run(&one->addr, NULL) >= HM_CONNECTION_SILENT) {
-            struct hm_bytes what = is_nginx ? hm_name_bytes(&sites) : one->vhosts->name;
+            struct hm_bytes what =
+                one->vhosts_count ? one->vhosts->name : hm_name_bytes(&one->service);
             hm_doctor_problem(
                 doctor, "nginx cannot connect to %s on port %u, which serves %.*s at %s",
                 one->host.text, one->addr.port, HM_TEXT(what), HM_IP_TEXT(&one->addr));

@@ -1,5 +1,7 @@
 /* Checks that clients on the Internet cannot bypass nginx, and with it TLS and IP allowlists, by
  * connecting directly to a backend on this machine. */
+#include "core/service/site_declaration.h"
+#include "core/wire/site_requests.h"
 #include "modules/nginx/admin.h"
 
 #include "core/conf/networks.h"
@@ -12,7 +14,8 @@
 
 #include <string.h>
 
-#define PORTS_MAX 256u /* to examine; each lookup scans /proc */
+#define PORTS_MAX      256u /* to examine; each lookup scans /proc */
+#define SITE_PAGES_MAX 64u
 
 /* ---- protected sites ---- */
 
@@ -75,6 +78,60 @@ static json_t *map_protected_services(const struct hm_instances_reply *all,
         }
     }
     return services;
+}
+
+static void set_protection(json_t *services, const struct hm_name *service, const char *protection,
+                           struct hm_bytes site)
+{
+    if (protection && service->size) {
+        HM_LOCAL(hm_buf, text);
+        hm_buf_printf(&text, "%s for %.*s", protection, HM_TEXT(site));
+        json_object_set_new(services, service->text, hm_json_text(hm_buf_view(&text)));
+    }
+}
+
+static void add_declaration(json_t *services, const struct hm_site_declaration *site,
+                            const json_t *certificates)
+{
+    const char *protection = NULL;
+    if (!hm_site_allow_is_public(site->allow)) {
+        protection = "the IP allowlist";
+    } else if (has_certificate(certificates, site->name)) {
+        protection = "HTTPS";
+    }
+    set_protection(services, &site->service, protection, site->name);
+    HM_EACH(site->routes, site->routes_count, route) {
+        set_protection(services, route->service.size ? &route->service : &site->service,
+                       hm_site_allow_is_public(route->allow) ? protection : "the IP allowlist",
+                       site->name);
+    }
+}
+
+/* Extends the result of map_protected_services. A cluster of release 1.2 refuses the request. */
+static void add_declared_sites(struct hm_doctor *doctor, json_t *services,
+                               const json_t *certificates)
+{
+    HM_LOCAL(hm_buf, after);
+    for (size_t i = 0; i < SITE_PAGES_MAX; i++) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_message reply, page;
+        const struct hm_message query =
+            HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SITE_REQUEST_LIST,
+                   .timeout_ms = hm_doctor_role_timeout_ms(doctor), .body = hm_buf_view(&after));
+        if (!hm_doctor_query(doctor, &query, HM_MSG_answer, &reply) ||
+            hm_message_decode_only(reply.answer.data, HM_MSG_sites_page, &arena, &page) != HM_OK) {
+            return;
+        }
+        HM_EACH(page.sites_page.sites, page.sites_page.sites_count, listed) {
+            if (listed->source == HM_SITE_SOURCE_DECLARED && listed->target.size == 0) {
+                add_declaration(services, &listed->site, certificates);
+            }
+            hm_buf_set(&after, listed->site.name);
+        }
+        if (page.sites_page.last) {
+            return;
+        }
+    }
 }
 
 /* ---- public ports ---- */
@@ -152,6 +209,7 @@ void hm_check_exposed_backends(struct hm_doctor *doctor)
     json_auto_t *certificates =
         hm_doctor_query_role(doctor, HM_NGINX_ROLE, HM_NGINX_REQUEST_CERTIFICATES);
     json_auto_t *services = map_protected_services(&sites.instances_reply, certificates);
+    add_declared_sites(doctor, services, certificates);
     HM_EACH(own.instances_reply.instances, own.instances_reply.instances_count, instance) {
         const char *protection = hm_json_text_at(services, hm_name_lower(&instance->service).text);
         if (!*protection || !hm_name_is(&instance->host, host) ||

@@ -2,8 +2,6 @@
 
 #include "ngx_hivemind/routing/site_rules.h"
 
-#include <hivemind/module.h>
-
 #include <string.h>
 
 /* Begins the rules of an undeclared site whose first allowlist belongs to a declared wildcard. */
@@ -99,12 +97,6 @@ bool hm_instance_has_undeclared_site(const struct hm_records *records,
                    !hm_site_is_declared_for(records, vhost->name, &instance->name));
 }
 
-static bool has_allowlist(const struct hm_records *records, struct hm_bytes site)
-{
-    return hm_records_of(records, HM_SCOPE_VHOST_ALLOWLISTS, site) ||
-           !hm_site_allow_is_public(hm_declared_wildcard_allow(records, site));
-}
-
 bool hm_instance_has_public_site(const struct hm_records *records,
                                  const struct hm_service *instance)
 {
@@ -113,5 +105,5 @@ bool hm_instance_has_public_site(const struct hm_records *records,
         hm_tags_site_access(instance->tags, instance->tags_count, &list) == HM_ACCESS_ALLOWLIST;
     return HM_FIND(instance->vhosts, instance->vhosts_count, vhost,
                    hm_site_is_declared_for(records, vhost->name, &instance->name) ||
-                       (!has_own_list && !has_allowlist(records, vhost->name)));
+                       (!has_own_list && !hm_site_has_allowlist(records, vhost->name)));
 }

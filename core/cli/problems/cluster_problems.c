@@ -9,6 +9,7 @@
 #include "core/state/authorization.h"
 #include "core/wire/feature.h"
 #include "core/wire/node_conditions.h"
+#include "core/wire/setting_review.h"
 
 #include <hivemind/json.h>
 
@@ -349,9 +350,27 @@ static void report_drained_route(struct report *report, const struct hm_route_su
     hm_problem_set_command(&report->list, NULL, "hivemind services %s", route->target.text);
 }
 
+static void report_internal_route(struct report *report, const struct hm_route_summary *route)
+{
+    hm_problem_list_add(&report->list, HM_PROBLEM_ROUTE_BROKEN, route->service.text,
+                        "a public route of %.*s has no public instance of service %s",
+                        HM_TEXT(route->vhost), route->target.text);
+    set_cause(report, HM_CAUSE_NO_INSTANCE);
+    track_route(report, route);
+    hm_problem_set_detail(&report->list,
+                          "the route skips instances that announce only undeclared sites with an "
+                          "IP allowlist. Provide a healthy instance of %s without --vhost",
+                          route->target.text);
+    hm_problem_set_command(&report->list, NULL, "hivemind services %s", route->target.text);
+}
+
 /* Reports a route whose target is unavailable, unless the target is reported as down. */
 static void check_route(struct report *report, json_t *seen, const struct hm_route_summary *route)
 {
+    if (hm_name_is(&route->host, HM_DECLARED_ROUTE_INTERNAL)) {
+        report_internal_route(report, route);
+        return;
+    }
     if (hm_service_survey_cause(&report->survey->services, &route->target) == HM_CAUSE_DRAINED) {
         report_drained_route(report, route);
     }
@@ -372,10 +391,16 @@ static void check_route(struct report *report, json_t *seen, const struct hm_rou
         hm_problem_set_command(&report->list, NULL, "hivemind services");
         return;
     }
+    HM_LOCAL(hm_buf, source);
+    if (hm_name_is(&route->host, HM_DECLARED_ROUTE_UNAVAILABLE)) {
+        hm_buf_append_text(&source, "the declaration with `hivemind site apply`");
+    } else {
+        hm_buf_printf(&source, "`%s` of service %s on %s", route->tag, route->service.text,
+                      route->host.text);
+    }
     hm_problem_set_detail(&report->list,
-                          "requests for that route get status 502. Register %s, or correct `%s` of "
-                          "service %s on %s",
-                          route->target.text, route->tag, route->service.text, route->host.text);
+                          "requests for that route get status 502. Register %s, or correct %s",
+                          route->target.text, hm_buf_text(&source));
     hm_problem_set_command(&report->list, NULL, "hivemind services");
 }
 

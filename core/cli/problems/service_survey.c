@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/service/site_settings.h"
+#include "core/wire/setting_review.h"
 
 #include <string.h>
 
@@ -46,28 +47,44 @@ static void count_instance(struct hm_service_summary *summary,
 }
 
 static void add_route(struct hm_service_survey *survey, const struct hm_instance_view *instance,
-                      const char *tag)
+                      struct hm_bytes site, const char *tag)
 {
     const char *text = hm_path_route_service(tag);
     struct hm_name target;
+    /* Unlike the other routes to its target, such a route fails although the target works. */
+    bool is_distinct = hm_name_is(&instance->host, HM_DECLARED_ROUTE_INTERNAL);
     if (text && hm_name_set(&target, text, strlen(text)) &&
-        add_name(&survey->route_targets, &target)) {
-        HM_APPEND(survey->routes, survey->route_count) = (struct hm_route_summary){
-            .target = target,
-            .service = instance->service,
-            .host = instance->host,
-            .tag = hm_arena_text(&survey->arena, tag, strlen(tag)),
-            .vhost = hm_arena_copy(&survey->arena, instance->vhosts->name)};
+        (is_distinct || add_name(&survey->route_targets, &target))) {
+        HM_APPEND(survey->routes, survey->route_count) =
+            (struct hm_route_summary){.target = target,
+                                      .service = instance->service,
+                                      .host = instance->host,
+                                      .tag = hm_arena_text(&survey->arena, tag, strlen(tag)),
+                                      .vhost = hm_arena_copy(&survey->arena, site)};
     }
+}
+
+/* Returns a virtual host to which the route tags of the instance apply, or empty bytes. */
+static struct hm_bytes find_routed_site(const struct hm_instance_view *instance)
+{
+    if (instance->vhosts_count == 0) {
+        return (struct hm_bytes){0};
+    }
+    if (!hm_instance_view_has_declared(instance, instance->vhosts->name)) {
+        return instance->vhosts->name;
+    }
+    const struct hm_site_view *other =
+        HM_FIND(instance->sites, instance->sites_count, site, !hm_site_view_is_declared(site));
+    return other ? other->vhost : (struct hm_bytes){0};
 }
 
 static void add_routes(struct hm_service_survey *survey, const struct hm_instance_view *instance)
 {
     char tag[HM_TAG_BYTES_MAX + 1];
     uint32_t cursor = 0;
-    while (instance->vhosts_count &&
-           hm_tags_next(instance->tags, instance->tags_count, &cursor, tag)) {
-        add_route(survey, instance, tag);
+    struct hm_bytes site = find_routed_site(instance);
+    while (site.size && hm_tags_next(instance->tags, instance->tags_count, &cursor, tag)) {
+        add_route(survey, instance, site, tag);
     }
 }
 
@@ -100,12 +117,12 @@ void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, str
 {
     size_t first = survey->route_count;
     for (struct hm_bytes line; hm_text_line(&lines, &line);) {
-        struct hm_domain site = {hm_text_word(&line)};
-        struct hm_instance_view instance = {.vhosts = &site, .vhosts_count = 1};
-        char tag[HM_TAG_BYTES_MAX + 1];
+        struct hm_bytes site = hm_text_word(&line);
+        struct hm_instance_view instance = {0};
+        char tag[2 * HM_TAG_BYTES_MAX]; /* a declared prefix alone can be as long as a tag */
         if (hm_text_name(&line, &instance.service) && hm_text_name(&line, &instance.host) &&
             hm_text_copy(hm_text_word(&line), tag, sizeof tag)) {
-            add_route(survey, &instance, tag);
+            add_route(survey, &instance, site, tag);
         }
     }
     for (size_t i = first; i < survey->route_count; i++) {

@@ -27,8 +27,8 @@ struct hm_service_summary {
 struct hm_route_summary {
     struct hm_name target;
     struct hm_name service; /* the service and the host of the instance with the route */
-    struct hm_name host;
-    bool is_retained; /* the instance is gone */
+    struct hm_name host;    /* for a declared route: HM_DECLARED_ROUTE_* */
+    bool is_retained;       /* no current instance has the route */
     const char *tag;
     struct hm_bytes vhost;
 };
@@ -54,7 +54,7 @@ struct hm_service_survey {
 /* Adds a page, and copies what it needs. The instances of a service must be consecutive. */
 void hm_service_survey_add_page(struct hm_service_survey *survey,
                                 const struct hm_instances_reply *page);
-/* Adds the routes of failed hosts from the reply to HM_RETAINED_ROUTES_REQUEST. */
+/* Adds the retained and the declared routes from the reply to HM_RETAINED_ROUTES_REQUEST. */
 void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, struct hm_bytes lines);
 /* Copies the outages from the response to an outages_query. */
 void hm_service_survey_add_outages(struct hm_service_survey *survey,

@@ -29,6 +29,7 @@ struct page_builder {
     struct hm_lost_site_list lost_sites;
     struct hm_bytes implied[IMPLIED_SITES_MAX]; /* see find_implied_sites */
     size_t implied_count;
+    bool has_declaration;      /* a declared site or route leads to the service */
     bool has_last_resort_site; /* nginx sends the clients of some site to a last resort */
     struct hm_bytes split_record;
     struct hm_setting_conflicts conflicts;
@@ -198,8 +199,11 @@ static void add_site(const struct page_builder *builder, struct hm_instance_view
 {
     if (is_site(builder, &view->service, vhost)) {
         struct hm_availability site = hm_service_availability_of(builder->availability, vhost);
-        view->sites[view->sites_count++] =
-            (struct hm_site_view){vhost, (uint8_t)site.verdict, (uint8_t)site.cause};
+        struct hm_site_view *added = &view->sites[view->sites_count++];
+        *added = (struct hm_site_view){vhost, (uint8_t)site.verdict, (uint8_t)site.cause};
+        if (builder->has_declaration && hm_site_is_declared(&builder->node->view->records, vhost)) {
+            added->cause |= HM_SITE_VIEW_DECLARED;
+        }
     }
 }
 
@@ -225,6 +229,8 @@ static void find_implied_sites(struct page_builder *builder, const struct hm_nam
         builder->implied[count++] = hm_site_use_name(records->items[i]->key);
     }
     builder->implied_count = count;
+    struct hm_range routes = hm_site_uses_of(records, service, HM_SITE_USE_ROUTE);
+    builder->has_declaration = declared.first < declared.end || routes.first < routes.end;
 }
 
 /* ---- the instances of one service ---- */
@@ -246,8 +252,9 @@ static bool is_selected(const struct page_builder *builder,
 {
     const struct hm_instance_selection *selection = builder->selection;
     const struct hm_service *service = instance->service;
+    bool is_published = service->vhosts_count || builder->has_declaration;
     if ((selection->host && selection->host != instance->host) ||
-        (selection->with_vhosts && service->vhosts_count == 0) ||
+        (selection->with_vhosts && !is_published) ||
         (selection->not_passing && instance->served && instance->healthy) ||
         (builder->is_resumed && is_host_before(instance->host, &selection->from))) {
         return false;

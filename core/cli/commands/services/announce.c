@@ -443,9 +443,21 @@ static struct hm_bytes find_zone(struct hm_invocation *invocation)
     return zone;
 }
 
+/* Returns true if a declared site or route leads to a service whose instances have no virtual host.
+ */
+static bool is_declared_target(struct hm_invocation *invocation, const struct hm_name *service)
+{
+    struct hm_message reply;
+    struct hm_label selected = {*service};
+    const struct hm_message query = HM_MSG(instances_page_query, .services = &selected,
+                                           .services_count = 1, .with_vhosts = true);
+    return query_quietly(invocation, &query, HM_MSG_instances_reply, &reply) &&
+           reply.instances_reply.instances_count > 0;
+}
+
 static void hint_at_vhost(struct hm_invocation *invocation, const struct hm_name *service)
 {
-    if (is_alone(invocation, service)) {
+    if (is_alone(invocation, service) && !is_declared_target(invocation, service)) {
         struct hm_bytes zone = find_zone(invocation);
         printf("  to give it a virtual host in nginx, add --vhost %s.%.*s\n", service->text,
                zone.size ? (int)zone.size : 4, zone.size ? (const char *)zone.data : "ZONE");
@@ -554,6 +566,9 @@ static void warn_other_audience(const struct hm_announce *announce, const struct
                 !hm_addr_equal(&one->addr, addr) && has_site(one, announce->vhosts->name) &&
                     (hm_tags_site_access(one->tags, one->tags_count, &list) ==
                      HM_ACCESS_ALLOWLIST) != closes);
+    if (other && hm_instance_view_has_declared(other, announce->vhosts->name)) {
+        return;
+    }
     if (other && closes &&
         hm_tags_site_access(other->tags, other->tags_count, &list) == HM_ACCESS_PUBLIC) {
         hm_print_error(

@@ -77,7 +77,8 @@ static bool are_instances_ready(struct hm_client *client, const struct hm_change
         return false;
     }
     *needs_nginx = HM_FIND(list->instances, list->instances_count, instance,
-                           hm_change_selects(selector, instance) && instance->vhosts_count);
+                           hm_change_selects(selector, instance) &&
+                               (instance->vhosts_count || instance->sites_count));
     return selector->service.size == 0 || HM_FIND(list->instances, list->instances_count, instance,
                                                   hm_change_selects(selector, instance));
 }
@@ -211,7 +212,8 @@ static void warn_unavailable_sites(const struct hm_change_effect *effect,
                 hm_text_copy(site->vhost, name, sizeof name) && !json_object_get(reported, name)) {
                 json_object_set_new(reported, name, json_true());
                 hm_print_error("warning: site %s is unavailable: %s. %s", name,
-                               hm_cause_text(site->cause), hm_cause_remedy(site->cause));
+                               hm_cause_text(hm_site_view_cause(site)),
+                               hm_cause_remedy(hm_site_view_cause(site)));
             }
         }
     }

@@ -1,0 +1,8 @@
+/* Finds the declared routes that have no working instance. */
+#pragma once
+
+#include <hivemind/module.h>
+
+/* Appends their lines to a reply to HM_RETAINED_ROUTES_REQUEST (core/wire/setting_review.h). A site
+ * whose own service has no instance is not deployed, and is omitted. */
+void hm_list_broken_declared_routes(const struct hm_module_ctx *ctx, struct hm_buf *out);
