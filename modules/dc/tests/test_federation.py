@@ -188,6 +188,15 @@ def test_a_site_fails_over_although_its_service_is_healthy():
         assert ber.node().cli("split", "web", "--clear").returncode == 0
         expect_answer(ber)
 
+        # A declared site fails over while no instance matches it, and needs no --vhost.
+        file = ber.node().dir / "sites.json"
+        file.write_text('{"sites": [{"name": "shop.example", "service": "web", "allow": "any"}]}')
+        assert ber.node().cli("site apply", file).returncode == 0
+        assert ber.node().cli("withdraw", "web", "80").returncode == 0
+        expect_answer(sto)
+        assert ber.node().cli("announce", "web", "80").returncode == 0
+        expect_answer(ber)
+
 
 def test_a_revoked_node_does_not_speak_for_its_dc():
     with three(3, ["", ""]) as (ber, sto):

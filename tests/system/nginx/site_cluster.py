@@ -116,13 +116,13 @@ class Sites(contextlib.ExitStack):
         namespaces.enter()
         with contextlib.ExitStack() as stack:
             self.cluster = cluster = stack.enter_context(Cluster())
-            control, dns, self.api, *ports = free_ports(5)
+            control, self.dns, self.api, *ports = free_ports(5)
             roles, api = "control, dns", ""
             if self.tokens:
                 (cluster.dir / "tokens").touch(0o600)
                 (cluster.dir / "tokens").write_text("".join(f"{token} {grant}\n" for token, grant in self.tokens.items()))
                 roles, api = f"{roles}, host, http", f"http: {{listen: '127.0.0.1:{self.api}', tokens: {cluster.dir}/tokens}}\n"
-            self.control = cluster.add("c1", control, roles, f"{api}control: {{bootstrap: true}}\ndns: {{listen: ['127.0.0.1:{dns}'], "
+            self.control = cluster.add("c1", control, roles, f"{api}control: {{bootstrap: true}}\ndns: {{listen: ['127.0.0.1:{self.dns}'], "
                                        "zones: [{name: corp.internal}]}\n").start()
             until("the control node is ready", self.control.is_healthy)
             self.hosts = [cluster.add(f"h{i}", port, "host", f"join: ['127.0.0.1:{control}']\n{self.services * (i == 0)}").start()

@@ -604,11 +604,15 @@ TEST(test_old_state_is_served_until_resync_completes)
     assert_int_equal(hm_node_view(world.node)->state_position, 10);
     say(&world, PEER, &(struct hm_message){.kind = HM_MSG_records_pull});
     assert_int_equal(world.reported, 0);
-    answer_page(&world, world.pulled_of, 13, HOST_2, 1, 6, true);
+    answer_page(&world, world.pulled_of, 14, HOST_2, 1, 6, true); /* ahead of the feed */
     assert_int_equal(committed(&world, HOST_1), 7);
     assert_int_equal(committed(&world, HOST_2), 6);
     assert_int_equal(hm_node_view(world.node)->state_position, 13);
     assert_int_equal(served(&world, HOST_1), 7);
+    assert_true(hm_initial_sync_has_mixed_records(world.node));
+    event_of_host(&world, 14, 8);
+    drain(&world);
+    assert_false(hm_initial_sync_has_mixed_records(world.node));
     finish(&world);
 }
 

@@ -1,0 +1,260 @@
+"""Tests what nginx, DNS and the reports do with declared sites. The tests share a cluster, and use different names."""
+
+import contextlib
+import json
+import shutil
+import socket
+import subprocess
+
+import pytest
+
+import dnsquery
+import previous_release
+from cluster import HIVEMIND, Cluster, free_ports, hivemind, until
+from nginx_acme import Authority, add_nginx, https
+from secure import Secure, run_ok
+from site_cluster import GeneratedProxy, Sites, start_application
+from site_proxy import announce
+
+pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net"), pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
+
+OFFICE, PARTNER = "127.0.0.7", "127.0.0.8"  # other requests come from 127.0.0.1
+
+
+@pytest.fixture(scope="module")
+def sites():
+    with Sites() as running:
+        yield running
+
+
+def host_of(label):
+    return f"{label}.corp.internal"
+
+
+def site(service, *routes, **keys):
+    return {"name": host_of(service), "service": service, "allow": "any", "exclusive": [], "routes": routes, **keys}
+
+
+def route(prefix, service=None, allow="any", **keys):
+    return {"prefix": prefix, "allow": allow, **({"service": service} if service else {}), **keys}
+
+
+def try_apply(node, *declarations):
+    file = node.dir / "sites.json"
+    file.write_text(json.dumps({"sites": declarations}))
+    return node.cli("site apply", file)
+
+
+def apply(node, *declarations):
+    done = try_apply(node, *declarations)
+    assert done.returncode == 0, done
+    return done.stdout
+
+
+def run_service(host, service, *options, name=None, code=0):
+    return announce(host, service, start_application(name or service), *options, code=code)
+
+
+def responses(sites, label, path="/", source="127.0.0.1", count=1, **headers):
+    """Does not wait, because the commands wait for nginx."""
+    return {proxy.get(host_of(label), path, source, **headers) for proxy in sites.proxies for _ in range(count)}
+
+
+def addresses(port, name):
+    return [data for kind, _, data in dnsquery.lookup(("127.0.0.1", port), name, dnsquery.A)[1] if kind == dnsquery.A]
+
+
+def test_first_deployment_and_scaling_to_zero(sites):
+    declaration = site("shop", route("/admin", "shop", [OFFICE]), redirects=[host_of("www")])
+    assert "2 of 2" in apply(sites.control, declaration)
+    assert responses(sites, "shop") == {"502"}
+    assert responses(sites, "www", "/a?b") == {f"308 http://{host_of('shop')}/a?b"}
+    until("DNS has both names", lambda: addresses(sites.dns, host_of("shop")) and addresses(sites.dns, host_of("www")))
+    assert 'service="shop"' not in sites.control.cli("metrics").stdout
+
+    assert "--vhost" not in run_ok(sites.hosts[0], "announce", "shop", start_application("shop"))
+    assert responses(sites, "shop", "/admin", OFFICE) == {"200 shop /admin"}
+    losses = sites.hosts[0].json("withdraw", "shop")["losses"]
+    assert {"service": "shop", "site": host_of("shop"), "cause": "no_instance"} in losses
+    assert responses(sites, "shop", "/admin") == {"403"}
+    assert addresses(sites.dns, host_of("shop"))
+
+
+def test_allowlists_of_routes_cover_other_spellings(sites):
+    for service in "cms", "files":
+        run_service(sites.hosts[0], service)
+    apply(sites.control, site("cms", route("/admin", "cms", [OFFICE]), route("/admin/help", "cms"), route("/v1", "cms", strip=True),
+                              route("/files", "files", strip=True), route("/files/secret", allow=[OFFICE]),
+                              route("/mirror", "files", strip=True)), site("files"))
+    for path in "/admin", "/ADMIN/x", "/%61dmin", "/admin;x/", "/admin//help", "/v1/admin", "/files/secret", "/mirror/secret":
+        assert responses(sites, "cms", path) == {"403"}, path
+        assert {text[:3] for text in responses(sites, "cms", path, OFFICE)} == {"200"}, path
+    for path, response in ("/admin/help", "cms /admin/help"), ("/v1/admin/help", "cms /admin/help"), ("/files/admin", "files /admin"):
+        assert responses(sites, "cms", path) == {f"200 {response}"}
+    assert responses(sites, "cms", "/files/secret", OFFICE) == {"200 files /secret"}
+    assert responses(sites, "cms", "/x/../admin") == {"400"}
+    assert responses(sites, "cms", "/admin", OFFICE, X_Forwarded_For=PARTNER) == {"403"}
+    assert responses(sites, "files", "/admin", X_Forwarded_Host=host_of("cms")) == {"403"}
+
+    apply(sites.control, site("cms", route("/admin", allow=["127.0.0.1", OFFICE]), allow=[OFFICE, PARTNER]))
+    assert [responses(sites, "cms", "/admin", source) for source in ("127.0.0.1", PARTNER, OFFICE)] == [{"403"}, {"403"}, {"200 cms /admin"}]
+
+
+def test_tags_apply_only_after_the_deletion(sites):
+    port, host = start_application("wiki"), sites.hosts[0]
+    apply(sites.control, site("wiki", allow=[OFFICE]))
+    assert "declared" not in announce(host, "wiki", port, "--vhost", host_of("wiki"), f"--allow-from={OFFICE}")
+    done = host.cli("announce", "wiki", port, "--format", "json")
+    assert json.loads(done.stdout)["losses"] == []
+
+    warnings = announce(host, "wiki", port, "--vhost", host_of("wiki"), f"--allow-from={PARTNER}", "--route", "/old=absent")
+    assert f"allow={PARTNER} route=/old=absent" in warnings
+    assert responses(sites, "wiki", "/old", OFFICE) == {"200 wiki /old"}
+    assert responses(sites, "wiki", "/", PARTNER) == {"403"}
+    assert "service absent" not in sites.control.cli("doctor").stdout
+    run_ok(sites.control, "site delete", host_of("wiki"), "--force")
+    assert responses(sites, "wiki", "/old", PARTNER) == {"502"}
+    assert responses(sites, "wiki", "/", OFFICE) == {"403"}
+
+
+def test_previews_splits_and_problems(sites):
+    one, two = sites.hosts
+    apply(sites.control, site("app", route("/api", "api"), route("/staff", "api", [OFFICE])), site("app", name=host_of("second")))
+    run_service(one, "api")
+    assert "is not declared" in run_service(two, "api", "--vhost", host_of("preview"), f"--allow-from={PARTNER}", name="preview")
+    assert responses(sites, "app", "/api", count=20) == {"200 api /api"}
+    until("a restricted route uses the preview", lambda: "200 preview /staff" in responses(sites, "app", "/staff", OFFICE))
+
+    for host, version in (one, "v1"), (two, "v2"):
+        run_service(host, "app", "--vhost", host_of("app"), "--tag", version, name=version)
+    run_ok(sites.control, "split", "app", "v2=100")
+    assert responses(sites, "app", count=10) == {"200 v2 /"}
+    assert responses(sites, "app", "/staff") == {"403"}
+    assert host_of("second") in sites.control.cli("metrics").stdout
+
+    run_ok(one, "withdraw", "api")
+    assert "no public instance of service api" in sites.control.cli("doctor").stdout
+    assert "/staff" in {loss.get("path") for loss in two.json("withdraw", "api")["losses"]}
+    assert f"{host_of('app')} points to the unknown service api" in sites.control.cli("doctor").stdout
+
+
+def test_exclusive_and_shared_services(sites):
+    one, two = sites.hosts
+    for service in "crm", "login", "intranet":
+        run_service(one, service)
+    apply(sites.control, site("crm", route("/login", "login", [OFFICE]), exclusive=["crm"]), site("intranet", allow=[OFFICE]))
+    done = two.cli("announce", "crm", start_application("crm"), "--vhost", host_of("leak"))
+    assert done.returncode != 0 and "exclusive" in done.stderr, done
+    assert responses(sites, "leak") == {"404"}
+    assert "crm is exclusive" in run_service(two, "blog", "--vhost", host_of("blog"), "--route", "/crm=crm", "--route", "/login=login",
+                                             "--route", "/in=intranet")
+    assert [responses(sites, "blog", path) for path in ("/crm", "/login", "/in")] == [{"403"}, {"200 login /login"}, {"403"}]
+    assert responses(sites, "blog", "/in", OFFICE) == {"200 intranet /in"}
+
+    proxy = sites.proxies[0]
+    proxy.reload_with({"conf.d/login.conf": f"""
+        upstream crm {{ hivemind service=crm; }}
+        upstream login {{ hivemind service=login; }}
+        server {{
+            server_name {host_of("crm")} alias;
+            include /etc/nginx/snippets/hivemind-site.conf;
+            location = /check {{ proxy_pass http://login; }}
+            location ~ ^/ {{ auth_request /check; proxy_pass http://crm; }}
+        }}"""})
+    sites.expect("404", host_of("leak"))  # the new node has synchronized
+    assert proxy.get(host_of("crm")) == "401"
+    assert proxy.get(host_of("crm"), Cookie="user=alice") == "200 crm /"
+    assert proxy.get("alias", "/login", Cookie="user=alice") == "403"
+
+
+def test_hosts_cannot_declare_sites(sites):
+    done = try_apply(sites.hosts[0], site("mine"))
+    assert done.returncode != 0 and "role control" in done.stderr, done
+    assert host_of("mine") not in run_ok(sites.control, "site list")
+
+
+@pytest.mark.full
+def test_an_instance_with_one_name_does_not_serve_a_second_name(sites):
+    apply(sites.control, site("forum"), site("forum", name=host_of("board")))
+    run_service(sites.hosts[0], "forum", "--vhost", host_of("forum"))
+    assert sites.proxies[0].get(host_of("board")) == "502"  # after the wait for an instance
+    run_service(sites.hosts[1], "forum", name="both")
+    assert responses(sites, "board", count=10) == {"200 both /"}
+
+
+@pytest.mark.full
+def test_doctor_finds_a_public_port_behind_a_declared_route(sites):
+    with socket.create_server(("", 0)) as listener, contextlib.ExitStack() as stack:
+        subprocess.run("ip link add public type veth && ip address add 203.0.113.5/24 dev public && ip link set public up",
+                       shell=True, check=True)
+        stack.callback(subprocess.run, ["ip", "link", "delete", "public"], check=True)
+        announce(sites.hosts[0], "ledger", listener.getsockname()[1])
+        apply(sites.control, site("bank", route("/ledger", "ledger", [OFFICE])))
+        assert f"bypass the IP allowlist for {host_of('bank')}" in str(sites.hosts[0].json("doctor")["notes"])
+
+
+@pytest.mark.full
+def test_crash_new_nginx_lost_quorum_and_restore():
+    with Sites() as own:
+        control, backup = own.control, own.cluster.dir / "backup"
+        restricted = route("/admin", "admin", [OFFICE])
+        run_service(own.hosts[0], "shop")
+        run_service(own.hosts[1], "admin")
+        apply(control, site("shop", restricted))
+        own.hosts[1].kill()
+        until("the host is removed", lambda: "h1" not in control.members(), 60)
+        assert responses(own, "shop", "/admin") == {"403"}
+        run_service(own.hosts[0], "admin", name="moved")
+        own.expect("200 moved /admin", host_of("shop"), "/admin", OFFICE)
+
+        late = GeneratedProxy(own.cluster, "late-nginx", control.port)
+        late.start()
+        own.callback(late.stop)
+        seen = set()
+        until("the new nginx has the site", lambda: seen.add(late.get(host_of("shop"), "/admin")[:3]) or "403" in seen)
+        assert "200" not in seen
+
+        run_ok(control, "control backup", backup)
+        apply(control, site("shop", restricted, allow=[OFFICE]), site("admin", allow=[OFFICE]))
+        control.kill()
+        own.proxies[0].stop()
+        own.proxies[0].start()
+        own.expect("200 shop /", host_of("shop"), "/", OFFICE)
+        assert responses(own, "shop") == {"403"}
+
+        shutil.rmtree(control.data)
+        done = hivemind("control", "restore", backup, "-c", control.file, "--yes")
+        assert "hivemind site apply" in done.stdout, done
+        control.start()
+        until("the declaration of the backup applies", lambda: responses(own, "shop") == {"200 shop /"}, 60)
+        assert responses(own, "shop", "/admin") == {"403"}
+        assert responses(own, "admin") == {"404"}
+        assert "3 of 3" in until("nginx confirms again", lambda: try_apply(control, site("shop", allow=[OFFICE])).stdout)
+
+
+@pytest.mark.full
+def test_older_members_are_named():
+    with Cluster(previous_release.build() / "bin" / "hivemind") as cluster:
+        ports = free_ports(2)
+        control = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n").start()
+        until("the old host has joined", cluster.add("elder", ports[1], "host", f"join: ['127.0.0.1:{ports[0]}']\n").start().is_healthy)
+        control.stop()
+        control.program = HIVEMIND
+        control.start()
+        until("the refusal names the host", lambda: "elder runs an older release" in try_apply(control, site("shop")).stderr)
+
+
+@pytest.mark.full
+@pytest.mark.namespaces("net", "mount")
+@pytest.mark.needs("pebble", "uacme")
+def test_certificates_need_no_instance():
+    with Secure() as cluster, contextlib.ExitStack() as stack:
+        cluster.dir.chmod(0o755)
+        control = cluster.found("control")
+        nginx = add_nginx(cluster, stack, "front")
+        authority = Authority(cluster.dir / "acme", nginx.values["proof"])
+        stack.callback(authority.stop)
+        until("HTTPS is on", lambda: control.cli("https on", "--yes", "--directory", authority.url).returncode == 0)
+        apply(control, site("shop", name="shop.example", redirects=["www.shop.example"]))
+        for name in "shop.example", "www.shop.example":
+            until(f"{name} has a certificate", lambda name=name: "PRIVATE KEY" in https(nginx, "export", name), 60)
