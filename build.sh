@@ -537,7 +537,7 @@ do_bench() {
 }
 
 do_model() {
-    need $compiler $libraries $running python3-hypothesis
+    need $compiler $libraries $running nftables python3-hypothesis
     configure_plain
     compile build demo
     local root=$PWD

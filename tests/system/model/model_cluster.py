@@ -1,5 +1,5 @@
-"""The real processes of the model-based test: a control node with DNS and the HTTP API, two hosts, an alert command, and
-two nginx instances with the generated configuration. This file knows nothing about the model."""
+"""The real processes of the model-based test: one or three control nodes with the HTTP API, a DNS server, hosts, three alert
+commands, and two nginx instances with the generated configuration. This file knows nothing about the model."""
 
 import collections
 import contextlib
@@ -10,15 +10,20 @@ import os
 import re
 import shutil
 import signal
-import ssl
 import subprocess
 
+import namespaces
+import requirements
 from cluster import DEADLINE_S, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until, write_token
+from control_cluster import voters
 from generated_config import SITES, install_files
-from model_http import Application, Clients
-from model_names import HOSTS, NGINX_ADDRESSES, PORTS, WILDCARD, ZONE, address_of
-from nginx import CERTIFICATE, Nginx, alive, reload
+from model_host import Host
+from model_http import Clients
+from model_names import CONTROL_NODES, DNS_SERVER, FIRST_HOSTS, HOSTS, NGINX_ADDRESSES, PLAIN_HOST, WATCHED_NODES, WILDCARD, ZONE
+from model_site_file import format_site_file, parse_site_file
+from nginx import Nginx, alive, reload
 
+DNS_ADDRESS, PLAIN_HOST_ADDRESS = "127.0.0.61", "127.0.0.62"
 # Short times let failure marks expire quickly. The tag enables previews, as in canary-and-blue-green.md.
 UPSTREAM_PARAMETERS = "wait=50ms fail_timeout=500ms tag=$http_x_preview"
 NGINX_CONFIG = """
@@ -45,7 +50,7 @@ http {
     proxy_cache pages;
     add_header X-Cache $upstream_cache_status always;
     add_header X-Attempts $upstream_addr always;
-    add_header X-Service %(service)s always;
+    add_header X-Service $hivemind_service always;
     server { listen 127.0.0.1:%(http)d default_server; location /status { hivemind_status; } location / { return 404; } }
     include %(dir)s/conf.d/*.conf;
 }
@@ -53,13 +58,44 @@ http {
 
 
 @functools.cache
-def is_release_1_1():
+def is_release_1_2():
     """The cluster also starts with that release, so that a search can show that it finds the known bugs."""
-    return hivemind("version").stdout.startswith("hivemind 1.1.")
+    return hivemind("version").stdout.startswith("hivemind 1.2.")
+
+
+def has_firewall():
+    return namespaces.is_inside("net") and not requirements.unavailable_reason("nft")
+
+
+def drop_packets(address=None):
+    """Drops all packets between an address and the nodes that have the committed state. None ends the partition."""
+    assert has_firewall(), "the rules must not reach the firewall of the machine"
+    rules = "add table ip model; delete table ip model\n"
+    if address:
+        rules += "add table ip model; add chain ip model input { type filter hook input priority 0; }\n"
+        for other in *CONTROL_NODES.values(), DNS_ADDRESS, NGINX_ADDRESSES["steady"]:
+            rules += f"add rule ip model input ip saddr {address} ip daddr {other} drop\n"
+            rules += f"add rule ip model input ip saddr {other} ip daddr {address} drop\n"
+    subprocess.run(["nft", "-f", "-"], input=rules, text=True, check=True, env={"PATH": requirements.PATH})
+
+
+def dns_settings(address, port):
+    return f"dns: {{listen: ['{address}:{port}'], zones: [{{name: {ZONE}}}], vhosts_allow: [{ZONE}, '{WILDCARD}']}}\n"
+
+
+def run_site_command(node, verb, *arguments):
+    done = node.cli(f"site {verb}", *arguments, "--timeout=20s")
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def apply_declarations(node, declarations):
+    (node.dir / "sites.json").write_text(format_site_file(declarations))
+    run_site_command(node, "apply", node.dir / "sites.json", "--take-over", "--force")
 
 
 class Proxy(Nginx):
-    def __init__(self, nodes, name, workers):
+    def __init__(self, nodes, name, workers, join):
         (nodes.dir / name).mkdir()
         super().__init__(nodes.dir / name)
         self.name = name
@@ -67,8 +103,7 @@ class Proxy(Nginx):
         self.counts = collections.Counter()  # the requests since the last start, by (counter, service)
         self.use_keys(nodes.dir)
         write_token(self.dir / "nginx.token", nodes.root, "--roles", "nginx", "--ephemeral")
-        self.values.update(name=name, workers=workers, address=NGINX_ADDRESSES[name], join=f"127.0.0.1:{nodes.nodes['c1'].port}")
-        self.values["service"] = "''" if is_release_1_1() else "$hivemind_service"
+        self.values.update(name=name, workers=workers, address=NGINX_ADDRESSES[name], join=" ".join(join))
         self.write(NGINX_CONFIG)
         install_files(self.dir, self.http, *free_ports(1))
         text, count = re.subn("wait=10s", UPSTREAM_PARAMETERS, (self.dir / SITES).read_text())
@@ -110,62 +145,106 @@ class Proxy(Nginx):
         assert "exited on signal" not in self.log(), self.log()
 
 
+class AlertCommand:
+    """Follows the alerts on one node, with a state file as in the unit of alerts.md."""
+
+    def __init__(self, node):
+        self.node = node
+        self.process = None
+
+    def start(self):
+        kinds = "service_down,service_up,site_unavailable,site_available" + ("" if is_release_1_2() else ",problem_started,problem_ended")
+        with (self.node.dir / "alerts").open("a") as output:
+            self.process = subprocess.Popen([HIVEMIND, "events", "--follow", "--kind", kinds, "--state", self.node.dir / "alerts.state",
+                                             "--format=json", "--socket", self.node.socket],
+                                            stdout=output, stderr=subprocess.DEVNULL, env=ENVIRONMENT)
+
+    def stop(self):
+        self.process.terminate()
+        self.process.wait()
+
+    def events(self):
+        """Also starts the command again if it has exited, as systemd would."""
+        if self.process.poll() is not None:
+            self.start()
+        return [json.loads(line) for line in (self.node.dir / "alerts").read_text().split("\n")[:-1]]
+
+
 class LiveCluster:
     """Starts all processes, and registers their cleanup with the ExitStack `stack`."""
 
-    def __init__(self, stack):
+    def __init__(self, stack, control_count):
+        self.stack = stack
         self.nodes = stack.enter_context(Cluster())
         self.dir = self.nodes.dir
         os.chmod(self.dir, 0o755)
-        port, dns_port, self.api_port = free_ports(3)
-        self.dns = "127.0.0.1", dns_port
-        # The grace period makes a paused host a suspect, and keeps a busy test machine from causing removals.
-        self.control = self.nodes.add("c1", port, "control, dns, http", (
-            f"control: {{bootstrap: true, unresponsive_grace: 60s}}\nhttp: {{listen: '127.0.0.1:{self.api_port}'}}\n"
-            f"dns: {{listen: ['127.0.0.1:{dns_port}'], zones: [{{name: {ZONE}}}], vhosts_allow: [{ZONE}, '{WILDCARD}']}}\n")).start()
-        self.proxies = [Proxy(self.nodes, "steady", workers=2), Proxy(self.nodes, "spare", workers=1)]
+        ports = dict(zip(CONTROL_NODES, free_ports(control_count)))
+        join = [f"{CONTROL_NODES[name]}:{port}" for name, port in ports.items()]
+        self.join_setting = f"join: {join}\n"
+        self.api_ports = dict(zip(CONTROL_NODES, free_ports(control_count)))
+        self.controls = [self.add_control_node(name, port).start() for name, port in ports.items()]
+        self.proxies = [Proxy(self.nodes, "steady", 2, join), Proxy(self.nodes, "spare", 1, join)]
         self.steady, self.spare = self.proxies
-        self.start_applications(stack)
-        until("c1 is healthy", self.control.is_healthy)
-        self.control.file.write_text(self.control.text.replace("bootstrap: true, ", ""))
-        for host, address in HOSTS.items():
-            self.nodes.add(host, *free_ports(1), "host", f"join: ['127.0.0.1:{port}']\n", host=address).start()
+        self.wait_for_voters()
+        for node in self.controls:
+            node.file.write_text(node.text.replace("bootstrap: true, ", ""))
+        self.dns = "127.0.0.1", *free_ports(1)
+        self.nodes.add(DNS_SERVER, *free_ports(1), "dns", self.join_setting + dns_settings(*self.dns), host=DNS_ADDRESS).start()
+        self.nodes.add(PLAIN_HOST, *free_ports(1), "host", self.join_setting, host=PLAIN_HOST_ADDRESS).start()
+        self.hosts = {}
+        self.applications = {}  # by endpoint
+        self.endpoints = {}  # by real port
+        for name in FIRST_HOSTS:
+            self.add_host(name).node.start()
         for proxy in self.proxies:
             stack.callback(proxy.close)
             proxy.start()
-        self.follow_alerts(stack)
         self.wait_until_joined()
+        self.alert_commands = {name: AlertCommand(self.nodes.nodes[name]) for name in WATCHED_NODES}
+        for command in self.alert_commands.values():
+            command.start()
+            stack.callback(command.stop)
 
-    def start_applications(self, stack):
-        (self.dir / "tls.pem").write_text(CERTIFICATE)
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(self.dir / "tls.pem")
-        self.ports = {(host, port): free_ports(1)[0] for host in HOSTS for port in PORTS}
-        self.endpoints = {port: endpoint for endpoint, port in self.ports.items()}
-        self.applications = {}
-        for endpoint, port in self.ports.items():
-            self.applications[endpoint] = Application(endpoint, (address_of(*endpoint), port), context)
-            stack.callback(self.applications[endpoint].set_mode, "stopped")
+    def add_control_node(self, name, port):
+        """The grace period makes a paused host a suspect, and keeps a busy test machine from causing removals."""
+        return self.nodes.add(name, port, "control, http", host=CONTROL_NODES[name], text=(
+            f"{self.join_setting}control: {{bootstrap: true, unresponsive_grace: 10m, removal_brake: 1s}}\n"
+            f"http: {{listen: '127.0.0.1:{self.api_ports[name]}'}}\n"))
 
-    def follow_alerts(self, stack):
-        kinds = "service_down,service_up" + ("" if is_release_1_1() else ",site_unavailable,site_available")
-        with (self.dir / "alerts").open("w") as output:
-            process = subprocess.Popen([HIVEMIND, "events", "--follow", "--kind", kinds, "--format=json", "--socket", self.control.socket],
-                                       stdout=output, stderr=subprocess.DEVNULL, env=ENVIRONMENT)
-        stack.callback(process.wait)
-        stack.callback(process.kill)
+    def add_host(self, name):
+        host = self.hosts[name] = Host(self.stack, self.nodes, name, self.join_setting)
+        for application in host.applications.values():
+            self.applications[application.endpoint] = application
+            self.endpoints[application.address[1]] = application.endpoint
+        return host
+
+    @property
+    def control(self):
+        """The control node that answers queries, and runs the commands of the actor c1."""
+        return next(node for node in self.controls if node.alive())
+
+    def running_nodes(self):
+        return [node for node in self.nodes.nodes.values() if node.alive()]
+
+    def wait_for_voters(self):
+        for node in self.controls:
+            until(f"{node.name} is healthy", node.is_healthy, 60)
+        until("all control nodes vote", lambda: voters(self.control) == len(self.controls), 60)
 
     def wait_until_joined(self):
-        for node in self.nodes.nodes.values():
-            if node.alive():
-                until(f"{node.name} is healthy", node.is_healthy, 60)
+        for node in self.running_nodes():
+            until(f"{node.name} is healthy", node.is_healthy, 60)
         for proxy in self.proxies:
             proxy.wait_until_synchronized()
+
+    def wait_for_removals(self):
+        stopped = {name for name, node in self.nodes.nodes.items() if not node.alive() and node not in self.controls}
+        until(f"{stopped} are removed", lambda: not stopped & {member["name"] for member in self.read("/members")["members"]}, 90)
 
     # ---- observations ----
 
     def read(self, path):
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.api_port, timeout=DEADLINE_S)) as connection:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.api_ports[self.control.name], timeout=DEADLINE_S)) as connection:
             connection.request("GET", path)
             response = connection.getresponse()
             text = response.read().decode()
@@ -177,50 +256,109 @@ class LiveCluster:
         return {(entry["host"], entry["service"], self.endpoints[int(entry["addr"].split(":")[1])][1]): entry
                 for entry in self.read("/services")}
 
-    def events(self):
-        return [json.loads(line) for line in (self.dir / "alerts").read_text().split("\n")[:-1]]
+    def alerts(self):
+        """Returns {node: all its events so far} for the watched nodes that are running."""
+        return {name: command.events() for name, command in self.alert_commands.items() if command.node.alive()}
+
+    def export_sites(self):
+        """Saves the file that the step site-migrate applies, and returns its declarations."""
+        (self.dir / "export.yaml").write_text(run_site_command(self.control, "export"))
+        return parse_site_file(run_site_command(self.control, "export", "--format=json"))
 
     # ---- steps ----
 
     def run_command(self, step, wait):
         """Returns the finished process. `wait` is how long the command may wait for an instance to become healthy."""
-        replacements = {str(port): real for (host, port), real in self.ports.items() if host == step.actor}
-        replacements["--wait-healthy"] = f"--wait-healthy={wait}"
-        arguments = [replacements.get(word, word) for word in step.arguments]
+        node, arguments = self.control, step.arguments
+        if host := self.hosts.get(step.actor):
+            node, arguments = host.node, host.real_arguments(step)
+            if step.verb == "announce":
+                host.announcements[tuple(step.words)] = arguments
+        arguments = [f"{word}={wait}" if word == "--wait-healthy" else word for word in arguments]
         if step.verb != "forget":
             arguments.append(f"--timeout={wait if step.verb == 'undrain' else '20s'}")
-        return hivemind(step.verb, *arguments, timeout=90, env={"HIVEMIND_SOCKET": str(self.nodes.nodes[step.actor].socket),
+        return hivemind(step.verb, *arguments, timeout=90, env={"HIVEMIND_SOCKET": str(node.socket),
                                                                 "PATH": f"{HIVEMIND.parent}:{ENVIRONMENT['PATH']}"})
 
     def run_event(self, step):
-        node = self.nodes.nodes.get(step.actor)
-        if step.actor == "nginx":
-            self.spare.restart(step.verb)
-        elif step.verb == "application":
-            self.applications[step.actor, step.words[0]].set_mode(step.words[1])
-        elif step.verb in ("pause", "resume"):
-            node.signal(signal.SIGSTOP if step.verb == "pause" else signal.SIGCONT)
-        elif step.verb == "crash":
-            node.kill()
-            until(f"{node.name} is removed", lambda: all(
-                member["name"] != node.name for member in self.read("/members")["members"]), 90)
-        elif step.verb == "backup":
-            done = node.cli("control backup", self.dir / "control.backup")
-            assert done.returncode == 0, done.stderr
-        elif step.verb == "restore":
-            self.restore()
+        if step.actor in HOSTS:
+            host = self.hosts.get(step.actor) or self.add_host(step.actor)
+            host.run_event(step)
+            if not host.node.alive():
+                self.wait_for_removals()
+        elif step.actor == "nginx":
+            self.run_nginx_event(step.verb)
         else:
-            if step.verb == "restart":
-                assert node.stop() == 0
-            until(f"{node.name} is healthy", node.start().is_healthy, 60)
+            {"restart": lambda: self.restart_node(step.actor),
+             "reboot": lambda: self.reboot_node(step.actor),
+             "site-apply": lambda: apply_declarations(self.control, [step.declaration()]),
+             "site-delete": lambda: run_site_command(self.control, "delete", *step.words, "--force"),
+             "site-migrate": lambda: run_site_command(self.control, "apply", self.dir / "export.yaml"),
+             "await-alerts": lambda: None,
+             "backup": self.save_backup,
+             "restore": self.restore,
+             "lose-leader": self.lose_leader,
+             "lose-quorum": self.lose_quorum,
+             "repair": self.repair_control_plane}[step.verb]()
+
+    def run_nginx_event(self, verb):
+        if verb not in ("disconnect", "reconnect"):
+            self.spare.restart(verb)
+        elif has_firewall():
+            drop_packets(NGINX_ADDRESSES["spare"] if verb == "disconnect" else None)
+            self.stack.callback(drop_packets)
+
+    def has_quorum(self):
+        return 2 * sum(node.alive() for node in self.controls) > len(self.controls)
+
+    def start_node(self, node):
+        node.start()
+        until(f"{node.name} has started", node.is_healthy if self.has_quorum() else node.facts, 60)
+
+    def restart_node(self, name):
+        assert self.nodes.nodes[name].stop() == 0
+        self.start_node(self.nodes.nodes[name])
+
+    def reboot_node(self, name):
+        """The alert command starts together with the node, and so before the node has loaded anything."""
+        node, command = self.nodes.nodes[name], self.alert_commands[name]
+        command.stop()
+        node.kill()
+        until(f"{name} responds", node.start().facts, 60)
+        command.start()
+        if self.has_quorum():
+            until(f"{name} is healthy", node.is_healthy, 60)
+
+    def lose_leader(self):
+        self.nodes.nodes[until("there is a leader", self.control.leader)].kill()
+        until("there is a new leader", lambda: self.control.leader() in (node.name for node in self.controls if node.alive()), 60)
+        self.wait_until_joined()
+
+    def lose_quorum(self):
+        for node in self.controls:
+            if node is not self.control:
+                node.kill()
+
+    def repair_control_plane(self):
+        for node in self.controls:
+            if not node.alive():
+                node.start()
+        self.wait_for_voters()
+        self.wait_until_joined()
+
+    def save_backup(self):
+        done = self.control.cli("control backup", self.dir / "control.backup")
+        assert done.returncode == 0, done.stderr
 
     def restore(self):
-        self.control.kill()
-        done = hivemind("control", "restore", self.dir / "control.backup", "-c", self.control.file, "--replace", "--yes")
+        node, = self.controls
+        node.kill()
+        done = hivemind("control", "restore", self.dir / "control.backup", "-c", node.file, "--replace", "--yes")
         assert done.returncode == 0, done.stderr
-        until("c1 is healthy", self.control.start().is_healthy, 60)
+        self.start_node(node)
         epoch = self.read("/members")["epoch"]
-        for socket in *(node.socket for node in self.nodes.nodes.values()), *(proxy.dir / "node.sock" for proxy in self.proxies):
+        for socket in *(node.socket for node in self.running_nodes()), *(proxy.dir / "node.sock" for proxy in self.proxies):
             until(f"{socket} follows the restored node",
                   lambda: f"\nhivemind_epoch {epoch}\n" in hivemind("metrics", "--socket", socket).stdout, 60)
         self.wait_until_joined()
+        self.wait_for_removals()

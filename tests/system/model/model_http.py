@@ -2,15 +2,17 @@
 their connections open, and parse only the HTTP that they need."""
 
 import contextlib
+import functools
 import socket
+import ssl
+import tempfile
 import threading
 import typing
 
 from cluster import DEADLINE_S
-from model_names import CLIENTS
+from model_names import BROKEN_PAGE, CLIENTS
+from nginx import CERTIFICATE
 
-BROKEN_PAGE = "/broken"
-CACHED_PAGE = "/admin/cached"
 TLS_HANDSHAKE = b"\x16"
 
 
@@ -26,15 +28,25 @@ def read_head(stream):
     return words[1], headers
 
 
+@functools.cache
+def tls_context():
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    with tempfile.NamedTemporaryFile("w") as file:
+        print(CERTIFICATE, file=file, flush=True)
+        context.load_cert_chain(file.name)
+    return context
+
+
 class Application:
     """Accepts HTTP and HTTPS on one port, and describes each request in the headers of its response."""
 
-    def __init__(self, endpoint, address, tls_context):
-        self.endpoint, self.address, self.tls_context = endpoint, address, tls_context
+    def __init__(self, stack, endpoint, address):
+        self.endpoint, self.address = endpoint, address
         self.mode = "stopped"
         self.broken_requests = 0
         self.listener = None
         self.set_mode("working")
+        stack.callback(self.set_mode, "stopped")
 
     def set_mode(self, mode):
         self.mode = mode
@@ -54,7 +66,7 @@ class Application:
         with connection, contextlib.suppress(OSError):
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if connection.recv(1, socket.MSG_PEEK) == TLS_HANDSHAKE:
-                with self.tls_context.wrap_socket(connection, server_side=True) as encrypted:
+                with tls_context().wrap_socket(connection, server_side=True) as encrypted:
                     self.serve_requests(encrypted, "https")
             else:
                 self.serve_requests(connection, "http")

@@ -3,11 +3,15 @@
 1. Responses and DNS answers come from the instances that the manual permits.
 2. No client passes an allowlist, and no failure turns a 403 into a 200.
 3. Listings, problems, metrics and alerts agree with the model.
-4. A command that takes a site down says so.
+4. A command that takes a site down, or that opens a path, says so.
 5. A restarted or new nginx behaves like the nginx that kept running.
 6. Between restarts of nginx, the counters of each service equal its proxied and unserved requests.
+7. While an instance announces a site, a request that is not denied reaches the same service as in a new cluster.
+8. Only a site command or a restore changes the access decisions or the target services of a declared site.
+9. An export followed by `site apply` admits no additional client, and changes no target service.
 
-A model accepts every documented bug, so the checks in the last section use only what they observe."""
+A model accepts every documented bug, so the checks in the last section use only what they observe.
+model_exemptions.py lists the cases in which a check does not apply."""
 
 import collections
 import json
@@ -17,11 +21,14 @@ import socket
 import struct
 
 import dnsquery
+import model_exemptions as exemptions
 import model_reports as reports
 from model_balancing import Pool, dns_instances
-from model_http import BROKEN_PAGE, CACHED_PAGE
-from model_names import CLIENTS, DOMAINS, NGINX_ADDRESSES, SERVICES, ZONE, address_of, matching_sites
+from model_names import BROKEN_PAGE, CLIENTS, DOMAINS, NGINX_ADDRESSES, SERVICES, ZONE, address_of, domain_of, matching_sites
+from model_reference import destination_of, find_destinations, reduce_announcements, reduce_declarations
 from model_routing import Request
+
+NO_QUORUM = ("no_quorum", None)
 
 
 def ensure(condition, description):
@@ -39,7 +46,7 @@ def compare(what, actual, expected):
 def compare_response(proxy, request, response, expectation):
     what = f"nginx {proxy.name}: {request}"
     pool = expectation.pool
-    if response.headers.get("x-cache") == "HIT" and pool and (pool.site or pool.instances):
+    if exemptions.may_be_cached(request) and response.headers.get("x-cache") == "HIT" and pool and (pool.site or pool.state.instances(pool.service)):
         return
     ensure(response.status in expectation.statuses, f"{what}: got {response}, expected {expectation.statuses}")
     if response.status == 308:
@@ -49,7 +56,7 @@ def compare_response(proxy, request, response, expectation):
         ensure(response.endpoint in endpoints, f"{what}: got {response}, expected one of {endpoints}")
         compare(f"{what}: the backend's request", [response.headers[name] for name in ("x-scheme", "x-path", "x-prefix")],
                 ["https" if pool.uses_https() else "http", expectation.path, expectation.prefix])
-        if not request.preview and request.path != CACHED_PAGE:
+        if not request.preview and not exemptions.may_be_cached(request):
             compare(f"{what}: cookie", response.cookie.partition("=")[0] or None, pool.cookie_name(is_routed=not pool.site))
 
 
@@ -102,7 +109,7 @@ def check_sessions(run):
         for endpoint, value in cookies.items():
             instances, may_fail = pool.session_candidates(endpoint)
             endpoints = [instance.endpoint for instance in instances] + [None] * may_fail
-            for proxy in run.cluster.proxies * (1 + 4 * run.failed_attempts["sessions"]):
+            for proxy in run.current_proxies() * (1 + 4 * run.failed_attempts["sessions"]):
                 response = proxy.send(request, f"{name}={value}")
                 ensure(response.endpoint in endpoints,
                        f"nginx {proxy.name}: {request} with a session on {endpoint}: got {response}, expected one of {endpoints}")
@@ -114,7 +121,7 @@ def check_broken_page(run):
     proxy = run.cluster.steady
     request = Request(run.step.actor, run.step.words[0], BROKEN_PAGE)
     pool = run.expect(request).pool
-    if not pool or run.is_lingering(request.domain):
+    if not pool or exemptions.is_lingering(run, request.domain):
         return
     for application in run.cluster.applications.values():
         application.broken_requests = 0
@@ -152,7 +159,7 @@ def check_dns(run):
                     {(20 if run.state.hosts[instance.host] == "paused" else 10,
                       instance.weight // min(other.weight for other in targets), instance.endpoint) for instance in targets})
     for domain in DOMAINS:
-        if not run.is_lingering(domain):
+        if not exemptions.is_lingering(run, domain):
             compare(f"DNS: A records of {domain}", resolve(run, domain, dnsquery.A),
                     set(NGINX_ADDRESSES.values()) if run.router.owners.keys() & matching_sites(domain) else set())
 
@@ -163,7 +170,7 @@ def check_allowlists(run):
     """A request that is denied before and after a step must not succeed while the cluster settles either."""
     for (proxy, request), response in run.responses.items():
         if response.status == 200 and run.previous_router.expect(request).is_denied:
-            ensure(run.expect(request).pool or request.forwarded_host,
+            ensure(run.expect(request).pool or exemptions.may_pass_while_settling(request),
                    f"nginx {proxy.name}: {request} passed an allowlist: {response}")
 
 
@@ -230,18 +237,71 @@ def open_alerts(events, subject, begin, end):
     return {name for name, kind in latest.items() if kind == begin}
 
 
-def check_alerts(run):
-    state, events = run.state, run.cluster.events()
-    compare("service_down without service_up", open_alerts(events, "service", "service_down", "service_up"), reports.down_services(state))
-    compare("site_unavailable for an intended state",
+def compare_open_alerts(run, what, alerts, required, permitted):
+    ensure(required <= alerts and (alerts <= permitted or exemptions.may_delay_recovery(run)), f"{what}: got {alerts}, expected {required}")
+
+
+def compare_alerts(run, node, events):
+    state = run.state
+    down = reports.down_services(state)
+    compare_open_alerts(run, f"{node}: service_down without service_up", open_alerts(events, "service", "service_down", "service_up"), down, down)
+    compare(f"{node}: site_unavailable for an intended state",
             [event for event in events if event["kind"] == "site_unavailable" and event["cause"] in reports.INTENDED_CAUSES], [])
     # An alert stays open while its site is unavailable for any cause, or while the whole service is down.
-    required = reports.alerted_sites(state)
-    pending = {event["site"] for event in events
-               if event["kind"] == "site_unavailable" and event["service"] in reports.down_services(state)}
-    alerts = open_alerts(events, "site", "site_unavailable", "site_available")
-    ensure(required <= alerts <= pending | reports.unavailable_sites(state).keys(),
-           f"site_unavailable without site_available: got {alerts}, expected {required}")
+    pending = {event["site"] for event in events if event["kind"] == "site_unavailable" and event["service"] in down}
+    compare_open_alerts(run, f"{node}: site_unavailable without site_available", open_alerts(events, "site", "site_unavailable", "site_available"),
+                        reports.alerted_sites(state), pending | reports.unavailable_sites(state).keys())
+
+
+def check_alerts(run):
+    for node, events in run.cluster.alerts().items():
+        compare_alerts(run, node, events)
+
+
+def open_problem_alerts(events):
+    """Returns {(kind, subject): service}. A lost quorum and an unreachable control plane are one problem."""
+    latest = {event["id"]: event for event in events if "problem" in event}
+    alerts = {}
+    for event in latest.values():
+        if event["kind"] == "problem_started":
+            kind, subject = event["problem"]["kind"], event["problem"].get("subject")
+            alerts[NO_QUORUM if kind in ("no_quorum", "control_unreachable") else (kind, subject)] = event.get("service")
+    return alerts
+
+
+def check_problem_alerts(run):
+    """An alert stays open while its problem is a warning, while its service is unavailable, and without a quorum."""
+    state = run.state
+    run.alerted_problems &= reports.critical_problems(state)
+    if exemptions.may_delay_problem_alerts(run):
+        return
+    for node, events in run.cluster.alerts().items():
+        alerts = open_problem_alerts(events)
+        if not state.has_quorum:
+            ensure(NO_QUORUM in alerts, f"{node}: no alert for the lost quorum: got {alerts}")
+            continue
+        permitted = {(kind, subject) for kind, subject, _ in reports.problems(state)}
+        permitted |= {problem for problem, service in alerts.items() if service in reports.down_services(state)}
+        compare_open_alerts(run, f"{node}: problem_started without problem_ended", set(alerts), reports.critical_problems(state), permitted)
+        run.alerted_problems = reports.critical_problems(state)
+
+
+def check_no_false_alert(run):
+    """An outage that lasts through a step must not end in between, and a restart or an election must begin no outage."""
+    states = run.previous_router.state, run.state
+    is_harmless = run.step.actor == "control" or run.step.verb in ("restart", "reboot")
+    for node, events in run.new_alerts().items():
+        for event in events:
+            if problem := event.get("problem"):
+                is_lasting = (problem["kind"], problem.get("subject")) in run.alerted_problems
+                ensure(event["kind"] != "problem_ended" or not is_lasting or run.step.verb == "await-alerts", f"{node}: false recovery: {event}")
+                continue
+            is_down = [event["site"] in reports.alerted_sites(state) if "site" in event else event["service"] in reports.down_services(state)
+                       for state in states]
+            if event["kind"] in ("service_up", "site_available"):
+                ensure(not all(is_down), f"{node}: false recovery: {event}")
+            else:
+                ensure(any(is_down) or not is_harmless, f"{node}: false alert: {event}")
 
 
 # ---- 4: commands ----
@@ -285,28 +345,66 @@ def check_counters(run):
 def check_counted_service(run):
     for (proxy, request), response in run.settled_responses().items():
         pool = run.expect(request).pool
-        if pool and response.status in (200, 502) and request.path != CACHED_PAGE:
+        if pool and response.status in (200, 502) and not exemptions.may_be_cached(request):
             compare(f"nginx {proxy.name}: {request}: $hivemind_service", response.headers.get("x-service"), pool.service)
 
 
-# ---- 2, 4 and 5 without the model ----
+# ---- 2, 4, 5, 7, 8 and 9 without the model ----
 
 def check_failure_opens_nothing(run):
-    if run.step.verb in ("announce", "withdraw", "forget", "start", "restore"):  # these steps may change a rule
-        return
     for (proxy, request), response in run.responses.items():
-        previous = run.previous_responses.get((proxy, request))
-        ensure(not previous or (previous.status, response.status) != (403, 200),
-               f"nginx {proxy.name}: {request} got status 403 before the step, and now gets {response}")
+        ensure(response.status != 200 or request not in run.denied,
+               f"nginx {proxy.name}: {request} got status 403 before the failure, and now gets {response}")
+
+
+def check_new_cluster_agrees(run):
+    if exemptions.is_new_cluster(run):
+        return
+    instances, declarations = run.state.instances(), run.router.declared.values()
+    announced = {site for source in (*instances, *declarations) for site in source.sites}
+    destinations = find_destinations(reduce_announcements(instances), reduce_declarations(declarations))
+    for (proxy, request), response in run.settled_responses().items():
+        is_announced = request.domain in map(domain_of, announced)
+        if is_announced and response.status not in (400, 403) and not exemptions.may_be_cached(request):
+            compare(f"nginx {proxy.name}: {request}, compared with a new cluster", destination_of(response),
+                    destinations[request.domain, request.path])
+
+
+def decision_of(request, response):
+    if response.status in (400, 403):
+        return "denied"
+    return "admitted" if exemptions.may_be_cached(request) else destination_of(response)
+
+
+def changed_decisions(run):
+    """Yields (request, description, new decision)."""
+    for (proxy, request), response in run.responses.items():
+        if previous := run.previous_responses.get((run.cluster.steady, request)):
+            before, after = decision_of(request, previous), decision_of(request, response)
+            if before != after and not exemptions.is_loading(run, proxy, response):
+                yield request, f"nginx {proxy.name}: {request}: {before} before the step, and now {after}", after
+
+
+def check_declared_sites_stay(run):
+    if run.step.verb in ("site-apply", "site-delete", "restore"):
+        return
+    domains = {"", *map(domain_of, run.previous_router.declared)}
+    for request, description, _ in changed_decisions(run):
+        ensure(not {request.domain, request.forwarded_host} <= domains, description)
+
+
+def check_migration(run):
+    if run.step.verb != "site-migrate":
+        return
+    for request, description, decision in changed_decisions(run):
+        ensure(decision == "denied" and exemptions.may_export_deny(run, request), description)
 
 
 def check_outage_is_named(run):
     """A site also counts as down if only an application that fails its check is left, because that outage comes later."""
     applications = run.cluster.applications
-    for listing in run.previous_listing, run.listing:
-        if any(applications[host, port].mode != "working" and entry["served"] and entry["health"] != "failing"
-               for (host, _, port), entry in listing.items()):
-            return  # Hivemind cannot know a fault that no check detects
+    if exemptions.has_undetected_fault(run):
+        return
     for domain in DOMAINS:
         for key in ((run.cluster.steady, Request(client, domain)) for client in CLIENTS):
             before, after = run.previous_responses.get(key), run.responses[key]
@@ -316,23 +414,36 @@ def check_outage_is_named(run):
                    f"{domain} worked, and now returns {after}, but the command printed: {command_output(run)}")
 
 
+def check_opening_is_named(run):
+    if not run.step.is_command:
+        return
+    for (proxy, request), response in run.settled_responses().items():
+        previous = run.previous_responses.get((proxy, request))
+        if previous and (previous.status, response.status) == (403, 200) and not exemptions.may_open_silently(run, request):
+            ensure(any(site in run.result.stderr for site in matching_sites(request.domain)),
+                   f"{request} was denied, and now gets {response}, but the command printed: {command_output(run)}")
+
+
 def check_proxies_agree(run):
     def summarize(response):
         return response.status, response.cookie.partition("=")[0], *map(response.headers.get, ("location", "x-scheme", "x-path"))
 
     for (proxy, request), response in run.settled_responses().items():
-        if proxy is run.cluster.spare and request.path != CACHED_PAGE:
+        if proxy is run.cluster.spare and not exemptions.may_be_cached(request):
             compare(f"{request} on the spare nginx, compared with the steady nginx", summarize(response),
                     summarize(run.responses[run.cluster.steady, request]))
 
 
-ALWAYS = {"allowlists": check_allowlists, "failure-opens-nothing": check_failure_opens_nothing}
+ALWAYS = {"allowlists": check_allowlists, "failure-opens-nothing": check_failure_opens_nothing,
+          "declared-sites-stay": check_declared_sites_stay, "migration": check_migration}
 # Each group is repeated until it holds.
 SETTLED_REPORTS = {"served": check_served, "availability": check_availability, "splits": check_splits, "metrics": check_metrics,
-                   "dns": check_dns, "problems": check_problems, "alerts": check_alerts, "counters": check_counters}
+                   "dns": check_dns, "problems": check_problems, "alerts": check_alerts, "problem-alerts": check_problem_alerts,
+                   "counters": check_counters}
 SETTLED_TRAFFIC = {"responses": check_responses, "proxies-agree": check_proxies_agree, "shares": check_shares,
-                   "sessions": check_sessions, "counted-service": check_counted_service}
+                   "sessions": check_sessions, "counted-service": check_counted_service, "new-cluster": check_new_cluster_agrees}
 AFTER_CHANGE = {"outage-is-named": check_outage_is_named, "losses": check_losses}
+AFTER_STEP = {"no-false-alert": check_no_false_alert, "opening-is-named": check_opening_is_named}
 AFTER_COMMAND = {"exit-code": check_exit_code}
 BROKEN_REQUEST = {"broken-page": check_broken_page}
-NAMES = (*ALWAYS, *SETTLED_REPORTS, *SETTLED_TRAFFIC, *AFTER_CHANGE, *AFTER_COMMAND, *BROKEN_REQUEST)
+NAMES = (*ALWAYS, *SETTLED_REPORTS, *SETTLED_TRAFFIC, *AFTER_CHANGE, *AFTER_STEP, *AFTER_COMMAND, *BROKEN_REQUEST)

@@ -1,8 +1,13 @@
 """The hosts, services, sites and clients of the model-based test. Few names make features meet often."""
 
 ZONE = "example"
-HOSTS = {"h1": "127.0.0.11", "h2": "127.0.0.12"}
-SECOND_ADDRESSES = {"h1": "127.0.0.31", "h2": "127.0.0.32"}
+HOSTS = {f"h{number}": f"127.0.0.1{number}" for number in range(1, 5)}
+SECOND_ADDRESSES = {f"h{number}": f"127.0.0.3{number}" for number in range(1, 5)}
+FIRST_HOSTS = ("h1", "h2")  # the other hosts join later, as replacements
+CONSUL_HOSTS = ("h2", "h3")
+CONTROL_NODES = {"c1": "127.0.0.51", "c2": "127.0.0.52", "c3": "127.0.0.53"}
+DNS_SERVER, PLAIN_HOST = "d1", "p1"  # the plain host has no services
+WATCHED_NODES = ("c1", DNS_SERVER, PLAIN_HOST)  # each runs an alert command
 NGINX_ADDRESSES = {"steady": "127.0.0.41", "spare": "127.0.0.42"}  # steps reload and restart only the spare nginx
 
 # Each host has an application on each port. The driver replaces these numbers with free ports.
@@ -15,6 +20,10 @@ SHOP, BETA, WWW, PANEL = "shop.example", "beta.example", "www.example", "panel.e
 WILDCARD, SUBDOMAIN = "*.apps.example", "one.apps.example"
 UNCLAIMED_SUBDOMAIN = "other.apps.example"
 DOMAINS = (SHOP, BETA, WWW, PANEL, SUBDOMAIN, UNCLAIMED_SUBDOMAIN)  # what clients request
+BROKEN_PAGE, CACHED_PAGE = "/broken", "/admin/cached"
+ROUTED_PATHS = ("/admin", "/admin/help", "/administrator", "/ADMIN/users", "/admin;x/help", "//admin/users", "/v1/page",
+                "/v1/admin/users", "/page/../admin", CACHED_PAGE)  # requested only from sites with routes
+PATHS = ("/", "/admin/users", *ROUTED_PATHS)
 
 OFFICE, GUEST, INTERNET = "127.0.0.21", "127.0.0.22", "203.0.113.9"
 # The source address of each client's connection, followed by its X-Forwarded-For header.

@@ -3,7 +3,7 @@
 from model_balancing import Pool, working_instances
 from model_names import SERVICES, SUBDOMAIN, WILDCARD
 from model_routing import Router, redirect_target
-from model_state import Route
+from model_rules import Route
 
 WORKING = {"healthy", "suspect"}
 INTENDED_CAUSES = ("site_unlisted", "drained")  # a site that is unavailable for these causes raises no alert
@@ -15,16 +15,18 @@ def sites_of(state, service):
 
 
 def listed_sites(state, instance):
-    """An instance without virtual hosts lists the sites that no other instance lists."""
+    """An instance without virtual hosts lists the declared sites, and the sites that no other instance lists."""
     return [site for site in sites_of(state, instance.service)
-            if site in instance.sites or not instance.sites and not state.announcers(site)]
+            if site in instance.sites or not instance.sites and (site in state.committed.declared or not state.announcers(site))]
 
 
 def route_sources(state, target):
     """Returns the services with a route to the target: first those of live instances, then those of retained rules."""
-    live = [instance.service for instance in state.instances() for route in instance.routes if route.target == target]
-    retained = [(rule.site, rule.service) for rule in state.committed.retained
+    live = [rule.service for rule in state.committed.live_rules() if isinstance(rule.value, Route) and rule.value.target == target]
+    retained = [(rule.site, rule.service) for rule in state.committed.retained - state.committed.demoted
                 if isinstance(rule.value, Route) and rule.value.target == target and state.committed.owners.get(rule.site) == rule.service]
+    live += [site.service for site in state.committed.declared.values() if state.instances(site.service)
+             for route in site.routes if route.target == target]
     return sorted(live) + [service for _, service in sorted(retained)]
 
 
@@ -69,7 +71,7 @@ def down_services(state):
 def unavailable_sites(state):
     """Returns {site: cause} for the services that are not down themselves."""
     return {site: cause for service in SERVICES if cause_of(state, service) == "none" for site in sites_of(state, service)
-            if (cause := cause_of(state, service, site)) not in ("none", "no_instance")}
+            if (cause := cause_of(state, service, site)) != "none" and (cause != "no_instance" or site in state.committed.declared)}
 
 
 def alerted_sites(state):
@@ -82,10 +84,19 @@ def excluded_sites(state, service):
             and WORKING & set(map(state.condition, Pool(state, service, site).instances))}
 
 
+def has_route_without_public_instance(state, site):
+    router = Router(state)
+    pools = [router.select_pool(site.name, route, "") for route in router.routes(site.name)
+             if route.target != site.service and cause_of(state, route.target) == "none"]
+    return any(WORKING.isdisjoint(map(state.condition, filter(pool.is_listed, pool.instances))) for pool in pools)
+
+
 def problems(state):
     """Returns a set of (kind, subject, severity) for PROBLEM_KINDS."""
     found = {("site_unavailable", site, "critical" if site in alerted_sites(state) else "warning")
              for site in unavailable_sites(state)}
+    found |= {("route_broken", site.service, "critical") for site in state.committed.declared.values()
+              if state.instances(site.service) and has_route_without_public_instance(state, site)}
     for service in SERVICES:
         cause = cause_of(state, service)
         if cause not in ("none", "no_instance", "drained"):
@@ -100,6 +111,10 @@ def problems(state):
     return found
 
 
+def critical_problems(state):
+    return {(kind, subject) for kind, subject, severity in problems(state) if severity == "critical"}
+
+
 def losses(before, after, services):
     """Returns a set of (service, site, cause) for what a command takes down. The site "" is the service itself."""
     found = set()
@@ -107,7 +122,7 @@ def losses(before, after, services):
         for site in ("", *sites_of(before, service)):
             is_gone = site and site not in after.committed.owners
             cause = "no_instance" if is_gone else cause_of(after, service, site)
-            if site and not is_gone and cause == "no_instance":
+            if site and not is_gone and cause == "no_instance" and site not in after.committed.declared:
                 cause = "host_failed"  # even if the host is forgotten
             loses_last_resort = Pool(before, service, site).best_rank() != "none" and (is_gone or Pool(after, service, site).best_rank() == "none")
             if (cause_of(before, service, site) == "none" or loses_last_resort) and cause != "none" and not redirect_target(after, site):
@@ -128,7 +143,9 @@ def route_losses(before, after, host):
     lost = {service for service, site, _ in losses(before, after, SERVICES) if not site}
     found = set()
     for owner in SERVICES:
-        for site in filter(after.announcers, sites_of(after, owner)):
+        for site in sites_of(after, owner):
+            if not after.announcers(site) and site not in after.committed.declared:
+                continue
             for route in Router(after).routes(site):
                 cause = cause_of(after, route.target).replace("host_failed", "no_instance")
                 is_new = route.target != owner and announces(after, site, route) and not announces(before, site, route)

@@ -1,11 +1,12 @@
-"""What nginx does with a request, according to path-routing.md, ip-allowlists.md, redirects.md and site-settings.md."""
+"""What nginx does with a request, according to path-routing.md, ip-allowlists.md, declared-sites.md, redirects.md and
+site-settings.md."""
 
 import dataclasses
 import typing
 
 from model_balancing import Pool
-from model_names import CLIENTS, INTERNET, matching_sites
-from model_state import ALLOWLIST, PUBLIC, REDIRECT, STORED, Route
+from model_names import CLIENTS, INTERNET, SUBDOMAIN, WILDCARD, matching_sites
+from model_rules import ALLOWLIST, PUBLIC, REDIRECT, STORED, Route
 
 
 class Request(typing.NamedTuple):
@@ -49,6 +50,8 @@ def longest_route(routes, path):
 
 def redirect_target(state, site):
     """The redirects of failed hosts count only while no live instance announces the site."""
+    if declaration := state.committed.declared.get(site):
+        return declaration.name if site in declaration.redirects else None
     owner = state.committed.owners.get(site)
     rules = [rule for instance in state.announcers(site) for rule in instance.rules()] or state.committed.retained
     targets = {rule.value for rule in rules if (rule.service, rule.site, rule.setting) == (owner, site, REDIRECT)}
@@ -61,21 +64,44 @@ class Router:
 
     def __init__(self, state):
         self.state = state
-        self.owners = state.committed.owners
-        self.rules = state.live_rules() | state.committed.retained
+        self.owners, self.declared = state.committed.owners, state.committed.declared
+        self.rules = state.committed.live_rules() | state.committed.retained - state.committed.demoted
 
     def site_of(self, domain):
         """A name with a stored allowlist remains a site of nginx, even without an owner."""
         return next((site for site in matching_sites(domain) if site in self.owners or site in self.state.committed.stored), None)
 
+    def declared_routes(self, site):
+        return self.declared[site].routes if self.declared[site].name == site else ()
+
     def routes(self, site):
+        """Returns the routes that select a backend."""
+        if site in self.declared:
+            return [route for route in self.declared_routes(site) if route.target]
         routes = {rule.value for rule in self.rules
                   if rule.site == site and rule.service == self.owners.get(site) and isinstance(rule.value, Route)}
         return [Route(prefix, min(route.target for route in routes if route.prefix == prefix),
                       any(route.strip for route in routes if route.prefix == prefix))
                 for prefix in sorted({route.prefix for route in routes})]
 
+    def denying_routes(self, site):
+        """Returns the retained or declared routes that only deny."""
+        if site in self.declared:
+            return [route for route in self.declared_routes(site) if not route.target]
+        owner = self.owners.get(site)
+        return sorted({rule.value for rule in self.state.committed.demoted
+                       if (rule.site, rule.service) == (site, owner) and rule.value.target != owner} - set(self.routes(site)))
+
+    def all_routes(self, site):
+        return self.routes(site) + self.denying_routes(site)
+
+    def wildcard_allowlist(self, site):
+        is_covered = site == SUBDOMAIN and site not in self.declared and WILDCARD in self.declared
+        return self.declared[WILDCARD].allowlist if is_covered else PUBLIC
+
     def site_access(self, client, site):
+        if not is_on_allowlist(client, self.wildcard_allowlist(site)):
+            return {False}
         allowlists = [rule.value for rule in self.rules if (rule.site, rule.setting) == (site, ALLOWLIST) and rule.value != STORED]
         if allowlists:
             return {all(is_on_allowlist(client, allowlist) for allowlist in allowlists)}
@@ -85,23 +111,30 @@ class Router:
         """Returns one decision for each site of a route's target. A failed host retains its allowlists, not its sites."""
         sites = {site for instance in self.state.instances(service) for site in instance.sites}
         sites |= {rule.site for rule in self.state.committed.retained if (rule.service, rule.setting) == (service, ALLOWLIST)}
-        return [self.site_access(client, site) for site in sites]
+        sites |= {site for site, declaration in self.declared.items() if declaration.service == service}
+        return [{not self.state.committed.is_exclusive(service)}, *(self.site_access(client, site) for site in sites)]
 
-    def is_same_application(self, service, other):
+    def is_absent_target_restricted(self, service):
+        committed = self.state.committed
+        names = {site for site, owner in {**committed.owners, **committed.reserved}.items() if owner == service}
+        return bool(names & committed.stored.keys()) or any((rule.service, rule.setting) == (service, ALLOWLIST) for rule in committed.retained)
+
+    def is_same_application(self, site, service, other):
+        if site in self.declared:
+            return service == other
         endpoints = {instance.endpoint for instance in self.state.instances(service)}
         return service == other or any(instance.endpoint in endpoints for instance in self.state.instances(other))
 
     def guarding_routes(self, site, path):
         """Returns the routes whose allowlists apply to any spelling of a path, unless a longer route exempts the path."""
-        routes = self.routes(site)
-        literal = longest_route(routes, path)
+        literal = longest_route(self.routes(site), path)
         canonical = "/" + path.lower().replace(";x", "").lstrip("/")
-        return [route for route in routes
+        return [route for route in self.all_routes(site)
                 if has_prefix(canonical, route.prefix) and (not literal or len(route.prefix) >= len(literal.prefix))]
 
     def guards_application(self, site, route, service):
-        shadowed = longest_route([other for other in self.routes(site) if other != route], route.prefix)
-        return any(self.is_same_application(service, guarded)
+        shadowed = longest_route([other for other in self.routes(site) if other.prefix != route.prefix], route.prefix)
+        return any(self.is_same_application(site, service, guarded)
                    for guarded in (route.target, shadowed.target if shadowed else self.owners[site]))
 
     def stripping_guards(self, site, service, path):
@@ -109,7 +142,7 @@ class Router:
         routes = self.routes(site)
         if any(route.target == service and not route.strip and has_prefix(path, route.prefix) for route in routes):
             return []
-        return [route for route in routes if route.strip and self.is_same_application(service, route.target)]
+        return [route for route in self.all_routes(site) if route.strip and self.is_same_application(site, service, route.target)]
 
     def access(self, request, site, route):
         """Returns all decisions that a request must pass."""
@@ -122,14 +155,31 @@ class Router:
             guards += [guard for guard in self.guarding_routes(site, remainder)
                        if self.guards_application(site, guard, route.target)]
             guards += self.stripping_guards(site, route.target, remainder)
+        if site in self.declared:
+            return decisions + [{is_on_allowlist(request.client, guard.allowlist)} for guard in guards]
         for guard in guards:
             if guard.target == self.owners[site]:
                 continue
             if self.state.instances(guard.target):
                 decisions += self.service_access(request.client, guard.target)
+            elif guard in self.denying_routes(site):
+                decisions.append({not self.is_absent_target_restricted(guard.target)})
             elif not route or guard.target != route.target:
                 decisions.append({False})
         return decisions
+
+    def is_internal(self, instance):
+        """Whether all sites of an instance are undeclared and restricted."""
+        return instance.sites and all(site not in self.declared and (site in self.state.committed.stored or self.wildcard_allowlist(site))
+                                      for site in instance.sites)
+
+    def select_pool(self, site, route, preview):
+        if not route or route.target == self.owners[site]:
+            return Pool(self.state, self.owners[site], site, preview)
+        pool = Pool(self.state, route.target, preview=preview)
+        if site in self.declared and not self.declared[site].allowlist and not route.allowlist:
+            pool.instances = [instance for instance in pool.instances if not self.is_internal(instance)]
+        return pool
 
     def expect(self, request):
         site = self.site_of(request.domain)
@@ -141,7 +191,7 @@ class Router:
         route = longest_route(routes, path)
         decisions = self.access(request, site, route)
         statuses = {403} if any(False in decision for decision in decisions) else set()
-        if routes and "/../" in path:
+        if self.all_routes(site) and "/../" in path:
             return Expectation(statuses | {400})
         if {False} in decisions:
             return Expectation(statuses)
@@ -149,10 +199,7 @@ class Router:
             return Expectation(statuses | {502})
         if target:
             return Expectation(statuses | {308}, location=f"http://{target}{request.path}")
-        if route and route.target != self.owners[site]:
-            pool = Pool(self.state, route.target, preview=request.preview)
-        else:
-            pool = Pool(self.state, self.owners[site], site, request.preview)
+        pool = self.select_pool(site, route, request.preview)
         instances, may_fail = pool.candidates()
         statuses |= ({200} if instances else set()) | ({502} if may_fail else set())
         if route and route.strip:

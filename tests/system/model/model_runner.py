@@ -3,24 +3,23 @@
 import collections
 import contextlib
 import copy
+import math
 import pathlib
 import time
 
+import model_exemptions as exemptions
 import model_invariants as invariants
 from model_balancing import Pool, is_split_accepted
 from model_cluster import LiveCluster
-from model_http import CACHED_PAGE
-from model_names import CLIENTS, DOMAINS, INTRUDER, PANEL, SHOP, matching_sites
+from model_names import CLIENTS, DOMAINS, INTRUDER, PANEL, ROUTED_PATHS, SHOP
 from model_reports import losses
 from model_routing import Request, Router, redirect_target
 from model_state import State
-from model_steps import Step, apply_step
+from model_steps import ImpossibleStep, Step, apply_step, count_control_nodes
 
 SAVED_SCENARIOS = sorted(pathlib.Path(__file__).with_name("scenarios").glob("*.txt"))
+FULL_TIER_SCENARIOS = sorted(pathlib.Path(__file__).with_name("scenarios").glob("full/*.txt"))
 SETTLE_S = 30
-LINGER_S = 12  # a running nginx keeps a withdrawn site for 10 seconds
-ROUTED_PATHS = ("/admin", "/admin/help", "/administrator", "/ADMIN/users", "/admin;x/help", "//admin/users", "/v1/page",
-                "/v1/admin/users", "/page/../admin", CACHED_PAGE)
 
 
 class Violation(Exception):
@@ -38,7 +37,7 @@ def list_requests(router):
         site = router.site_of(domain)
         paths = ["/"]
         if site and not redirect_target(router.state, site):
-            paths += ["/admin/users", *(ROUTED_PATHS if router.routes(site) else ())]
+            paths += ["/admin/users", *(ROUTED_PATHS if router.all_routes(site) else ())]
             requests += [Request("office", domain, preview="v1"), Request("guest", domain, preview="v2")]
         requests += [Request(client, domain, path) for client in CLIENTS for path in paths]
     if router.site_of(SHOP):
@@ -68,7 +67,7 @@ def permitted_exit_codes(step, before, after):
     if step.verb == "announce":
         # The command is applied, but fails, if a site stays restricted although the host has no allowlist for it.
         sites = {site for instance in after.select(step.actor, step.words[0]) if not instance.allowlist for site in instance.sites}
-        if any(site in after.committed.stored for site in sites):
+        if any(site in after.committed.stored for site in after.committed.undeclared(sites)):
             return {0, 1}
     return {0}
 
@@ -82,9 +81,15 @@ class Run:
         self.router = self.previous_router = Router(self.state)
         self.expectations = {}
         self.lines = []
+        self.verbs = set()  # of all steps so far
         self.step = self.result = self.exit_codes = None
         self.responses = self.previous_responses = {}  # by (proxy, request)
         self.listing = self.previous_listing = {}
+        self.previous_alerts = {}
+        self.alerted_problems = set()  # the critical problems that have lasted since the step await-alerts
+        self.restored_at = -math.inf
+        self.denied = set()  # the requests that have got status 403 since the last step that may open them
+        self.denied_before_outage = {}  # host: the requests that were denied when the host failed, and after each such step
         self.lingering = {}  # site: the time until which nginx may still know the withdrawn site
         self.cookies = collections.defaultdict(dict)  # service: {endpoint: the value of its cookie}
         self.sampled = set()  # the situations whose shares have been measured
@@ -95,17 +100,24 @@ class Run:
             self.expectations[request] = self.router.expect(request)
         return self.expectations[request]
 
-    def is_lingering(self, domain):
-        return domain not in self.router.owners and any(site in self.lingering for site in matching_sites(domain))
+    def current_proxies(self):
+        return [proxy for proxy in self.cluster.proxies if not exemptions.is_stale(self, proxy)]
 
     def settled_responses(self):
+        proxies = self.current_proxies()
+        lingering = {domain for domain in DOMAINS if exemptions.is_lingering(self, domain)}
         return {(proxy, request): response for (proxy, request), response in self.responses.items()
-                if not self.is_lingering(request.domain) and not self.is_lingering(request.forwarded_host)}
+                if proxy in proxies and lingering.isdisjoint((request.domain, request.forwarded_host))}
+
+    def new_alerts(self):
+        """Returns {node: its events during this step}, without a node that was down before the step."""
+        return {node: events[len(self.previous_alerts[node]):] for node, events in self.cluster.alerts().items()
+                if node in self.previous_alerts}
 
     def check(self, checks):
         for name, function in checks.items():
             try:
-                if name in self.enabled:
+                if name in self.enabled - exemptions.skipped_checks(self.state):
                     function(self)
             except AssertionError as error:
                 self.failed_attempts[name] += 1
@@ -131,27 +143,44 @@ class Run:
         self.check(invariants.ALWAYS)
 
     def advance_model(self, step):
+        state = copy.deepcopy(self.state)
+        apply_step(state, step)
         self.previous_responses, self.previous_listing = self.settled_responses(), self.listing
-        self.step, self.state = step, copy.deepcopy(self.state)
-        apply_step(self.state, step)
+        self.step, self.state = step, state
         self.lines.append(step.line)
+        self.verbs.add(step.verb)
+        self.previous_alerts = self.cluster.alerts()
         self.previous_router, self.router = self.router, Router(self.state)
         self.expectations.clear()
         self.failed_attempts.clear()
 
+    def release_denied_requests(self):
+        if self.step.verb in ("crash", "shut-down"):
+            self.denied_before_outage[self.step.actor] = set(self.denied)
+        if self.step.verb in exemptions.STEPS_THAT_MAY_OPEN:
+            self.denied.clear()
+        self.denied -= exemptions.denied_only_during_outage(self) | exemptions.former_aliases(self) | exemptions.admitted_by_newer_allowlist(self)
+
+    def note_denied_requests(self):
+        self.denied |= {request for (_, request), response in self.settled_responses().items()
+                        if response.status == 403 and not exemptions.is_denied_as_precaution(self, request)}
+        for requests in self.denied_before_outage.values():
+            requests &= self.denied
+
     def note_withdrawn_sites(self):
         now = time.monotonic()
         known = {**self.previous_router.owners, **(self.state.backup.owners if self.step.verb == "restore" else {})}
-        self.lingering.update(dict.fromkeys(known, now + LINGER_S))
+        self.lingering.update(dict.fromkeys(known, now + exemptions.LINGER_S))
         self.lingering = {site: end for site, end in self.lingering.items() if end > now and site not in self.router.owners}
 
     def request_broken_page(self):
-        """This check cannot wait, but on a busy machine a host can be a suspect for a moment. A violation must recur."""
         try:
             self.check(invariants.BROKEN_REQUEST)
         except Violation:
+            if not exemptions.may_repeat_broken_page(self):
+                raise
             self.check_when_settled({"health": invariants.check_health, **invariants.SETTLED_TRAFFIC}, self.send_requests)
-            self.check(invariants.BROKEN_REQUEST)
+            self.request_broken_page()
 
     def execute(self, step):
         if step.is_command:
@@ -164,12 +193,23 @@ class Run:
             self.request_broken_page()
         else:
             self.cluster.run_event(step)
+        if step.verb == "restore":
+            self.restored_at = time.monotonic()
         if step.actor == "nginx":
             self.send_requests()  # access rules must hold from the first request
-            self.cluster.spare.wait_until_synchronized()
+            if self.state.has_quorum and not self.state.is_nginx_disconnected:
+                self.cluster.spare.wait_until_synchronized()
 
     def run_step(self, step):
-        self.advance_model(step)
+        if step.verb == "site-migrate":
+            step.exported = self.cluster.export_sites()
+        try:
+            self.advance_model(step)
+        except ImpossibleStep:
+            if exemptions.may_skip_impossible_step(self):
+                return
+            raise
+        self.release_denied_requests()
         self.execute(step)
         self.note_withdrawn_sites()
         health = {"health": invariants.check_health}
@@ -178,13 +218,15 @@ class Run:
         self.check_when_settled({**health, **invariants.SETTLED_REPORTS})
         if step.verb in ("announce", "drain", "withdraw", "split"):
             self.check(invariants.AFTER_CHANGE)
+        self.check(invariants.AFTER_STEP)
+        self.note_denied_requests()
 
 
 def find_violation(lines, enabled=invariants.NAMES, settle_s=SETTLE_S, verbose=False):
     """Runs the steps in a new cluster, and returns the first Violation, or None. `verbose` prints the duration of each step,
     and the daemons' logs after a violation."""
     with contextlib.ExitStack() as stack:
-        run = Run(LiveCluster(stack), enabled, settle_s)
+        run = Run(LiveCluster(stack, count_control_nodes(lines)), enabled, settle_s)
         try:
             for line in lines:
                 start = time.monotonic()

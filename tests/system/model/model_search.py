@@ -7,12 +7,14 @@ import signal
 import sys
 import time
 
+import namespaces
+from model_cluster import is_release_1_2
 from model_invariants import NAMES
 from model_runner import SETTLE_S, find_violation
 from model_scenarios import generate_scenarios
 from model_state import State
 from model_steps import ImpossibleStep, Step, apply_step, read_scenario
-from requirements import require
+from requirements import require, unavailable_reason
 
 
 def possible_steps(lines):
@@ -52,6 +54,8 @@ def list_scenarios(options):
     seed = options.seed
     while True:
         for number, lines in enumerate(generate_scenarios(seed), 1):
+            if is_release_1_2():
+                lines = list(possible_steps(line for line in lines if not line.startswith(("c1: site-", "c1: await-alerts"))))
             yield f"seed {seed}, scenario {number}", lines
             if time.monotonic() > end:
                 return
@@ -86,6 +90,10 @@ def main():
     signal.signal(signal.SIGTERM, exit_with_cleanup)
     options = parse_options()
     require("root", "nginx", "nginx_module")
+    if reason := unavailable_reason("networks") or unavailable_reason("nft"):
+        print(f"# the step `nginx: disconnect` has no effect, because it needs a network namespace and nft: {reason}")
+    else:
+        namespaces.enter()
     exit_code = 0
     for title, lines in list_scenarios(options):
         print(f"# {title}: {len(lines)} steps", flush=True)

@@ -2,19 +2,35 @@
 
     HOST: hivemind announce|withdraw|drain|undrain ARGUMENT..
     HOST: application PORT working|sick|stopped     a sick application fails only its HTTP check
-    HOST: crash|start|restart|pause|resume          of the daemon; the applications keep running
+    HOST: crash|shut-down|leave|restart|pause|resume    of the daemon; the applications keep running
+    HOST: start                                     h3 and h4 join the cluster at their first start
+    HOST: expire SERVICE PORT                       the TTL of a registration ends
+    HOST: container-run LABEL..
+    HOST: container-stop|container-crash SERVICE PORT   the engine then removes the container
+    HOST: consul-register SERVICE PORT --check CHECK [--tag TAG]..
     c1: hivemind split|forget ARGUMENT..
     c1: hivemind announce SERVICE 0 --vhost SITE --take-over
-    c1: restart|backup|restore
+    c1: site-apply SITE SERVICE [OPTION]..          with the rule options of announce, and --exclusive SERVICE. A route is
+                                                    PREFIX=[SERVICE][,strip][,NETWORK]..
+    c1: site-delete SITE
+    c1: site-migrate                                applies the output of `site export`
+    c1: backup|restore
+    c1: await-alerts                                waits until the critical problems have lasted long enough to alert
+    c1|d1|p1: restart|reboot                        a reboot kills the daemon, and also restarts its alert command
+    control: lose-leader|lose-quorum|repair         a scenario with these steps has three control nodes, and no restore
     nginx: reload|restart|replace                   a replaced nginx has no saved state
+    nginx: disconnect|reconnect                     from all nodes except the hosts; no effect without a network namespace
     CLIENT: broken-page DOMAIN                      requests that every backend closes without a complete response"""
 
 import argparse
+import copy
 import shlex
 
+import model_exemptions as exemptions
 from model_balancing import is_split_accepted
-from model_names import INTRUDER, SUBDOMAIN, WILDCARD
-from model_state import Registration, Route
+from model_names import CONSUL_HOSTS, INTRUDER
+from model_routing import Router, redirect_target
+from model_rules import Declaration, Registration, Route
 
 # The options of `announce` that affect neither routing nor access.
 IRRELEVANT_OPTIONS = {"--help", "--socket", "--timeout", "--usage", "--version"}
@@ -30,7 +46,7 @@ ANNOUNCE_OPTIONS = {
 def create_parser():
     parser = argparse.ArgumentParser(prog="step")
     parser.add_argument("words", nargs="*")
-    for option, settings in {**ANNOUNCE_OPTIONS, "--clear": FLAG, "--force": FLAG}.items():
+    for option, settings in {**ANNOUNCE_OPTIONS, "--clear": FLAG, "--force": FLAG, "--exclusive": REPEATED}.items():
         parser.add_argument(option, **settings)
     return parser
 
@@ -42,6 +58,16 @@ class ImpossibleStep(Exception):
     """The step's precondition does not hold. The state is unchanged."""
 
 
+def parse_route(text):
+    prefix, _, value = text.partition("=")
+    target, *items = value.split(",")
+    return Route(prefix, target, "strip" in items, tuple(item for item in items if item != "strip"))
+
+
+def format_route(route):
+    return ",".join([f"{route.prefix}={route.target}", *["strip"] * route.strip, *route.allowlist])
+
+
 class Step:
     def __init__(self, line):
         self.line = line
@@ -50,15 +76,22 @@ class Step:
         self.verb, *self.arguments = shlex.split(text.removeprefix("hivemind "))
         self.options = PARSER.parse_args(self.arguments)
         self.words = [int(word) if word.isdigit() else word for word in self.options.words]
+        self.exported = None  # the declarations of site-migrate, if a cluster has exported them
 
     def registration(self):
         options = self.options
-        routes = (Route(*route.removesuffix(",strip").split("="), route.endswith(",strip")) for route in options.route)
         return Registration(
             self.actor, *self.words, vhosts=tuple(options.vhost), redirects=tuple(options.redirect), tags=tuple(options.tag),
-            routes=tuple(routes), allowlist=("private",) * options.internal + tuple(options.allow_from), check=options.check,
+            routes=tuple(map(parse_route, options.route)), allowlist=self.allowlist(), check=options.check,
             address=options.address, ttl=options.ttl, weight=options.weight, sticky=options.sticky, backup=options.backup,
-            https=options.backend_https, udp=options.udp)
+            https=options.backend_https, udp=options.udp, origin="command" if self.is_command else self.verb.partition("-")[0])
+
+    def allowlist(self):
+        return ("private",) * self.options.internal + tuple(self.options.allow_from)
+
+    def declaration(self):
+        options = self.options
+        return Declaration(*self.words, self.allowlist(), tuple(map(parse_route, options.route)), tuple(options.redirect), tuple(options.exclusive))
 
     def shares(self):
         return {tag: int(share) for tag, share in (word.split("=") for word in self.words[1:])}
@@ -69,10 +102,14 @@ def read_scenario(file):
     return [line for line in map(str.strip, file.read_text().splitlines()) if line and not line.startswith("#")]
 
 
-def format_announcement(instance, *flags):
+def count_control_nodes(lines):
+    return 3 if any(line.startswith("control: ") for line in lines) else 1
+
+
+def announce_arguments(instance):
     words = [instance.service, str(instance.port)]
     values = {"--vhost": instance.vhosts, "--redirect": instance.redirects, "--tag": instance.tags,
-              "--route": [f"{route.prefix}={route.target}{',strip' * route.strip}" for route in instance.routes],
+              "--route": map(format_route, instance.routes),
               "--allow-from": [network for network in instance.allowlist if network != "private"],
               "--check": [instance.check], "--address": [instance.address], "--ttl": [instance.ttl]}
     for option, items in values.items():
@@ -81,8 +118,18 @@ def format_announcement(instance, *flags):
     switches = {"--internal": "private" in instance.allowlist, "--backup": instance.backup, "--backend-https": instance.https,
                 "--udp": instance.udp, "--sticky": instance.sticky == "", f"--sticky={instance.sticky}": instance.sticky,
                 f"--weight={instance.weight}": instance.weight != 1}
-    words += [switch for switch, is_set in switches.items() if is_set]
-    return f"{instance.host}: hivemind announce {shlex.join([*words, *flags])}"
+    return words + [switch for switch, is_set in switches.items() if is_set]
+
+
+def format_announcement(instance, *flags):
+    verb = {"command": "hivemind announce", "container": "container-run", "consul": "consul-register"}[instance.origin]
+    return f"{instance.host}: {verb} {shlex.join([*announce_arguments(instance), *flags])}"
+
+
+def format_declaration(site):
+    values = {"--allow-from": site.allowlist, "--route": map(format_route, site.routes), "--redirect": site.redirects, "--exclusive": site.exclusive}
+    options = [word for option, items in values.items() for item in items for word in (option, item)]
+    return f"c1: site-apply {shlex.join([site.name, site.service, *options])}"
 
 
 def require(condition, reason):
@@ -100,34 +147,94 @@ def apply_announcement(state, step):
         require(all(map(state.announcers, instance.sites)), "the site would be granted")
         state.announce(instance._replace(vhosts=()))
         return
+    previous = state.registrations.get(instance.key)
+    require(not previous or "container" not in (previous.origin, instance.origin), "a container needs a port of its own")
+    require(instance.origin == "command" or instance.has_active_check, "the model knows only the node's own checks")
+    if instance.origin == "consul":
+        require(instance.host in CONSUL_HOSTS, "the host has no Consul API")
+        state.register_with_consul(instance)
+        return
     foreign = {site for other in state.registrations.values() if other.service != instance.service for site in other.sites}
     require(not foreign & set(instance.sites), "another service announces the site")
+    require(not exemptions.has_refused_site(state.committed, [instance]), "a declaration forbids the site")
     reserved = sites_to_take_over(state, instance)
     require(step.options.take_over == bool(reserved), "exactly the reserved sites need a takeover")
     for site in reserved:
-        state.take_over(site, instance.service)
+        state.committed.take_over(site, instance.service)
     if not reserved:
         state.announce(instance, step.options.public)
 
 
-def apply_host_step(state, step):
+def check_host_step(state, step):
     host = step.actor
-    required = {"start": "crashed", "resume": "paused"}.get(step.verb, "running")
-    require(state.hosts[host] == required, f"{host} is not {required}")
-    if step.verb in ("withdraw", "drain", "undrain"):
-        require(state.select(host, *step.words) or not step.words, "the instance is not registered")
-    if step.verb in ("drain", "undrain"):
-        require(host not in state.drained_hosts or not step.words, "the whole host is drained")
+    required = {"start": ("down", "new"), "resume": ("paused",)}.get(step.verb, ("running",))
+    require(state.hosts[host] in required, f"{host} is not {required[0]}")
+    if step.verb not in ("withdraw", "drain", "undrain", "expire", "container-stop", "container-crash") or not step.words:
+        return
+    instances = state.select(host, *step.words)
+    require(instances, "the instance is not registered")
+    require(all((instance.origin == "container") == step.verb.startswith("container-") for instance in instances),
+            "the engine manages exactly the containers")
+    require(step.verb != "container-stop" or not exemptions.has_lost_container_order(state, instances[0]), "a known issue")
+    require(step.verb != "expire" or instances[0].ttl, "the instance has no TTL")
+    require(step.verb not in ("drain", "undrain") or host not in state.drained_hosts, "the whole host is drained")
+
+
+def apply_host_step(state, step):
+    check_host_step(state, step)
+    host = step.actor
     {"announce": lambda: apply_announcement(state, step),
+     "consul-register": lambda: apply_announcement(state, step),
+     "container-run": lambda: apply_announcement(state, step),
+     "container-stop": lambda: state.stop_container(*state.select(host, *step.words)),
+     "container-crash": lambda: state.lose(*state.select(host, *step.words)),
+     "expire": lambda: state.lose(*state.select(host, *step.words)),
      "withdraw": lambda: state.withdraw(state.select(host, *step.words)),
      "drain": lambda: state.drain(host, *step.words),
      "undrain": lambda: state.undrain(host, *step.words),
      "application": lambda: state.applications.update({(host, step.words[0]): step.words[1]}),
-     "crash": lambda: state.crash(host),
+     "crash": lambda: state.fail(host),
+     "shut-down": lambda: state.fail(host),
+     "leave": lambda: state.leave(host),
      "start": lambda: state.start(host),
      "pause": lambda: state.hosts.update({host: "paused"}),
      "resume": lambda: state.hosts.update({host: "running"}),
      "restart": lambda: state.restart(host)}[step.verb]()
+
+
+def estimate_export(state):
+    """The generator has no cluster, and needs only the names and routes of an export to choose further steps."""
+    router = Router(state)
+    return [Declaration(site, service, routes=tuple(router.routes(site)),
+                        redirects=tuple(alias for alias in router.owners if redirect_target(state, alias) == site))
+            for site, service in router.owners.items() if site not in router.declared and not redirect_target(state, site)]
+
+
+def apply_declaration(committed, declaration):
+    require(all(committed.declared.get(site, declaration).name == declaration.name for site in declaration.sites), "another site has the name")
+    newly_exclusive = {service for service in declaration.exclusive if not committed.is_exclusive(service)}
+    committed.declare(declaration)
+    published = {committed.owners[site] for site in committed.undeclared(committed.owners)}
+    published |= {rule.value.target for rule in committed.live_rules() if isinstance(rule.value, Route)}
+    require(not newly_exclusive & published, "an undeclared site publishes the service")
+
+
+def apply_site_step(state, step):
+    committed = copy.deepcopy(state.committed)
+    if step.verb == "site-apply":
+        apply_declaration(committed, step.declaration())
+    elif step.verb == "site-migrate":
+        require(committed.owners, "there is no site")
+        for declaration in step.exported or estimate_export(state):
+            committed.declare(declaration)
+    elif declaration := committed.declared.get(step.words[0]):
+        require(declaration.name == step.words[0], "the name is a redirect")
+        committed.undeclare(declaration.sites)
+    else:
+        require(step.words[0] in committed.stored and not state.announcers(step.words[0]), "the name has no unused allowlist")
+        committed.clear_site(step.words[0])
+    require(not exemptions.has_refused_site(committed, state.registrations.values()), "an instance would lose its site")
+    state.committed = committed
 
 
 def apply_control_step(state, step):
@@ -140,33 +247,46 @@ def apply_control_step(state, step):
     elif step.verb == "announce":
         apply_announcement(state, step)
     elif step.verb == "forget":
-        require(state.hosts[step.words[0]] == "crashed", "the host has not failed")
-        state.forget(step.words[0])
-    elif step.verb in ("backup", "restore"):
-        # A restored control node waits half a minute for a missing host.
-        has_failures = "crashed" in state.hosts.values() or committed.retained or committed.lost
-        require(not has_failures and not committed.owners.keys() & committed.reserved.keys(), "a failed host has not returned")
-        if step.verb == "backup":
-            state.save_backup()
-            return
+        name, = step.words
+        require(state.hosts.get(name) == "down" or any(name == rule.service for rule in committed.retained), "nothing has failed")
+        committed.forget(name)
+    elif step.verb == "backup":
+        state.save_backup()
+    elif step.verb == "restore":
         require(state.backup, "there is no backup")
-        owners = {**state.backup.owners, **state.backup.reserved}
-        require(all(owners.get(site, service) == service for site, service in committed.owners.items()),
-                "the operator would have to repeat a takeover")
-        is_wildcard_restricted = WILDCARD in {**committed.stored, **state.backup.stored}
-        require(not is_wildcard_restricted or SUBDOMAIN in owners or SUBDOMAIN not in committed.owners,
-                "the order in which the hosts return would decide whether the subdomain inherits an allowlist")
+        reason = exemptions.reason_to_omit_restore(state)
+        require(not reason, reason)
         state.restore_backup()
+    elif step.verb.startswith("site-"):
+        apply_site_step(state, step)
+    elif step.verb != "await-alerts":
+        require(not state.failed_control_nodes, "c1 may be the failed control node")
+
+
+def apply_quorum_step(state, step):
+    failed = {"repair": 0, "lose-leader": 1, "lose-quorum": 2}[step.verb]
+    require(failed != state.failed_control_nodes, "the step would change nothing")
+    state.failed_control_nodes = failed
+
+
+def apply_nginx_step(state, step):
+    if step.verb == "replace":
+        state.backup = None  # after a restore, the new nginx would have to join again
+    require(state.is_nginx_disconnected == (step.verb == "reconnect"), "nginx is connected")
+    state.is_nginx_disconnected = step.verb == "disconnect"
 
 
 def apply_step(state, step):
     """Changes the model's state, or raises ImpossibleStep."""
-    require("paused" not in state.hosts.values() or step.verb == "resume", "a pause ends before the next step")
+    reason = exemptions.reason_to_omit(state, step)
+    require(not reason, reason)
     require(not state.instances(INTRUDER) or (step.verb, step.words) == ("withdraw", [INTRUDER]), "the intruder leaves first")
     if step.actor in state.hosts:
         apply_host_step(state, step)
     elif step.actor == "c1":
         apply_control_step(state, step)
-    elif step.verb == "replace":
-        state.backup = None  # after a restore, the new nginx would have to join again
+    elif step.actor == "control":
+        apply_quorum_step(state, step)
+    elif step.actor == "nginx":
+        apply_nginx_step(state, step)
     state.settle()

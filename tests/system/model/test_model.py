@@ -9,7 +9,8 @@ from cluster import hivemind
 from model_runner import SAVED_SCENARIOS, run_scenario
 from model_steps import ANNOUNCE_OPTIONS, IRRELEVANT_OPTIONS, read_scenario
 
-pytestmark = [pytest.mark.plain, pytest.mark.slow, pytest.mark.needs("root", "nginx", "nginx_module")]
+pytestmark = [pytest.mark.plain, pytest.mark.slow, pytest.mark.needs("root", "nginx", "nginx_module"),
+              pytest.mark.namespaces("net", optional=True)]
 
 SEED = 1
 SCENARIO_COUNT = 2
