@@ -3,6 +3,7 @@
 #include "core/base/memory.h"
 #include "core/base/search.h"
 #include "core/service/lost_instance.h"
+#include "core/service/rule_tags.h"
 #include "core/state/allowlist_order.h"
 #include "core/state/name_lists.h"
 #include "core/state/rule_sets.h"
@@ -174,10 +175,21 @@ static struct hm_host_config select_instances(const struct hm_host_config *confi
     return selected;
 }
 
-/* Encodes an instance without the state that changes between announcements. */
-static struct hm_bytes encode_instance(struct hm_service instance, struct hm_arena *arena)
+/* Encodes an instance without the state that changes between announcements. From HM_FEATURE_1_3,
+ * the encoding also omits the weight and the tags that are no rules, because an application changes
+ * those itself when it registers through the Consul API. */
+static struct hm_bytes encode_instance(const struct hm_state *state, struct hm_service instance,
+                                       struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, bytes);
+    struct hm_label rules[HM_TAGS_MAX];
+    uint32_t count = 0;
+    if (hm_state_feature(state) >= HM_FEATURE_1_3 && !hm_instance_is_lost(&instance) &&
+        hm_rule_tags_copy(instance.tags, instance.tags_count, true, rules, &count)) {
+        instance.tags = rules;
+        instance.tags_count = count;
+        instance.weight = 1;
+    }
     instance.checked = false;
     instance.health = HM_HEALTH_UNKNOWN;
     instance.draining = false;
@@ -186,19 +198,20 @@ static struct hm_bytes encode_instance(struct hm_service instance, struct hm_are
 }
 
 /* Returns a config, in `arena`, with the live instances that are new or have changed. */
-static struct hm_host_config select_new_instances(const struct hm_host_config *config,
+static struct hm_host_config select_new_instances(const struct hm_state *state,
+                                                  const struct hm_host_config *config,
                                                   const struct hm_host_config *previous,
                                                   struct hm_arena *arena)
 {
     struct hm_bytes *known = hm_arena_alloc(arena, previous->services_count + 1, sizeof *known);
     for (uint32_t i = 0; i < previous->services_count; i++) {
-        known[i] = encode_instance(previous->services[i], arena);
+        known[i] = encode_instance(state, previous->services[i], arena);
     }
     size_t count = hm_bytes_sort_unique(known, previous->services_count);
     struct hm_host_config live = select_instances(config, false, arena);
     struct hm_host_config added = {.services = live.services};
     HM_EACH(live.services, live.services_count, instance) {
-        struct hm_bytes encoded = encode_instance(*instance, arena);
+        struct hm_bytes encoded = encode_instance(state, *instance, arena);
         size_t i = HM_SEARCH(count, at, hm_bytes_compare(known[at], encoded) < 0);
         if (i == count || !hm_bytes_equal(known[i], encoded)) {
             added.services[added.services_count++] = *instance;
@@ -657,7 +670,7 @@ static void end_replaced_rules(struct hm_state *state, const struct hm_id *host,
     size_t count = find_host_keys(state, name, &arena, &keys);
     if (count) {
         hm_rule_sets_collect(&announcement.live, &live, name, &state->view.records);
-        announcement.added = select_new_instances(config, &previous, &arena);
+        announcement.added = select_new_instances(state, config, &previous, &arena);
     }
     if (count && hm_state_feature(state) >= HM_FEATURE_1_3) {
         hm_rule_sets_collect(&announcement.added_sets, &announcement.added, name, NULL);
