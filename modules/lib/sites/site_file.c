@@ -49,7 +49,7 @@ struct hm_bytes hm_site_spell_allow(struct hm_bytes allow)
     return allow.size ? allow : hm_bytes_of_text(HM_SITE_ALLOW_NONE);
 }
 
-bool hm_site_has_allowlist(const struct hm_site_declaration *site)
+bool hm_site_restricts_clients(const struct hm_site_declaration *site)
 {
     return !hm_site_allow_is_public(site->allow) ||
            HM_FIND(site->routes, site->routes_count, route, !hm_site_allow_is_public(route->allow));
@@ -183,7 +183,7 @@ static void check_site(const struct hm_site_declaration *site, const struct hm_c
         hm_conf_error(errors, &node->origin, "%s: %s", node->key->name, error.message);
         return;
     }
-    if (hm_site_has_allowlist(site) && !hm_conf_is_set(map, "exclusive")) {
+    if (hm_site_restricts_clients(site) && !hm_conf_is_set(map, "exclusive")) {
         hm_conf_error(errors, &map->origin,
                       "%.*s has an allowlist, and so requires the key 'exclusive': list the "
                       "services that no undeclared site may publish, as in 'exclusive: [%s]', or "
@@ -326,7 +326,7 @@ static void put_site(struct hm_buf *out, const struct hm_site_declaration *site)
     hm_buf_append_text(out, "\n    ");
     put_allow(out, site->allow);
     hm_buf_append_text(out, "\n");
-    if (site->exclusive_count || hm_site_has_allowlist(site)) {
+    if (site->exclusive_count || hm_site_restricts_clients(site)) {
         hm_buf_append_text(out, "    exclusive: [");
         for (uint32_t i = 0; i < site->exclusive_count; i++) {
             put_scalar(out, i ? ", " : "", hm_name_bytes(&site->exclusive[i].name));

@@ -66,12 +66,12 @@ static enum hm_status add_deletion(struct hm_site_plan *plan, const struct hm_si
                                    const struct hm_site_policy *policy, struct hm_buf *why)
 {
     const struct hm_site_declaration *site = &entry->listed.site;
-    if (!policy->is_forced && (hm_site_has_allowlist(site) || site->exclusive_count)) {
+    if (!policy->is_forced && (hm_site_restricts_clients(site) || site->exclusive_count)) {
         hm_buf_printf(why,
                       "cannot delete %.*s: the site has %s, so the deletion can admit more "
                       "clients. Nothing was changed. To delete the site anyway, use --force",
                       HM_TEXT(site->name),
-                      hm_site_has_allowlist(site) ? "an allowlist" : "exclusive services");
+                      hm_site_restricts_clients(site) ? "an allowlist" : "exclusive services");
         return HM_CONFLICT;
     }
     struct hm_site_change change = {
