@@ -6,6 +6,7 @@
  *  > entry A T I TEXT     before start: A's disk also holds a request of term T at index I
  *  > term A T             before start: A has been in term T
  *  > start A              starts or restarts A from its disk
+ *  > diskless A           before start: A applies committed entries after its disk has failed
  *  > found A              A bootstraps the log
  *  > tick A [MS]          time moves to A's deadline, or by MS, and A ticks
  *  > deliver A B          the oldest message from A to B arrives
@@ -43,6 +44,7 @@ struct parcel {
 
 static struct node {
     struct hm_peer me;
+    uint32_t unwritten_bytes_max;
     struct hm_raft *raft;
     struct hm_bytes disk[4096]; /* all PERSISTs that are durable, in order */
     size_t disk_count;
@@ -238,8 +240,11 @@ static void to_disk(int self, const struct hm_message *message)
 static void start(int self)
 {
     struct node *node = &nodes[self];
-    struct hm_raft_config config = {
-        .self = node->me, .election_ms = ELECTION_MS, .heartbeat_ms = 20, .seed = (uint64_t)self};
+    struct hm_raft_config config = {.self = node->me,
+                                    .election_ms = ELECTION_MS,
+                                    .heartbeat_ms = 20,
+                                    .seed = (uint64_t)self,
+                                    .unwritten_bytes_max = node->unwritten_bytes_max};
     node->raft = hm_raft_new(&config, now);
     struct hm_arena arena = {0};
     static const enum hm_message_kind order[] = {HM_MSG_log_hard_state, HM_MSG_log_snapshot,
@@ -395,6 +400,8 @@ static bool disturb(int self, char **word, int other)
                                      .log_append = {.first_index = strtoull(word[3], NULL, 10),
                                                     .entries = &entry,
                                                     .entries_count = 1}});
+    } else if (strcmp(verb, "diskless") == 0) {
+        node->unwritten_bytes_max = UINT32_MAX;
     } else if (strcmp(verb, "term") == 0) {
         to_disk(self,
                 &(struct hm_message){.kind = HM_MSG_log_hard_state,

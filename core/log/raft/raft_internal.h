@@ -69,6 +69,10 @@ struct raft_peer {
     struct raft_snapshot *snapshot; /* being sent; NULL unless RAFT_SNAPSHOT */
     uint64_t offset;
     hm_ms chunk_at; /* when the unacknowledged snapshot chunk was sent, or HM_NEVER */
+    /* For a follower whose disk has failed: the last committed entry that was sent, and when that
+     * batch counts as lost. */
+    uint64_t diskless_sent;
+    hm_ms diskless_resend_at;
 };
 
 struct raft_read {

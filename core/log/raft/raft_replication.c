@@ -212,16 +212,20 @@ static void handle_rejected(struct hm_raft *raft, struct raft_peer *peer,
 }
 
 /* Sends the committed entries after `index`, if still in memory, to a follower whose disk has
- * failed. The follower's progress is not updated, so it counts toward no quorum, commit or read. */
-static void send_committed(struct hm_raft *raft, const struct raft_peer *peer, uint64_t index)
+ * failed. The follower's progress is not updated, so it counts toward no quorum, commit or read.
+ * The follower repeats its request for each heartbeat that precedes the entries. */
+static void send_committed(struct hm_raft *raft, struct raft_peer *peer, uint64_t index)
 {
-    if (index >= raft->log.base_index && index < raft->commit) {
+    bool is_in_flight = index < peer->diskless_sent && raft->now < peer->diskless_resend_at;
+    if (!is_in_flight && index >= raft->log.base_index && index < raft->commit) {
         struct raft_peer copy = *peer;
         uint32_t max_entries =
             (uint32_t)hm_min(raft->commit - index, raft->config.batch_entries_max);
         uint32_t count =
             raft_log_batch(&raft->log, index + 1, max_entries, raft->config.batch_bytes_max);
         send_append(raft, &copy, index, count, &(struct send_state){.has_round = true});
+        peer->diskless_sent = index + count;
+        peer->diskless_resend_at = raft->now + raft->config.election_ms;
     }
 }
 
