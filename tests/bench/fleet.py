@@ -24,7 +24,7 @@ import tempfile
 import fleet_plot
 from demo import Failed
 from figures import EXIT_FAULT, Figures
-from fleet_processes import measure_cluster, measure_exported_catalog
+from fleet_processes import BATCH_HOSTS, measure_cluster, measure_exported_catalog
 from fleet_simulation import SCENARIOS, simulate
 from fleet_systems import SMALL_INSTANCES, Consul, Hivemind
 from paths import BUILD
@@ -97,6 +97,10 @@ def parse():
     parser.add_argument("--servers", type=int, default=10, help="simulated DNS servers, and nginx nodes; default: 10")
     parser.add_argument("--rate", type=int, default=200, help="changes per second; default: 200")
     parser.add_argument("--slowdown", type=int, default=1, help="simulate CPUs that are so many times slower")
+    parser.add_argument("--control-share", type=int, default=100, metavar="PERCENT",
+                        help="the share of a core that each real control node gets; default: 100")
+    parser.add_argument("--start-group", type=int, default=BATCH_HOSTS, metavar="HOSTS",
+                        help="real hosts that start together; default: %(default)s")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--consul", metavar="PROGRAM", help="also compare the real part with Consul")
     parser.add_argument("--json", metavar="FILE", help="write the tables and all figures")
@@ -107,6 +111,8 @@ def parse():
         parser.error("cannot create a network namespace for the real processes; run as root, or use --parts simulated")
     if "memory" in options.parts and "simulated" not in options.parts:
         parser.error("the part `memory` loads the catalog of the part `simulated`; select both")
+    if not 1 <= options.control_share <= 100 or options.start_group < 1:
+        parser.error("--control-share must be from 1 to 100, and --start-group must be at least 1")
     if options.consul and "real" not in options.parts:
         parser.error("--consul requires the part `real`")
     if options.plot and not ("simulated" in options.parts and "costs" in options.scenarios):
@@ -127,7 +133,7 @@ def run_simulation(options, size, scenarios, *arguments):
 
 
 def run_processes(options, size, create_system, name):
-    return measure_cluster(create_system, size, options.scenarios, options.rate,
+    return measure_cluster(create_system, size, options,
                            functools.partial(print_progress, f"{size} real hosts of {name}"))
 
 

@@ -19,7 +19,7 @@ from demo import Failed, until
 from figures import percentile
 from fleet_systems import NGINX_ADDRESS, PROBES, SERVICES, SPARE_HOSTS, Catalog, Hivemind
 from polling_clients import SRV, race
-from processes import cpu_seconds, memory_kib
+from processes import cpu_seconds, limit_cpu, memory_kib
 
 BATCH_HOSTS = 25  # hosts that start together; more would saturate the machine
 STEADY_S = 30
@@ -214,10 +214,10 @@ class Measurement:
 
     # ---- scenarios ----
 
-    def run_start(self):
+    def run_start(self, group_size=BATCH_HOSTS):
         began = time.monotonic()
-        for first in range(0, self.catalog.hosts, BATCH_HOSTS):
-            batch = range(first, min(first + BATCH_HOSTS, self.catalog.hosts))
+        for first in range(0, self.catalog.hosts, group_size):
+            batch = range(first, min(first + group_size, self.catalog.hosts))
             for host in batch:
                 self.system.start_host(host)
             self.wait_until_served(batch, with_nginx=False)
@@ -283,16 +283,19 @@ def directory_mib(path):
     return sum(file.stat().st_blocks for file in path.rglob("*")) * 512 / 2**20
 
 
-def measure_cluster(create_system, hosts, scenarios, changes_per_s, progress):
+def measure_cluster(create_system, hosts, options, progress):
     """Returns {scenario: {figure: value}}. `create_system` takes an ExitStack and a Catalog."""
     with contextlib.ExitStack() as stack:
         system = create_system(stack, Catalog(hosts))
         system.start_servers()
-        measurement = Measurement(stack, system, changes_per_s)
+        if options.control_share < 100:
+            stack.enter_context(limit_cpu([server.pid for server in system.servers.values()], options.control_share / 100))
+        measurement = Measurement(stack, system, options.rate)
         results = {}
-        for name, scenario in {"start": measurement.run_start, "costs": measurement.measure_costs,
-                               "steady": measurement.run_steady, "rack": measurement.run_rack}.items():
-            if name == "start" or name in scenarios:
+        scenarios = {"start": lambda: measurement.run_start(options.start_group), "costs": measurement.measure_costs,
+                     "steady": measurement.run_steady, "rack": measurement.run_rack}
+        for name, scenario in scenarios.items():
+            if name == "start" or name in options.scenarios:
                 results[name] = {"scenario": name} | measurement.run_scenario(scenario)
                 progress(results[name])
         return results

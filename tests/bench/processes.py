@@ -1,11 +1,17 @@
-"""Reads the resource usage of processes from the kernel's counters."""
+"""Reads the resource usage of processes from the kernel's counters, and limits their CPU time."""
 
 import contextlib
 import ctypes
+import os
 import pathlib
+import signal
+import subprocess
+import sys
 import time
 
 LIBC = ctypes.CDLL(None)
+LIMIT_INTERVAL_S = 0.002
+LIMIT_PERIOD_S = 0.1  # unused CPU time expires after this period, as in a cgroup
 
 
 def memory_kib(pid):
@@ -52,3 +58,40 @@ def busy_percent():
     time.sleep(1)
     (all_after, idle_after) = sample()
     return 100 * (1 - (idle_after - idle_before) / max(1, all_after - all_before))
+
+
+def enforce_cpu_share(pids, share):
+    """Stops each process while it has used more than `share` of a core. Runs until a process has exited."""
+    allowed = {pid: process_cpu_seconds(pid) for pid in pids}
+    stopped, last = set(), time.monotonic()
+    while True:
+        time.sleep(LIMIT_INTERVAL_S)
+        now = time.monotonic()
+        for pid in pids:
+            used = process_cpu_seconds(pid)
+            allowed[pid] = min(allowed[pid] + share * (now - last), used + share * LIMIT_PERIOD_S)
+            must_stop = used > allowed[pid]
+            if must_stop != (pid in stopped):
+                os.kill(pid, signal.SIGSTOP if must_stop else signal.SIGCONT)
+                stopped ^= {pid}
+        last = now
+
+
+@contextlib.contextmanager
+def limit_cpu(pids, share):
+    """Limits each process to `share` (0 to 1) of a core. Uses signals, because a container usually cannot create cgroups,
+    and a separate process, because the caller's threads would delay the signals."""
+    with subprocess.Popen([sys.executable, __file__, str(share), *map(str, pids)]) as limiter:
+        try:
+            yield
+            if limiter.poll() is not None:
+                raise RuntimeError("the CPU limit has ended before the measurement")
+        finally:
+            limiter.kill()
+            limiter.wait()
+            for pid in pids:
+                os.kill(pid, signal.SIGCONT)
+
+
+if __name__ == "__main__":
+    enforce_cpu_share([int(word) for word in sys.argv[2:]], float(sys.argv[1]))
