@@ -48,6 +48,11 @@
 #define DEBT_PER_INQUIRY_MS 20u
 #define DEBT_FREE_MS        1000u
 #define DEBT_MAX_MS         2000u
+/* A leaky bucket of false suspicions. It fills only at more than two per second, which a few
+ * stalling members or broken links do not cause. */
+#define DOUBT_PER_INQUIRY_MS 500u
+#define DOUBT_THRESHOLD_MS   8000u
+#define DOUBT_MAX_MS         38000u
 
 /* An observer's response about the target. */
 enum {
@@ -119,6 +124,11 @@ bool hm_failure_decision_was_seen(const struct hm_failure_decision *decision,
 {
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, target);
     return inquiry && inquiry->incarnation != 0;
+}
+
+bool hm_failure_decision_is_unreliable(const struct hm_failure_decision *decision, hm_ms now)
+{
+    return decision->doubt_until > now + DOUBT_THRESHOLD_MS;
 }
 
 /* ---- observer responses ---- */
@@ -496,6 +506,10 @@ static void handle_report(struct hm_failure_decision *decision, hm_ms now,
     if (!report->gone && !inquiry->probe_failed && !inquiry->disputed) {
         decision->debt_until =
             hm_min(hm_max(decision->debt_until, now) + DEBT_PER_INQUIRY_MS, now + DEBT_MAX_MS);
+    }
+    if (!report->gone && inquiry->probe_failed && !inquiry->disputed) {
+        hm_ms until = hm_max(decision->doubt_until, now) + DOUBT_PER_INQUIRY_MS;
+        decision->doubt_until = hm_min(until, now + DOUBT_MAX_MS);
     }
     vote->response = report->gone ? GONE : ALIVE;
     vote->at = now;

@@ -86,6 +86,7 @@ struct hm_failure_decision {
     hm_ms settled_at;  /* like `decided_at`, for disputed inquiries */
     hm_ms reported_at; /* when hm_failure_decision_gone last returned a member */
     hm_ms debt_until;  /* paces the inquiries about unresponsive observers */
+    hm_ms doubt_until; /* advances with each suspicion that proves false */
 };
 
 void hm_failure_decision_init(struct hm_failure_decision *decision,
@@ -102,6 +103,9 @@ void hm_failure_decision_input(struct hm_failure_decision *decision, hm_ms now,
  * with the member before. */
 bool hm_failure_decision_was_seen(const struct hm_failure_decision *decision,
                                   const struct hm_id *target);
+/* Returns true if many suspicions have recently proved false. The machines or the network are then
+ * overloaded, and an unresponsive member is more likely slow than failed. */
+bool hm_failure_decision_is_unreliable(const struct hm_failure_decision *decision, hm_ms now);
 /* Ends or prevents the grace period of a member whose process is known to have exited. The removal
  * still requires the observers' reports. Does nothing if there is no inquiry about the member. */
 void hm_failure_decision_deny_grace(struct hm_failure_decision *decision, hm_ms now,

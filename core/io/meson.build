@@ -35,6 +35,7 @@ io_sources = files(
   'transport/datagram.c',
   'transport/enroll_server.c',
   'transport/federation_client.c',
+  'transport/handshake_budget.c',
   'transport/peer_routes.c',
   'transport/port_unreachable.c',
   'transport/stream_in.c',

@@ -38,6 +38,9 @@ void hm_node_stream_down(struct hm_node *node, hm_ms now, const struct hm_addr *
                          enum hm_status why)
 {
     node->now = now;
+    if (why == HM_UNREACHABLE) {
+        hm_joining_unreachable(node);
+    }
     if (why == HM_IO || why == HM_UNREACHABLE || why == HM_BUSY) {
         hm_subsystems_stream_down(node, addr);
     } else if (why == HM_UNSEALED) {

@@ -36,6 +36,7 @@ node_sources = files(
   'control/join_reachability.c',
   'control/join_reply.c',
   'control/join_requests.c',
+  'control/join_shedding.c',
   'control/key_commands.c',
   'control/member_removal.c',
   'control/proposals.c',

@@ -34,6 +34,8 @@ struct hm_node_counter {
 #define HM_NODE_MEMORY "memory_bytes"
 /* The longest time for which the node's thread was busy without reading messages: */
 #define HM_NODE_BUSY "longest_busy_us"
+/* How long a new outgoing stream would wait until this node has time for its handshake: */
+#define HM_NODE_BACKLOG "net.backlog_ms"
 
 /* Files in the data directory:
  *
@@ -221,9 +223,9 @@ bool hm_node_knows_peer(const struct hm_node *node, const struct hm_id *id,
                         const struct hm_id *key_id);
 /* Returns true if `key_id` is the key of a trusted control node. */
 bool hm_node_is_control_key(const struct hm_node *node, const struct hm_id *key_id);
-/* Returns true if a trusted control node or an entry under `join` has this IP address. This is only
- * a hint for scheduling, and authenticates nothing. */
-bool hm_node_is_control_address(const struct hm_node *node, const struct hm_addr *addr);
+/* Returns true if a trusted control node, an entry under `join` or a server that this leader is
+ * admitting has this IP address. This is only a hint for scheduling, and authenticates nothing. */
+bool hm_node_is_priority_address(const struct hm_node *node, const struct hm_addr *addr);
 /* Checks whether a payload of HM_IO_ACTION_SEND may be sent to a process that claims to be node
  * `id` and has authenticated with `key_id` (none: no key). Call this when the payload is written,
  * not when it is queued. Returns HM_DENIED if the node may not read the payload, or HM_UNSEALED if,

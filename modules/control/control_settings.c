@@ -17,12 +17,12 @@ static const struct hm_conf_key keys[] = {
              "more hosts that run more than half of a service fail within 10 s; the leader's "
              "setting applies"},
     {"unresponsive_grace", HM_CONF_DURATION, .min = 0, .max = 600000,
-     .help =
-         "how long a node that does not respond, such as a paused virtual machine, remains a "
-         "member after its failure is detected; its instances are marked as suspect meanwhile. "
-         "A node whose process has crashed is removed immediately. By default, only a node that "
-         "was removed and rejoined without a restart gets a grace period: 4s, for 10 minutes. Any "
-         "value, including 0s, replaces that default. The leader's setting applies"},
+     .help = "how long a node that does not respond, such as a paused virtual machine, remains a "
+             "member after its failure is detected; its instances are marked as suspect meanwhile. "
+             "A node whose process has crashed is removed immediately. By default, a node that "
+             "was removed and rejoined without a restart gets a grace period: 4s, for 10 minutes. "
+             "While the cluster is overloaded, every node gets 8s. Any "
+             "value, including 0s, replaces that default. The leader's setting applies"},
 };
 
 const struct hm_conf_schema hm_control_schema = {

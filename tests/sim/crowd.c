@@ -26,9 +26,7 @@
  * counts as several datagrams. */
 #define TURN_DATAGRAMS      256u
 #define AGREEMENT_DATAGRAMS 4u
-#define TURN_HANDSHAKES     50u
 #define TURN_ACCEPTS        64u
-#define CONTROL_HANDSHAKES  4u
 #define UNKNOWN_NS          5000000u
 #define CONTROL_NS          50000000u /* for two senders */
 #define KNOWN_NS            10000000u
@@ -209,6 +207,7 @@ static void end_turn(struct crowd_node *node)
     while (crowd->outgoing.count) {
         crowd_net_send(node, crowd_queue_take(&crowd->outgoing));
     }
+    node->backlog_ms = hm_handshake_budget_end_turn(&node->handshakes);
     node->cpu_ns += node->turn_ns;
     node->longest_turn_ns = hm_max(node->longest_turn_ns, node->turn_ns);
     node->busy_until = crowd->world.now + node->turn_ns / 1000;
@@ -257,16 +256,43 @@ static void read_timed(struct crowd_node *node, enum crowd_inbox inbox, uint64_t
     }
 }
 
-static bool is_from_control_address(const struct crowd_node *node, const struct crowd_input *input)
+static bool is_from_priority_address(const struct crowd_node *node, const struct crowd_input *input)
 {
-    return hm_node_is_control_address(node->node, &input->peer->config.addr);
+    return hm_node_is_priority_address(node->node, &input->peer->config.addr);
 }
 
-static enum crowd_inbox choose_handshake_inbox(const struct crowd_node *node,
-                                               const struct crowd_input *input)
+static void queue_handshake(struct crowd_node *node, struct crowd_input *input)
 {
-    return is_from_control_address(node, input) ? CROWD_INBOX_CONTROL_HANDSHAKES
-                                                : CROWD_INBOX_HANDSHAKES;
+    input->queued_at = crowd_now(node->crowd);
+    input->has_priority = is_from_priority_address(node, input);
+    crowd_queue_add(&node->inboxes[CROWD_INBOX_HANDSHAKES], input);
+}
+
+/* The model performs both steps of an incoming handshake together. */
+static void read_handshakes(struct crowd_node *node)
+{
+    struct crowd_queue *queue = &node->inboxes[CROWD_INBOX_HANDSHAKES];
+    for (size_t left = queue->count; left > 0; left--) {
+        struct crowd_input *input = crowd_queue_take(queue);
+        enum hm_handshake_step step =
+            input->kind == CROWD_ACCEPT ? HM_HANDSHAKE_ACCEPT : HM_HANDSHAKE_CONNECT;
+        hm_ms age_ms = crowd_now(node->crowd) - input->queued_at;
+        enum hm_handshake_decision decision =
+            hm_handshake_budget_request(&node->handshakes, step, age_ms, input->has_priority);
+        if (decision == HM_HANDSHAKE_WAIT) {
+            crowd_queue_add(queue, input);
+            continue;
+        }
+        if (decision == HM_HANDSHAKE_RUN) {
+            uint64_t began_ns = read_cost_ns(node);
+            handle_input(node, input);
+            hm_handshake_budget_charge(&node->handshakes, step,
+                                       (read_cost_ns(node) - began_ns) / 1000);
+        } else {
+            crowd_net_reject(input);
+        }
+        hm_free(input);
+    }
 }
 
 static size_t count_unauthenticated(const struct crowd_queue *handshakes)
@@ -300,8 +326,7 @@ static void accept_connections(struct crowd_node *node)
     struct crowd_queue *handshakes = &node->inboxes[CROWD_INBOX_HANDSHAKES];
     size_t budget = hm_max(count_unauthenticated(handshakes) / 2, TURN_ACCEPTS);
     for (size_t i = 0; i < budget && backlog->count; i++) {
-        struct crowd_input *input = crowd_queue_take(backlog);
-        crowd_queue_add(&node->inboxes[choose_handshake_inbox(node, input)], input);
+        queue_handshake(node, crowd_queue_take(backlog));
     }
     limit_unauthenticated(handshakes);
 }
@@ -310,8 +335,7 @@ static void read_inboxes(struct crowd_node *node)
 {
     read_counted(node, CROWD_INBOX_DATAGRAMS, TURN_DATAGRAMS);
     accept_connections(node);
-    read_counted(node, CROWD_INBOX_HANDSHAKES, TURN_HANDSHAKES);
-    read_counted(node, CROWD_INBOX_CONTROL_HANDSHAKES, CONTROL_HANDSHAKES);
+    read_handshakes(node);
     read_timed(node, CROWD_INBOX_UNKNOWN, UNKNOWN_NS);
     read_timed(node, CROWD_INBOX_CONTROL, CONTROL_NS);
     read_timed(node, CROWD_INBOX_KNOWN, KNOWN_NS);
@@ -380,10 +404,11 @@ static enum crowd_inbox choose_inbox(const struct crowd_node *node, const struct
     case CROWD_ACCEPT:
         return CROWD_INBOX_BACKLOG;
     case CROWD_GREETING:
-        return choose_handshake_inbox(node, input);
+        return CROWD_INBOX_HANDSHAKES;
     case CROWD_MESSAGE:
         if (is_from_unknown_node(node, input)) {
-            return is_from_control_address(node, input) ? CROWD_INBOX_CONTROL : CROWD_INBOX_UNKNOWN;
+            return is_from_priority_address(node, input) ? CROWD_INBOX_CONTROL
+                                                         : CROWD_INBOX_UNKNOWN;
         }
         return hm_node_is_control_key(node->node, &key) ? CROWD_INBOX_CONTROL : CROWD_INBOX_KNOWN;
     default:
@@ -399,7 +424,12 @@ static void add_to_inbox(struct crowd_node *node, const struct crowd_input *inpu
         return;
     }
     size_t size = sizeof *input + input->size;
-    crowd_queue_add(&node->inboxes[inbox], memcpy(hm_resize(NULL, 1, size), input, size));
+    struct crowd_input *copy = memcpy(hm_resize(NULL, 1, size), input, size);
+    if (inbox == CROWD_INBOX_HANDSHAKES) {
+        queue_handshake(node, copy);
+    } else {
+        crowd_queue_add(&node->inboxes[inbox], copy);
+    }
     request_turn(node);
 }
 
@@ -566,10 +596,15 @@ void crowd_init(struct crowd *crowd, uint64_t seed, bool loud, uint32_t count,
         struct crowd_node *node = &crowd->nodes[slot];
         node->crowd = crowd;
         node->slot = slot;
+        node->handshakes = (struct hm_handshake_budget){.turn_us = HM_HANDSHAKE_TURN_US,
+                                                        .timeout_ms = CROWD_HANDSHAKE_MS};
+        node->backlog_counter = (struct hm_node_counter){HM_NODE_BACKLOG, &node->backlog_ms};
         node->config = (struct hm_node_config){.addr = crowd_addr(slot),
                                                .bootstrap = slot == 0,
                                                .serve_joins = true,
                                                .durable = true,
+                                               .counters = &node->backlog_counter,
+                                               .counter_count = 1,
                                                .modules = node->modules,
                                                .sections = node->sections};
         for (uint32_t control = 0; control < control_count; control++) {

@@ -8,13 +8,15 @@
 #pragma once
 
 #include "core/base/hash_index.h"
+#include "core/io/transport/handshake_budget.h"
 #include "core/node/node.h"
 #include "core/wire/message.h"
 #include "tests/sim/disk.h"
 
-#define CROWD_MS          UINT64_C(1000) /* one millisecond on the world's clock */
-#define CROWD_WALL_MS     UINT64_C(1700000000000)
-#define CROWD_MODULES_MAX 2u
+#define CROWD_MS           UINT64_C(1000) /* one millisecond on the world's clock */
+#define CROWD_WALL_MS      UINT64_C(1700000000000)
+#define CROWD_MODULES_MAX  2u
+#define CROWD_HANDSHAKE_MS 5000u /* the default timeout of the transport */
 
 /* The CPU time, in nanoseconds at one end, of the operations that the simulation omits. */
 struct crowd_costs {
@@ -53,9 +55,11 @@ struct crowd_input {
     struct crowd_node *peer; /* the sender; the receiver while the input is still outgoing */
     struct hm_id to;         /* the intended receiver of a frame; none: any node */
     bool is_brief;
-    bool is_first;   /* the receiver must first agree on a key with the sender */
-    uint64_t starts; /* the receiver's `starts`; any other process drops the input; 0: any */
-    uint64_t number; /* of a frame: the cluster in its header; of a link: its generation */
+    bool is_first;     /* the receiver must first agree on a key with the sender */
+    uint64_t starts;   /* the receiver's `starts`; any other process drops the input; 0: any */
+    uint64_t number;   /* of a frame: the cluster in its header; of a link: its generation */
+    hm_ms queued_at;   /* when a handshake began to wait */
+    bool has_priority; /* of a waiting handshake */
     union {
         struct crowd_link *link;
         crowd_call *call;
@@ -76,7 +80,6 @@ enum crowd_inbox {
     CROWD_INBOX_DATAGRAMS,
     CROWD_INBOX_BACKLOG, /* connections that wait in the kernel until they are accepted */
     CROWD_INBOX_HANDSHAKES,
-    CROWD_INBOX_CONTROL_HANDSHAKES, /* handshakes with the addresses of control nodes */
     CROWD_INBOX_UNKNOWN, /* messages of nodes that were not authorized when the message arrived */
     CROWD_INBOX_CONTROL, /* messages of control nodes */
     CROWD_INBOX_KNOWN,   /* messages of the other nodes */
@@ -100,6 +103,9 @@ struct crowd_node {
     hm_ms deadline; /* when the node wants its next tick */
     hm_ms wake_at;  /* the earliest scheduled timer event; <= deadline */
     struct crowd_queue inboxes[CROWD_INBOXES];
+    struct hm_handshake_budget handshakes;
+    uint64_t backlog_ms;
+    struct hm_node_counter backlog_counter;
 
     uint64_t turn_ns;    /* cost of the current turn so far */
     uint64_t busy_until; /* the end of the last turn */

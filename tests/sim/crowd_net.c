@@ -6,8 +6,9 @@
 #include <string.h>
 
 /* The defaults of struct hm_transport_limits. */
-#define ACCEPTED_MAX   16384u
-#define HANDSHAKE_US   (5000 * CROWD_MS) /* also the timeout for unacknowledged data */
+#define ACCEPTED_MAX 16384u
+#define HANDSHAKE_US (CROWD_HANDSHAKE_MS * CROWD_MS) /* also the timeout for unacknowledged data \
+                                                      */
 #define IDLE_US        (60000 * CROWD_MS)
 #define HOLD_AFTER_US  (1000 * CROWD_MS)
 #define BACKOFF_MIN_US (50 * CROWD_MS)

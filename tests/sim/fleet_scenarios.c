@@ -238,6 +238,16 @@ static void run_costs(void)
 
 /* ---- undisturbed operation ---- */
 
+static double servers_joined_s; /* when a server was last seen outside the cluster */
+
+static bool is_start_served(void)
+{
+    if (!ALL_SERVERS(node, node->node->phase == HM_PHASE_MEMBER)) {
+        servers_joined_s = seconds_since(0);
+    }
+    return is_all_served();
+}
+
 static void run_start(void)
 {
     struct crowd *crowd = &fleet.crowd;
@@ -248,7 +258,9 @@ static void run_start(void)
         }
     }
     run_for(START_MS);
-    report("served_s", "", START_MS / 1e3 + run_until(is_all_served, "all hosts are served"));
+    servers_joined_s = seconds_since(0);
+    report("served_s", "", START_MS / 1e3 + run_until(is_start_served, "all hosts are served"));
+    report("servers_joined_s", "", servers_joined_s);
     settle();
     report("committed_s", "", seconds_since(0));
     run_for(WATCH_MS);

@@ -30,6 +30,12 @@ class Fleet(unittest.TestCase):
         for figure in "idle_leader_ms", "small_messages", "small_leader_ms", "large_messages", "join_leader_ms":
             self.assertTrue(0 < large[figure] <= 1.3 * small[figure], (figure, small[figure], large[figure]))
 
+    def test_an_overloaded_start_takes_time_in_proportion_to_the_work(self):
+        (small_code, small), (large_code, large) = (simulate(hosts, "--slowdown", "128", "start") for hosts in (160, 320))
+        self.assertEqual((small_code, large_code), (0, 0), (small, large))
+        self.assertLess(large["start"]["served_s"], 2.5 * small["start"]["served_s"])
+        self.assertLess(large["start"]["servers_joined_s"], large["start"]["served_s"] / 2)
+
     def test_the_oracles_notice_slow_servers(self):
         runs = [simulate(40, "--slowdown", str(slowdown), "start") for slowdown in (400, 600, 1000)]
         for fault in "removals", "timeouts":

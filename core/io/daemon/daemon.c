@@ -31,7 +31,7 @@
 #define UNANSWERED_MS 10000u
 #define MEMORY_MS     1000u /* minimum interval between readings of the memory usage */
 #define BUSY_MS       100u  /* CPU time between two polls that is logged as a stall */
-#define COUNTERS_OWN  21u
+#define COUNTERS_OWN  22u
 #define COUNTERS_MAX  (COUNTERS_OWN + 2u) /* maximum number of counters, including the caller's */
 
 struct hm_daemon {
@@ -296,10 +296,10 @@ static bool is_control_key(void *context, const struct hm_id *key_id)
     return hm_node_is_control_key(daemon->node, key_id);
 }
 
-static bool is_control_address(void *context, const struct hm_addr *addr)
+static bool is_priority_address(void *context, const struct hm_addr *addr)
 {
     const struct hm_daemon *daemon = context;
-    return hm_node_is_control_address(daemon->node, addr);
+    return hm_node_is_priority_address(daemon->node, addr);
 }
 
 static bool is_impostor(void *context, const uint8_t public_key[HM_PUBLIC_KEY_BYTES])
@@ -620,6 +620,7 @@ static void name_counters(struct hm_daemon *daemon, const struct hm_node_config 
         {HM_NODE_MEMORY, &daemon->memory_bytes},
         {HM_NODE_RESERVE_USED, &disk->reserve_used},
         {HM_NODE_BUSY, &daemon->longest_busy_us},
+        {HM_NODE_BACKLOG, &net->backlog_ms},
         {"net.forged", &net->forged},
         {"net.streams_in", &net->streams_in},
         {"net.streams_in_max", &net->streams_in_max},
@@ -704,7 +705,7 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
                                                knows_sender,
                                                is_control_key,
                                                is_impostor,
-                                               is_control_address};
+                                               is_priority_address};
     *daemon = (struct hm_daemon){
         .loop = loop,
         .events = config->events,

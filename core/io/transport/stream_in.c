@@ -42,7 +42,7 @@ struct hm_in_link {
     enum hm_in_group group;
     TAILQ_ENTRY(hm_in_link) in_group;
     struct hm_addr from;
-    bool has_control_address;
+    bool has_priority;
     enum in_stage stage;
     uint64_t number;
     bool federated;                   /* the peer is in another cluster */
@@ -142,7 +142,6 @@ static bool answer_preamble(struct hm_in_link *link, const struct hm_key *key)
             link->handshake = hm_alloc(1, sizeof *link->handshake);
             randombytes_buf(link->handshake->secret, sizeof link->handshake->secret);
             hm_greeting_sign(link->handshake, transport->own, link->input.data, ours);
-            transport->signatures++;
         }
     } else {
         hm_preamble_make(key, transport->cluster, random, ours);
@@ -253,7 +252,6 @@ static bool is_from_signer(struct hm_in_link *link, struct hm_bytes payload)
         memcpy(link->peer.bytes, payload.data, sizeof link->peer);
         is_valid = hm_id_matches_key(&link->peer, &link->peer_key);
     }
-    link->transport->signatures++;
     end_handshake(link);
     return is_valid;
 }
@@ -378,7 +376,7 @@ struct budget {
 
 /* Returns the budget of the link's sender, and updates the link's group. Streams and keys are free
  * to create, so the budget is per known key; all unknown nodes share one budget, and so do all
- * other clusters. Unknown nodes at the addresses of control nodes share a separate budget. */
+ * other clusters. Unknown nodes at addresses with priority share a separate budget. */
 static struct budget budget_of_sender(struct hm_in_link *link)
 {
     const struct hm_transport_events *events = &link->transport->events;
@@ -393,7 +391,8 @@ static struct budget budget_of_sender(struct hm_in_link *link)
                       events->is_control(events->context, &sender);
     bool is_in_crowd = link->group == HM_IN_KNOWN && !is_control;
     if (link->group != HM_IN_KNOWN) {
-        sender = (struct hm_id){{[14] = link->has_control_address, [15] = link->federated}};
+        link->has_priority = hm_transport_is_priority_address(link->transport, &link->from);
+        sender = (struct hm_id){{[14] = link->has_priority, [15] = link->federated}};
     } else if (hm_id_is_none(&sender)) {
         memcpy(sender.bytes, &link->number, sizeof link->number);
     }
@@ -430,16 +429,36 @@ static void read_in_turn(struct hm_in_link *link, bool *gone)
     link->deferred_turn = has_time(turn, budget) ? 0 : turn->number;
 }
 
+/* Reads from an unauthenticated link if the budget allows that. Returns like read_once(). */
+static bool continue_handshake(struct hm_in_link *link, bool *gone)
+{
+    struct hm_transport *transport = link->transport;
+    enum hm_handshake_step step =
+        link->stage == IN_PREAMBLE ? HM_HANDSHAKE_ACCEPT : HM_HANDSHAKE_VERIFY;
+    hm_ms age_ms = hm_transport_now(transport) - link->began;
+    enum hm_handshake_decision decision =
+        hm_handshake_budget_request(&transport->handshakes, step, age_ms, link->has_priority);
+    if (decision == HM_HANDSHAKE_ABANDON) {
+        transport->counters.turned_away++;
+        *gone = true;
+    }
+    if (decision != HM_HANDSHAKE_RUN) {
+        return false;
+    }
+    uint64_t began_ns = uv_hrtime();
+    bool has_more = read_once(link, UNPROVED_BYTES, gone);
+    hm_handshake_budget_charge(&transport->handshakes, step, (uv_hrtime() - began_ns) / 1000);
+    return has_more;
+}
+
 static void on_readable(void *user, int)
 {
     struct hm_in_link *link = user;
     bool gone = false;
-    if (link->stage == IN_PROVED
-            ? link->deferred_turn == link->transport->turn.number
-            : !hm_transport_may_sign(link->transport, link->has_control_address)) {
+    if (link->stage == IN_PROVED && link->deferred_turn == link->transport->turn.number) {
         return;
     }
-    bool has_more = link->stage == IN_PROVED || read_once(link, UNPROVED_BYTES, &gone);
+    bool has_more = link->stage == IN_PROVED || continue_handshake(link, &gone);
     if (has_more && link->stage == IN_PROVED) {
         read_in_turn(link, &gone);
     }
@@ -495,7 +514,7 @@ static void add_link(struct hm_transport *transport, int fd, const struct hm_add
     struct hm_in_link *link = hm_alloc(1, sizeof *link);
     link->transport = transport;
     link->from = *from;
-    link->has_control_address = hm_transport_is_control_address(transport, from);
+    link->has_priority = hm_transport_is_priority_address(transport, from);
     link->fd = fd;
     link->began = hm_transport_now(transport);
     link->number = ++transport->last_in;

@@ -40,7 +40,7 @@ enum out_stage {
 struct hm_out_link {
     struct hm_transport *transport;
     struct hm_addr addr;
-    bool has_control_address; /* at the last connection attempt */
+    bool has_priority; /* at the last connection attempt */
     enum out_stage stage;
     uint32_t slot; /* index in hm_transport.out */
     TAILQ_ENTRY(hm_out_link) in_dirty;
@@ -358,7 +358,6 @@ static bool seal_proof(struct hm_out_link *link)
              hm_id_matches_key(&link->peer, &link->key) &&
              !hm_transport_is_impostor(transport, &handshake);
         hm_wipe(&handshake, sizeof handshake);
-        transport->signatures += 2;
     }
     struct hm_bytes receiver;
     ok = ok && (!has_queued(link) ||
@@ -370,12 +369,9 @@ static bool seal_proof(struct hm_out_link *link)
     return ok;
 }
 
-static void on_greeting(struct hm_out_link *link)
+static void read_greeting(struct hm_out_link *link)
 {
     struct hm_transport *transport = link->transport;
-    if (!hm_transport_may_sign(transport, link->has_control_address)) {
-        return;
-    }
     ssize_t got = recv(link->fd, link->peer_greeting + link->peer_greeting_size,
                        sizeof link->peer_greeting - link->peer_greeting_size, 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
@@ -406,6 +402,22 @@ static void on_greeting(struct hm_out_link *link)
     set_stage(link, OUT_UP);
     mark_dirty(link);
     transport->events.stream_up(transport->events.context, &link->addr);
+}
+
+static void on_greeting(struct hm_out_link *link)
+{
+    struct hm_handshake_budget *budget = &link->transport->handshakes;
+    hm_ms age_ms = hm_transport_now(link->transport) - link->began;
+    enum hm_handshake_decision decision =
+        hm_handshake_budget_request(budget, HM_HANDSHAKE_CONNECT, age_ms, link->has_priority);
+    if (decision == HM_HANDSHAKE_ABANDON) {
+        link->transport->counters.turned_away++;
+        close_stream(link, HM_TIMEOUT);
+    } else if (decision == HM_HANDSHAKE_RUN) {
+        uint64_t began_ns = uv_hrtime();
+        read_greeting(link);
+        hm_handshake_budget_charge(budget, HM_HANDSHAKE_CONNECT, (uv_hrtime() - began_ns) / 1000);
+    }
 }
 
 /* The peer never sends on this stream. Readable means that it has closed the stream, or sent bytes
@@ -482,7 +494,7 @@ static void connect_link(struct hm_out_link *link)
 {
     struct hm_transport *transport = link->transport;
     set_stage(link, OUT_CONNECTING);
-    link->has_control_address = hm_transport_is_control_address(transport, &link->addr);
+    link->has_priority = hm_transport_is_priority_address(transport, &link->addr);
     int error = hm_out_connect(transport, &link->addr, &link->fd);
     if (error != 0 && error != EINPROGRESS) {
         close_stream(link, error == EMFILE || error == ENFILE ? HM_BUSY : HM_UNREACHABLE);

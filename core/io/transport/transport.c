@@ -12,34 +12,20 @@
 #include <sys/resource.h>
 
 #define PAYLOAD_BYTES_MAX (HM_STREAM_PAYLOAD_BYTES_MAX - HM_STREAM_CLUSTER_BYTES)
-/* Signature operations per loop iteration; about 10 ms, including X25519. */
-#define TURN_SIGNATURES 100u
-/* Further handshake steps for control nodes, so that an election does not wait for all hosts. */
-#define RESERVE_STEPS 8u
-#define RESTORED_MS   10000u /* a clock jump this large suggests a restored VM snapshot */
+#define RESTORED_MS       10000u /* a clock jump this large suggests a restored VM snapshot */
 
 _Static_assert(PAYLOAD_BYTES_MAX >= HM_WIRE_MESSAGE_BYTES_MAX + 36, "room for an envelope");
-_Static_assert(HM_KNOWN_AGREEMENTS_MAX + HM_UNKNOWN_AGREEMENTS_MAX < TURN_SIGNATURES,
-               "datagrams leave some handshakes to streams");
 
 hm_ms hm_transport_now(const struct hm_transport *transport)
 {
     return uv_now(transport->loop);
 }
 
-bool hm_transport_may_sign(struct hm_transport *transport, bool has_control_address)
-{
-    const struct hm_peer_seal *peers = &transport->peers;
-    unsigned used = transport->signatures + peers->known_agreements + peers->unknown_agreements;
-    return used < TURN_SIGNATURES ||
-           (has_control_address && transport->reserve_steps++ < RESERVE_STEPS);
-}
-
-bool hm_transport_is_control_address(const struct hm_transport *transport,
-                                     const struct hm_addr *addr)
+bool hm_transport_is_priority_address(const struct hm_transport *transport,
+                                      const struct hm_addr *addr)
 {
     const struct hm_transport_events *events = &transport->events;
-    return events->is_control_address && events->is_control_address(events->context, addr);
+    return events->is_priority_address && events->is_priority_address(events->context, addr);
 }
 
 void hm_transport_report_progress(const struct hm_transport *transport, const struct hm_addr *addr)
@@ -109,7 +95,7 @@ static void detect_snapshot_restore(struct hm_transport *transport)
 static void on_prepare(uv_prepare_t *prepare)
 {
     struct hm_transport *transport = prepare->data;
-    transport->signatures = transport->reserve_steps = 0;
+    transport->counters.backlog_ms = hm_handshake_budget_end_turn(&transport->handshakes);
     transport->peers.known_agreements = transport->peers.unknown_agreements = 0;
     transport->turn =
         (struct hm_in_turn){transport->turn.number + 1, .priority_link = transport->turn.waiting};
@@ -183,6 +169,8 @@ struct hm_transport *hm_transport_new(uv_loop_t *loop, const struct hm_sockets *
     }
     set_limits(&transport->limits);
     transport->counters.streams_in_max = transport->limits.accepted_max;
+    transport->handshakes = (struct hm_handshake_budget){
+        .turn_us = HM_HANDSHAKE_TURN_US, .timeout_ms = transport->limits.handshake_ms};
     hm_out_init(transport);
     hm_token_hash_key(key, transport->enrollment.key_hash);
     randombytes_buf(&transport->enrollment.seed, sizeof transport->enrollment.seed);

@@ -68,9 +68,10 @@ struct hm_transport_events {
     /* Returns true if this public key's key ID belongs to another public key. No stream or
      * datagram session is then established. May be NULL. */
     bool (*is_impostor)(void *context, const uint8_t public_key[HM_PUBLIC_KEY_BYTES]);
-    /* Returns true if a control node probably has this IP address. Its handshakes, and its messages
-     * while its key is unknown, do not wait behind those of other nodes. May be NULL. */
-    bool (*is_control_address)(void *context, const struct hm_addr *addr);
+    /* Returns true if a control node or a joining server probably has this IP address. Its
+     * handshakes, and its messages while its key is unknown, do not wait behind those of other
+     * nodes. May be NULL. */
+    bool (*is_priority_address)(void *context, const struct hm_addr *addr);
 };
 
 /* The receiver of a payload. */
@@ -123,6 +124,7 @@ struct hm_transport_counters {
     uint64_t streams_in;     /* authenticated incoming streams */
     uint64_t streams_in_max; /* the limit `accepted_max` that is in effect */
     uint64_t streams_out;    /* outgoing streams that are connected or connecting */
+    uint64_t backlog_ms;     /* see hm_handshake_budget_end_turn() */
 };
 
 /* Creates a transport, which takes ownership of `sockets` and copies `events`. `limits` may be

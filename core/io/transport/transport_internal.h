@@ -5,6 +5,7 @@
 #include "core/crypto/enroll_frames.h"
 #include "core/crypto/peer_seal.h"
 #include "core/io/os/loop_handles.h"
+#include "core/io/transport/handshake_budget.h"
 #include "core/io/transport/transport.h"
 
 #include <sys/queue.h>
@@ -115,10 +116,9 @@ struct hm_transport {
     struct hm_key federation; /* key for traffic with other clusters; zero: none */
     struct hm_id self;        /* node id */
     const struct hm_node_key
-        *own;               /* NULL: streams are not signed, and datagrams are shared frames */
-    struct hm_id signer;    /* see hm_transport_signer */
-    unsigned signatures;    /* signatures made or verified in this loop iteration */
-    unsigned reserve_steps; /* handshake steps of this iteration beyond its budget */
+        *own;            /* NULL: streams are not signed, and datagrams are shared frames */
+    struct hm_id signer; /* see hm_transport_signer */
+    struct hm_handshake_budget handshakes;
     struct hm_cluster_request *cluster_requests;
     uint64_t cluster;
     struct hm_sockets sockets;
@@ -159,12 +159,8 @@ struct hm_transport {
 };
 
 hm_ms hm_transport_now(const struct hm_transport *transport);
-/* Returns true if this loop iteration has budget left for a handshake. Otherwise the handshake
- * waits, so that probes are still answered. A handshake with the address of a control node can also
- * take a step from a small reserve. */
-bool hm_transport_may_sign(struct hm_transport *transport, bool has_control_address);
-bool hm_transport_is_control_address(const struct hm_transport *transport,
-                                     const struct hm_addr *addr);
+bool hm_transport_is_priority_address(const struct hm_transport *transport,
+                                      const struct hm_addr *addr);
 /* Reports stream_progress. */
 void hm_transport_report_progress(const struct hm_transport *transport, const struct hm_addr *addr);
 

@@ -3,6 +3,7 @@
 #include "core/node/control/join_requests.h"
 #include "core/node/cluster_repair/cluster_repair.h"
 #include "core/node/control/cluster_bootstrap.h"
+#include "core/node/control/join_shedding.h"
 #include "core/node/control/key_commands.h"
 #include "core/node/control/proposals.h"
 #include "core/node/runtime/io_queue.h"
@@ -16,8 +17,9 @@
 
 #include <stdio.h>
 
-#define HOPS_MAX  3u
-#define BATCH_MAX 1024u
+#define HOPS_MAX 3u
+/* A host that lags by 1,000 events needs a new digest (feeds.c), so a batch is much smaller. */
+#define BATCH_MAX 256u
 /* A joiner that has not retried for this long has stopped, or got a response from another node. */
 #define RETENTION_MS 10000u
 /* If more joiners are waiting, their future observers do not probe them. A network partition has
@@ -50,6 +52,7 @@ struct hm_join_requests {
     uint64_t batch; /* number of the last batch */
     hm_ms flush_at; /* when to propose the next batch; HM_NEVER: no join is waiting */
     struct hm_join_batch join_batch;
+    struct hm_join_shedding shedding;
     hm_ms reach_at;           /* when to retry the joiners that were not reached yet */
     struct hm_peer requester; /* the leader that last asked this node to probe a joiner */
     /* This node's old address, while this node is the only voter and checks whether it is a
@@ -250,7 +253,10 @@ static bool try_joiner(struct hm_node *node, struct hm_waiting_join *waiting)
         plan_flush(node);
         return true;
     }
-    refuse_unreached(node, waiting, result);
+    /* An overloaded leader may have missed the responses. The joiner's retry repeats the test. */
+    if (!hm_join_requests_is_overloaded(node)) {
+        refuse_unreached(node, waiting, result);
+    }
     drop_waiting(joins, waiting);
     return false;
 }
@@ -696,6 +702,10 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
         return;
     }
     hm_moved_voters_note(node, request->sender, &request->from, join);
+    if (node->carries_state &&
+        !hm_join_shedding_accepts(node, &node->join_requests->shedding, join)) {
+        return;
+    }
     /* A leader that is no longer a member still admits other nodes, because no other node could. */
     bool serves =
         node->phase == HM_PHASE_MEMBER ||
@@ -748,6 +758,24 @@ static void free_joins(struct hm_node *node)
 {
     drop_joins(node);
     hm_free(node->join_requests->items);
+    hm_join_shedding_fini(&node->join_requests->shedding);
+}
+
+/* Joining servers have priority only on the leader, so they cannot delay an election. */
+bool hm_node_is_priority_address(const struct hm_node *node, const struct hm_addr *addr)
+{
+    if (hm_node_is_leader(node) &&
+        hm_join_shedding_awaits_server(&node->join_requests->shedding, node->now, addr)) {
+        return true;
+    }
+    return HM_FIND(hm_trust_nodes(node), hm_trust_count(node), one,
+                   one->control && hm_addr_same_ip(&one->addr, addr)) ||
+           HM_FIND(node->config.join, node->config.join_count, one, hm_addr_same_ip(one, addr));
+}
+
+bool hm_join_requests_is_overloaded(const struct hm_node *node)
+{
+    return hm_join_shedding_is_overloaded(&node->join_requests->shedding, node->now);
 }
 
 struct hm_former_address *hm_join_requests_former_address(struct hm_node *node)

@@ -5,6 +5,7 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/node/cluster_repair/cluster_repair.h"
+#include "core/node/control/join_requests.h"
 #include "core/node/control/member_removal_internal.h"
 #include "core/node/control/proposals.h"
 #include "core/node/runtime/io_queue.h"
@@ -22,6 +23,7 @@
 #define STOP_REMOVAL_MS 60000u /* time for the removal after the grace period has ended */
 
 #define AUTOMATIC_GRACE_MS 4000u /* for a member that has paused recently */
+#define OVERLOAD_GRACE_MS  8000u /* for all members, while the cluster is overloaded */
 
 #define RELEASE_EVERY_MS  500u
 #define RELEASE_AGAIN_MS  50u /* after a request, which may have released only one batch */
@@ -87,6 +89,11 @@ static hm_ms choose_grace_ms(void *context, const struct hm_id *id)
     const struct hm_node *node = context;
     if (node->config.has_unresponsive_grace) {
         return node->config.unresponsive_grace_ms;
+    }
+    /* Each false removal would add two events and a join to the load. */
+    if (hm_join_requests_is_overloaded(node) ||
+        hm_failure_decision_is_unreliable(&node->member_removal->decision, node->now)) {
+        return OVERLOAD_GRACE_MS;
     }
     uint64_t time_ms = hm_participant_time(node->control.log, node->now);
     bool has_paused = hm_pause_history_has_paused(&node->member_removal->pauses, id, time_ms);

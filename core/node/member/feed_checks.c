@@ -157,12 +157,16 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
     node->feed_checks->silent = 0;
     node->feed_checks->repeat_at = 0;
     count_lag(check, range);
-    if (check->ahead == LAGGING_CHECKS_MAX || !hm_feed_agrees(feed, range)) {
-        hm_io_queue_log(
-            node, HM_LOG_WARN, "invalid events",
-            "feed=%s reason=\"the events differ from the control plane's events: a machine is "
-            "compromised\" next=\"resynchronizing, and trusting only control nodes for an hour\"",
-            range->feed == HM_FEED_STATE ? "state" : "members");
+    bool differs = !hm_feed_agrees(feed, range);
+    if (check->ahead == LAGGING_CHECKS_MAX || differs) {
+        hm_io_queue_log(node, HM_LOG_WARN, "invalid events",
+                        "feed=%s reason=\"%s\" next=\"resynchronizing, and trusting only control "
+                        "nodes for an hour\"",
+                        range->feed == HM_FEED_STATE ? "state" : "members",
+                        differs ? "the events differ from the control plane's events: its data was "
+                                  "rolled back, or a machine is compromised"
+                                : "the control plane lacks events that this node has received: the "
+                                  "control plane lags, or its data was rolled back");
         reload_state(node);
         return;
     }

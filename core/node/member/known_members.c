@@ -425,12 +425,14 @@ void hm_known_members_schedule_refresh(struct hm_node *node, hm_ms later)
     bool is_planned = slices->fresh_at != HM_NEVER && (later || !slices->fresh_can_wait);
     if (!node->is_control && !is_planned && node->phase == HM_PHASE_MEMBER) {
         slices->fresh_tries = 0;
+        slices->first_call = 0;
         slices->fresh_can_wait = later > 0;
         slices->fresh_at = node->now + later + hm_random_below(&node->random, later + 1);
     }
 }
 
-bool hm_known_members_is_digest_stale(struct hm_node *node, const struct hm_joined *digest)
+bool hm_known_members_is_digest_stale(struct hm_node *node, const struct hm_joined *digest,
+                                      uint64_t last_call)
 {
     struct hm_known_members *slices = node->known_members;
     struct hm_feed_position ours = hm_feed_current_position(&node->feeds[HM_FEED_MEMBERS]);
@@ -449,16 +451,25 @@ bool hm_known_members_is_digest_stale(struct hm_node *node, const struct hm_join
         slices->fresh_tries = 0;
         return true;
     }
-    slices->stale_digests_since =
-        slices->stale_digests_since ? slices->stale_digests_since : node->now;
+    if (!slices->stale_digests_since) {
+        slices->stale_digests_since = node->now;
+        slices->disputed_position = ours;
+        slices->disputed_call = last_call;
+    }
     if (!digest->is_complete || node->now < slices->stale_digests_since + CATCH_UP_MS) {
         return true;
     }
+    if (!hm_feed_is_ahead(slices->disputed_position, digest->members_feed_position)) {
+        return false; /* the events were valid, and gossip has overtaken the digest again */
+    }
+    if (digest->call <= slices->disputed_call) {
+        return true; /* the digest may have been made before those events */
+    }
     node->distrusts_members_until = node->now + DISTRUST_MS;
-    hm_io_queue_log(
-        node, HM_LOG_WARN, "invalid events of members",
-        "reason=\"the control plane has no record of the events: a machine is compromised\" "
-        "next=\"ignoring events from hosts for an hour\"");
+    hm_io_queue_log(node, HM_LOG_WARN, "invalid events of members",
+                    "reason=\"a control node lacks events that this node has received: the control "
+                    "node lags, or its data was rolled back\" "
+                    "next=\"ignoring events from hosts for an hour\"");
     return false;
 }
 

@@ -33,8 +33,10 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sen
 void hm_known_members_schedule_refresh(struct hm_node *node, hm_ms later);
 /* Returns true if the digest must be ignored because it is older than this node's view. That
  * applies only for a few seconds, while the control nodes catch up. After that, this node
- * concludes that it has received invalid events, and accepts the digest. */
-bool hm_known_members_is_digest_stale(struct hm_node *node, const struct hm_joined *digest);
+ * accepts the digest. It concludes that it has received invalid events only if the digest lacks
+ * events that this node had before it sent the request. `last_call` is hm_joining_last_call(). */
+bool hm_known_members_is_digest_stale(struct hm_node *node, const struct hm_joined *digest,
+                                      uint64_t last_call);
 /* Returns true if the partial view has changed, and the subsystem has not processed the change yet.
  */
 bool hm_known_members_has_changes(const struct hm_node *node);

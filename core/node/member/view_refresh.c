@@ -120,9 +120,13 @@ static void tick_fresh_slice(struct hm_node *node)
     }
     hm_ms wait = uses_long_interval ? REFRESH_SLOW_RETRY_MS : REFRESH_RETRY_MS;
     node->known_members->fresh_at = node->now + wait + hm_random_below(&node->random, wait);
+    node->known_members->fresh_at += hm_peers_spread_retry(node, node->known_members->fresh_tries);
     if (hm_trust_pick_control(node, &control)) {
         control = hm_moved_voters_locate(node, &control);
         node->known_members->fresh_call = hm_joining_send(node, &control);
+        if (!node->known_members->first_call) {
+            node->known_members->first_call = node->known_members->fresh_call;
+        }
     }
 }
 
@@ -155,9 +159,11 @@ static bool knows_members(const struct hm_node *node, const struct hm_joined *di
  * config again. */
 bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest)
 {
-    /* A control node responds to a forwarded join by requesting a new, direct join. */
-    bool is_later = digest->call > node->known_members->fresh_call &&
-                    hm_joining_is_own_call(node, digest->call);
+    /* A control node responds to a forwarded join by requesting a new, direct join. A slow
+     * control node responds to an attempt after this node has made the next attempt. */
+    uint64_t first_call = node->known_members->first_call ? node->known_members->first_call
+                                                          : node->known_members->fresh_call;
+    bool is_later = digest->call >= first_call && hm_joining_is_own_call(node, digest->call);
     /* Other nodes can trigger joins from this node, and each response would replace all members. */
     bool is_unsolicited = node->known_members->fresh_can_wait &&
                           node->known_members->answered_call == node->known_members->fresh_call;
@@ -167,7 +173,7 @@ bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *dig
     bool is_usable = digest->status == HM_OK && digest->is_complete &&
                      digest->cluster == node->cluster && digest->generation == node->generation;
     if (!wants_digest || !is_response || !is_usable ||
-        hm_known_members_is_digest_stale(node, digest)) {
+        hm_known_members_is_digest_stale(node, digest, hm_joining_last_call(node))) {
         return false;
     }
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);

@@ -6,6 +6,7 @@
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/consumer/state_cache.h"
 #include "core/node/control/cluster_bootstrap.h"
+#include "core/node/control/join_requests.h"
 #include "core/node/control/member_removal.h"
 #include "core/node/control/recovery.h"
 #include "core/node/host/local_services.h"
@@ -176,6 +177,11 @@ static bool describe_warning(struct hm_node *node, char *text, size_t size, unsi
                  hm_member_removal_holds_brake(node) ? " until another node has joined" : "");
     } else if (hm_lost_voters_text(node, lost, sizeof lost)) {
         snprintf(text, size, "healthy, but %s", lost);
+    } else if (hm_join_requests_is_overloaded(node)) {
+        snprintf(text, size,
+                 "healthy, but %s is overloaded, so hosts must wait to join. They retry "
+                 "automatically. If this lasts, give this node more CPU time or a faster disk",
+                 hm_node_is_leader(node) ? "the leader" : "this node");
     } else if (hm_feed_checks_are_silent(node)) {
         snprintf(text, size,
                  "healthy, but no control node responds, so this node may miss changes. Possible "

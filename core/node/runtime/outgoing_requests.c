@@ -176,6 +176,12 @@ static bool send_ordered_call(struct hm_node *node, struct hm_call *call)
     return true;
 }
 
+/* Calls with a deadline are not delayed, because a user or a module waits for them. */
+static hm_ms spread_retry(struct hm_node *node, const struct hm_call *call)
+{
+    return call->deadline == HM_NEVER ? hm_peers_spread_retry(node, call->attempt) : 0;
+}
+
 /* Sends a call to a control node or to a node with the required role, and picks a different node
  * on each attempt. A control node handles its own submits locally, because it knows best whether
  * there is a leader. */
@@ -208,14 +214,14 @@ static void send_call(struct hm_node *node, struct hm_call *call)
     call->peer = to;
     call->attempt++;
     hm_ms wait = HM_RETRY_STEP_MS * call->attempt;
-    wait = hm_min(wait, RETRY_MAX_MS);
+    wait = hm_min(wait, RETRY_MAX_MS) + spread_retry(node, call);
     hm_calls_try_at(&node->calls, call, is_submit(node, call) ? node->now + wait : HM_NEVER);
 }
 
 static void retry_sooner(struct hm_node *node, struct hm_call *call, hm_ms wait)
 {
     if (call->attempt < FAST_TRIES) {
-        hm_calls_try_sooner(&node->calls, call, node->now + wait);
+        hm_calls_try_sooner(&node->calls, call, node->now + wait + spread_retry(node, call));
     }
 }
 

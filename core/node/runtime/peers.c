@@ -6,6 +6,19 @@
 
 #include <stdio.h>
 
+#define SPREAD_MEMBERS       100u /* a smaller cluster cannot overload its control nodes with retries */
+#define SPREAD_DOUBLINGS_MAX 5u
+#define SPREAD_FIRST_MS      4u /* for each SPREAD_MEMBERS members */
+
+hm_ms hm_peers_spread_retry(struct hm_node *node, uint32_t attempt)
+{
+    hm_ms first_ms = hm_min(node->view->total, UINT16_MAX) / SPREAD_MEMBERS * SPREAD_FIRST_MS;
+    if (first_ms == 0 || node->carries_state) {
+        return 0;
+    }
+    return hm_random_below(&node->random, first_ms << hm_min(attempt, SPREAD_DOUBLINGS_MAX));
+}
+
 struct hm_member hm_peers_own_member(const struct hm_node *node, struct hm_label *roles)
 {
     struct hm_member member = {.id = node->id,

@@ -58,3 +58,8 @@ struct hm_other_voters hm_peers_other_voters(const struct hm_node *node, const s
 /* Returns true if the other voters have no quorum on their own, and stores the refusal in `out`. */
 bool hm_peers_lack_quorum(const struct hm_other_voters *others, bool leaves,
                           struct hm_outcome *out);
+
+/* Returns a random addition, in milliseconds, to the delay after attempt number `attempt` of a
+ * request to the control plane. The addition grows with the attempts and with the cluster, so that
+ * all hosts together retry at a bounded rate. Returns 0 on servers and in small clusters. */
+hm_ms hm_peers_spread_retry(struct hm_node *node, uint32_t attempt);

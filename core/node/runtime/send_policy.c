@@ -97,13 +97,6 @@ bool hm_node_is_control_key(const struct hm_node *node, const struct hm_id *key_
     return hm_trust_is_control(node, key_id);
 }
 
-bool hm_node_is_control_address(const struct hm_node *node, const struct hm_addr *addr)
-{
-    return HM_FIND(hm_trust_nodes(node), hm_trust_count(node), one,
-                   one->control && hm_addr_same_ip(&one->addr, addr)) ||
-           HM_FIND(node->config.join, node->config.join_count, one, hm_addr_same_ip(one, addr));
-}
-
 enum hm_status hm_node_authorize_receiver(const struct hm_node *node, const struct hm_id *id,
                                           const struct hm_id *key_id, struct hm_bytes payload)
 {

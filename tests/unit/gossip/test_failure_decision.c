@@ -412,3 +412,25 @@ TEST(test_a_mass_failure_causes_few_further_messages_and_inquiries, begin, end)
     hm_failure_decision_tick(decision, world->now + 2100);
     assert_int_equal(decision->count, count - 100 + 30);
 }
+
+static void refute_suspicions(struct world *world, size_t count, hm_ms gap_ms)
+{
+    for (size_t i = 0; i < count; i++) {
+        report_failed_probe(world, 19, 20);
+        for (size_t observer = 12; observer < 20; observer++) {
+            report(world, observer, 20, false);
+        }
+        pass(world, gap_ms);
+    }
+}
+
+TEST(test_only_frequent_false_suspicions_indicate_an_overload, begin, end)
+{
+    struct world *world = *test_state;
+    refute_suspicions(world, 100, 500);
+    assert_false(hm_failure_decision_is_unreliable(&world->verdict, world->now));
+    refute_suspicions(world, 200, 100);
+    assert_true(hm_failure_decision_is_unreliable(&world->verdict, world->now));
+    pass(world, 30000);
+    assert_false(hm_failure_decision_is_unreliable(&world->verdict, world->now));
+}

@@ -19,6 +19,7 @@ unit_tests += [
   ['node_leave', files('test_node_leave.c'), [node_cluster]],
   ['node_phase', files('test_node_phase.c'), [node_cluster]],
   ['node_required', files('test_node_required.c'), [node_cluster]],
+  ['overload', files('test_overload.c'), [node_cluster]],
   ['permissions', files('test_permissions.c'), [node_cluster]],
   ['policy', files('test_policy.c', 'policy_matrix.c'), [node_cluster, wire_random]],
   ['quotas', files('test_quotas.c'), [node_cluster]],

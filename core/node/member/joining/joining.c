@@ -37,6 +37,9 @@
 #define APPLY_MS         10u    /* interval for checking whether the log is applied */
 #define PROVED_MS        5000u  /* how long a trusted control node's reason takes precedence */
 #define WANTED_MAX       32u
+/* An overloaded leader ignores joins (join_shedding.h), and must still read them. A host's backoff
+ * therefore grows to this fraction of the time for which the cluster has been silent. */
+#define SILENCE_PER_BACKOFF 16u
 
 struct hm_joining {
     hm_ms request_at;
@@ -61,11 +64,13 @@ struct hm_joining {
     bool is_queued;
     /* A member that may have been removed sends one join, and remains a member meanwhile. */
     bool joins_once;
-    hm_ms began_at;       /* when this node started joining */
-    hm_ms silent_since;   /* no join has been answered since this time */
-    bool by_datagram;     /* a member has reached this node over UDP since `silent_since` */
-    bool by_stream;       /* a member has reached this node over TCP since `silent_since` */
-    bool connects;        /* this node has connected to a node with the same cluster key */
+    hm_ms began_at;     /* when this node started joining */
+    hm_ms silent_since; /* no join has been answered since this time */
+    bool by_datagram;   /* a member has reached this node over UDP since `silent_since` */
+    bool by_stream;     /* a member has reached this node over TCP since `silent_since` */
+    bool connects;      /* this node has connected to a node with the same cluster key */
+    /* Since when this node has been connected without a response; 0: a node was unreachable. */
+    hm_ms ignored_since;
     struct hm_buf why;    /* reason for the last rejection; empty: no response yet */
     const char *obstacle; /* the reason as a keyword; NULL: there is no keyword */
     bool is_revoked;      /* the reason is a revocation that a trusted control node has reported */
@@ -112,6 +117,7 @@ void hm_joining_begin(struct hm_node *node)
     joining->is_revoked = false;
     joining->is_clone = false;
     joining->is_queued = false;
+    joining->ignored_since = 0;
     hm_buf_clear(&joining->why);
 }
 
@@ -135,6 +141,11 @@ static uint64_t next_call(struct hm_node *node)
         joining->last_call = joining->calls_before;
     }
     return ++joining->last_call;
+}
+
+uint64_t hm_joining_last_call(const struct hm_node *node)
+{
+    return node->joining->last_call;
 }
 
 bool hm_joining_is_own_call(const struct hm_node *node, uint64_t call)
@@ -395,7 +406,7 @@ void hm_joining_unsealed(struct hm_node *node, const struct hm_addr *addr)
     }
     snprintf(text, sizeof text,
              "%s accepts connections but does not respond: either its cluster has another key than "
-             "this node (key %08x), or that node is hung",
+             "this node (key %08x), or that node is hung or overloaded",
              HM_ADDR_TEXT(addr), node->config.key_id);
     keep_reason(node, hm_bytes_of_text(text), other_key);
 }
@@ -415,6 +426,14 @@ static void note_reason(struct hm_node *node, enum hm_status status, struct hm_b
 void hm_joining_connected(struct hm_node *node)
 {
     node->joining->connects = true;
+    if (!node->joining->ignored_since) {
+        node->joining->ignored_since = node->now;
+    }
+}
+
+void hm_joining_unreachable(struct hm_node *node)
+{
+    node->joining->ignored_since = 0;
 }
 
 /* Diagnoses a missing response. Responses to a join arrive over TCP, at this node's advertised
@@ -430,16 +449,17 @@ static void explain_silence(struct hm_node *node)
         node->now < joining->silent_since + (joining->by_datagram ? 1 : 3) * SILENT_MS) {
         return;
     }
-    snprintf(text, sizeof text,
-             joining->by_datagram
-                 ? "members can reach this node over UDP, but no response arrives on TCP port %u "
-                   "(%s): no control node is running, or a firewall blocks the port"
-             : joining->by_stream
-                 ? "the control plane can reach this node over TCP, but no datagram arrives on UDP "
-                   "port %u (%s): open the firewall port"
-                 : "this node can reach the cluster, but no response arrives on port %u (%s): no "
-                   "control node is running, or a firewall blocks UDP and TCP on that port",
-             node->config.addr.port, HM_ADDR_TEXT(&node->config.addr));
+    snprintf(
+        text, sizeof text,
+        joining->by_datagram
+            ? "members can reach this node over UDP, but no response arrives on TCP port %u "
+              "(%s): the control nodes are down or overloaded, or a firewall blocks the port"
+        : joining->by_stream
+            ? "the control plane can reach this node over TCP, but no datagram arrives on UDP "
+              "port %u (%s): open the firewall port"
+            : "this node can reach the cluster, but no response arrives on port %u (%s): the "
+              "control nodes are down or overloaded, or a firewall blocks UDP and TCP on that port",
+        node->config.addr.port, HM_ADDR_TEXT(&node->config.addr));
     note_reason(node, HM_UNREACHABLE, hm_bytes_of_text(text),
                 !is_reached          ? "udp, tcp"
                 : joining->by_stream ? "udp"
@@ -462,6 +482,8 @@ void hm_joining_on_reach(struct hm_node *node, const struct hm_sender *sender,
     hm_cluster_bootstrap_on_cluster_seen(node, &sender->peer.addr);
     node->joining->by_datagram = node->joining->by_datagram || !stream;
     node->joining->by_stream = node->joining->by_stream || stream;
+    /* The leader has read the join. If a response to its probes is lost, only a retry helps. */
+    end_queued_backoff(node);
     hm_io_queue_send(node, &sender->peer, &HM_MSG(reached, .call = call, .stream = stream));
 }
 
@@ -530,6 +552,19 @@ static bool may_resume_membership(struct hm_node *node)
     return true;
 }
 
+static hm_ms choose_backoff_max(const struct hm_node *node)
+{
+    const struct hm_joining *joining = node->joining;
+    if (node->carries_state) {
+        return BACKOFF_MAX_MS; /* servers are few, and must join first */
+    }
+    if (joining->is_queued) {
+        return QUEUED_MAX_MS;
+    }
+    hm_ms ignored_ms = joining->ignored_since ? node->now - joining->ignored_since : 0;
+    return hm_min(hm_max(ignored_ms / SILENCE_PER_BACKOFF, BACKOFF_MAX_MS), QUEUED_MAX_MS / 2);
+}
+
 static void tick_joining(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
@@ -581,8 +616,7 @@ static void tick_joining(struct hm_node *node)
     }
     hm_ms wait = joining->backoff_ms + hm_random_below(&node->random, joining->backoff_ms);
     joining->request_at = node->now + wait;
-    joining->backoff_ms =
-        hm_min(2 * joining->backoff_ms, joining->is_queued ? QUEUED_MAX_MS : BACKOFF_MAX_MS);
+    joining->backoff_ms = hm_min(2 * joining->backoff_ms, choose_backoff_max(node));
     /* Until every address under `join` has been tried once, wait at most 1 s, regardless of the
      * backoff. */
     if (joining->request_at > node->now + ANSWER_MS && joining->next < node->config.join_count) {
@@ -803,10 +837,12 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
     node->joining->by_datagram = false;
     node->joining->by_stream = false;
     node->joining->connects = false;
+    node->joining->ignored_since = node->now;
     end_queued_backoff(node);
     bool is_admission = digest->status == HM_OK && digest->cluster == node->cluster;
     if (digest->status == HM_NOT_READY || is_of_before(node, digest) ||
-        (is_admission && hm_known_members_is_digest_stale(node, digest))) {
+        (is_admission &&
+         hm_known_members_is_digest_stale(node, digest, node->joining->last_call))) {
         record_refusal_reason(node, sender, digest->status ? HM_NOT_READY : HM_OK,
                               digest->status ? digest->reason : (struct hm_bytes){0}, false);
         schedule_next_join(node);

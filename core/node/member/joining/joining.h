@@ -46,6 +46,8 @@ void hm_joining_become_member(struct hm_node *node);
 void hm_joining_on_member(struct hm_node *node, const struct hm_peer *member);
 /* Records that a node on another machine, with the same cluster key, has accepted a connection. */
 void hm_joining_connected(struct hm_node *node);
+/* Records that a connection was refused or has timed out, so a node is down rather than busy. */
+void hm_joining_unreachable(struct hm_node *node);
 /* Records that the node at this address accepts connections but answers no frames. That node has
  * another cluster key, or is hung. */
 void hm_joining_unsealed(struct hm_node *node, const struct hm_addr *addr);
@@ -62,3 +64,5 @@ void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr);
 /* Returns the keyword for a join that was rejected with this status, or NULL if the condition is
  * transient. */
 const char *hm_joining_obstacle_of(uint16_t status);
+/* Returns the call id of the latest join, or 0. Later joins have higher ids. */
+uint64_t hm_joining_last_call(const struct hm_node *node);

@@ -384,6 +384,49 @@ TEST(test_a_flood_of_handshakes_takes_many_turns)
     world_fini(&world);
 }
 
+/* The budget allows no step. The clock is not awaited: a shorter timeout has the same
+ * effect as a longer wait. */
+TEST(test_a_handshake_that_has_waited_too_long_is_not_signed)
+{
+    static struct call calls[40];
+    struct world world;
+    begin(&world, &(struct hm_transport_limits){.handshake_ms = GUARD_MS});
+    struct hm_transport *transport = world.b.transport;
+    transport->handshakes.turn_us = 0;
+    HM_EACH(calls, HM_COUNT(calls), call) {
+        dial(&world, call);
+    }
+    UNTIL(&world,
+          transport->handshakes.usage[HM_HANDSHAKE_ACCEPT].waiting_count == HM_COUNT(calls));
+    assert_int_equal(counters_of(&world.b)->turned_away, 0);
+    transport->handshakes.timeout_ms = 0;
+    UNTIL(&world, counters_of(&world.b)->turned_away == HM_COUNT(calls));
+    HM_EACH(calls, HM_COUNT(calls), call) {
+        uint8_t byte;
+        assert_true(recv(call->fd, &byte, 1, MSG_DONTWAIT) <= 0);
+        close(call->fd);
+    }
+    world_fini(&world);
+}
+
+TEST(test_incoming_handshakes_neither_delay_outgoing_handshakes_nor_count_as_backlog)
+{
+    struct hm_handshake_budget budget = {.turn_us = 10000, .timeout_ms = 5000};
+    for (enum hm_handshake_step last = 0; last < HM_HANDSHAKE_STEPS; last++) {
+        for (enum hm_handshake_step step = 0; step <= last; step++) {
+            assert_int_equal(hm_handshake_budget_request(&budget, step, 0, false),
+                             HM_HANDSHAKE_RUN);
+            hm_handshake_budget_charge(&budget, step, 20000);
+            for (int i = 0; i < 50; i++) {
+                assert_int_equal(hm_handshake_budget_request(&budget, step, 0, false),
+                                 HM_HANDSHAKE_WAIT);
+            }
+        }
+        assert_int_equal(hm_handshake_budget_end_turn(&budget),
+                         last == HM_HANDSHAKE_CONNECT ? 50 * 20 : 0);
+    }
+}
+
 static bool is_any_address(void *, const struct hm_addr *)
 {
     return true;
@@ -400,7 +443,8 @@ TEST(test_the_handshake_of_a_control_node_does_not_wait_for_hosts)
     HM_EACH(calls, HM_COUNT(calls), call) {
         open_call(&world, call, &intruder);
     }
-    world.b.transport->events.is_control_address = is_any_address;
+    world.b.transport->handshakes.turn_us = UINT64_MAX; /* only the number of steps is limited */
+    world.b.transport->events.is_priority_address = is_any_address;
     open_call(&world, &control, &alice);
     uv_run(&world.loop, UV_RUN_NOWAIT); /* empties the kernel's list of ready sockets */
     HM_EACH(calls, HM_COUNT(calls), call) {
