@@ -63,6 +63,7 @@ node_sources = files(
   'member/feed_checks.c',
   'member/feeds.c',
   'member/generation_change.c',
+  'member/joining/join_advice.c',
   'member/joining/join_tokens.c',
   'member/joining/joining.c',
   'member/known_members.c',

@@ -10,6 +10,7 @@
 #include "core/node/control/join_requests.h"
 #include "core/node/control/proposals.h"
 #include "core/node/control/recovery.h"
+#include "core/node/member/joining/join_advice.h"
 #include "core/node/member/known_members.h"
 #include "core/node/member/user_events.h"
 #include "core/node/runtime/data_directory.h"
@@ -21,7 +22,6 @@
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/roles.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/authorization.h"
 #include "core/wire/legacy_phrases.h"
 #include "core/wire/limits.h"
 #include "core/wire/node_conditions.h"
@@ -700,55 +700,6 @@ static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *
     }
 }
 
-/* Appends instructions for authorizing this node: with a token, or as the nginx instance of its
- * machine. Returns the instructions as conditions. */
-static unsigned advise_token(const struct hm_node *node, bool needs_new_key, struct hm_buf *out)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_message endorsement;
-    struct hm_name machine;
-    if (!needs_new_key && hm_authorization_is_nginx_name(&node->config.name, &machine) &&
-        hm_message_decode_only(hm_trust_endorsement(node), HM_MSG_signed_endorsement, &arena,
-                               &endorsement) == HM_OK &&
-        endorsement.signed_endorsement.endorsement.kind == HM_ENDORSEMENT_NGINX) {
-        hm_buf_printf(out, ". On a control node, run `hivemind allow %s nginx`", machine.text);
-        return HM_NODE_NEEDS_ALLOW;
-    }
-    hm_buf_printf(out, ". Run `hivemind token create --name %s` on a control node, then ",
-                  node->config.name.text);
-    if (node->config.token_file) {
-        hm_buf_printf(out, "write the token to %s%s and restart this node", node->config.token_file,
-                      needs_new_key ? ", delete " HM_NODE_KEY_FILE " in the data directory," : "");
-        return HM_NODE_NEEDS_TOKEN;
-    }
-    hm_buf_printf(out, "run `hivemind join TOKEN` here, or %sset `token_file`",
-                  needs_new_key ? "delete " HM_NODE_KEY_FILE " in the data directory and " : "");
-    return HM_NODE_NEEDS_TOKEN | HM_NODE_NEEDS_JOIN;
-}
-
-/* Returns the advice for a rejected join that depends only on the status, or an empty string. */
-static const char *advice_for(enum hm_status status)
-{
-    switch (status) {
-    case HM_BAD_CONFIG:
-        return ". Restore that name in the configuration. To rename the machine, then run "
-               "`hivemind join --rename NEW TOKEN`";
-    case HM_NAME_TAKEN:
-        /* The default node name is the host name up to the first dot, which two machines can
-         * share. */
-        return "; if that is a different machine, give this node a unique name: set `name: NAME` "
-               "in its configuration (nginx: `name NAME;`)";
-    case HM_EXISTS:
-        return "; this node joins when that member leaves or fails";
-    case HM_STALE:
-        return "; start this node with an empty data directory";
-    case HM_WRONG_FEATURE:
-        return ": upgrade it";
-    default:
-        return "";
-    }
-}
-
 /* Stores the reason why another node did not admit this node. The suggested commands are
  * generated locally, based on the status. See hm_key_commands_admit(). `is_rejection`: the reason
  * is the decision about a join, and is logged. */
@@ -778,13 +729,13 @@ static void record_refusal_reason(struct hm_node *node, const struct hm_sender *
     hm_buf_append_text(&why, why.size || status == HM_OK ? "" : hm_status_text(status));
     unsigned conditions = status == HM_REMOVED ? HM_NODE_IS_UNAUTHORIZED : 0;
     if (status == HM_REMOVED || status == HM_CONFLICT) {
-        conditions |= advise_token(node, is_revoked, &why);
+        conditions |= hm_join_advice_append_token(node, is_revoked, &why);
     } else if (is_clone) {
         hm_buf_append_text(&why, "; on a clone, run `hivemind join --move --name NEW TOKEN` to "
                                  "generate new keys for the daemon and nginx");
     } else if (is_rejection && (is_proved || status != HM_STALE)) {
         /* Only a control node may cause the advice to discard data. */
-        hm_buf_append_text(&why, advice_for(status));
+        hm_buf_append_text(&why, hm_join_advice_for_status(status));
         conditions |= status == HM_WRONG_FEATURE ? HM_NODE_NEEDS_UPGRADE : 0;
     }
     if (is_rejection) {
