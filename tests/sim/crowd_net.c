@@ -7,8 +7,8 @@
 
 /* The defaults of struct hm_transport_limits. */
 #define ACCEPTED_MAX 16384u
-#define HANDSHAKE_US (CROWD_HANDSHAKE_MS * CROWD_MS) /* also the timeout for unacknowledged data \
-                                                      */
+/* Also the timeout for unacknowledged data. */
+#define HANDSHAKE_US   (CROWD_HANDSHAKE_MS * CROWD_MS)
 #define IDLE_US        (60000 * CROWD_MS)
 #define HOLD_AFTER_US  (1000 * CROWD_MS)
 #define BACKOFF_MIN_US (50 * CROWD_MS)
