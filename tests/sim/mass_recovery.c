@@ -56,6 +56,7 @@ static void configure(struct crowd_node *node, bool old)
 {
     crowd_add_role(node, &roles[node->slot < CONTROLS ? 0 : node->slot < FIRST_HOST ? 1 : 2], NULL);
     node->config.removal_brake_ms = 1;
+    node->config.has_unresponsive_grace = true; /* an automatic period could hide a false removal */
     node->config.feature = old ? HM_FEATURE_LEVEL : HM_FEATURE_LEVEL + 1;
 }
 
@@ -117,6 +118,24 @@ static uint32_t count_followers(const struct crowd *crowd, uint64_t generation)
         count += node->runs && hm_node_generation(node->node) == generation;
     }
     return count;
+}
+
+/* Returns true if a host suspects a running host. Probes must work across generations. */
+static bool has_false_suspicion(const struct crowd *crowd)
+{
+    HM_EACH(crowd->nodes + FIRST_HOST, crowd->count - FIRST_HOST, host) {
+        if (!host->runs) {
+            continue;
+        }
+        HM_EACH(host->node->swim.members, host->node->swim.count, member) {
+            uint32_t slot = crowd_slot(&member->peer.addr);
+            if (member->state == HM_SWIM_STATE_SUSPECT && slot >= FIRST_HOST &&
+                crowd->nodes[slot].runs) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 static void begin(struct crowd *crowd)
@@ -216,6 +235,8 @@ static void watch(struct crowd *crowd, uint32_t survivor, bool restores)
         } else if (crowd_now(crowd) < begun + GRACE_MS &&
                    count_unresponsive(crowd, survivor) < unresponsive) {
             sim_fail(world, "an unresponsive host was removed during its grace period");
+        } else if (!followed && has_false_suspicion(crowd)) {
+            sim_fail(world, "a running host is suspected");
         } else if (!followed && follow == living) {
             followed = crowd_now(crowd) - begun;
             sim_trace(world, "all %u hosts follow after %u ms", living, (unsigned)followed);
