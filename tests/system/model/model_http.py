@@ -86,6 +86,8 @@ class Application:
                 connection.sendall(f"HTTP/1.1 {status}\r\nContent-Length: 0\r\nCache-Control: {caching}\r\n"
                                    f"X-Host: {self.endpoint[0]}\r\nX-Port: {self.endpoint[1]}\r\nX-Scheme: {scheme}\r\n"
                                    f"X-Path: {path}\r\nX-Prefix: {headers.get('x-forwarded-prefix', '')}\r\n\r\n".encode())
+                if headers.get("connection") == "close":
+                    return
 
 
 class Response(typing.NamedTuple):

@@ -46,7 +46,7 @@ def compare(what, actual, expected):
 def compare_response(proxy, request, response, expectation):
     what = f"nginx {proxy.name}: {request}"
     pool = expectation.pool
-    if exemptions.may_be_cached(request) and response.headers.get("x-cache") == "HIT" and pool and (pool.site or pool.state.instances(pool.service)):
+    if exemptions.may_be_cached(request) and response.headers.get("x-cache") == "HIT" and expectation.uses_cache:
         return
     ensure(response.status in expectation.statuses, f"{what}: got {response}, expected {expectation.statuses}")
     if response.status == 308:

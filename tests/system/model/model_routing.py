@@ -29,6 +29,7 @@ class Expectation:
     path: str = ""  # as the backend receives it
     prefix: str = ""  # X-Forwarded-Prefix
     location: str = ""
+    uses_cache: bool = False
 
     @property
     def is_denied(self):
@@ -202,6 +203,7 @@ class Router:
         pool = self.select_pool(site, route, request.preview)
         instances, may_fail = pool.candidates()
         statuses |= ({200} if instances else set()) | ({502} if may_fail else set())
+        uses_cache = bool(pool.site or pool.instances) or site in self.declared and not route.allowlist
         if route and route.strip:
-            return Expectation(statuses, pool, path[len(route.prefix):] or "/", route.prefix)
-        return Expectation(statuses, pool, request.path if pool.site else path)
+            return Expectation(statuses, pool, path[len(route.prefix):] or "/", route.prefix, uses_cache=uses_cache)
+        return Expectation(statuses, pool, request.path if pool.site else path, uses_cache=uses_cache)
