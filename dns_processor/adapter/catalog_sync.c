@@ -394,7 +394,10 @@ static hm_ms follow_deadline(const struct hm_dns *dns)
 {
     bool composes =
         dns->synthesis.has_room && !hm_dns_rebuild_queue_is_empty(&dns->synthesis.queue);
-    return composes ? 0 : dns->complete ? HM_NEVER : dns->catalog_sync->complete_at;
+    if (composes) {
+        return 0;
+    }
+    return dns->complete ? HM_NEVER : dns->catalog_sync->complete_at;
 }
 
 static void tick_catalog_sync(struct hm_dns *dns, hm_ms now)
@@ -438,18 +441,27 @@ static size_t count_unhealthy(const struct hm_dns *dns)
     for (const struct hm_name *at; (at = hm_module_next_service(dns->ctx, &cursor)) != NULL;) {
         struct service_health health = {0};
         hm_module_instances(dns->ctx, at, note_health, &health);
-        unhealthy += health.has_served && !health.has_healthy;
+        if (health.has_served && !health.has_healthy) {
+            unhealthy++;
+        }
     }
     return unhealthy;
 }
 
+static const char *describe_completeness(const struct hm_dns *dns)
+{
+    if (dns->catalog_sync->stale) {
+        return "no: stale";
+    }
+    if (dns->catalog_sync->answers) {
+        return "yes";
+    }
+    return dns->catalog_sync->ended ? "no: fenced" : "no";
+}
+
 static void report_status_fields(struct hm_dns *dns)
 {
-    hm_module_status_field(dns->ctx, "dns.complete", "%s",
-                           dns->catalog_sync->stale     ? "no: stale"
-                           : dns->catalog_sync->answers ? "yes"
-                           : dns->catalog_sync->ended   ? "no: fenced"
-                                                        : "no");
+    hm_module_status_field(dns->ctx, "dns.complete", "%s", describe_completeness(dns));
     if (hm_dns_catalog_sync_is_rebuilding(dns) ||
         !hm_dns_rebuild_queue_is_empty(&dns->synthesis.queue)) {
         hm_module_status_field(dns->ctx, "dns.behind",

@@ -412,7 +412,9 @@ bool hm_dns_cluster_has(struct hm_module_ctx *ctx, const struct hm_dns_view *vie
                         const char *name)
 {
     struct hm_dns_view served = hm_dns_cluster_view(ctx);
-    view = view ? view : &served;
+    if (!view) {
+        view = &served;
+    }
     struct hm_dns_walk walk = hm_dns_walk(hm_module_records(ctx), HM_SCOPE_VHOSTS, NULL);
     struct hm_name owner;
     char full_name[2 * HM_DNS_NAME_TEXT_BYTES];

@@ -107,7 +107,9 @@ static struct hm_dns_walk walk_role(const struct hm_records *records, const stru
     struct hm_dns_walk walk = {records, hm_scope_of_role(role->text, HM_DNS_SCOPE_SUFFIX), zone, 0};
     struct hm_bytes key = hm_dns_zone_key(&arena, zone, first);
     walk.next_index = hm_module_records_after(records, &walk.scope, key);
-    walk.next_index -= hm_module_find_record(records, &walk.scope, key) != NULL;
+    if (hm_module_find_record(records, &walk.scope, key)) {
+        walk.next_index--;
+    }
     return walk;
 }
 
@@ -229,7 +231,9 @@ static void fail_over(const struct hm_records *records, const char *zone,
         if (has_same_addresses(answer, &sets)) {
             return;
         }
-        first = first.count ? first : sets;
+        if (first.count == 0) {
+            first = sets;
+        }
     }
     if (first.count) {
         hm_dns_static_merge(&first, answer);

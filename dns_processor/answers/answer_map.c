@@ -110,7 +110,9 @@ static const struct hm_dns_node *find_hiding(const struct hm_dns_node *node)
     while (at.size > node->zone->name.size) {
         at = hm_dns_name_parent(at);
         const struct hm_dns_node *above = find_node(node->zone->map, at);
-        highest = hm_dns_node_find_set(above, HM_DNS_DNAME) ? above : highest;
+        if (hm_dns_node_find_set(above, HM_DNS_DNAME)) {
+            highest = above;
+        }
     }
     return highest != node && names_server(node) ? node : highest;
 }
@@ -551,7 +553,9 @@ static uint8_t number_of(struct hm_dns_zone_numbers *numbers, const struct hm_dn
 
 void hm_dns_map_number_zones(struct hm_dns_map *map, struct hm_dns_zone_numbers *numbers)
 {
-    numbers->count = numbers->count ? numbers->count : HM_DNS_ZONE_FIRST;
+    if (numbers->count == 0) {
+        numbers->count = HM_DNS_ZONE_FIRST;
+    }
     for (size_t i = 0; i < map->zone_count; i++) {
         map->zones[i]->number = number_of(numbers, &map->zones[i]->name);
     }

@@ -393,7 +393,10 @@ bool hm_dns_writer_wait(struct hm_dns_writer *writer, uint64_t order, uint32_t m
 
 bool hm_dns_writer_is_done(struct hm_dns_writer *writer)
 {
-    uint32_t extra_wait_ms = hm_dns_writer_wait(writer, writer->waited_for, 0) ? EXTRA_WAIT_MS : 0;
-    writer->waited_for = extra_wait_ms ? writer->last : writer->waited_for;
+    uint32_t extra_wait_ms = 0;
+    if (hm_dns_writer_wait(writer, writer->waited_for, 0)) {
+        extra_wait_ms = EXTRA_WAIT_MS;
+        writer->waited_for = writer->last;
+    }
     return hm_dns_writer_wait(writer, writer->last, extra_wait_ms);
 }

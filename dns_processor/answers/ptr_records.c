@@ -49,7 +49,9 @@ struct hm_dns_set hm_dns_ptr_set(struct hm_dns_build *build,
             count++;
         }
     }
-    count = members ? members : count;
+    if (members > 0) {
+        count = members;
+    }
     struct hm_dns_set set = {.type = HM_DNS_PTR, .ttl = forward->config.settings.ttl_host};
     HM_SORT(targets, count, compare_targets);
     HM_EACH(targets, count, target) {

@@ -56,9 +56,13 @@ const struct hm_dns_tag_filter *hm_dns_build_find_tag_filter(const struct hm_dns
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
     struct hm_dns_zone_binding created =
         zone ? build->created[hm_dns_zone_index(zone)] : (struct hm_dns_zone_binding){0};
-    return created.forward   ? &created.forward->config.tag_filter
-           : created.reverse ? &build->forward[created.reverse->owner].config.tag_filter
-                             : &all;
+    if (created.forward) {
+        return &created.forward->config.tag_filter;
+    }
+    if (created.reverse) {
+        return &build->forward[created.reverse->owner].config.tag_filter;
+    }
+    return &all;
 }
 
 /* Returns the label at index `skipped`, or an empty name if the label is invalid. */
@@ -188,7 +192,9 @@ static bool collect_vhost(struct hm_dns_build *build, const struct hm_dns_forwar
     if (is_proxied) {
         targets->instance_count = 0;
     }
-    targets->address_count = seen ? targets->address_count : 0;
+    if (!seen) {
+        targets->address_count = 0;
+    }
     return seen;
 }
 
@@ -595,10 +601,13 @@ static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_for
                                         &sets[count]);
     }
     bool added = merge_with_static(build, forward, forward->zone, name, sets, count, exists);
-    *holder = added         ? HM_DNS_HOLDER_RECORDS
-              : !exists     ? HM_DNS_HOLDER_NONE
-              : service > 0 ? HM_DNS_HOLDER_SERVICE
-                            : HM_DNS_HOLDER_HOST;
+    if (added) {
+        *holder = HM_DNS_HOLDER_RECORDS;
+    } else if (exists) {
+        *holder = service > 0 ? HM_DNS_HOLDER_SERVICE : HM_DNS_HOLDER_HOST;
+    } else {
+        *holder = HM_DNS_HOLDER_NONE;
+    }
     return true;
 }
 
@@ -611,10 +620,10 @@ static bool gather_host_alone(struct hm_dns_build *build, const struct hm_dns_fo
     enum hm_dns_sources sources = forward->config.sources;
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_static_records own;
-    bool is_free = forward->config.host_names && sources != HM_DNS_SOURCES_RECORDS &&
-                   hm_dns_name_labels_before(name, &forward->name) == 1 &&
-                   hm_name_is_label(&label) && !hm_name_is_special(hm_name_bytes(&label)) &&
-                   !hm_dns_build_reserves(build, name) &&
+    bool has_short_names = forward->config.host_names && sources != HM_DNS_SOURCES_RECORDS;
+    bool is_short_name = has_short_names && hm_dns_name_labels_before(name, &forward->name) == 1 &&
+                         hm_name_is_label(&label) && !hm_name_is_special(hm_name_bytes(&label));
+    bool is_free = is_short_name && !hm_dns_build_reserves(build, name) &&
                    (sources == HM_DNS_SOURCES_CLUSTER ||
                     !collect_static(build, &forward->name, name, &arena, &own));
     hm_dns_targets_clear(&build->targets);
@@ -675,9 +684,12 @@ enum hm_dns_holder hm_dns_compose_reverse(struct hm_dns_build *build,
     if (hm_dns_name_address(name, &addr)) {
         sets[0] = hm_dns_ptr_set(build, forward, &addr);
     }
-    size_t count = sets[0].count > 0;
+    size_t count = sets[0].count > 0 ? 1 : 0;
     compose_cut(build, reverse->zone, name);
     bool added = merge_with_static(build, forward, reverse->zone, name, sets, count,
                                    count || hm_dns_name_equal(name, &reverse->name));
-    return added ? HM_DNS_HOLDER_RECORDS : count ? HM_DNS_HOLDER_HOST : HM_DNS_HOLDER_NONE;
+    if (added) {
+        return HM_DNS_HOLDER_RECORDS;
+    }
+    return count ? HM_DNS_HOLDER_HOST : HM_DNS_HOLDER_NONE;
 }

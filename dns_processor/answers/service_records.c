@@ -12,9 +12,14 @@
 
 static uint32_t ttl_of(const struct hm_zone_settings *settings, enum hm_dns_holder holder)
 {
-    return holder == HM_DNS_HOLDER_HOST         ? settings->ttl_host
-           : holder == HM_DNS_HOLDER_NAMESERVER ? settings->ttl_zone
-                                                : settings->ttl_service;
+    switch (holder) {
+    case HM_DNS_HOLDER_HOST:
+        return settings->ttl_host;
+    case HM_DNS_HOLDER_NAMESERVER:
+        return settings->ttl_zone;
+    default:
+        return settings->ttl_service;
+    }
 }
 
 /* The sort key of an address has these bytes: the family, the IP address, and `suspect`. */
@@ -22,9 +27,13 @@ static uint32_t ttl_of(const struct hm_zone_settings *settings, enum hm_dns_hold
 
 static uint8_t key_byte(const struct hm_dns_address *address, size_t at)
 {
-    return at == 0              ? address->addr.family
-           : at < KEY_BYTES - 1 ? address->addr.ip[at - 1]
-                                : address->suspect;
+    if (at == 0) {
+        return address->addr.family;
+    }
+    if (at < KEY_BYTES - 1) {
+        return address->addr.ip[at - 1];
+    }
+    return address->suspect;
 }
 
 /* Sorts the addresses by one byte of their key, and retains the order of equal bytes. */
@@ -105,7 +114,9 @@ size_t hm_dns_targets_address_sets(struct hm_dns_targets *targets,
             .type = types[i], .ttl = ttl_of(settings, holder), .max = settings->max_answers};
         add_addresses(targets, set, false);
         add_addresses(targets, set, true);
-        filled += set->count > 0;
+        if (set->count > 0) {
+            filled++;
+        }
     }
     return filled;
 }
@@ -148,7 +159,9 @@ static bool weighs_for_haproxy(const struct hm_dns_targets *targets)
 static uint16_t srv_weight(const struct hm_dns_instance *instance, bool for_haproxy)
 {
     uint32_t weight = hm_min(instance->weight, UINT16_MAX);
-    weight = for_haproxy && weight ? weight * 256 / WEIGHT_UNIT - 1 : weight;
+    if (for_haproxy && weight) {
+        weight = weight * 256 / WEIGHT_UNIT - 1;
+    }
     return (uint16_t)(weight ? weight : 1);
 }
 

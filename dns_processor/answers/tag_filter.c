@@ -105,7 +105,9 @@ bool hm_dns_tag_filter_parse(struct hm_bytes value, struct hm_dns_tag_filter *ou
             return false;
         }
         read.count++;
-        size += end != NULL;
+        if (end) {
+            size++;
+        }
         value = (struct hm_bytes){value.data + size, value.size - size};
     }
     if (value.size || read.count == 0) {

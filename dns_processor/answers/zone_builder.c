@@ -210,7 +210,9 @@ static void limit_ttls(struct hm_dns_zone_config *config)
 {
     uint32_t *ttls[] = {&config->settings.ttl_service, &config->settings.ttl_host,
                         &config->settings.ttl_zone, &config->settings.ttl_negative};
-    config->max_ttl = config->max_ttl ? config->max_ttl : UINT32_MAX;
+    if (config->max_ttl == 0) {
+        config->max_ttl = UINT32_MAX;
+    }
     for (size_t i = 0; i < HM_COUNT(ttls); i++) {
         *ttls[i] = hm_min(*ttls[i], config->max_ttl);
     }

@@ -242,7 +242,9 @@ int hm_dns_command_print_shadowed(struct hm_cli *cli, const char *zone)
     struct hm_dns_batch batch = {.cli = cli};
     memcpy(batch.zone, zone, strlen(zone) + 1);
     int code = hm_dns_command_names(cli, zone, collect_any_name, &batch);
-    code = code == EXIT_OK ? hm_dns_batch_send(&batch, &batch.existing, true) : code;
+    if (code == EXIT_OK) {
+        code = hm_dns_batch_send(&batch, &batch.existing, true);
+    }
     if (code == EXIT_OK && batch.existing.count) {
         HM_EACH(batch.existing.items, batch.existing.count, item) {
             hm_dns_name_list_add(&batch.resulting, item->name, 0, item->records);

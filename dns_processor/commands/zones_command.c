@@ -78,15 +78,18 @@ static void table_transfers(struct hm_cli *cli, const json_t *transfers)
     json_array_foreach(transfers, i, entry) {
         const json_t *serial = json_object_get(entry, "serial");
         const char *from = hm_json_text_at(entry, "from");
+        const char *to = hm_json_text_at(entry, "to");
         const char *state = hm_json_text_at(entry, "state");
         const char *problem = hm_json_text_at(entry, "problem");
         hm_cli_cell(cli, "%s", hm_json_text_at(entry, "zone"));
         hm_cli_cell(cli, "%s", hm_json_text_at(entry, "node"));
-        hm_cli_cell(cli, "%s%s",
-                    *from                           ? "from "
-                    : *hm_json_text_at(entry, "to") ? "to "
-                                                    : "",
-                    *from ? from : hm_json_text_at(entry, "to"));
+        if (*from) {
+            hm_cli_cell(cli, "from %s", from);
+        } else if (*to) {
+            hm_cli_cell(cli, "to %s", to);
+        } else {
+            hm_cli_cell(cli, "%s", "");
+        }
         if (serial) {
             hm_cli_cell(cli, "%llu", (unsigned long long)json_integer_value(serial));
         } else {
@@ -236,7 +239,9 @@ bool hm_dns_command_zone(struct hm_cli *cli, size_t argument_index, char out[HM_
     char text[HM_DNS_NAME_TEXT_BYTES];
     struct hm_dns_name parsed;
     const char *word = hm_cli_arg(cli, argument_index);
-    name = name ? name : &parsed;
+    if (!name) {
+        name = &parsed;
+    }
     if (hm_dns_name_parse(word, name) != HM_OK || name->size == 1 ||
         strlen(hm_dns_name_format(name, text)) > HM_DOMAIN_MAX) {
         (void)hm_cli_usage_error(

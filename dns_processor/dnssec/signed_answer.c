@@ -125,7 +125,9 @@ static void append_soa(struct answer_builder *answering, bool negative, uint16_t
     uint32_t ttl;
     struct hm_bytes soa = hm_dns_image_soa(answering->zone, &ttl);
     const struct hm_dns_image_name *apex = hm_dns_image_top(answering->zone);
-    ttl = negative ? hm_dns_soa_negative_ttl(soa, ttl) : ttl;
+    if (negative) {
+        ttl = hm_dns_soa_negative_ttl(soa, ttl);
+    }
     append_record(answering, answering->apex, HM_DNS_SOA, ttl, soa, count);
     append_signatures(answering, apex, answering->apex, HM_DNS_SOA, ttl, count);
 }
@@ -175,7 +177,9 @@ static void add_proof(struct answer_builder *answering, const struct hm_dns_imag
     }
     HM_ASSERT(answering->proof_count < PROOFS_MAX);
     answering->proofs[answering->proof_count] = at;
-    answering->proof_count += at != NULL;
+    if (at) {
+        answering->proof_count++;
+    }
 }
 
 /* Adds the proof for a name: its own NSEC record, or the previous name's NSEC record, which
@@ -345,8 +349,10 @@ static void append_addresses(struct answer_builder *answering)
                            &answering->reply->additional_count);
             }
         }
-        if (!(answering->cut && hm_dns_name_is_within(target, answering->cut->name))) {
-            *answering->reply = answering->reply->truncated ? before : *answering->reply;
+        bool is_required_glue =
+            answering->cut && hm_dns_name_is_within(target, answering->cut->name);
+        if (!is_required_glue && answering->reply->truncated) {
+            *answering->reply = before;
         }
     }
 }
@@ -457,9 +463,13 @@ static enum lookup_result answer_missing(struct answer_builder *answering, struc
     }
     enum lookup_result next = wildcard.at ? answer_from(answering, wildcard.at) : NO_DATA;
     if (next == NO_DATA && answering->online) {
-        answering->denial = wildcard.at ? types_of(wildcard.at)
-                            : found     ? (struct hm_bytes){no_types, sizeof no_types}
-                                        : (struct hm_bytes){no_name, sizeof no_name};
+        if (wildcard.at) {
+            answering->denial = types_of(wildcard.at);
+        } else if (found) {
+            answering->denial = (struct hm_bytes){no_types, sizeof no_types};
+        } else {
+            answering->denial = (struct hm_bytes){no_name, sizeof no_name};
+        }
     } else if (next == NO_DATA && answering->query->dnssec_ok) {
         prove_wildcard(answering, above, wildcard.at);
     }

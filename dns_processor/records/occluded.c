@@ -8,9 +8,16 @@
 static bool is_allowed_at_zone_cut(const struct hm_dns_zone_records *records,
                                    const struct hm_dns_name *name, uint16_t type, bool is_below)
 {
-    bool is_address = type == HM_DNS_A || type == HM_DNS_AAAA;
-    return (!is_below && (type == HM_DNS_NS || type == HM_DNS_DS)) ||
-           (is_address && (!records->is_server || records->is_server(records->context, name)));
+    switch (type) {
+    case HM_DNS_NS:
+    case HM_DNS_DS:
+        return !is_below;
+    case HM_DNS_A:
+    case HM_DNS_AAAA:
+        return !records->is_server || records->is_server(records->context, name);
+    default:
+        return false;
+    }
 }
 
 bool hm_dns_is_occluded(const struct hm_dns_zone_records *records, const struct hm_dns_name *zone,

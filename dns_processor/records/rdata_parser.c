@@ -33,7 +33,9 @@ int64_t hm_dns_parse_time(const char *word)
         if (sum > TTL_MAX || (*word && !unit)) {
             return -1;
         }
-        word += unit != NULL;
+        if (unit) {
+            word++;
+        }
     } while (*word);
     return sum;
 }
@@ -62,7 +64,9 @@ static int64_t parse_decimal(const char **at, int32_t scale)
     size_t size = strspn(*at, "0123456789.");
     double number = strtod(*at, &end);
     bool is_valid = size > 0 && end == *at + size && number < 1e9;
-    end += scale == 100 && (*end | 0x20) == 'm';
+    if (scale == 100 && (*end | 0x20) == 'm') {
+        end++;
+    }
     is_valid = is_valid && ends_word(*end);
     *at = end + strspn(end, " \t");
     return is_valid ? (int64_t)(number * scale + 0.5) : -1;
@@ -81,7 +85,9 @@ static bool parse_angle(const char **at, const char *sides, struct hm_buf *out)
         angle += number;
     }
     const char *side = **at ? strchr(sides, **at & ~0x20) : NULL;
-    *at += side != NULL;
+    if (side) {
+        (*at)++;
+    }
     *at += strspn(*at, " \t");
     hm_dns_put32(hm_buf_extend(out, 4), (uint32_t)(0x80000000 + (side == sides ? angle : -angle)));
     return side != NULL;
@@ -466,9 +472,14 @@ bool hm_dns_parse_data(uint16_t type, const struct hm_dns_name *origin, bool typ
     if (type == 0) {
         return false;
     }
-    bool is_parsed = strncmp(parser.at, "\\#", 2) == 0 ? parse_generic(&parser)
-                     : type == LDNS_RR_TYPE_IPSECKEY   ? parse_ipseckey(&parser)
-                                                       : parse_fields(&parser, type);
+    bool is_parsed;
+    if (strncmp(parser.at, "\\#", 2) == 0) {
+        is_parsed = parse_generic(&parser);
+    } else if (type == LDNS_RR_TYPE_IPSECKEY) {
+        is_parsed = parse_ipseckey(&parser);
+    } else {
+        is_parsed = parse_fields(&parser, type);
+    }
     if (!is_parsed || *parser.at != '\0') {
         out->size = start;
         return false;

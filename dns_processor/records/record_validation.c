@@ -53,7 +53,9 @@ static bool is_made_of(struct hm_bytes data, const char *parts)
 static bool skip_bracket(struct hm_bytes text, size_t *at)
 {
     size_t i = *at;
-    i += i < text.size && text.data[i] == '^';
+    if (i < text.size && text.data[i] == '^') {
+        i++;
+    }
     for (size_t first = i; i < text.size; i++) {
         uint8_t byte = text.data[i];
         if (byte == ']' && i > first) {
@@ -84,7 +86,9 @@ static bool skip_bounds(struct hm_bytes text, size_t *at)
         for (; i < text.size && isdigit(text.data[i]) && number <= 255; i++) {
             number = number * 10 + (unsigned)(text.data[i] - '0');
         }
-        bounds[n] = i > start ? number : bounds[n];
+        if (i > start) {
+            bounds[n] = number;
+        }
         if (i == text.size || (n == 0 && i == start)) {
             return false;
         }
@@ -131,8 +135,12 @@ static int count_groups(struct hm_bytes text)
         if (lacks_operand || is_unbalanced || !skip_token_rest(text, byte, &i)) {
             return -1;
         }
-        groups += byte == '(';
-        open += (byte == '(') - (byte == ')');
+        if (byte == '(') {
+            groups++;
+            open++;
+        } else if (byte == ')') {
+            open--;
+        }
         is_empty = byte == '(' || byte == '|';
         is_atom = !repeats && !is_empty && byte != '^' && byte != '$';
     }
@@ -156,8 +164,11 @@ static bool is_substitution(struct hm_bytes text)
             ends[found++] = i;
         } else if (text.data[i] == '\\' && ++i < text.size && found == 1 && isdigit(text.data[i])) {
             int group = text.data[i] - '0';
-            groups_used =
-                group == 0 || group > groups_used ? (group ? group : INT32_MAX) : groups_used;
+            if (group == 0) {
+                groups_used = INT32_MAX; /* no expression has a group 0 */
+            } else if (group > groups_used) {
+                groups_used = group;
+            }
         }
     }
     size_t flags = text.size - ends[1] - 1;
@@ -306,7 +317,12 @@ static bool is_apl(struct hm_bytes data)
     while (data.size >= 4) {
         unsigned family = hm_dns_get16(data.data);
         size_t size = data.data[3] & 127;
-        unsigned bits = family == 1 ? 32 : family == 2 ? 128 : 0;
+        unsigned bits = 0;
+        if (family == 1) { /* IPv4 */
+            bits = 32;
+        } else if (family == 2) { /* IPv6 */
+            bits = 128;
+        }
         if (data.data[2] > bits || size > bits / 8 || size > data.size - 4 ||
             (size > 0 && data.data[3 + size] == 0)) {
             return false;
@@ -335,9 +351,11 @@ static bool is_gpos(struct hm_bytes data)
         size_t points = 0;
         for (size_t i = 1; i <= data.data[0]; i++) {
             bool is_sign = i == 1 && data.data[i] == '-';
-            digits += isdigit(data.data[i]) != 0;
-            points += data.data[i] == '.';
-            if (!is_sign && !isdigit(data.data[i]) && data.data[i] != '.') {
+            if (isdigit(data.data[i])) {
+                digits++;
+            } else if (data.data[i] == '.') {
+                points++;
+            } else if (!is_sign) {
                 return false;
             }
         }

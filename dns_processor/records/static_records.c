@@ -17,8 +17,17 @@
 
 bool hm_dns_static_accepts(uint16_t type)
 {
-    return type != 0 && type != HM_DNS_SOA && type != HM_DNS_OPT && type != HM_DNS_RRSIG &&
-           type != HM_DNS_NSEC && type != HM_DNS_NSEC3 && !hm_dns_type_is_meta(type);
+    switch (type) {
+    case 0:
+    case HM_DNS_SOA:
+    case HM_DNS_OPT:
+    case HM_DNS_RRSIG:
+    case HM_DNS_NSEC:
+    case HM_DNS_NSEC3:
+        return false;
+    default:
+        return !hm_dns_type_is_meta(type);
+    }
 }
 
 bool hm_dns_static_finds_addresses(uint16_t type, uint16_t *offset)
@@ -60,10 +69,16 @@ static size_t scan_string(const uint8_t *at, size_t left)
  * field. */
 static size_t scan_field(char part, uint8_t *at, size_t left)
 {
-    return part == 'n'                     ? normalize_name(at, left)
-           : strchr("tTw", part)           ? scan_string(at, left)
-           : strchr(TRAILING_FIELDS, part) ? left
-                                           : hm_dns_field_size(part);
+    if (part == 'n') {
+        return normalize_name(at, left);
+    }
+    if (strchr("tTw", part)) {
+        return scan_string(at, left);
+    }
+    if (strchr(TRAILING_FIELDS, part)) {
+        return left;
+    }
+    return hm_dns_field_size(part);
 }
 
 bool hm_dns_static_check(uint16_t type, uint8_t *rdata, size_t size)
@@ -77,14 +92,20 @@ bool hm_dns_static_check(uint16_t type, uint8_t *rdata, size_t size)
     if (!known || size > UINT16_MAX) {
         return size <= UINT16_MAX;
     }
-    rdata = rdata ? rdata : &nothing;
-    for (const char *part = known->parts; *part; part += *part != 'T' || at == size) {
+    if (!rdata) {
+        rdata = &nothing;
+    }
+    for (const char *part = known->parts; *part;) {
         size_t left = size - at;
         size_t taken = scan_field(*part, rdata + at, left);
         if ((taken == 0 && !strchr(TRAILING_FIELDS, *part)) || taken > left) {
             return false;
         }
         at += taken;
+        bool field_repeats = *part == 'T' && at != size;
+        if (!field_repeats) {
+            part++;
+        }
     }
     return at == size;
 }
@@ -134,7 +155,9 @@ bool hm_dns_static_read(struct hm_bytes value, struct hm_arena *arena,
             set->rdata[j] = hm_dns_static_get(&in, arena, set->type);
         }
     }
-    out->count = hm_wire_is_read(&in) ? out->count : 0;
+    if (!hm_wire_is_read(&in)) {
+        out->count = 0;
+    }
     return out->count > 0;
 }
 
@@ -192,9 +215,10 @@ void hm_dns_static_merge(struct hm_dns_static_records *own,
     bool alone = hm_dns_static_find(own, HM_DNS_CNAME);
     for (uint32_t i = 0; i < later->count && !alone; i++) {
         const struct hm_dns_static_set *from = &later->sets[i];
-        bool stays_out =
-            (from->type == HM_DNS_CNAME && own->count > 0) || hm_dns_static_find(own, from->type) ||
-            (own->has_role_addresses && (from->type == HM_DNS_A || from->type == HM_DNS_AAAA));
+        bool is_address = from->type == HM_DNS_A || from->type == HM_DNS_AAAA;
+        bool is_conflicting_alias = from->type == HM_DNS_CNAME && own->count > 0;
+        bool stays_out = is_conflicting_alias || hm_dns_static_find(own, from->type) ||
+                         (own->has_role_addresses && is_address);
         struct hm_dns_static_set *set = stays_out ? NULL : add_set(own, from->type);
         if (set) {
             *set = *from;
@@ -207,7 +231,9 @@ bool hm_dns_static_add(struct hm_dns_static_records *own, struct hm_arena *arena
                        uint32_t ttl, struct hm_bytes rdata)
 {
     struct hm_dns_static_set *set = hm_dns_static_find(own, type);
-    set = set ? set : add_set(own, type);
+    if (!set) {
+        set = add_set(own, type);
+    }
     if (!set) {
         return false;
     }

@@ -22,7 +22,19 @@ struct hm_dns_content_record {
  * which belong to the keys or the serial of the previous server. */
 static bool has_signature(uint16_t type)
 {
-    return (type >= 46 && type <= 51 && type != 49) || type == 59 || type == 60 || type == 63;
+    switch (type) {
+    case HM_DNS_RRSIG:
+    case HM_DNS_NSEC:
+    case HM_DNS_DNSKEY:
+    case HM_DNS_NSEC3:
+    case HM_DNS_NSEC3PARAM:
+    case HM_DNS_CDS:
+    case HM_DNS_CDNSKEY:
+    case 63: /* ZONEMD */
+        return true;
+    default:
+        return false;
+    }
 }
 
 /* Returns true if `name` is ZONE.ZONE. Cloudflare's exports omit the trailing dot from the owner
@@ -113,10 +125,15 @@ void hm_dns_content_add_record(void *context, const struct hm_dns_file_record *r
     bool same = before && hm_bytes_equal(before->name, hm_bytes_of_text(text));
     content->has_dname = content->has_dname || record->type == HM_DNS_DNAME;
     content->is_alias = content->is_alias || (is_apex && record->type == HM_DNS_DNAME);
-    content->addresses += is_address;
-    content->external_target_count +=
-        hm_dns_static_leaves_zone(&content->zone, &record->name, record->type, record->rdata);
-    content->shortened += record->ttl > HM_DNS_STATIC_TTL_MAX;
+    if (is_address) {
+        content->addresses++;
+    }
+    if (hm_dns_static_leaves_zone(&content->zone, &record->name, record->type, record->rdata)) {
+        content->external_target_count++;
+    }
+    if (record->ttl > HM_DNS_STATIC_TTL_MAX) {
+        content->shortened++;
+    }
     content->records[content->record_count++] = (struct hm_dns_content_record){
         .at = record->at,
         .name = same ? before->name : hm_arena_copy(&content->arena, hm_bytes_of_text(text)),
@@ -132,8 +149,12 @@ static int compare_records(const void *left, const void *right)
     const struct hm_dns_content_record *a = left;
     const struct hm_dns_content_record *b = right;
     int order = hm_bytes_compare(a->name, b->name);
-    order = order ? order : (int)a->type - (int)b->type;
-    order = order ? order : hm_bytes_compare(a->rdata, b->rdata);
+    if (order == 0) {
+        order = (int)a->type - (int)b->type;
+    }
+    if (order == 0) {
+        order = hm_bytes_compare(a->rdata, b->rdata);
+    }
     return order ? order : hm_conf_origin_compare(&a->at, &b->at);
 }
 

@@ -423,8 +423,12 @@ static void change_name(struct hm_dns_image *image, struct hm_dns_image_node **r
     if (change->set_count > 0 ? old && is_same(&old->content, change) : !old) {
         return;
     }
-    image->name_count -= old != NULL;
-    image->cut_count -= old && old->is_cut;
+    if (old) {
+        image->name_count--;
+    }
+    if (old && old->is_cut) {
+        image->cut_count--;
+    }
     if (change->set_count == 0) {
         *root = remove_entry(*root, &key);
         return;
@@ -437,7 +441,9 @@ static void change_name(struct hm_dns_image *image, struct hm_dns_image_node **r
         putting.other_symbol = symbol_at(&other, putting.difference);
     }
     image->name_count++;
-    image->cut_count += entry_of(putting.entry)->is_cut;
+    if (entry_of(putting.entry)->is_cut) {
+        image->cut_count++;
+    }
     *root = *root ? put_entry(*root, &putting) : putting.entry;
 }
 
@@ -563,7 +569,9 @@ const struct hm_dns_image_name *hm_dns_image_hashed(const struct hm_dns_image *i
     size_t apex_size = image->apex.size;
     const struct hm_dns_image_name *at =
         before || name.size == 0 ? NULL : find_name(image->hashed, apex_size, name);
-    at = at ? at : find_adjacent(image->hashed, apex_size, name, 0);
+    if (!at) {
+        at = find_adjacent(image->hashed, apex_size, name, 0);
+    }
     return at ? at : find_adjacent(image->hashed, apex_size, (struct hm_bytes){0}, 0);
 }
 
@@ -665,7 +673,9 @@ static const struct hm_dns_image_node *pop_node(struct hm_dns_image_walk *walk, 
 {
     struct hm_dns_image_span *span = &walk->spans[which][walk->depth[which] - 1];
     const struct hm_dns_image_node *node = *span->at++;
-    walk->depth[which] -= span->at == span->end;
+    if (span->at == span->end) {
+        walk->depth[which]--;
+    }
     return node;
 }
 
@@ -726,11 +736,15 @@ bool hm_dns_image_walk_next(struct hm_dns_image_walk *walk, const struct hm_dns_
             push_siblings(walk, which, child_array(node), count_children(node->child_bitmap));
             continue;
         }
-        int order =
-            !next[0]   ? 1
-            : !next[1] ? -1
-                       : compare_names(entry_of(next[0])->content.name,
-                                       entry_of(next[1])->content.name, walk->images[1]->apex.size);
+        int order;
+        if (!next[0]) {
+            order = 1;
+        } else if (!next[1]) {
+            order = -1;
+        } else {
+            order = compare_names(entry_of(next[0])->content.name, entry_of(next[1])->content.name,
+                                  walk->images[1]->apex.size);
+        }
         *before = order <= 0 ? &entry_of(pop_node(walk, 0))->content : NULL;
         *after = order >= 0 ? &entry_of(pop_node(walk, 1))->content : NULL;
         if (!is_same(*before, *after)) {

@@ -211,9 +211,13 @@ static void find_other_source(const struct hm_dns_map *map, const struct hm_dns_
         return;
     }
     if (node) {
-        out->holder = hm_dns_node_find_set(node, HM_DNS_PTR)            ? "host"
-                      : hm_dns_name_equal(name, hm_dns_zone_name(zone)) ? "zone"
-                                                                        : "none";
+        if (hm_dns_node_find_set(node, HM_DNS_PTR)) {
+            out->holder = "host";
+        } else if (hm_dns_name_equal(name, hm_dns_zone_name(zone))) {
+            out->holder = "zone";
+        } else {
+            out->holder = "none";
+        }
         return;
     }
     while (!node) { /* the apex always has a node */
@@ -234,18 +238,23 @@ static bool find_source_of_type(const struct hm_dns_map *map, const struct hm_dn
 {
     bool is_apex = hm_dns_name_equal(name, hm_dns_zone_name(zone));
     if (type == HM_DNS_SOA || type == HM_DNS_NS) {
-        out->holder = is_apex && !hm_dns_zone_is_delegated(zone) ? "zone" : out->holder;
+        if (is_apex && !hm_dns_zone_is_delegated(zone)) {
+            out->holder = "zone";
+        }
         return strcmp(out->holder, "zone") == 0;
     }
-    if (type == 0 || type == HM_DNS_A || type == HM_DNS_AAAA || type == HM_DNS_SRV ||
-        type == HM_DNS_PTR || type == HM_DNS_TXT || hm_dns_zone_is_delegated(zone)) {
+    bool is_generated_type = type == HM_DNS_A || type == HM_DNS_AAAA || type == HM_DNS_SRV ||
+                             type == HM_DNS_PTR || type == HM_DNS_TXT;
+    if (type == 0 || is_generated_type || hm_dns_zone_is_delegated(zone)) {
         return false;
     }
     urcu_qsbr_thread_online();
     const struct hm_dns_node *node = hm_dns_map_at(map, hm_dns_name_bytes(name));
     bool found = hm_dns_node_find_set(node, type);
     urcu_qsbr_thread_offline();
-    out->holder = found ? holders[HM_DNS_HOLDER_RECORDS] : out->holder;
+    if (found) {
+        out->holder = holders[HM_DNS_HOLDER_RECORDS];
+    }
     return found;
 }
 
@@ -440,7 +449,11 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
     bool taken = (is_why || request->number == HM_DNS_REQUEST_VHOSTS) && dns->complete;
     if (taken) {
         (void)hm_dns_catalog_sync_serves(dns); /* waits for pending map updates */
-        (is_why ? reply_with_explanation : reply_with_vhosts)(dns, request);
+        if (is_why) {
+            reply_with_explanation(dns, request);
+        } else {
+            reply_with_vhosts(dns, request);
+        }
     }
     return taken;
 }

@@ -55,7 +55,9 @@ static bool batch_change(struct hm_dns *dns, const struct hm_change_note *note)
     /* The first change after a quiet period is dispatched at the end of this event loop
      * iteration, together with the other changes of the same write. */
     bool is_first = now >= gathered->until;
-    gathered->until_max = is_first && !dns->changes_wait ? now : gathered->until_max;
+    if (is_first && !dns->changes_wait) {
+        gathered->until_max = now;
+    }
     gathered->until = hm_min(now + pause, gathered->until_max);
     struct hm_bytes zone = hm_dns_key_zone(note->key);
     bool is_one = !hm_name_is(&note->scope, HM_DNS_SCOPE_ZONES) &&

@@ -140,7 +140,9 @@ static enum hm_status open_address(struct hm_dns *dns, struct refused_address *o
     if (one->taken_at && now < one->taken_at + RESTART_MS) {
         struct hm_addr at = *addr;
         HM_AUTO_CLOSE int fd = hm_dns_socket_udp(&at, true, NULL);
-        one->taken_at = fd < 0 ? now : one->taken_at;
+        if (fd < 0) {
+            one->taken_at = now;
+        }
         return HM_BUSY;
     }
     enum hm_status status = hm_dns_server_open(dns->server, addr, reported ? NULL : error);

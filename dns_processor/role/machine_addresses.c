@@ -78,8 +78,9 @@ static void add_machine(struct address_list *reached, const struct hm_link_list 
     for (size_t i = 0; i < machine->count; i++) {
         struct hm_addr addr = links[i].addr;
         addr.port = at->port;
-        if (addr.family == at->family && (wildcard || hm_addr_same_ip(&addr, at)) &&
-            !is_on_loopback(&links[i]) && !links[i].is_transient && !links[i].is_floating &&
+        bool matches = addr.family == at->family && (wildcard || hm_addr_same_ip(&addr, at));
+        bool is_permanent = !links[i].is_transient && !links[i].is_floating;
+        if (matches && is_permanent && !is_on_loopback(&links[i]) &&
             !is_local_guest_bridge(machine, &links[i], own)) {
             add_reached(reached, &addr, own);
         }

@@ -41,12 +41,13 @@ static const struct hm_module_member *query_next_peer(struct hm_dns *dns, size_t
 {
     const struct hm_module_member *member;
     request.role = HM_DNS_ROLE;
-    do {
-        member = hm_module_next_member(dns->ctx, cursor);
-        request.node = member ? member->id : request.node;
-    } while (member &&
-             (!is_peer(dns, member) || hm_module_request(dns->ctx, &request, number) != HM_OK));
-    return member;
+    while ((member = hm_module_next_member(dns->ctx, cursor))) {
+        request.node = member->id;
+        if (is_peer(dns, member) && hm_module_request(dns->ctx, &request, number) == HM_OK) {
+            return member;
+        }
+    }
+    return NULL;
 }
 
 bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_role_request *request)
@@ -55,15 +56,20 @@ bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_role_request 
     return requester && is_peer(dns, requester);
 }
 
+static bool has_infrastructure_role(const struct hm_module_member *member)
+{
+    return hm_module_member_has_role(member, "control") ||
+           hm_module_member_has_role(member, "dc") ||
+           hm_module_member_has_role(member, HM_DNS_ROLE) ||
+           hm_module_member_has_role(member, "nginx");
+}
+
 size_t hm_dns_slots_for_sender(const struct hm_dns *dns, const struct hm_role_request *request,
                                size_t all)
 {
     const struct hm_module_member *requester = hm_module_find_member(dns->ctx, &request->from);
-    bool has_all = hm_id_is_none(&request->from) ||
-                   (requester && (hm_module_member_has_role(requester, "control") ||
-                                  hm_module_member_has_role(requester, "dc") ||
-                                  hm_module_member_has_role(requester, HM_DNS_ROLE) ||
-                                  hm_module_member_has_role(requester, "nginx")));
+    bool has_all =
+        hm_id_is_none(&request->from) || (requester && has_infrastructure_role(requester));
     return has_all ? all : all / 4;
 }
 

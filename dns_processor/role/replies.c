@@ -163,7 +163,10 @@ static hm_ms due_at(const struct hm_dns *dns, const struct command *command)
 {
     bool waits =
         command->needs_change || !dns->complete || hm_module_index(dns->ctx) < command->index;
-    return command->write ? HM_NEVER : waits ? command->until : dns->replies->next_check_at;
+    if (command->write) {
+        return HM_NEVER;
+    }
+    return waits ? command->until : dns->replies->next_check_at;
 }
 
 static void send_due_replies(struct hm_dns *dns, hm_ms now)

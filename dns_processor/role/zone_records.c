@@ -61,7 +61,9 @@ bool hm_dns_zone_option(const struct hm_records *records, const char *zone, cons
     HM_LOCAL(hm_arena, arena);
     const struct hm_module_record *record = hm_dns_record_find(
         records, HM_DNS_SCOPE_OPTIONS, hm_dns_zone_key(&arena, zone, hm_bytes_of_text(option)));
-    *value = record ? record->value : *value;
+    if (record) {
+        *value = record->value;
+    }
     return record != NULL;
 }
 
@@ -71,7 +73,9 @@ struct hm_dns_walk hm_dns_walk(const struct hm_records *records, const char *sco
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_walk walk = {records, hm_name_of(scope), zone, 0};
     struct hm_bytes before = {0};
-    before = zone ? hm_dns_zone_key(&arena, zone, before) : before;
+    if (zone) {
+        before = hm_dns_zone_key(&arena, zone, before);
+    }
     walk.next_index = hm_module_records_after(records, &walk.scope, before);
     return walk;
 }

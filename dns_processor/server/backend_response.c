@@ -15,9 +15,14 @@ static bool is_data_type(uint16_t type)
 
 static uint16_t *count_of(struct hm_dns_reply *reply, enum hm_dns_section section)
 {
-    return section == HM_DNS_SECTION_ANSWER      ? &reply->answer_count
-           : section == HM_DNS_SECTION_AUTHORITY ? &reply->authority_count
-                                                 : &reply->additional_count;
+    switch (section) {
+    case HM_DNS_SECTION_ANSWER:
+        return &reply->answer_count;
+    case HM_DNS_SECTION_AUTHORITY:
+        return &reply->authority_count;
+    default:
+        return &reply->additional_count;
+    }
 }
 
 /* Appends a whole record, or nothing if it does not fit. */

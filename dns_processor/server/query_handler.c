@@ -397,6 +397,18 @@ static bool is_pass(enum hm_dns_lookup_result result)
     return result == HM_DNS_LOOKUP_PASS || result == HM_DNS_LOOKUP_PASS_TYPE;
 }
 
+static enum hm_dns_rcode rcode_of_lookup(enum hm_dns_lookup_result result)
+{
+    switch (result) {
+    case HM_DNS_LOOKUP_NXDOMAIN:
+        return HM_DNS_NXDOMAIN;
+    case HM_DNS_LOOKUP_FAILURE:
+        return HM_DNS_SERVFAIL;
+    default:
+        return HM_DNS_NOERROR;
+    }
+}
+
 /* Calls the backends in order, until one answers. Sets `number` to the counter index of the zone
  * that contains the name. Sets `step` unless all backends pass. */
 static enum hm_dns_lookup_result call_backends(const struct hm_dns_map *map,
@@ -423,7 +435,9 @@ static enum hm_dns_lookup_result call_backends(const struct hm_dns_map *map,
         enum hm_dns_lookup_result result = hm_dns_backend_response_end(
             &response, at, instance->filter->lookup(instance->state, &response.lookup));
         if (is_pass(result)) {
-            pass = result == HM_DNS_LOOKUP_PASS ? pass : result;
+            if (result != HM_DNS_LOOKUP_PASS) {
+                pass = result;
+            }
             continue;
         }
         if (response.fault) {
@@ -438,9 +452,7 @@ static enum hm_dns_lookup_result call_backends(const struct hm_dns_map *map,
         }
         bool follows_alias = result == HM_DNS_LOOKUP_ANSWER && !response.is_full &&
                              at->type != HM_DNS_CNAME && at->type != HM_DNS_ANY;
-        step->rcode = result == HM_DNS_LOOKUP_NXDOMAIN  ? HM_DNS_NXDOMAIN
-                      : result == HM_DNS_LOOKUP_FAILURE ? HM_DNS_SERVFAIL
-                                                        : HM_DNS_NOERROR;
+        step->rcode = rcode_of_lookup(result);
         step->alias_target_at = follows_alias ? response.alias_target_at : 0;
         return result;
     }
@@ -515,7 +527,9 @@ static bool answer_from_image(struct hm_dns_answerer *answerer, struct hm_dns_re
         size_t label = apex->wire[0] + (size_t)1;
         const struct hm_dns_node *above =
             hm_dns_map_at(map, (struct hm_bytes){apex->wire + label, apex->size - label});
-        zone = above ? above->zone : zone;
+        if (above) {
+            zone = above->zone;
+        }
     }
     const struct hm_dns_image *image = hm_dns_zone_signed(zone);
     if (!image && !hm_dns_zone_soa(own) && !hm_dns_zone_soa(zone)) {
@@ -559,6 +573,11 @@ static enum hm_dns_rcode answer_apex_dnssec(struct hm_dns_answerer *answerer,
 /* Inlined into both callers, which saves 30 instructions for each query. */
 #define ALWAYS_INLINE static inline __attribute__((always_inline))
 
+ALWAYS_INLINE bool is_in_dnssec_range(uint16_t type)
+{
+    return type >= HM_DNS_DS && type <= HM_DNS_CDNSKEY;
+}
+
 /* Looks up a query and writes the answer. Sets `number` to the zone's counter index if the name
  * is in a local zone. The `backends` are called only for the targets of aliases. */
 ALWAYS_INLINE enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer,
@@ -586,15 +605,14 @@ ALWAYS_INLINE enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer,
     const struct hm_dns_rrset *set = hm_dns_node_find_set(node, query->type);
     /* Apex keys come from the signed image, which includes static keys; DS comes from the
      * parent. */
-    bool is_apex_dnssec = set && apex && query->type >= HM_DNS_DS &&
-                          query->type <= HM_DNS_CDNSKEY &&
+    bool is_apex_dnssec = set && apex && is_in_dnssec_range(query->type) &&
                           (query->type == HM_DNS_DS || hm_dns_zone_signed(zone));
     if (set && !is_apex_dnssec) {
         (void)append_set(reply, query, map, set, answerer->rotation, tcp);
         answerer->rotation += ROTATION_STEP;
         return HM_DNS_NOERROR;
     }
-    if (apex && query->type >= HM_DNS_DS && query->type <= HM_DNS_CDNSKEY) {
+    if (apex && is_in_dnssec_range(query->type)) {
         return answer_apex_dnssec(answerer, reply, query, map, zone, tcp);
     }
     if (__atomic_load_n(&above->has_indirection, __ATOMIC_ACQUIRE)) {
@@ -657,7 +675,9 @@ struct hm_dns_answer_result hm_dns_answer(struct hm_dns_answerer *answerer, stru
         return (struct hm_dns_answer_result){.outcome = HM_DNS_NEEDS_CLIENT};
     }
     if (reply.truncated) {
-        rcode = tcp ? rcode : answer_shorter(answerer, NULL, &reply, &query, &query, packet, rcode);
+        if (!tcp) {
+            rcode = answer_shorter(answerer, NULL, &reply, &query, &query, packet, rcode);
+        }
         if (reply.truncated) {
             hm_dns_count(&counters->truncated);
         }
@@ -691,10 +711,11 @@ static void show_query(struct hm_dns_exchange *exchange, const struct hm_dns_ans
     exchange->reply_options_size = 0;
     exchange->rewritten_name[0] = 0;
     struct hm_dns_transfer_handler *transfer_handler = answerer->transfer_handler;
-    exchange->secondary =
-        (query->type == HM_DNS_SOA || query->type == HM_DNS_IXFR || query->type == HM_DNS_AXFR) &&
-        has_question && transfer_handler && transfer_handler->is_secondary &&
-        transfer_handler->is_secondary(transfer_handler, client, query);
+    bool is_refresh_type =
+        query->type == HM_DNS_SOA || query->type == HM_DNS_IXFR || query->type == HM_DNS_AXFR;
+    exchange->secondary = is_refresh_type && has_question && transfer_handler &&
+                          transfer_handler->is_secondary &&
+                          transfer_handler->is_secondary(transfer_handler, client, query);
 }
 
 /* Appends the record that a filter has provided for its answer, if any. */
@@ -781,7 +802,9 @@ struct hm_dns_answer_result hm_dns_answer_filtered(struct hm_dns_answerer *answe
     if (is_notification) {
         return describe_answer(hm_dns_answer_notification(answerer, client, packet, out));
     }
-    query.rcode = is_transfer ? hm_dns_query_transfer(packet, &query) : query.rcode;
+    if (is_transfer) {
+        query.rcode = hm_dns_query_transfer(packet, &query);
+    }
     struct hm_dns_exchange exchange;
     show_query(&exchange, answerer, client, packet, &query);
     enum hm_dns_filter_action next = hm_dns_filters_query(filters, &exchange);
@@ -823,7 +846,8 @@ struct hm_dns_answer_result hm_dns_answer_filtered(struct hm_dns_answerer *answe
     }
     exchange.next = next == HM_DNS_DROP ? HM_DNS_DROP : HM_DNS_CONTINUE;
     exchange.records = reply.answer_count;
-    exchange.size = (uint32_t)(reply.size + HM_DNS_OPT_SIZE * query.edns + options.size);
+    size_t opt_size = query.edns ? HM_DNS_OPT_SIZE : 0;
+    exchange.size = (uint32_t)(reply.size + opt_size + options.size);
     next = hm_dns_filters_answer(filters, &exchange);
     if (next == HM_DNS_DROP) {
         hm_dns_count(&counters->withheld);
@@ -833,7 +857,9 @@ struct hm_dns_answer_result hm_dns_answer_filtered(struct hm_dns_answerer *answe
     /* Keep the response no larger than the query, whose source address may be spoofed. */
     if (next == HM_DNS_TRUNCATE) {
         hm_dns_reply_truncate(&reply, &query);
-        options.size = packet.size < reply.size + HM_DNS_OPT_SIZE + options.size ? 0 : options.size;
+        if (packet.size < reply.size + HM_DNS_OPT_SIZE + options.size) {
+            options.size = 0;
+        }
     }
     enum hm_dns_rcode rcode = (enum hm_dns_rcode)exchange.rcode;
     hm_dns_count_answer(counters, zone, query.type, rcode);
@@ -841,7 +867,9 @@ struct hm_dns_answer_result hm_dns_answer_filtered(struct hm_dns_answerer *answe
         hm_dns_count(&counters->truncated);
     }
     size_t size = hm_dns_reply_end(&reply, packet, &query, rcode, answerer->udp_payload);
-    size = options.size ? hm_dns_reply_options(out, size, options) : size;
+    if (options.size) {
+        size = hm_dns_reply_options(out, size, options);
+    }
     hm_dns_filters_sent(filters, &exchange, reply.truncated ? HM_DNS_TRUNCATE : HM_DNS_CONTINUE,
                         reply.answer_count, (struct hm_bytes){out, size});
     return describe_answer(size);

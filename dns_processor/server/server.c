@@ -113,7 +113,14 @@ static enum hm_status open_address(struct hm_dns_server *server, const struct hm
         close_listener(&listener);
         hm_dns_handover_drop(server->io, addr);
     }
-    return code == EADDRINUSE ? HM_BUSY : code == EACCES ? HM_DENIED : HM_IO;
+    switch (code) {
+    case EADDRINUSE:
+        return HM_BUSY;
+    case EACCES:
+        return HM_DENIED;
+    default:
+        return HM_IO;
+    }
 }
 
 static struct hm_dns_server *server_new(const struct hm_dns_server_config *config)
@@ -289,7 +296,9 @@ static void forget_socket(struct hm_dns_server *server, int fd)
     for (size_t i = 0; i < server->listener_count; i++) {
         for (unsigned s = 0; s < HM_DNS_THREADS_MAX; s++) {
             int *own = &server->listeners[i].udp[s];
-            *own = *own == fd ? -1 : *own;
+            if (*own == fd) {
+                *own = -1;
+            }
         }
     }
 }

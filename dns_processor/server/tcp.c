@@ -131,7 +131,9 @@ static size_t submit_update(struct service *service, struct connection *connecti
     const struct hm_dns_tsig_keys *keys = __atomic_load_n(&answerer->keys, __ATOMIC_ACQUIRE);
     size_t size = answerer->updater->deliver(answerer->updater, keys, &later, packet,
                                              service->out + LENGTH_SIZE);
-    connection->waiting += size == 0;
+    if (size == 0) {
+        connection->waiting++;
+    }
     return size;
 }
 

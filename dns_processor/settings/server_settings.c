@@ -46,7 +46,9 @@ static void read_listen(const struct hm_conf_node *section, struct hm_dns_settin
     for (const struct hm_conf_node *at = listen->first; at; at = at->next) {
         struct hm_addr *addr = &out->listen[out->listen_count++];
         *addr = at->addr;
-        addr->port = addr->port ? addr->port : HM_DNS_PORT;
+        if (addr->port == 0) {
+            addr->port = HM_DNS_PORT;
+        }
     }
 }
 
@@ -138,8 +140,10 @@ static void read_zones(const struct hm_conf_node *section, struct hm_dns_setting
 static unsigned count_processors(void)
 {
     long count = sysconf(_SC_NPROCESSORS_ONLN);
-    long max_threads = HM_DNS_THREADS_MAX;
-    return count < 1 ? 1 : (unsigned)(count < max_threads ? count : max_threads);
+    if (count < 1) {
+        return 1;
+    }
+    return (unsigned)hm_min((uint64_t)count, HM_DNS_THREADS_MAX);
 }
 
 void hm_dns_settings_read(const struct hm_conf_node *section, const struct hm_conf_node *root,

@@ -62,7 +62,9 @@ static void read_sources(const struct hm_conf_node *zone, struct hm_buf *value,
         if (!is_supplement) {
             hm_buf_printf(value, "%s%s", value->size ? " " : "", word);
         }
-        own = strcmp(word, "records") == 0 ? kind : own;
+        if (strcmp(word, "records") == 0) {
+            own = kind;
+        }
     }
     if (value->size && !hm_dns_sources_read(hm_buf_view(value), &sources)) {
         hm_conf_error(errors, &list->first->origin, "sources: list each source only once");
@@ -84,7 +86,9 @@ struct hm_dns_record_roles hm_dns_record_roles_read(struct hm_bytes value)
 {
     struct hm_dns_record_roles roles = {.count = 0};
     struct hm_name role;
-    value = value.size ? value : hm_bytes_of_text(HM_DNS_FEDERATION_ROLE);
+    if (value.size == 0) {
+        value = hm_bytes_of_text(HM_DNS_FEDERATION_ROLE);
+    }
     while (roles.count < HM_DNS_RECORD_ROLES_MAX && hm_text_name(&value, &role) &&
            hm_text_is_word(role.text) && !hm_name_is(&role, NO_ROLES)) {
         roles.items[roles.count++] = role;

@@ -391,10 +391,11 @@ static bool is_name(struct hm_bytes text)
 
 static bool are_settings_valid(const struct hm_zone_settings *settings)
 {
-    bool is_valid = settings->ttl_service <= HM_DNS_TTL_MAX &&
-                    settings->ttl_host <= HM_DNS_TTL_MAX && settings->ttl_zone <= HM_DNS_TTL_MAX &&
-                    settings->ttl_negative <= HM_DNS_TTL_MAX && settings->max_answers >= 1 &&
-                    settings->max_answers <= HM_DNS_ANSWERS_MAX;
+    bool are_ttls_valid =
+        settings->ttl_service <= HM_DNS_TTL_MAX && settings->ttl_host <= HM_DNS_TTL_MAX &&
+        settings->ttl_zone <= HM_DNS_TTL_MAX && settings->ttl_negative <= HM_DNS_TTL_MAX;
+    bool is_valid =
+        are_ttls_valid && settings->max_answers >= 1 && settings->max_answers <= HM_DNS_ANSWERS_MAX;
     for (uint32_t i = 0; i < settings->nameservers_count && is_valid; i++) {
         const struct hm_zone_nameserver *server = &settings->nameservers[i];
         is_valid = is_name(server->name);
@@ -407,7 +408,9 @@ static bool are_settings_valid(const struct hm_zone_settings *settings)
         const struct hm_zone_prefix *prefix = &settings->reverse[i];
         is_valid = !hm_addr_is_none(&prefix->addr) && prefix->bits >= 1 &&
                    prefix->bits <= 8 * hm_addr_ip_bytes(&prefix->addr);
-        zones += is_valid ? hm_dns_prefix_zones(&prefix->addr, prefix->bits) : 0;
+        if (is_valid) {
+            zones += hm_dns_prefix_zones(&prefix->addr, prefix->bits);
+        }
         is_valid = is_valid && zones <= REVERSE_MAX;
     }
     for (uint32_t i = 0; i < settings->vhosts_allow_count && is_valid; i++) {

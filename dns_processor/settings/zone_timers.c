@@ -69,10 +69,14 @@ static bool read_contact(const char *text, struct hm_dns_name *out)
 {
     const char *at = strrchr(text, '@');
     struct hm_dns_name domain;
-    return at && at > text && at - text <= 63 && hm_dns_name_parse(at + 1, &domain) == HM_OK &&
-           domain.size > 1 &&
-           hm_dns_name_prepend((struct hm_bytes){(const uint8_t *)text, (size_t)(at - text)},
-                               &domain, out) == HM_OK;
+    if (!at || at == text || at - text > 63) {
+        return false;
+    }
+    if (hm_dns_name_parse(at + 1, &domain) != HM_OK || domain.size <= 1) {
+        return false;
+    }
+    struct hm_bytes local_part = {(const uint8_t *)text, (size_t)(at - text)};
+    return hm_dns_name_prepend(local_part, &domain, out) == HM_OK;
 }
 
 void hm_dns_soa_option(const struct hm_conf_node *zone, struct hm_buf *value,

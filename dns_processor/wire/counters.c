@@ -38,9 +38,10 @@ const char *hm_dns_counted_type(size_t index)
         COUNTED_TYPES(X)
 #undef X
     };
-    return index == COUNTER_other       ? "other"
-           : index < TYPE_COUNTER_COUNT ? hm_dns_type_find(numbers[index])->name
-                                        : NULL;
+    if (index == COUNTER_other) {
+        return "other";
+    }
+    return index < TYPE_COUNTER_COUNT ? hm_dns_type_find(numbers[index])->name : NULL;
 }
 
 const char *hm_dns_counted_code(size_t index)

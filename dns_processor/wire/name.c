@@ -57,7 +57,9 @@ enum hm_status hm_dns_name_parse(const char *text, struct hm_dns_name *out)
         }
         name.wire[size] = (uint8_t)length;
         size += 1 + length;
-        at += *at == '.';
+        if (*at == '.') {
+            at++;
+        }
     }
     name.wire[size] = 0;
     name.size = (uint8_t)(size + 1);

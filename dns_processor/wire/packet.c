@@ -105,7 +105,9 @@ size_t hm_dns_packet_counted_name(struct hm_bytes packet, size_t at, struct hm_d
     while (at < packet.size) {
         size_t length = packet.data[at];
         if ((length & POINTER_MASK) == POINTER_MASK && packet.size - at >= 2) {
-            behind = behind == 0 ? at + 2 : behind;
+            if (behind == 0) {
+                behind = at + 2;
+            }
             at = (size_t)hm_dns_get16(packet.data + at) & HM_DNS_POINTER_MAX;
             if (at >= before || ++pointers > NAME_POINTERS_MAX) {
                 return 0;
@@ -175,7 +177,9 @@ static enum hm_dns_rcode read_additional(struct hm_bytes packet, size_t at, unsi
             }
             query->edns = true;
             query->udp_payload = hm_dns_get16(rr + 2);
-            rcode = rr[5] != 0 ? HM_DNS_BADVERS : rcode; /* rr[5] is the EDNS version */
+            if (rr[5] != 0) { /* rr[5] is the EDNS version */
+                rcode = HM_DNS_BADVERS;
+            }
             query->dnssec_ok = (hm_dns_get16(rr + 6) & OPT_DNSSEC_OK) != 0;
         } else if (hm_dns_get16(rr) == HM_DNS_TSIG) {
             rcode = HM_DNS_NOTAUTH;

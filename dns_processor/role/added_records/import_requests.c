@@ -80,7 +80,9 @@ static enum hm_status add_name(struct plan *plan, const struct hm_dns_list_name 
         existing && (name->records.size == 0 ||
                      (plan->request.checks && hm_bytes_equal(existing->value, name->records)));
     bool is_valid = is_valid_import(plan, name, &own);
-    own.count = is_valid ? own.count : 0;
+    if (!is_valid) {
+        own.count = 0;
+    }
     if (!is_valid && !lists_or_removes) {
         hm_buf_printf(&plan->why, "invalid name or records: %.*s",
                       (int)hm_min(name->name.size, HM_DNS_NAME_TEXT_BYTES),
@@ -100,8 +102,12 @@ static enum hm_status check_room(struct plan *plan)
 {
     size_t names = hm_dns_record_count(plan->records, HM_DNS_SCOPE_RECORDS, plan->zone);
     HM_EACH(plan->write.changes, plan->write.changes_count, change) {
-        names += change->present;
-        names -= hm_dns_record_find(plan->records, HM_DNS_SCOPE_RECORDS, change->key) != NULL;
+        if (change->present) {
+            names++;
+        }
+        if (hm_dns_record_find(plan->records, HM_DNS_SCOPE_RECORDS, change->key)) {
+            names--;
+        }
     }
     if (names > HM_DNS_STATIC_NAMES_MAX) {
         hm_buf_printf(&plan->why,

@@ -48,7 +48,12 @@ static enum hm_status set_record(struct hm_dns_name_change *change)
     (void)hm_dns_static_remove(&change->own, change->type, (struct hm_bytes){0});
     do {
         change->rdata = hm_wire_get_sized(&in, UINT16_MAX);
-        status = in.bad ? HM_BAD_BYTES : status == HM_OK ? add_record(change) : status;
+        if (in.bad) {
+            return HM_BAD_BYTES;
+        }
+        if (status == HM_OK) {
+            status = add_record(change);
+        }
     } while (status == HM_OK && hm_reader_left(&in));
     return status;
 }
@@ -259,7 +264,9 @@ static void handle_challenge(struct hm_dns *dns, const struct hm_role_request *r
     }
     hm_put_u8(&rdata, (uint8_t)proof.size);
     hm_buf_append(&rdata, proof.data, proof.size);
-    rdata.size = proof.size ? rdata.size : 0; /* empty data removes all records */
+    if (proof.size == 0) { /* empty data removes all records */
+        rdata.size = 0;
+    }
     hm_dns_edit_request_write(
         &(struct hm_dns_edit_request){.zone = hm_bytes_of_text(HM_DNS_NAME_TEXT(zone)),
                                       .name = hm_buf_view(&text),

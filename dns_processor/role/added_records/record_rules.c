@@ -216,7 +216,8 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
                       change->text);
         return HM_DENIED;
     }
-    if (holder && (is_alone || (is_address && has_addresses) || (type == HM_DNS_SRV && has_srv))) {
+    bool is_generated_type = (is_address && has_addresses) || (type == HM_DNS_SRV && has_srv);
+    if (holder && (is_alone || is_generated_type)) {
         hm_buf_printf(
             &change->why, "%s is a %s" HM_PHRASE_GENERATED_NAME "its %s records: use another name",
             change->text, holder, has_addresses && type != HM_DNS_SRV ? "address" : "SRV");

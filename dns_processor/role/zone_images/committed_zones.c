@@ -167,11 +167,13 @@ static void publish_image(void *argument)
     urcu_qsbr_thread_offline(); /* do not delay RCU grace periods while signing */
     bool same_signer = order->signer_hash == published->image_signer_hash;
     bool changed = !old || order->is_new || !same_signer || has_changed(old_plain, order->plain);
-    struct hm_dns_image *image =
-        order->signer_hash
-            ? hm_dnssec_sign_zone(&order->signer, order->plain, same_signer ? old_plain : NULL,
-                                  published->image_signer_hash ? old : order->answered)
-            : hm_dns_image_hold(order->plain);
+    struct hm_dns_image *image;
+    if (order->signer_hash) {
+        image = hm_dnssec_sign_zone(&order->signer, order->plain, same_signer ? old_plain : NULL,
+                                    published->image_signer_hash ? old : order->answered);
+    } else {
+        image = hm_dns_image_hold(order->plain);
+    }
     pthread_mutex_lock(&committed->lock);
     published->image = image;
     published->image_of = order->plain;
@@ -236,7 +238,9 @@ static void hand_over(struct hm_dns *dns, const char *zone, const struct hm_dns_
     const struct hm_dns_name *apex = hm_dns_image_apex(plain);
     struct published_zone *published = find_published(committed, apex);
     uint64_t signer_hash = signer ? hm_dnssec_signer_hash(signer) : 0;
-    published = published ? published : add_published(committed, zone, apex);
+    if (!published) {
+        published = add_published(committed, zone, apex);
+    }
     struct hm_dns_image *old = published->plain;
     bool moved = strcmp(published->zone, zone) != 0;
     bool raised =
@@ -324,7 +328,9 @@ static void publish_zones(struct hm_dns *dns)
             publish_zone(dns, zone, signer);
             continue;
         }
-        zone->late_since = zone->is_late ? zone->late_since : committed->serial;
+        if (!zone->is_late) {
+            zone->late_since = committed->serial;
+        }
         zone->is_late = true;
         if (zone->awaits_publication && zone->is_complete) {
             committed->publish_at = hm_module_now(dns->ctx) + PUBLISH_AGAIN_MS;
@@ -542,7 +548,9 @@ static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
         remove_all(committed); /* events may have been skipped, so the history starts again */
     }
     if (!dns->complete || committed->zone_count == 0) {
-        committed->next_check_at = hm_dns_is_setting(&note->scope) ? 0 : committed->next_check_at;
+        if (hm_dns_is_setting(&note->scope)) {
+            committed->next_check_at = 0;
+        }
         return;
     }
     if (dns->serial != committed->serial) {
@@ -658,7 +666,9 @@ static void continue_image_builds(struct hm_dns_committed_zones *committed, hm_m
         struct hm_dns_committed_zone *zone = committed->zones[i];
         for (size_t j = 0; j < CATCH_UP_SLICES && !zone->is_complete; j++) {
             hm_dns_committed_zone_compose(zone, &committed->catch_up_slices[j]);
-            committed->publish_at = zone->is_complete ? now : committed->publish_at;
+            if (zone->is_complete) {
+                committed->publish_at = now;
+            }
         }
     }
 }
@@ -681,7 +691,9 @@ static hm_ms committed_deadline(const struct hm_dns *dns)
     const struct hm_dns_committed_zones *committed = dns->committed_zones;
     hm_ms next = hm_min(committed->publish_at, committed->next_check_at);
     for (size_t i = 0; i < committed->zone_count; i++) {
-        next = committed->zones[i]->is_complete ? next : 0;
+        if (!committed->zones[i]->is_complete) {
+            next = 0;
+        }
     }
     return dns->complete ? next : HM_NEVER;
 }

@@ -327,7 +327,9 @@ static bool reload_options(struct hm_dns_configured_zone *zone, const struct hm_
     const struct hm_module_record *at;
     for (struct hm_bytes tail; (at = hm_dns_walk_next(&walk, &tail));) {
         for (size_t i = 0; i < HM_COUNT(names); i++) {
-            values[i] = hm_bytes_equal(tail, hm_bytes_of_text(names[i])) ? at->value : values[i];
+            if (hm_bytes_equal(tail, hm_bytes_of_text(names[i]))) {
+                values[i] = at->value;
+            }
         }
         if (hm_text_is(tail, HM_DNS_OPTION_FILE)) { /* rewritten when blocks are repaired */
             hash = at->index;
@@ -340,13 +342,19 @@ static bool reload_options(struct hm_dns_configured_zone *zone, const struct hm_
         return false;
     }
     zone->options_hash = hash;
-    zone->sources = values[0].size ? zone->sources : HM_DNS_SOURCES_CLUSTER_RECORDS;
+    if (values[0].size == 0) {
+        zone->sources = HM_DNS_SOURCES_CLUSTER_RECORDS;
+    }
     (void)hm_dns_sources_read(values[0], &zone->sources);
-    zone->tag_filter = values[1].size ? zone->tag_filter : (struct hm_dns_tag_filter){0};
+    if (values[1].size == 0) {
+        zone->tag_filter = (struct hm_dns_tag_filter){0};
+    }
     if (!hm_dns_tag_filter_parse(values[1], &zone->tag_filter)) {
         zone->tag_filter.limited = values[1].size > 0;
     }
-    zone->soa = values[2].size ? zone->soa : (struct hm_dns_soa_settings){0};
+    if (values[2].size == 0) {
+        zone->soa = (struct hm_dns_soa_settings){0};
+    }
     (void)!hm_dns_soa_read(values[2], &zone->soa);
     zone->host_names = hm_bytes_equal(values[3], hm_bytes_of_text("yes"));
     zone->content = hm_dns_file_option_of(records, zone->name);
@@ -437,8 +445,9 @@ static void resolve_name_conflicts(struct hm_dns_zones *zones, struct hm_dns_zon
         return;
     }
     for (size_t i = 0; i < zones->count; i++) {
-        configs[i].settings.reverse_count =
-            configs[i].pending ? 0 : configs[i].settings.reverse_count;
+        if (configs[i].pending) {
+            configs[i].settings.reverse_count = 0;
+        }
     }
     while (hm_dns_find_duplicate_zones(configs, zones->count, &twice, 1)) {
         HM_ASSERT(twice.reverse); /* a configuration cannot have a zone twice */
@@ -481,11 +490,15 @@ struct hm_dns_zone_config hm_dns_zone_config_of(const struct hm_dns_configured_z
     bool known = hm_dns_zone_is_served(zone);
     struct hm_dns_zone_config config =
         hm_dns_zone_settings_for_builder(known ? &zone->committed : &zone->file);
-    config.settings.reverse_count = zone->has_reverse_conflict ? 0 : config.settings.reverse_count;
+    if (zone->has_reverse_conflict) {
+        config.settings.reverse_count = 0;
+    }
     config.pending = !known;
     config.sources = zone->sources;
     config.tag_filter = zone->tag_filter;
-    config.soa = zone->soa.expire ? zone->soa : config.soa;
+    if (zone->soa.expire) {
+        config.soa = zone->soa;
+    }
     config.host_names = zone->host_names;
     config.serial_base = zone->serial_base;
     config.consul = zone->consul;

@@ -127,7 +127,9 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
 static bool handle_reply(struct hm_dns *dns, uint64_t write, const struct hm_reply *)
 {
     bool is_ours = write == dns->serials->write;
-    dns->serials->write = is_ours ? 0 : dns->serials->write;
+    if (is_ours) {
+        dns->serials->write = 0;
+    }
     return is_ours;
 }
 

@@ -65,7 +65,9 @@ void hm_dns_blocks_pack(const struct hm_dns_content *content, struct hm_dns_bloc
         if (packing.names.size + packing.offsets.size + size > HM_DNS_BLOCK_BYTES_MAX) {
             end_block(&packing);
         }
-        packing.first = packing.names.size ? packing.first : name->name;
+        if (packing.names.size == 0) {
+            packing.first = name->name;
+        }
         put_u16(&packing.offsets, packing.names.size);
         hm_wire_put_bytes(&packing.names, name->name);
         hm_wire_put_bytes(&packing.names, name->records);
@@ -113,9 +115,9 @@ struct hm_dns_file_option hm_dns_file_option_of(const struct hm_records *records
     struct hm_bytes word = {value.data + HM_DNS_GENERATION_BYTES,
                             value.size - HM_DNS_GENERATION_BYTES};
     for (size_t i = HM_DNS_FILE_LAST; i < HM_COUNT(order_keywords); i++) {
-        option.order = hm_bytes_equal(word, hm_bytes_of_text(order_keywords[i]))
-                           ? (enum hm_dns_file_order)i
-                           : option.order;
+        if (hm_bytes_equal(word, hm_bytes_of_text(order_keywords[i]))) {
+            option.order = (enum hm_dns_file_order)i;
+        }
     }
     return option;
 }
@@ -146,12 +148,18 @@ static bool get_name(struct hm_reader *names, struct hm_bytes *name, struct hm_b
  * after it. */
 static struct hm_bytes names_of(struct hm_bytes block, size_t *count)
 {
-    *count = block.size < 2
-                 ? 0
-                 : (size_t)block.data[block.size - 2] | (size_t)block.data[block.size - 1] << 8;
-    bool is_valid = block.size >= 2 + 2 * *count;
-    *count = is_valid ? *count : 0;
-    return (struct hm_bytes){block.data, is_valid ? block.size - 2 - 2 * *count : 0};
+    *count = 0;
+    if (block.size < 2) {
+        return (struct hm_bytes){block.data, 0};
+    }
+    const uint8_t *count_field = block.data + block.size - 2;
+    size_t offset_count = (size_t)count_field[0] | (size_t)count_field[1] << 8;
+    size_t trailer_size = 2 + 2 * offset_count;
+    if (block.size < trailer_size) {
+        return (struct hm_bytes){block.data, 0};
+    }
+    *count = offset_count;
+    return (struct hm_bytes){block.data, block.size - trailer_size};
 }
 
 /* Compares the name at index `at` of a block with `name`, and reads its records. */

@@ -162,7 +162,9 @@ static void reply_with_missing_zone(struct hm_dns *dns, const struct hm_role_req
             bool has = hm_dns_record_find(records, HM_DNS_SCOPE_NAMED, record_key);
             add_name(&sides[has], *node);
         }
-        more += sides[0].count > 0;
+        if (sides[0].count > 0) {
+            more++;
+        }
         if (sides[0].count > 0 && sides[1].count == 0 &&
             json_array_size(unserved) < UNSERVED_ZONES_MAX) {
             json_array_append_new(unserved, json_sprintf("%.*s", display_size(key), zone));
@@ -259,9 +261,12 @@ static struct deleted_record *list_leaving(const struct hm_records *records, str
     for (size_t i = 0; i < HM_COUNT(leaving_scopes); i++) {
         struct hm_dns_walk walk = hm_dns_walk(records, leaving_scopes[i], name);
         const struct hm_module_record *at;
-        for (; (at = hm_dns_walk_next(&walk, NULL)); zone_server += i == 0) {
-            HM_APPEND(all, *count) =
-                (struct deleted_record){leaving_scopes[i], at->key, i == 0 ? zone_server : NULL};
+        while ((at = hm_dns_walk_next(&walk, NULL))) {
+            const struct hm_dns_zone_server *server = NULL;
+            if (i == 0) { /* the scope of the server records */
+                server = zone_server++;
+            }
+            HM_APPEND(all, *count) = (struct deleted_record){leaving_scopes[i], at->key, server};
         }
     }
     HM_APPEND(all, *count) = (struct deleted_record){HM_DNS_SCOPE_ZONES, zone, NULL};
@@ -274,8 +279,10 @@ static struct deleted_record *list_leaving(const struct hm_records *records, str
  * partly deleted zone therefore still works. */
 static size_t of_next_write(size_t count)
 {
-    size_t before = count > HM_DNS_CHANGES_MAX ? count - HM_DNS_CHANGES_MAX : 0;
-    return before == 0 ? count : before < HM_DNS_CHANGES_MAX ? before : HM_DNS_CHANGES_MAX - 1;
+    if (count <= HM_DNS_CHANGES_MAX) {
+        return count;
+    }
+    return hm_min(count - HM_DNS_CHANGES_MAX, HM_DNS_CHANGES_MAX - 1);
 }
 
 static hm_dns_reply_handler forget_zone;
