@@ -51,9 +51,14 @@ void hm_dnssec_state_write(const struct hm_dnssec_state *state, struct hm_buf *o
 /* Returns the time at which the stage ends automatically, or 0 if it requires operator action. */
 static uint32_t end_of_stage(const struct hm_dnssec_state *state)
 {
-    return state->stage == HM_DNSSEC_PUBLISHED  ? state->since + HM_DNSSEC_PUBLISH_S
-           : state->stage == HM_DNSSEC_RETIRING ? state->since + HM_DNSSEC_RETIRE_S
-                                                : 0;
+    switch (state->stage) {
+    case HM_DNSSEC_PUBLISHED:
+        return state->since + HM_DNSSEC_PUBLISH_S;
+    case HM_DNSSEC_RETIRING:
+        return state->since + HM_DNSSEC_RETIRE_S;
+    default:
+        return 0;
+    }
 }
 
 /* Returns true if a timestamp of the state is further in the future than clock skew can explain. */
@@ -82,7 +87,9 @@ bool hm_dnssec_renew(struct hm_dnssec_state *state, uint32_t now)
         state->time = hm_min(state->time, now);
         state->since = hm_min(state->since, now);
     }
-    state->time = is_old ? now : state->time;
+    if (is_old) {
+        state->time = now;
+    }
     return was_ahead || is_old;
 }
 

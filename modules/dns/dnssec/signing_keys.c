@@ -102,7 +102,9 @@ static struct key_policy find_key_policy(const struct hm_dns *dns, const char *z
         .algorithm = algorithm ? hm_dnssec_algorithm_find(hm_bytes_of_text(algorithm)) : 0};
     for (const char *word = strtok_r(NULL, " ", &rest); word; word = strtok_r(NULL, " ", &rest)) {
         key_policy.compact = key_policy.compact || strcmp(word, "compact") == 0;
-        key_policy.days = key_policy.days ? key_policy.days : (uint32_t)strtoul(word, NULL, 10);
+        if (key_policy.days == 0) {
+            key_policy.days = (uint32_t)strtoul(word, NULL, 10);
+        }
     }
     return key_policy;
 }

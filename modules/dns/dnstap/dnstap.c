@@ -157,13 +157,18 @@ static void report_state(void *state, struct hm_module_ctx *ctx)
     struct dnstap *tap = state;
     int error = hm_frame_stream_start(tap->stream) ? hm_frame_stream_error(tap->stream) : EAGAIN;
     if (error != tap->error) {
-        hm_module_log(ctx, error ? HM_LOG_WARN : HM_LOG_INFO,
-                      error ? "dnstap receiver unreachable" : "dnstap receiver connected",
-                      error ? "reason=\"%s\"" : "%s", error ? strerror(error) : "");
+        if (error) {
+            hm_module_log(ctx, HM_LOG_WARN, "dnstap receiver unreachable", "reason=\"%s\"",
+                          strerror(error));
+        } else {
+            hm_module_log(ctx, HM_LOG_INFO, "dnstap receiver connected", "%s", "");
+        }
         tap->error = error;
     }
     uint64_t lost = hm_frame_stream_lost(tap->stream);
-    tap->ticks_until_report -= tap->ticks_until_report > 0;
+    if (tap->ticks_until_report > 0) {
+        tap->ticks_until_report--;
+    }
     if (tap->ticks_until_report == 0 && lost != tap->lost) {
         hm_module_log(ctx, HM_LOG_WARN, "dnstap messages lost",
                       "count=%llu reason=\"the receiver is too slow or unreachable\"",

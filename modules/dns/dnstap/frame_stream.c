@@ -132,7 +132,9 @@ static int wait_for(struct hm_frame_stream *stream, int fd, short events, hm_ms 
     hm_ms until = hm_now_ms() + ms;
     for (;;) {
         hm_ms now = hm_now_ms();
-        until = stream->ends_at ? hm_min(until, stream->ends_at) : until;
+        if (stream->ends_at) {
+            until = hm_min(until, stream->ends_at);
+        }
         struct pollfd polled[] = {{fd, events, 0},
                                   {stream->ends_at ? -1 : stream->stop_fd, POLLIN, 0}};
         int ready = poll(polled, 2, until > now ? (int)(until - now) : 0);
@@ -169,12 +171,18 @@ static int receive_all(struct hm_frame_stream *stream, int fd, uint8_t *out, siz
 {
     while (size > 0) {
         int error = wait_for(stream, fd, POLLIN, EXTRA_WAIT_MS);
-        ssize_t got = error ? 0 : recv(fd, out, size, 0);
-        if (error || got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) {
-            return error ? error : got == 0 ? ECONNRESET : errno;
+        if (error) {
+            return error;
         }
-        out += got > 0 ? got : 0;
-        size -= got > 0 ? (size_t)got : 0;
+        ssize_t got = recv(fd, out, size, 0);
+        if (got > 0) {
+            out += got;
+            size -= (size_t)got;
+        } else if (got == 0) {
+            return ECONNRESET;
+        } else if (errno != EAGAIN && errno != EINTR) {
+            return errno;
+        }
     }
     return 0;
 }
@@ -224,8 +232,12 @@ static int connect_receiver(struct hm_frame_stream *stream, int fd)
             error = errno;
         }
     }
-    error = error ? error : send_control(stream, fd, CONTROL_READY);
-    error = error ? error : receive_control(stream, fd, CONTROL_ACCEPT);
+    if (!error) {
+        error = send_control(stream, fd, CONTROL_READY);
+    }
+    if (!error) {
+        error = receive_control(stream, fd, CONTROL_ACCEPT);
+    }
     return error ? error : send_control(stream, fd, CONTROL_START);
 }
 

@@ -104,10 +104,13 @@ static const struct hm_conf_node *find_file(const struct hm_conf_node *zone,
             records = index;
         }
     }
-    *order = !found           ? HM_DNS_FILE_NONE
-             : records == 0   ? HM_DNS_FILE_ALONE
-             : file < records ? HM_DNS_FILE_FIRST
-                              : HM_DNS_FILE_LAST;
+    if (!found) {
+        *order = HM_DNS_FILE_NONE;
+    } else if (records == 0) {
+        *order = HM_DNS_FILE_ALONE;
+    } else {
+        *order = file < records ? HM_DNS_FILE_FIRST : HM_DNS_FILE_LAST;
+    }
     if (found && records && cluster && (file < cluster) != (records < cluster)) {
         hm_conf_error(
             errors, &found->origin,

@@ -99,7 +99,9 @@ static void put_number(uint32_t number, const struct form *form, struct hm_buf *
 static bool find_quotes(const char *record, const char **first, const char **last)
 {
     *first = strstr(record, " \"");
-    *first += *first != NULL;
+    if (*first) {
+        (*first)++;
+    }
     *last = *first;
     for (const char *at = *first; at && *at && (at == *first || *at != '"');) {
         at += at[0] == '\\' && at[1] ? 2 : 1;
@@ -115,12 +117,17 @@ bool hm_dns_generate(const char *record, uint32_t number, struct hm_buf *out)
     bool quoted = find_quotes(record, &first, &last);
     bool is_owner = true;
     for (const char *at = record; *at;) {
-        bool is_name_end = is_owner && *at == ' ';
-        form.offset = is_name_end ? 0 : form.offset;
-        is_owner = is_owner && !is_name_end;
+        if (is_owner && *at == ' ') {
+            form.offset = 0;
+            is_owner = false;
+        }
         if (at[0] == '\\' && at[1]) {
             bool is_quote = quoted && at > first && at[1] == '"';
-            hm_buf_append(out, at + is_quote, 2 - (size_t)is_quote);
+            if (is_quote) {
+                hm_put_u8(out, '"');
+            } else {
+                hm_buf_append(out, at, 2);
+            }
             at += 2;
         } else if (quoted && (at == first || at == last)) {
             at++;

@@ -137,8 +137,11 @@ static bool handle_character(struct file *file, struct entry_state *open, struct
         open->parentheses++;
         put_space(entry);
     } else if (byte == ')') {
-        open->error = open->parentheses ? open->error : "')' without '('";
-        open->parentheses -= open->parentheses > 0;
+        if (open->parentheses > 0) {
+            open->parentheses--;
+        } else {
+            open->error = "')' without '('";
+        }
         put_space(entry);
     } else if (byte == ' ' || byte == '\t' || byte == '\r') {
         put_space(entry);
@@ -152,7 +155,9 @@ static bool handle_character(struct file *file, struct entry_state *open, struct
 static void cut_last_space(struct hm_buf *entry)
 {
     bool is_space = entry->size > 1 && entry->data[entry->size - 1] == ' ';
-    entry->size -= is_space && entry->data[entry->size - 2] != '\\';
+    if (is_space && entry->data[entry->size - 2] != '\\') {
+        entry->size--;
+    }
 }
 
 /* Reads the next entry, which is empty after an error. Returns false if there are no more. */
@@ -169,12 +174,16 @@ static bool next_entry(struct parser *reading, struct file *file)
         ended = handle_character(file, &open, &reading->entry);
     }
     if (!ended) {
-        open.error = open.quote         ? "a quote is not closed at the end of the file"
-                     : open.parentheses ? "'(' is not closed at the end of the file"
-                                        : open.error;
+        if (open.quote) {
+            open.error = "a quote is not closed at the end of the file";
+        } else if (open.parentheses) {
+            open.error = "'(' is not closed at the end of the file";
+        }
     }
     if (open.error) {
-        file->at.line = file->at.line ? file->at.line : file->line;
+        if (file->at.line == 0) {
+            file->at.line = file->line;
+        }
         hm_conf_error(reading->errors, &file->at, "%s", open.error);
         hm_buf_clear(&reading->entry);
     }
@@ -384,8 +393,11 @@ static int64_t find_ttl(struct parser *reading, const struct hm_dns_file_record 
         reading->ttl_default =
             hm_min(hm_dns_get32(record->rdata.data + record->rdata.size - 4), INT32_MAX);
     }
-    reading->ttl_last = own >= 0 ? own : reading->ttl_last;
-    return own >= 0 ? own : reading->ttl_default >= 0 ? reading->ttl_default : reading->ttl_last;
+    if (own >= 0) {
+        reading->ttl_last = own;
+        return own;
+    }
+    return reading->ttl_default >= 0 ? reading->ttl_default : reading->ttl_last;
 }
 
 static void read_record(struct parser *reading, struct file *file, const char *owner, char *rest)
@@ -478,7 +490,9 @@ static void read_file(struct parser *reading, const char *path, const struct hm_
         reading->reader->open(reading->reader->context, path, max_bytes, &content, &file.metadata);
     reading->is_over = content.size > max_bytes;
     reading->bytes += content.size;
-    wrong = !wrong && reading->is_over ? TOO_LARGE : wrong;
+    if (!wrong && reading->is_over) {
+        wrong = TOO_LARGE;
+    }
     const struct file *barred = parent;
     while (barred && may_include(&barred->metadata, &file.metadata)) {
         barred = barred->parent;
@@ -496,7 +510,7 @@ static void read_file(struct parser *reading, const char *path, const struct hm_
     } else if (content.size) {
         /* Skip the UTF-8 byte order mark that Windows editors add. */
         bool marked = content.size >= 3 && memcmp(content.data, "\xef\xbb\xbf", 3) == 0;
-        file.next = content.data + 3 * marked;
+        file.next = marked ? content.data + 3 : content.data;
         file.end = content.data + content.size;
         file.line_start = content.data;
         read_entries(reading, &file);

@@ -103,7 +103,9 @@ static bool add_line(struct hm_hosts_table *table, struct hm_bytes line)
     bool has_invalid_name = false;
     while (table->count <= HM_HOSTS_RECORDS_MAX && (word = hm_text_word(&line)).size) {
         char text[HM_DOMAIN_MAX + 1];
-        word.size -= word.data[word.size - 1] == '.';
+        if (word.data[word.size - 1] == '.') {
+            word.size--;
+        }
         if (!hm_text_copy(word, text, sizeof text) || !hm_name_is_domain(word)) {
             has_invalid_name = true;
             continue;

@@ -65,7 +65,9 @@ static int fetch_zone(struct hm_cli *cli, const struct hm_dns_name *name, struct
     while (code == EXIT_OK && zone->more) {
         HM_LOCAL(hm_buf, request);
         struct hm_cli_reply answer;
-        tries += zone->last.size == 0;
+        if (zone->last.size == 0) {
+            tries++;
+        }
         hm_wire_put_bytes(&request, hm_dns_name_bytes(name));
         hm_wire_put_bytes(&request, hm_buf_view(&zone->last));
         code = hm_cli_request(cli, HM_DNS_REQUEST_EXPORT, request.data, request.size, 0, &answer);

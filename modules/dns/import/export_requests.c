@@ -56,7 +56,9 @@ static bool reply_with_zone(struct hm_dns *dns, const struct hm_role_request *re
             return hm_module_now(dns->ctx) >= until; /* give up once the request has timed out */
         }
         /* An expired secondary zone may be the only remaining copy of the data. */
-        image = image ? image : hm_dns_secondary_last(dns, &apex);
+        if (!image) {
+            image = hm_dns_secondary_last(dns, &apex);
+        }
         reply.status = image ? HM_OK : HM_NOT_FOUND;
         reply.reason =
             hm_bytes_of_text(image ? ""

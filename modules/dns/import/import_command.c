@@ -121,22 +121,31 @@ static int find_changes(struct import *import)
 {
     const struct hm_dns_name_list *existing = &import->batch.existing;
     const struct hm_dns_content *content = &import->content;
-    size_t old = 0;
-    size_t new = 0;
+    size_t old_index = 0;
+    size_t new_index = 0;
     size_t wrong = 0;
-    while (old < existing->count || new < content->name_count) {
-        int order = old == existing->count ? 1
-                    : new == content->name_count
-                        ? -1
-                        : hm_bytes_compare(existing->items[old].name, content->names[new].name);
-        if (order < 0) {
-            leave_name(import, &existing->items[old]);
+    while (old_index < existing->count || new_index < content->name_count) {
+        int order;
+        if (old_index == existing->count) {
+            order = 1;
+        } else if (new_index == content->name_count) {
+            order = -1;
         } else {
-            wrong += !change_name(import, order == 0 ? &existing->items[old] : NULL,
-                                  &content->names[new]);
+            order =
+                hm_bytes_compare(existing->items[old_index].name, content->names[new_index].name);
         }
-        old += order <= 0;
-        new += order >= 0;
+        if (order < 0) {
+            leave_name(import, &existing->items[old_index]);
+        } else if (!change_name(import, order == 0 ? &existing->items[old_index] : NULL,
+                                &content->names[new_index])) {
+            wrong++;
+        }
+        if (order <= 0) {
+            old_index++;
+        }
+        if (order >= 0) {
+            new_index++;
+        }
     }
     if (wrong) {
         return hm_cli_error(
@@ -166,7 +175,9 @@ static int change_zone(struct import *import)
     size_t names = import->batch.existing.count + import->configured;
     size_t removed = 0;
     HM_EACH(import->changes.items, import->changes.count, change) {
-        names += change->index == 0;
+        if (change->index == 0) {
+            names++;
+        }
         while (names - removed > HM_DNS_STATIC_NAMES_MAX && removed < removals->count) {
             HM_APPEND(all.items, all.count) = removals->items[removed++];
         }

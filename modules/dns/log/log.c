@@ -120,16 +120,18 @@ static void write_line(struct hm_module_ctx *ctx, const struct entry *entry)
     }
     (void)snprintf(code, sizeof code, "RCODE%u", entry->rcode);
     unsigned index = hm_dns_code_index((enum hm_dns_rcode)entry->rcode);
-    bool known = index != HM_DNS_CODE_OTHER;
+    const char *answer = code;
+    if (entry->next == HM_DNS_DROP) {
+        answer = "none";
+    } else if (entry->next == HM_DNS_TRUNCATE) {
+        answer = "truncated";
+    } else if (index != HM_DNS_CODE_OTHER) {
+        answer = hm_dns_counted_code(index);
+    }
     hm_module_log(ctx, HM_LOG_INFO, "dns query",
                   "client=%s over=%s name=\"%s\" type=%s answer=%s records=%u bytes=%u",
                   HM_ADDR_TEXT(&entry->client), entry->tcp ? "tcp" : "udp", name,
-                  HM_DNS_TYPE_TEXT(entry->type),
-                  entry->next == HM_DNS_DROP       ? "none"
-                  : entry->next == HM_DNS_TRUNCATE ? "truncated"
-                  : known                          ? hm_dns_counted_code(index)
-                                                   : code,
-                  entry->records, entry->size);
+                  HM_DNS_TYPE_TEXT(entry->type), answer, entry->records, entry->size);
 }
 
 static void write_lines(void *state, struct hm_module_ctx *ctx)

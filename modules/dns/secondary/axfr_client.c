@@ -147,14 +147,17 @@ static bool read_record(struct hm_dns_axfr *axfr, struct hm_dns_decoder *decoder
 
 static const char *refusal_of(unsigned rcode)
 {
-    return rcode == HM_DNS_REFUSED
-               ? "the server refuses the transfer (REFUSED): allow transfers to this machine's "
-                 "address on that server, or use a TSIG key that it accepts"
-           : rcode == HM_DNS_NOTAUTH
-               ? "the server does not serve the zone, or refuses the key (NOTAUTH)"
-           : rcode == HM_DNS_SERVFAIL
-               ? "the server cannot serve the zone (SERVFAIL): check that server's log"
-               : "the server does not support the request, or does not have the zone";
+    switch (rcode) {
+    case HM_DNS_REFUSED:
+        return "the server refuses the transfer (REFUSED): allow transfers to this machine's "
+               "address on that server, or use a TSIG key that it accepts";
+    case HM_DNS_NOTAUTH:
+        return "the server does not serve the zone, or refuses the key (NOTAUTH)";
+    case HM_DNS_SERVFAIL:
+        return "the server cannot serve the zone (SERVFAIL): check that server's log";
+    default:
+        return "the server does not support the request, or does not have the zone";
+    }
 }
 
 bool hm_dns_axfr_read(struct hm_dns_axfr *axfr, uint8_t *message, size_t size, uint64_t now,

@@ -38,11 +38,19 @@ static const char *wait_for(const struct connection *connection, short events)
     do {
         ready = poll(fds, 2, connection->silence_ms);
     } while (ready < 0 && errno == EINTR);
-    return ready < 0                         ? strerror(errno)
-           : ready == 0                      ? silent
-           : fds[1].revents                  ? "this node is stopping"
-           : hm_now_ms() > connection->until ? "the transfer took more than 10 minutes"
-                                             : NULL;
+    if (ready < 0) {
+        return strerror(errno);
+    }
+    if (ready == 0) {
+        return silent;
+    }
+    if (fds[1].revents) {
+        return "this node is stopping";
+    }
+    if (hm_now_ms() > connection->until) {
+        return "the transfer took more than 10 minutes";
+    }
+    return NULL;
 }
 
 /* Receives exactly `size` bytes. Returns NULL or an error message. */
@@ -83,10 +91,15 @@ static const char *run_transfer(struct hm_dns_axfr *axfr, const struct connectio
     while (!wrong && !axfr->done) {
         uint8_t head[2];
         wrong = receive_exactly(connection, head, sizeof head);
-        size = wrong ? 0 : hm_dns_get16(head);
-        wrong = wrong ? wrong : receive_exactly(connection, message, size);
+        if (wrong) {
+            return wrong;
+        }
+        size = hm_dns_get16(head);
+        wrong = receive_exactly(connection, message, size);
         total += size;
-        wrong = total > BYTES_MAX ? "the zone exceeds the limit of 64 MiB" : wrong;
+        if (total > BYTES_MAX) {
+            wrong = "the zone exceeds the limit of 64 MiB";
+        }
         if (!wrong && !hm_dns_axfr_read(axfr, message, size, (uint64_t)time(NULL), errors)) {
             break;
         }
@@ -97,12 +110,17 @@ static const char *run_transfer(struct hm_dns_axfr *axfr, const struct connectio
 /* Returns a message with the likely causes of a connect() error. */
 static const char *explain_error(int error)
 {
-    return error == ECONNREFUSED ? "connection refused: no DNS server is listening on that TCP "
-                                   "port, or a firewall rejects the connection"
-           : error == EHOSTUNREACH || error == ENETUNREACH
-               ? "no route to the server: the address is wrong, the machine is down, or a firewall "
-                 "rejects the connection"
-               : strerror(error);
+    switch (error) {
+    case ECONNREFUSED:
+        return "connection refused: no DNS server is listening on that TCP port, or a firewall "
+               "rejects the connection";
+    case EHOSTUNREACH:
+    case ENETUNREACH:
+        return "no route to the server: the address is wrong, the machine is down, or a firewall "
+               "rejects the connection";
+    default:
+        return strerror(error);
+    }
 }
 
 /* Binds the socket to `from`. If `from` is NULL, avoids temporary addresses (RFC 8981), which
@@ -159,9 +177,15 @@ void hm_dns_transfer_fetch(struct hm_dns_axfr *axfr, const struct hm_addr *serve
     if (connection.fd < 0 || getrandom(&axfr->id, sizeof axfr->id, 0) != sizeof axfr->id) {
         wrong = strerror(errno);
     }
-    wrong = wrong ? wrong : bind_to(&connection, from);
-    wrong = wrong ? wrong : connect_to(&connection, &to, size);
-    wrong = wrong ? wrong : run_transfer(axfr, &connection, errors);
+    if (!wrong) {
+        wrong = bind_to(&connection, from);
+    }
+    if (!wrong) {
+        wrong = connect_to(&connection, &to, size);
+    }
+    if (!wrong) {
+        wrong = run_transfer(axfr, &connection, errors);
+    }
     if (wrong) {
         report_error(axfr, errors, wrong);
     }

@@ -62,7 +62,9 @@ void hm_dns_primaries_option(const struct hm_conf_node *zone, struct hm_buf *val
     hm_put_varint(value, from->count);
     for (const struct hm_conf_node *at = from->first; at; at = at->next) {
         struct hm_addr addr = at->addr;
-        addr.port = addr.port ? addr.port : HM_DNS_PORT;
+        if (addr.port == 0) {
+            addr.port = HM_DNS_PORT;
+        }
         hm_wire_put_addr(value, addr);
     }
     hm_wire_put_bytes(value, hm_dns_name_bytes(&key));

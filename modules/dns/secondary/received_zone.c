@@ -80,8 +80,12 @@ static int compare_records(const void *left, const void *right)
     const struct hm_dns_received_record *a = left;
     const struct hm_dns_received_record *b = right;
     int order = hm_bytes_compare(a->name, b->name);
-    order = order ? order : (int)a->type - (int)b->type;
-    order = order ? order : hm_bytes_compare(a->rdata, b->rdata);
+    if (order == 0) {
+        order = (int)a->type - (int)b->type;
+    }
+    if (order == 0) {
+        order = hm_bytes_compare(a->rdata, b->rdata);
+    }
     return order ? order : (a->order > b->order) - (a->order < b->order);
 }
 

@@ -449,7 +449,9 @@ static void handle_reply(struct hm_dns *dns, struct zone *zone, struct hm_dns_re
         zone->first = (refresh->requested + 1) % refresh->primaries.count;
         zone->needs_refresh = true;
     }
-    zone->refresh_at = zone->needs_refresh ? zone->started_at + NOTIFIED_MS : zone->refresh_at;
+    if (zone->needs_refresh) {
+        zone->refresh_at = zone->started_at + NOTIFIED_MS;
+    }
     zone->needs_refresh = false;
 }
 
@@ -464,7 +466,9 @@ static void handle_result(struct hm_module_ctx *ctx, void *argument)
         hm_ms now = hm_module_now(ctx);
         (void)pthread_join(running->thread, NULL);
         for (size_t i = 0; i < REFRESHES_MAX; i++) {
-            secondary->running[i] = secondary->running[i] == running ? NULL : secondary->running[i];
+            if (secondary->running[i] == running) {
+                secondary->running[i] = NULL;
+            }
         }
         secondary->results[refresh->result]++;
         struct zone *zone = find_zone(dns, HM_DNS_NAME_TEXT(&refresh->zone));
@@ -802,7 +806,9 @@ static void report_metrics(struct hm_dns *dns)
         hm_module_metric(dns->ctx, &refreshes, &label, 1, secondary->results[i]);
     }
     for (size_t i = 0; i < secondary->count; i++) {
-        count += served_image(&secondary->zones[i]) == NULL;
+        if (served_image(&secondary->zones[i]) == NULL) {
+            count++;
+        }
     }
     hm_module_metric(dns->ctx, &silent, NULL, 0, count);
     HM_EACH(secondary->zones, secondary->count, zone) {

@@ -134,11 +134,17 @@ void hm_dns_refresh_run(struct hm_dns_refresh *refresh)
         if (refresh_from_primary(refresh)) {
             return;
         }
-        same = same == count && refresh->result == HM_DNS_REFRESH_SAME ? refresh->requested : same;
+        if (same == count && refresh->result == HM_DNS_REFRESH_SAME) {
+            same = refresh->requested;
+        }
     }
     /* A failed transfer may have overwritten `result`. */
-    refresh->result = same < count ? HM_DNS_REFRESH_SAME : HM_DNS_REFRESH_FAILED;
-    refresh->requested = same < count ? same : refresh->requested;
+    if (same < count) {
+        refresh->result = HM_DNS_REFRESH_SAME;
+        refresh->requested = same;
+    } else {
+        refresh->result = HM_DNS_REFRESH_FAILED;
+    }
 }
 
 void hm_dns_refresh_free(struct hm_dns_refresh *refresh)

@@ -193,7 +193,9 @@ static void send_notification(struct target *target, const struct hm_dns_name *k
         log_reason(target, no_key);
         return;
     }
-    target->problem = target->problem == no_key ? NULL : target->problem;
+    if (target->problem == no_key) {
+        target->problem = NULL;
+    }
     target->fd = open_socket(dns, &target->to);
     if (target->fd >= 0) {
         const struct hm_module_io *io = hm_module_io(dns->ctx);
@@ -238,7 +240,9 @@ static void try_target(struct target *target, hm_ms now)
             /* A zone that changes constantly never reaches TRIES_MAX. */
             log_reason(target, not_answered);
         }
-        target->silent_since = target->silent_since ? target->silent_since : now;
+        if (target->silent_since == 0) {
+            target->silent_since = now;
+        }
         send_notification(target, key_of(target, secondaries), image);
         target->sent_at = now;
         target->at = now + ((hm_ms)MIN_INTERVAL_MS << target->tries++);

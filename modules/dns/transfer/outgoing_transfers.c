@@ -108,7 +108,9 @@ static struct last_transfer *find_entry(struct hm_dns_outgoing_transfers *transf
             hm_dns_name_equal(&at->zone, &taken->zone)) {
             return at;
         }
-        oldest = at->time_ms < oldest->time_ms ? at : oldest;
+        if (at->time_ms < oldest->time_ms) {
+            oldest = at;
+        }
     }
     if (transfers->last_transfer_count == TRANSFERS_MAX) {
         return oldest;
@@ -390,10 +392,11 @@ static size_t answer_transfer(struct hm_dns_transfer_handler *transfer_handler,
                                                 hm_dns_answer_limit(answerer, query, client->tcp)};
     size_t size = 0;
     bool can_be_sent = client->tcp || query->type == HM_DNS_IXFR; /* RFC 5936, section 4.2 */
-    *rcode = client->tsig && client->tsig->error                          ? HM_DNS_NOTAUTH
-             : can_be_sent && has_access(transfer_handler, client, query) ? HM_DNS_NOERROR
-                                                                          : HM_DNS_REFUSED;
-    if (*rcode == HM_DNS_NOERROR) {
+    if (client->tsig && client->tsig->error) {
+        *rcode = HM_DNS_NOTAUTH;
+    } else if (!can_be_sent || !has_access(transfer_handler, client, query)) {
+        *rcode = HM_DNS_REFUSED;
+    } else {
         size = send_zone(transfers, &transfer_query, &answerer->stream);
         *rcode = size ? HM_DNS_NOERROR : HM_DNS_SERVFAIL;
     }
@@ -460,7 +463,9 @@ static void follow_settings(struct hm_dns *dns)
         struct hm_bytes more = {0};
         bool is_set = hm_dns_zone_option(records, name, HM_DNS_OPTION_TRANSFER, &value);
         (void)hm_dns_zone_option(records, name, HM_DNS_OPTION_TRANSFER_KEYS, &more);
-        zone = zone ? zone : add_zone(transfers, name);
+        if (!zone) {
+            zone = add_zone(transfers, name);
+        }
         follow_setting(zone, is_set, value, more);
         transfers->is_watched = transfers->is_watched || zone->is_open;
     }
@@ -496,7 +501,9 @@ static void add_apex(struct hm_dns *dns, const char *name, const struct hm_dns_i
     const struct hm_dns_name *apex = hm_dns_image_apex(image);
     HM_SCOPED_LOCK(&transfers->lock);
     struct zone *zone = find_zone(dns, name);
-    zone = zone ? zone : add_zone(transfers, name);
+    if (!zone) {
+        zone = add_zone(transfers, name);
+    }
     struct apex_owner *owned = find_owned(transfers, apex);
     if (!owned) {
         hm_index_add(&transfers->by_apex, hm_dns_apex_hash(apex), (uint32_t)transfers->owned_count);

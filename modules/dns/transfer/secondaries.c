@@ -79,7 +79,9 @@ static int compare_addresses(const void *a, const void *b)
 static void add_address(struct hm_addr *list, size_t *count, const struct hm_addr *addr)
 {
     struct hm_addr added = *addr;
-    added.port = added.port ? added.port : HM_DNS_PORT;
+    if (added.port == 0) {
+        added.port = HM_DNS_PORT;
+    }
     if (!HM_FIND(list, *count, one, hm_addr_equal(one, &added))) {
         list[(*count)++] = added;
     }

@@ -191,9 +191,14 @@ static bool has_set(const struct evaluation *evaluation, const struct hm_dns_bat
                     uint16_t type)
 {
     bool is_apex = hm_dns_name_equal(&name->change.name, &evaluation->zone->apex);
-    return type == HM_DNS_ANY   ? is_apex || name->committed
-           : type == HM_DNS_SOA ? is_apex
-                                : hm_dns_image_find_set(name->committed, type) != NULL;
+    switch (type) {
+    case HM_DNS_ANY:
+        return is_apex || name->committed;
+    case HM_DNS_SOA:
+        return is_apex;
+    default:
+        return hm_dns_image_find_set(name->committed, type) != NULL;
+    }
 }
 
 static struct hm_dns_batch_name *check_prerequisite(struct evaluation *evaluation,
@@ -215,10 +220,10 @@ static bool check_exists(struct evaluation *evaluation, const struct hm_dns_upda
     if (!name || has_set(evaluation, name, record->type) == wanted) {
         return name != NULL;
     }
-    return reject_update(evaluation,
-                         record->type == HM_DNS_ANY ? (wanted ? HM_DNS_NXDOMAIN : HM_DNS_YXDOMAIN)
-                                                    : (wanted ? HM_DNS_NXRRSET : HM_DNS_YXRRSET),
-                         NULL);
+    if (record->type == HM_DNS_ANY) {
+        return reject_update(evaluation, wanted ? HM_DNS_NXDOMAIN : HM_DNS_YXDOMAIN, NULL);
+    }
+    return reject_update(evaluation, wanted ? HM_DNS_NXRRSET : HM_DNS_YXRRSET, NULL);
 }
 
 static int compare_sets(const struct hm_dns_update_record *a, const struct hm_dns_update_record *b)
@@ -304,9 +309,14 @@ static bool is_passed_over(const struct evaluation *evaluation, struct hm_dns_ba
         return !hm_dns_serial_before(hm_dns_image_serial(evaluation->zone->image),
                                      hm_dns_soa_serial(record->rdata));
     }
-    return record->type == HM_DNS_SOA     ? true
-           : record->type == HM_DNS_CNAME ? is_apex || (own->count > 0 && !has_cname)
-                                          : has_cname;
+    switch (record->type) {
+    case HM_DNS_SOA:
+        return true;
+    case HM_DNS_CNAME:
+        return is_apex || (own->count > 0 && !has_cname);
+    default:
+        return has_cname;
+    }
 }
 
 static bool add_record(struct evaluation *evaluation, struct hm_dns_batch_name *name,
@@ -550,9 +560,10 @@ enum hm_dns_update_outcome hm_dns_update_batch_outcome(const struct hm_dns_updat
             }
         }
     }
-    return !decided ? HM_DNS_UPDATE_UNDECIDED
-           : ours   ? HM_DNS_UPDATE_WRITTEN
-                    : HM_DNS_UPDATE_CONFLICT;
+    if (!decided) {
+        return HM_DNS_UPDATE_UNDECIDED;
+    }
+    return ours ? HM_DNS_UPDATE_WRITTEN : HM_DNS_UPDATE_CONFLICT;
 }
 
 void hm_dns_update_batch_clear(struct hm_dns_update_batch *batch)

@@ -104,9 +104,13 @@ static enum hm_dns_rcode read_zone(struct hm_bytes message, size_t *at, struct h
     query->type = hm_dns_get16(message.data + end);
     query->question_size = (uint16_t)(end + 4 - HM_DNS_HEADER_SIZE);
     *at = end + 4;
-    return query->type != HM_DNS_SOA                                 ? HM_DNS_FORMERR
-           : hm_dns_get16(message.data + end + 2) != HM_DNS_CLASS_IN ? HM_DNS_NOTIMP
-                                                                     : HM_DNS_NOERROR;
+    if (query->type != HM_DNS_SOA) {
+        return HM_DNS_FORMERR;
+    }
+    if (hm_dns_get16(message.data + end + 2) != HM_DNS_CLASS_IN) {
+        return HM_DNS_NOTIMP;
+    }
+    return HM_DNS_NOERROR;
 }
 
 /* Parses the additional section. The answer has EDNS if the update has it. */

@@ -302,7 +302,9 @@ static enum hm_dns_update_result evaluate_update(struct hm_dns *dns, struct upda
     const struct zone *zone =
         read.query.question_size ? find_zone(dns, zones, &read.query.name) : NULL;
     if (!zone) {
-        *rcode = read.query.question_size ? HM_DNS_NOTAUTH : *rcode;
+        if (read.query.question_size) {
+            *rcode = HM_DNS_NOTAUTH;
+        }
     } else if (!hm_dns_grants_have_key(&zone->settings.grants, &update->tsig.key.name)) {
         hm_buf_append_text(&why, "the key is not listed in the zone's `update` setting");
         *rcode = HM_DNS_REFUSED;

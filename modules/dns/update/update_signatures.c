@@ -55,7 +55,9 @@ bool hm_dns_signature_find(const struct hm_records *records, const struct hm_dns
         size_t at = HM_SEARCH(count, i, entry_at(record->value, i) < mac);
         uint64_t entry = at < count ? entry_at(record->value, at) : 0;
         found = at < count && (entry & ~UINT64_C(255)) == mac;
-        *answer = found ? (enum hm_dns_rcode)(entry & 255) : *answer;
+        if (found) {
+            *answer = (enum hm_dns_rcode)(entry & 255);
+        }
     }
     return found;
 }
@@ -114,8 +116,13 @@ static void write_second(const struct hm_dns_signatures *signatures, uint64_t se
     while ((record = hm_dns_walk_next(&walk, NULL))) {
         bool is_own =
             record->key.size > text.size && memcmp(record->key.data, text.data, text.size) == 0;
-        number += is_own;
-        old = is_own && record->value.size < ENTRIES_MAX * ENTRY_BYTES ? record : old;
+        if (!is_own) {
+            continue;
+        }
+        number++;
+        if (record->value.size < ENTRIES_MAX * ENTRY_BYTES) {
+            old = record;
+        }
     }
     hm_buf_printf(&text, "%u", number);
     struct hm_bytes entries = old ? old->value : (struct hm_bytes){0};
