@@ -149,9 +149,10 @@ void hm_check_parent_zones(struct hm_doctor *doctor)
         const char *previous = hm_doctor_status_field(doctor, key);
         const char *before = previous ? previous : "";
         is_signed = true;
-        answer = answer == NO_ANSWER ? answer
-                                     : query_parent(&resolver.server, zone, field->value,
-                                                    hm_bytes_of_text(before), &parent);
+        if (answer != NO_ANSWER) {
+            answer = query_parent(&resolver.server, zone, field->value, hm_bytes_of_text(before),
+                                  &parent);
+        }
         if (answer == ANSWERED) {
             check_records(doctor, zone, field->value, before, &parent);
         } else if (answer == OWN_ANSWER) {

@@ -78,7 +78,9 @@ void hm_check_dns_port(struct hm_doctor *doctor)
     }
     for (; line && !hm_doctor_has_problem(doctor, "dns-port"); line = line->next) {
         struct hm_addr addr = line->addr;
-        addr.port = addr.port ? addr.port : HM_DNS_PORT;
+        if (addr.port == 0) {
+            addr.port = HM_DNS_PORT;
+        }
         if (hm_doctor_report_port_owner(doctor, &addr, "DNS", &owner)) {
             fix_dns_port(doctor, line, &owner);
         }
