@@ -422,8 +422,13 @@ char *ngx_hivemind_block(ngx_conf_t *cf, ngx_command_t *command, void *data)
     }
     if (set_path(cf, conf, "table", &conf->table_path) != NGX_OK ||
         set_path(cf, conf, "certificates", &conf->certificates_path) != NGX_OK ||
-        set_path(cf, conf, "node", &conf->data_path) != NGX_OK || read_key(cf, conf) != NGX_OK ||
-        read_token(cf, conf) != NGX_OK || add_listening(cf, &conf->listen, SOCK_STREAM) != NGX_OK ||
+        set_path(cf, conf, "node", &conf->data_path) != NGX_OK) {
+        return NGX_CONF_ERROR;
+    }
+    if (read_key(cf, conf) != NGX_OK || read_token(cf, conf) != NGX_OK) {
+        return NGX_CONF_ERROR;
+    }
+    if (add_listening(cf, &conf->listen, SOCK_STREAM) != NGX_OK ||
         add_listening(cf, &conf->listen, SOCK_DGRAM) != NGX_OK ||
         ngx_hivemind_add_control(cf, conf) != NGX_OK) {
         return NGX_CONF_ERROR;

@@ -91,10 +91,12 @@ static void add_stream_server(struct hm_buf *items, const struct hm_nginx_direct
 {
     const struct hm_nginx_directive *pass = find_directive(server->children, "proxy_pass");
     const struct hm_nginx_directive *upstream = pass ? find_upstream(stream, pass->words[1]) : NULL;
-    const struct hm_nginx_directive *target = upstream
-                                                  ? find_directive(upstream->children, "hivemind")
-                                              : pass && strchr(pass->words[1], '$') ? pass
-                                                                                    : NULL;
+    const struct hm_nginx_directive *target = NULL;
+    if (upstream) {
+        target = find_directive(upstream->children, "hivemind");
+    } else if (pass && strchr(pass->words[1], '$')) {
+        target = pass;
+    }
     if (target == NULL) {
         return;
     }

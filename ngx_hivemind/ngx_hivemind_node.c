@@ -428,9 +428,13 @@ static void start_feeder(struct ngx_hivemind_conf *conf, int lock)
     HM_LOCAL(hm_buf, error);
     const ngx_listening_t *ls = conf->cycle->listening.elts;
     for (ngx_uint_t i = 0; i < conf->cycle->listening.nelts; i++) {
-        *(ls[i].type == SOCK_DGRAM               ? &config.udp
-          : ls[i].sockaddr->sa_family == AF_UNIX ? &config.control
-                                                 : &config.tcp) = ls[i].fd;
+        if (ls[i].type == SOCK_DGRAM) {
+            config.udp = ls[i].fd;
+        } else if (ls[i].sockaddr->sa_family == AF_UNIX) {
+            config.control = ls[i].fd;
+        } else {
+            config.tcp = ls[i].fd;
+        }
     }
     node.feeder = hm_feeder_start(&node.loop, &config, &sink, &error);
     if (node.feeder == NULL) {

@@ -278,7 +278,9 @@ static const struct listener *match_expression(struct search *search, const char
         if (is_named(set, "set") && set->word_count == 3 &&
             is_same_variable(set->words[1], &reference)) {
             is_defined = true;
-            found = found ? found : match_value(search, &reference, set->words[2], depth);
+            if (!found) {
+                found = match_value(search, &reference, set->words[2], depth);
+            }
         }
     }
     EACH_DIRECTIVE(search->stream, table) {
@@ -301,7 +303,9 @@ static const struct listener *match_expression(struct search *search, const char
 static bool sends_proxy_protocol(const struct search *search)
 {
     const char *value = find_argument(search->server->children, "proxy_protocol");
-    value = value ? value : find_argument(search->stream, "proxy_protocol");
+    if (!value) {
+        value = find_argument(search->stream, "proxy_protocol");
+    }
     return value && strcasecmp(value, "off") != 0;
 }
 

@@ -27,7 +27,9 @@ static const struct hm_certificate *find_certificate(const char *name, ngx_log_t
     struct hm_route_key site;
     struct hm_bytes requested = hm_bytes_of_text(name ? name : "");
     /* Strip a final dot, as nginx does with the host name. */
-    requested.size -= requested.size && name[requested.size - 1] == '.';
+    if (requested.size && name[requested.size - 1] == '.') {
+        requested.size--;
+    }
     if (requested.size == 0 || !hm_route_key_set(&site, HM_ROUTE_CERTIFICATE, requested)) {
         return &fallback;
     }

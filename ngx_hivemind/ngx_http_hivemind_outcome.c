@@ -301,7 +301,9 @@ static const struct ngx_http_hivemind_outcome *find_first_outcome(const ngx_http
     for (const ngx_pool_cleanup_t *cleanup = r->pool->cleanup; cleanup; cleanup = cleanup->next) {
         if (cleanup->handler == count_outcome) {
             const struct ngx_http_hivemind_outcome *outcome = cleanup->data;
-            first = outcome->r == r && has_taken_effect(outcome) ? outcome : first;
+            if (outcome->r == r && has_taken_effect(outcome)) {
+                first = outcome;
+            }
         }
     }
     return first;

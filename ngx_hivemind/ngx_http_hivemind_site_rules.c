@@ -445,7 +445,9 @@ static ngx_int_t check_host(ngx_http_request_t *r, struct hm_bytes host, size_t 
 {
     const uint8_t *port = host.size ? memchr(host.data, ':', host.size) : NULL;
     struct hm_bytes name = {host.data, port ? (size_t)(port - host.data) : host.size};
-    name.size -= name.size && name.data[name.size - 1] == '.';
+    if (name.size && name.data[name.size - 1] == '.') {
+        name.size--;
+    }
     if (hm_bytes_equal(name,
                        (struct hm_bytes){r->headers_in.server.data, r->headers_in.server.len})) {
         return NGX_OK;

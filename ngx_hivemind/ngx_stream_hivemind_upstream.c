@@ -61,9 +61,13 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
     /* The end of a TCP session proves nothing: the endpoint may have failed since the session
      * began. */
     bool has_answered = pc->type == SOCK_DGRAM && session->s->upstream->received;
-    ngx_hivemind_end_try(peer, state & NGX_PEER_FAILED ? ngx_hivemind_classify_connect_failure(peer)
-                               : has_answered          ? HM_BALANCE_ANSWERED
-                                                       : HM_BALANCE_UNTRIED);
+    enum hm_try_outcome outcome = HM_BALANCE_UNTRIED;
+    if (state & NGX_PEER_FAILED) {
+        outcome = ngx_hivemind_classify_connect_failure(peer);
+    } else if (has_answered) {
+        outcome = HM_BALANCE_ANSWERED;
+    }
+    ngx_hivemind_end_try(peer, outcome);
     pc->tries--;
 }
 

@@ -39,13 +39,15 @@ enum hm_status hm_certificate_read(struct hm_bytes text, struct hm_certificate *
         read.key = PEM_read_bio_PrivateKey(pem, NULL, no_passphrase, NULL);
     }
     BIO_free(pem);
-    const char *wrong =
-        !read.leaf  ? "no certificate found: expected PEM text with `BEGIN CERTIFICATE`"
-        : !read.key ? "no unencrypted private key found: specify both the certificate file and the "
-                      "key file, and use a key without a passphrase"
-        : !read.chain || X509_check_private_key(read.leaf, read.key) != 1
-            ? "the private key does not match the first certificate"
-            : NULL;
+    const char *wrong = NULL;
+    if (!read.leaf) {
+        wrong = "no certificate found: expected PEM text with `BEGIN CERTIFICATE`";
+    } else if (!read.key) {
+        wrong = "no unencrypted private key found: specify both the certificate file and the "
+                "key file, and use a key without a passphrase";
+    } else if (!read.chain || X509_check_private_key(read.leaf, read.key) != 1) {
+        wrong = "the private key does not match the first certificate";
+    }
     ERR_clear_error();
     if (wrong) {
         hm_certificate_fini(&read);
@@ -153,8 +155,11 @@ static bool add_name(struct hm_certificate_names *names, const ASN1_STRING *name
     for (size_t i = 0; i <= size; i++) {
         out[i] = i < size ? (char)tolower(ASN1_STRING_get0_data(name)[i]) : 0;
     }
-    names->count += strlen(out) == size && hm_name_is_vhost(hm_bytes_of_text(out));
-    return names->count > count;
+    if (strlen(out) != size || !hm_name_is_vhost(hm_bytes_of_text(out))) {
+        return false;
+    }
+    names->count++;
+    return true;
 }
 
 void hm_certificate_names(const struct hm_certificate *certificate,
@@ -166,7 +171,9 @@ void hm_certificate_names(const struct hm_certificate *certificate,
                     X509_get_ext_by_NID(certificate->leaf, NID_info_access, -1) >= 0;
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
         const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
-        out->left_out += name->type != GEN_DNS || !add_name(out, name->d.dNSName);
+        if (name->type != GEN_DNS || !add_name(out, name->d.dNSName)) {
+            out->left_out++;
+        }
     }
     GENERAL_NAMES_free(names);
 }

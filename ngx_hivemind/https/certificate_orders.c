@@ -150,7 +150,10 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
     *count = 0;
     if (!record) { /* a certificate may have been imported */
         bool is_alone = sealed && !hm_https_find(https, HM_HTTPS_SITE "*.", parent_of(site));
-        return has ? until - (is_alone ? ADDED_MS : 0) : 0;
+        if (!has) {
+            return 0;
+        }
+        return is_alone ? until - ADDED_MS : until;
     }
     hm_ms next = hm_orders_read(record->value, count, &words);
     /* Retry immediately if a reload interrupted the order, but only once. */
@@ -163,11 +166,14 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
                               record->index < hm_orders_authority(https, site)->index;
     /* A revoked machine may have written that its order runs, or has failed. */
     bool predates_revocation = words.size && hm_shared_secret_is_exposed(&https->secret, record);
+    if (is_cut || is_retry_requested || predates_revocation) {
+        return 0;
+    }
+    if (words.size == 0) {
+        return is_lost ? 0 : next;
+    }
     /* A retry time far in the future was written by a node with a wrong clock. */
-    return is_cut || is_retry_requested || predates_revocation ||
-                   (words.size ? next > hm_wall_ms() + DAY_MS : is_lost)
-               ? 0
-               : next;
+    return next > hm_wall_ms() + DAY_MS ? 0 : next;
 }
 
 /* Returns true if the site's name looks like a public domain name. */
@@ -192,10 +198,13 @@ static bool is_wildcard(struct hm_bytes site)
  * because uacme uses the name as a directory. */
 static bool is_ca_responsible(struct hm_bytes zone, struct hm_bytes site)
 {
-    return hm_name_is_vhost(site) &&
-           (is_wildcard(zone) ? hm_bytes_equal(site, is_wildcard(site) ? zone : parent_of(zone))
-            : zone.size ? hm_text_is_within(site, zone)
-                              : is_public(site));
+    if (!hm_name_is_vhost(site)) {
+        return false;
+    }
+    if (is_wildcard(zone)) {
+        return hm_bytes_equal(site, is_wildcard(site) ? zone : parent_of(zone));
+    }
+    return zone.size ? hm_text_is_within(site, zone) : is_public(site);
 }
 
 /* Returns true if an automatic wildcard certificate covers the site, and the site has no
@@ -347,12 +356,17 @@ bool hm_orders_has_previous_issuer(const struct hm_https *https, struct hm_bytes
 static const char *check_zone(struct hm_bytes zone, struct hm_bytes url)
 {
     static const char own[] = "letsencrypt.org";
-    zone = is_wildcard(zone) ? parent_of(zone) : zone;
-    return !hm_name_is_domain(zone) ? "invalid zone: expected a domain name such as corp.internal"
-           : !is_public(zone) && memmem(url.data, url.size, own, strlen(own))
-               ? "Let's Encrypt cannot issue certificates for a private zone. Specify another "
-                 "certificate authority with `--directory URL`"
-               : NULL;
+    if (is_wildcard(zone)) {
+        zone = parent_of(zone);
+    }
+    if (!hm_name_is_domain(zone)) {
+        return "invalid zone: expected a domain name such as corp.internal";
+    }
+    if (!is_public(zone) && memmem(url.data, url.size, own, strlen(own))) {
+        return "Let's Encrypt cannot issue certificates for a private zone. Specify another "
+               "certificate authority with `--directory URL`";
+    }
+    return NULL;
 }
 
 void hm_orders_switch(struct hm_https *https, const struct hm_role_request *request)
@@ -361,13 +375,18 @@ void hm_orders_switch(struct hm_https *https, const struct hm_role_request *requ
     struct hm_bytes zone = request->body, url = hm_text_word(&zone);
     bool is_off = hm_text_is(url, "off");
     zone = hm_text_word(&zone);
-    url.size = is_off ? 0 : url.size;
+    if (is_off) {
+        url.size = 0;
+    }
     struct hm_module_change changes[ZONES_MAX] = {hm_https_change(ON, zone, url, &arena)};
     size_t count = 1;
     zone.data = changes[0].key.data + strlen(ON); /* the key has the zone in lower case */
-    const char *wrong = request->body.size > SWITCH_MAX ? "the ACME directory URL is too long"
-                        : is_off || !zone.size          ? NULL
-                                                        : check_zone(zone, url);
+    const char *wrong = NULL;
+    if (request->body.size > SWITCH_MAX) {
+        wrong = "the ACME directory URL is too long";
+    } else if (!is_off && zone.size) {
+        wrong = check_zone(zone, url);
+    }
     if (wrong) {
         hm_https_refuse(https, request->token, HM_BAD_ARGUMENT, wrong);
     } else if (is_off && zone.size && !hm_https_find(https, ON, zone)) {
@@ -514,7 +533,10 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     /* Any nginx node may have written the account, and a shell evaluates it, so allow only PEM
      * characters. */
     HM_EACH(key.data, key.size, byte) {
-        *byte = isalnum(*byte) || (*byte && strchr("+/=- \n", *byte)) ? *byte : '?';
+        bool is_pem_character = isalnum(*byte) || (*byte && strchr("+/=- \n", *byte));
+        if (!is_pem_character) {
+            *byte = '?';
+        }
     }
     hm_buf_reserve(&input, HM_MODULE_INPUT_BYTES_MAX); /* avoid stray copies of the key */
     hm_buf_printf(&input, "KEY='%.*s'\neval \"$SCRIPT\"\n", HM_TEXT(key));
@@ -532,7 +554,9 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
         {"URL", authority->value},
         {"EAB", hm_buf_view(&binding)},
         {"PROOF", hm_bytes_of_text(order->is_by_dns ? "dns-01" : "http-01")}};
-    order->runner = order->runner ? order->runner : hm_module_runner_new(https->ctx, 16, 1);
+    if (!order->runner) {
+        order->runner = hm_module_runner_new(https->ctx, 16, 1);
+    }
     (void)hm_module_runner_run(order->runner,
                                &(struct hm_module_command){.path = "/bin/sh",
                                                            .variables = variables,
@@ -616,9 +640,11 @@ bool hm_orders_answered(struct hm_https *https, uint64_t request_id, const struc
     bool succeeded = reply->status == HM_OK;
     bool is_late =
         order->published && hm_module_now(https->ctx) + ORDER_RESERVE_MS < order->deadline;
-    if (!order->directory[0] || (!succeeded && is_late) ||
-        (succeeded && order->published && !publish_challenge(https))) {
+    if (!order->directory[0] || (!succeeded && is_late)) {
         return true; /* the record was removed, or the check is repeated */
+    }
+    if (succeeded && order->published && !publish_challenge(https)) {
+        return true;
     }
     if (succeeded && !order->published) {
         order->published = hm_max(reply->index, 1);

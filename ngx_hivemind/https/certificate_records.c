@@ -55,8 +55,13 @@ const struct hm_module_record *hm_https_next(const struct hm_https *https, const
     struct hm_name scope = hm_name_of(*kind ? SCOPE : HM_SCOPE_VHOSTS);
     struct hm_bytes begin = hm_bytes_of_text(kind);
     /* Seek from the kind without its trailing space, because a name may be empty. */
-    struct hm_bytes before = {begin.data, begin.size - (*kind != 0)};
-    *cursor = *cursor ? *cursor : hm_module_records_after(records, &scope, before);
+    struct hm_bytes before = begin;
+    if (before.size > 0) {
+        before.size--;
+    }
+    if (*cursor == 0) {
+        *cursor = hm_module_records_after(records, &scope, before);
+    }
     const struct hm_module_record *record;
     do { /* skip upper-case keys: only an attacker writes them, and no command can address them */
         record = hm_module_record_at(records, &scope, (*cursor)++);

@@ -112,11 +112,11 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
                          hm_orders_authority(https, site);
         }
         codes.lacks_uacme = !is_healthy && hm_orders_lack_uacme(https, site);
-        list_site(list, site, details.issuer, details.until_ms, &state,
-                  is_healthy          ? ""
-                  : codes.lacks_uacme ? install
-                                      : add,
-                  codes);
+        const char *advice = "";
+        if (!is_healthy) {
+            advice = codes.lacks_uacme ? install : add;
+        }
+        list_site(list, site, details.issuer, details.until_ms, &state, advice, codes);
     }
     for (size_t cursor = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &cursor, &site));) {
         HM_LOCAL(hm_buf, state);

@@ -563,12 +563,13 @@ static void on_stopped(void *context, enum hm_status status, const char *why)
     hm_timer_set(feeder->not_ready_timer, status == HM_OK ? HM_NEVER : NOT_READY_MS);
     if (!feeder->ending) {
         HM_LOCAL(hm_buf, line);
-        hm_buf_printf(&line, "the node has %s: %s",
-                      status == HM_OK ? "left the cluster"
-                                      : "stopped, and nginx keeps the last routing table",
-                      status == HM_OK ? "nginx keeps the last routing table until it is reloaded"
-                      : *why          ? why
-                                      : hm_status_text(status));
+        if (status == HM_OK) {
+            hm_buf_printf(&line, "the node has left the cluster: nginx keeps the last routing "
+                                 "table until it is reloaded");
+        } else {
+            hm_buf_printf(&line, "the node has stopped, and nginx keeps the last routing table: %s",
+                          *why ? why : hm_status_text(status));
+        }
         on_log(feeder, HM_LOG_ERROR, hm_buf_view(&line));
     }
 }

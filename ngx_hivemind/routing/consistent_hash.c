@@ -31,7 +31,9 @@ void hm_hash_lookup_run(struct hm_hash_lookup *lookup, struct hm_run run, uint32
 {
     uint32_t at = hm_run_seek(run, lookup->key);
     for (uint32_t left = run.count; left > 0; left--, at++) {
-        at = at == run.count ? 0 : at;
+        if (at == run.count) {
+            at = 0;
+        }
         uint64_t position = hm_run_position(run, at);
         double arc = to_fraction(position - lookup->key);
         if (arc >= lookup->distance * weight_max) {

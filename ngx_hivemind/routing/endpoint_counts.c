@@ -78,7 +78,9 @@ void hm_endpoint_counts_sample(struct hm_endpoint_counts *counts, hm_ms now)
         if (counts->sampled_at[i] && hm_elapsed_ms(counts->sampled_at[i], now) < SAMPLE_MS) {
             return;
         }
-        oldest = counts->sampled_at[i] < counts->sampled_at[oldest] ? i : oldest;
+        if (counts->sampled_at[i] < counts->sampled_at[oldest]) {
+            oldest = i;
+        }
     }
     hm_counter_table_sample(&counts->endpoints, oldest);
     hm_counter_table_sample(&counts->services, oldest);

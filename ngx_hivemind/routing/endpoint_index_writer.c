@@ -49,7 +49,9 @@ static uint32_t find_or_add_pool(struct draft *draft, uint64_t id)
 static void add_membership(struct draft *draft, uint64_t id, uint32_t number)
 {
     uint32_t *recent = &draft->recent_pools[(id >> 1) % HM_COUNT(draft->recent_pools)];
-    *recent = draft->pools[*recent].id == id ? *recent : find_or_add_pool(draft, id);
+    if (draft->pools[*recent].id != id) {
+        *recent = find_or_add_pool(draft, id);
+    }
     uint32_t slot = *recent;
     struct pool *pool = &draft->pools[slot];
     if (pool->last == number + 1) { /* the instance repeats a tag or a virtual host */

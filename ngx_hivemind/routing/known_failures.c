@@ -25,7 +25,9 @@ static void *find_mark(void *marks, size_t size, uint64_t hash, bool take)
     struct hm_balance_mark *oldest = (void *)set;
     for (size_t i = 1; i < HM_BALANCE_WAYS; i++) {
         struct hm_balance_mark *mark = (void *)(set + i * size);
-        oldest = mark->used_at < oldest->used_at ? mark : oldest;
+        if (mark->used_at < oldest->used_at) {
+            oldest = mark;
+        }
     }
     memset(oldest, 0, size);
     oldest->owner_hash = hash;
@@ -121,7 +123,9 @@ void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_tri
         service->answered = *addr;
         service->answered_at = now;
     }
-    service->probe_answered_at = tries->probing ? now : service->probe_answered_at;
+    if (tries->probing) {
+        service->probe_answered_at = now;
+    }
     /* An endpoint that is being stopped may still finish older requests. */
     if (service->lost_at && service->lost_at <= tries->since) {
         service->lost_at = 0;

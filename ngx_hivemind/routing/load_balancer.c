@@ -246,7 +246,9 @@ static bool choose_by_score(struct choice *choice, const struct candidates *cand
     const struct hm_score *best = hm_scores_set(
         scores, found, &choice->target->router, &choice->target->service, choice->hash, choice->now,
         hm_random_below(&choice->balance->random, HM_SCORES_MAX));
-    choice->endpoint = best ? best->endpoint : choice->endpoint;
+    if (best) {
+        choice->endpoint = best->endpoint;
+    }
     return best != NULL;
 }
 
@@ -308,9 +310,14 @@ static bool choose_by_method(struct choice *choice, uint32_t first, uint32_t end
             continue;
         }
         for (choice->worst = ALIVE; choice->worst <= FAILED_ONCE; choice->worst++) {
-            bool found = target->hash_key        ? choose_by_hash(choice, &candidates)
-                         : target->router.counts ? choose_by_score(choice, &candidates)
-                                                 : choose_by_draws(choice, &candidates);
+            bool found;
+            if (target->hash_key) {
+                found = choose_by_hash(choice, &candidates);
+            } else if (target->router.counts) {
+                found = choose_by_score(choice, &candidates);
+            } else {
+                found = choose_by_draws(choice, &candidates);
+            }
             if (found || choose_in_turn(choice, &candidates)) {
                 return true;
             }
@@ -622,7 +629,9 @@ static void order_split(struct choice *choice)
 {
     struct hm_balance *balance = choice->balance;
     uint64_t key = choice->target->hash_key;
-    key = key ? key : hm_random_u64(&balance->random);
+    if (key == 0) {
+        key = hm_random_u64(&balance->random);
+    }
     double distances[HM_SPLIT_TAGS_MAX];
     choice->listed_count = hm_min(choice->index.share_count, HM_SPLIT_TAGS_MAX);
     choice->share_count = 0;
@@ -663,7 +672,9 @@ static bool select_pools(struct choice *choice)
     groups[0] = (struct hm_pool){index->pools};
     if (target->tag) {
         groups[0] = hm_endpoint_index_find(index, target->tag);
-        choice->selection = groups[0].words ? choice->selection : 0;
+        if (!groups[0].words) {
+            choice->selection = 0;
+        }
     } else if (index->share_count) {
         order_split(choice);
     }
@@ -694,7 +705,10 @@ static enum hm_status choose_in_service(struct choice *choice)
     if (hm_elapsed_ms(choice->known->mark.used_at, choice->now) >= HM_KNOWN_NOTE_MS) {
         choice->known->mark.used_at = choice->now;
     }
-    return choose_endpoint(choice) ? HM_OK : has_endpoints(choice) ? HM_UNREACHABLE : HM_NOT_FOUND;
+    if (choose_endpoint(choice)) {
+        return HM_OK;
+    }
+    return has_endpoints(choice) ? HM_UNREACHABLE : HM_NOT_FOUND;
 }
 
 /* Makes a choice without recording an attempt. */
@@ -734,7 +748,9 @@ enum hm_status hm_balance_choose(struct hm_balance *balance, const struct hm_tab
     tries->is_slow = false;
     tries->is_moving = false;
     ++*busy_at(balance, addr);
-    choice.known->tested_at = tries->probing ? now : choice.known->tested_at;
+    if (tries->probing) {
+        choice.known->tested_at = now;
+    }
     if (choice.worst == SILENT) {
         choice.known->probed_at = now;
     } else if (failures && !tries->probing) {

@@ -36,7 +36,12 @@ static inline uint32_t read_character(struct hm_bytes text, size_t *offset)
     if (first < 0xc0) {
         return first;
     }
-    size_t continuation_count = first < 0xe0 ? 1 : first < 0xf0 ? 2 : 3;
+    size_t continuation_count = 3;
+    if (first < 0xe0) {
+        continuation_count = 1;
+    } else if (first < 0xf0) {
+        continuation_count = 2;
+    }
     uint32_t character = first & (0x3fu >> continuation_count);
     for (size_t i = *offset; i < *offset + continuation_count; i++) {
         if (i == text.size || (text.data[i] & 0xc0) != 0x80) {

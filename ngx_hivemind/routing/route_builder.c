@@ -145,12 +145,15 @@ static bool is_inner(const struct hm_route_builder *builder,
                 cloud->ip[0] == addr->ip[0] && hm_addr_same_ip(cloud, addr))) {
         return true;
     }
-    return !hm_addr_same_ip(&instance->addr, host) && !is_here(builder, host) &&
-           (is_here(builder, addr) ||
-            HM_FIND(builder->links, builder->link_count, link,
-                    link->is_virtual &&
-                        hm_addr_same_network(&link->addr, link->prefix_bits, addr) &&
-                        !hm_addr_same_network(&link->addr, link->prefix_bits, host)));
+    if (hm_addr_same_ip(&instance->addr, host) || is_here(builder, host)) {
+        return false;
+    }
+    if (is_here(builder, addr)) {
+        return true;
+    }
+    return HM_FIND(builder->links, builder->link_count, link,
+                   link->is_virtual && hm_addr_same_network(&link->addr, link->prefix_bits, addr) &&
+                       !hm_addr_same_network(&link->addr, link->prefix_bits, host));
 }
 
 static void record_refusal(struct hm_route_builder *builder, const struct hm_route_key *service,
@@ -280,6 +283,17 @@ static const struct variant *find_variant(struct service *service,
     return &service->variants[service->variant_count - 1];
 }
 
+static enum hm_table_state state_of_instance(const struct hm_catalog_instance *instance)
+{
+    if (!instance->served) {
+        return HM_TABLE_DRAINING;
+    }
+    if (instance->suspect || !instance->healthy) {
+        return HM_TABLE_SUSPECT;
+    }
+    return HM_TABLE_PASSING;
+}
+
 /* Reads everything about an instance in one visit, because the hosts of a large service do not fit
  * into the processor's cache. */
 static void add_instance(void *context, const struct hm_catalog_instance *instance)
@@ -294,9 +308,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
     struct hm_table_endpoint endpoint = {
         .addr = instance->addr,
         .weight = instance->service->weight,
-        .state = !instance->served                         ? HM_TABLE_DRAINING
-                 : instance->suspect || !instance->healthy ? HM_TABLE_SUSPECT
-                                                           : HM_TABLE_PASSING,
+        .state = state_of_instance(instance),
         .removed = instance->host->braked,
         .failing = !instance->healthy,
         .is_timed_out = !instance->healthy && instance->service->health == HM_HEALTH_TIMED_OUT,
@@ -469,9 +481,13 @@ static void wait_for_new_service(const struct hm_table *table, const struct hm_r
     struct hm_table_reader reading;
     struct hm_route_key key;
     struct hm_route route;
-    if (!hm_name_equal(&old, &successor) && successor.size && hm_table_begin(table, &reading) &&
-        hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&successor)) &&
-        !(hm_table_find(&reading, &key, &route) && route.counts[HM_TABLE_PASSING])) {
+    bool has_moved = !hm_name_equal(&old, &successor) && successor.size;
+    if (!has_moved || !hm_table_begin(table, &reading) ||
+        !hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&successor))) {
+        return;
+    }
+    bool has_endpoint = hm_table_find(&reading, &key, &route) && route.counts[HM_TABLE_PASSING];
+    if (!has_endpoint) {
         hm_balance_note_outage(known, key.hash, now);
     }
 }

@@ -32,14 +32,21 @@ static void fill_unknown(struct hm_score *scores, size_t count, enum hm_score_in
     double sum = 0, known = 0, largest = 0;
     for (size_t i = 0; i < count; i++) {
         double one = scores[i].figures[figure];
-        sum += one < 0 ? 0 : one;
-        known += one >= 0;
-        largest = one > largest ? one : largest;
+        if (one >= 0) {
+            sum += one;
+            known++;
+        }
+        if (one > largest) {
+            largest = one;
+        }
     }
-    double other = figure == HM_DELAY_MS ? largest : known > 0 ? sum / known : 0;
+    double mean = known > 0 ? sum / known : 0;
+    double other = figure == HM_DELAY_MS ? largest : mean;
     for (size_t i = 0; i < count; i++) {
         double *one = &scores[i].figures[figure];
-        *one = *one < 0 ? other : *one;
+        if (*one < 0) {
+            *one = other;
+        }
     }
 }
 
@@ -52,7 +59,9 @@ static void expect_errors(struct hm_score *scores, size_t count)
         errors += scores[i].requests * scores[i].figures[HM_ERRORS];
     }
     double mean = requests > 0 ? errors / requests : 0;
-    mean = mean < ERRORS_MEAN_MAX ? mean : ERRORS_MEAN_MAX;
+    if (mean > ERRORS_MEAN_MAX) {
+        mean = ERRORS_MEAN_MAX;
+    }
     for (size_t i = 0; i < count; i++) {
         double own = scores[i].requests, *part = &scores[i].figures[HM_ERRORS];
         bool fails = own >= FAILS_REQUESTS && *part > mean + FAILURE_FRACTION;
@@ -67,9 +76,12 @@ const struct hm_score *hm_scores_set(struct hm_score *scores, size_t count,
 {
     const struct hm_score *best = NULL;
     struct hm_endpoint_counts *counts = router->counts;
-    const struct hm_location *from = router->is_located   ? &router->client
-                                     : counts->is_located ? &counts->location
-                                                          : NULL;
+    const struct hm_location *from = NULL;
+    if (router->is_located) {
+        from = &router->client;
+    } else if (counts->is_located) {
+        from = &counts->location;
+    }
     counts->wants_location |= !router->is_located;
     counts->wants_delays |= *router->dataset != 0;
     for (size_t i = 0; i < count; i++) {
@@ -96,7 +108,9 @@ const struct hm_score *hm_scores_set(struct hm_score *scores, size_t count,
                      factors[HM_DISTANCE_KM] * figures[HM_DISTANCE_KM] +
                      factors[HM_ERRORS] * figures[HM_ERRORS];
         one->score = 1 / (sum > SUM_MIN ? sum : SUM_MIN);
-        best = best && best->score >= one->score ? best : one;
+        if (!best || one->score > best->score) {
+            best = one;
+        }
     }
     return best;
 }

@@ -249,7 +249,9 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
             site->number = kind == HM_ROUTE_VHOST ? hm_route_site(hm_route_name(&route)) : 0;
             (void)hm_text_copy(hm_route_rules(&route), site->rules, sizeof site->rules);
         }
-        site->status = !hm_table_end(&reading) ? HM_BUSY : is_found ? HM_OK : HM_NOT_FOUND;
+        if (hm_table_end(&reading)) {
+            site->status = is_found ? HM_OK : HM_NOT_FOUND;
+        }
     }
     if (site->status != HM_OK) {
         site->service = (struct hm_name){0};

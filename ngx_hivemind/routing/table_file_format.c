@@ -131,7 +131,9 @@ static enum hm_status read_on(struct hm_table_file *file, struct hm_writer *writ
         if (used == 0 && chunk.size == max_bytes && max_bytes < CHUNK_BYTES_MAX) {
             max_bytes *= 2; /* the next route is larger than the chunk */
         } else if (used == 0) {
-            status = status == HM_OK && chunk.size > 0 ? HM_DAMAGED : status;
+            if (status == HM_OK && chunk.size > 0) {
+                status = HM_DAMAGED;
+            }
             break;
         }
     }

@@ -201,7 +201,13 @@ static void put_endpoint(const struct encoder *encoder, size_t number,
 static int compare_addrs(const struct hm_addr *a, const struct hm_addr *b)
 {
     int ips = memcmp(a->ip, b->ip, sizeof a->ip);
-    return ips ? ips : a->port != b->port ? a->port - b->port : a->family - b->family;
+    if (ips != 0) {
+        return ips;
+    }
+    if (a->port != b->port) {
+        return a->port - b->port;
+    }
+    return a->family - b->family;
 }
 
 /* The parts of the order of endpoints, starting with the least significant part. Within a state,
@@ -349,9 +355,12 @@ bool hm_route_open(struct hm_route *route, struct hm_bytes bytes)
     found.endpoint_count = (uint32_t)count;
     uint64_t least = (ROUTE_WORDS + count * ENDPOINT_WORDS) * WORD + found.name_size +
                      (uint64_t)found.service_size;
-    if (found.size > bytes.size || found.size % WORD != 0 || least > found.size ||
-        (unsigned)found.kind >= HM_ROUTE_KINDS || found.name_size == 0 ||
-        found.name_size > HM_TABLE_VHOST_MAX || found.service_size > HM_NAME_MAX) {
+    if (found.size > bytes.size || found.size % WORD != 0 || least > found.size) {
+        return false;
+    }
+    bool are_names_valid = found.name_size > 0 && found.name_size <= HM_TABLE_VHOST_MAX &&
+                           found.service_size <= HM_NAME_MAX;
+    if ((unsigned)found.kind >= HM_ROUTE_KINDS || !are_names_valid) {
         return false;
     }
     *route = found;
@@ -411,8 +420,11 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
     uint32_t family = port >> 16 & 7, state = port >> 24;
     uint32_t host = word_at(at, ENDPOINT_HOST), host_size = word_at(at, ENDPOINT_HOST_SIZE);
     uint32_t location_size = port >> 21 & 1 ? sizeof out->location : 0;
-    if ((family != 4 && family != 6) || state >= HM_TABLE_STATES || host_size > HM_NAME_MAX ||
-        host > route->size || host_size + location_size > route->size - host) {
+    if ((family != 4 && family != 6) || state >= HM_TABLE_STATES) {
+        return false;
+    }
+    if (host_size > HM_NAME_MAX || host > route->size ||
+        host_size + location_size > route->size - host) {
         return false;
     }
     /* Set each field, because clearing the whole struct takes twice as long on this hot path. */
@@ -461,8 +473,11 @@ bool hm_route_find(const struct hm_route *route, const struct hm_addr *addr,
             if (order == 0) {
                 return true;
             }
-            low = order < 0 ? middle + 1 : low;
-            high = order < 0 ? high : middle;
+            if (order < 0) {
+                low = middle + 1;
+            } else {
+                high = middle;
+            }
         }
         first += route->counts[state];
     }

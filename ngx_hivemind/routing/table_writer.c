@@ -97,7 +97,9 @@ static uint64_t allocate_block(struct hm_writer *writer, uint64_t bytes)
         reuse_freed(writer);
     }
     uint64_t unit_offset = allocate_free_block(writer, class);
-    unit_offset = unit_offset ? unit_offset : allocate_new_block(writer, class);
+    if (unit_offset == 0) {
+        unit_offset = allocate_new_block(writer, class);
+    }
     if (unit_offset == 0) {
         reuse_freed(writer);
         unit_offset = allocate_free_block(writer, class);
@@ -146,11 +148,15 @@ static void find_memory(struct hm_writer *writer)
     used[0].units = 1ull << class_of(count * sizeof *slots);
     for (uint64_t i = 0; i < count; i++) {
         struct hm_route route;
-        writer->used_slots += slots[i] != SLOT_FREE;
+        if (slots[i] != SLOT_FREE) {
+            writer->used_slots++;
+        }
         if (slots[i] != SLOT_FREE && slots[i] != SLOT_GONE &&
             hm_table_route(writer->table, slots[i], &route)) {
             writer->routes++;
-            ruled += hm_route_rules(&route).size > 0;
+            if (hm_route_rules(&route).size > 0) {
+                ruled++;
+            }
             used[used_count].unit_offset = slots[i] & UINT32_MAX;
             used[used_count++].units = 1ull << class_of(route.size);
         }
