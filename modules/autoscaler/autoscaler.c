@@ -211,7 +211,9 @@ static bool is_needed(struct pool *pool, hm_ms now, struct hm_pool_order *next)
     } else if (trend >= 0 || !has_failed) {
         return false;
     }
-    next->failures = next->stop == was_stop ? next->failures : 0;
+    if (next->stop != was_stop) {
+        next->failures = 0;
+    }
     if (next->stop || !next->failures) { /* the record may have come from a backup */
         next->number = hm_max(next->number, pool->seen.number) + 1;
     }
@@ -231,8 +233,9 @@ static void manage_pool(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
     bool is_done = next.stop ? hm_id_is_none(&pool->seen.target) : pool->seen.is_new;
     /* An order that has already timed out may still complete. */
     if (is_done && (next.open || next.failures)) {
-        pool->start_duration_ms =
-            next.open && !next.stop ? now - pool->since : pool->start_duration_ms;
+        if (next.open && !next.stop) {
+            pool->start_duration_ms = now - pool->since;
+        }
         next.open = false;
         next.failures = 0;
     } else if (!next.open) {
@@ -301,7 +304,9 @@ static void visit_host(void *context, const struct hm_module_committed_host *hos
         struct known_host *known = find_known(pool, &host->id, has_service, all->evaluated_at);
         if (known) {
             known->seen_at = all->evaluated_at;
-            known->served_at = serves ? all->evaluated_at : known->served_at;
+            if (serves) {
+                known->served_at = all->evaluated_at;
+            }
         }
         bool is_named = HM_FIND(pool->order.hosts, pool->order.hosts_count, one,
                                 hm_name_equal(one, host->name));
@@ -314,7 +319,9 @@ static void visit_host(void *context, const struct hm_module_committed_host *hos
             HM_APPEND(pool->serving, pool->seen.live) = *host->name;
             pool->seen.is_new |= !is_named;
         } else if (known && !(is_named && pool->order.stop)) {
-            pool->seen.absent += all->evaluated_at < known->served_at + ABSENT_MS;
+            if (all->evaluated_at < known->served_at + ABSENT_MS) {
+                pool->seen.absent++;
+            }
         }
         if (serves && all->polled_at == all->evaluated_at) {
             HM_APPEND(all->queries, all->query_count) =
@@ -414,8 +421,15 @@ static void on_reply(struct hm_module_ctx *ctx, uint64_t call, const struct hm_r
 static void update_trend(struct pool *pool, hm_ms now)
 {
     unsigned wanted = (unsigned)hm_conf_integer(pool->settings, "load") * pool->report_count;
-    int trend = wanted ? (pool->load > wanted) - (2 * pool->load < wanted) : 0;
-    pool->trend_since = trend == pool->trend ? pool->trend_since : now;
+    int trend = 0;
+    if (wanted && pool->load > wanted) {
+        trend = 1;
+    } else if (2 * pool->load < wanted) {
+        trend = -1;
+    }
+    if (trend != pool->trend) {
+        pool->trend_since = now;
+    }
     pool->trend = trend;
     pool->report_count = 0;
 }
@@ -430,9 +444,13 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         return;
     }
     all->evaluated_at = now;
-    all->polled_at = now >= all->polled_at + POLL_MS ? now : all->polled_at;
+    if (now >= all->polled_at + POLL_MS) {
+        all->polled_at = now;
+    }
     all->is_braked = false;
-    all->query_count = all->polled_at == now ? 0 : all->query_count;
+    if (all->polled_at == now) {
+        all->query_count = 0;
+    }
     for (size_t i = 0; i < all->pool_count; i++) {
         read_order(ctx, &all->pools[i]);
         memset(&all->pools[i].seen, 0, sizeof all->pools[i].seen);
@@ -479,7 +497,9 @@ static void on_status(struct hm_module_ctx *ctx)
         /* Check the commands now. They may first run when a host has died, which is too late to
          * find an error. */
         const char *path = hm_conf_text(pool->settings, "start");
-        path = access(path, X_OK) == 0 ? hm_conf_text(pool->settings, "stop") : path;
+        if (access(path, X_OK) == 0) {
+            path = hm_conf_text(pool->settings, "stop");
+        }
         const char *why = access(path, X_OK) == 0 ? NULL : strerror(errno);
         snprintf(key, sizeof key, "failing pool %s", pool->service.text);
         if (pool->order.failures) {
@@ -602,7 +622,12 @@ static void describe_order(struct hm_bytes, struct hm_bytes value, struct hm_buf
     if (!hm_pool_order_decode(value, &arena, &order)) {
         return;
     }
-    const char *state = order.open ? "is open" : order.failures ? "has failed" : "has ended";
+    const char *state = "has ended";
+    if (order.open) {
+        state = "is open";
+    } else if (order.failures) {
+        state = "has failed";
+    }
     hm_buf_printf(out, "order %u to %s %s %s", order.number, order.stop ? "stop" : "start",
                   order.stop && order.hosts_count ? order.hosts->text : "a host", state);
 }
