@@ -161,10 +161,14 @@ static bool matches_filters(const struct hm_http_call *call, const struct hm_htt
 /* Prints instances in the catalog, health or checks format. */
 static void print_instances(struct hm_http_call *call, const struct hm_instances_reply *page)
 {
-    void (*add)(const struct hm_http_call *, const struct hm_http_instance *, json_t *) =
-        strstr(call->route->path, "/catalog/")          ? add_catalog
-        : strstr(call->route->path, "/health/service/") ? add_health
-                                                        : hm_consul_add_checks;
+    void (*add)(const struct hm_http_call *, const struct hm_http_instance *, json_t *);
+    if (strstr(call->route->path, "/catalog/")) {
+        add = add_catalog;
+    } else if (strstr(call->route->path, "/health/service/")) {
+        add = add_health;
+    } else {
+        add = hm_consul_add_checks;
+    }
     struct hm_json_printer *printer = hm_http_listing_items(call);
     struct hm_http_instance_walk walk = {.reply = page};
     struct hm_http_instance service;

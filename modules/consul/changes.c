@@ -48,7 +48,9 @@ static bool check_reply(struct hm_http_call *call, const struct hm_message *repl
         hm_http_refuse_status(call, (enum hm_status)report->status, report->reason);
         return false;
     }
-    change->index = report->index ? report->index : change->index;
+    if (report->index) {
+        change->index = report->index;
+    }
     return true;
 }
 

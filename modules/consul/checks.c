@@ -100,7 +100,9 @@ static struct hm_bytes output_of(const struct hm_http_call *call,
         }
         is_reported = true;
         struct hm_bytes why = state->why;
-        found = cut_id(service, id, &why) ? why : found;
+        if (cut_id(service, id, &why)) {
+            found = why;
+        }
     }
     if (!is_reported) {
         found =
@@ -350,7 +352,9 @@ static void drop_check(struct hm_http_call *call, const struct hm_message *reply
         if (covered && !change_checks(call, &service, id, "")) {
             return;
         }
-        subject = covered || !subject ? service.instance->service.text : subject;
+        if (covered || !subject) {
+            subject = service.instance->service.text;
+        }
     }
     if (!subject) {
         hm_http_refuse(call, 404, "no check with ID %.255s is registered on this host", id);

@@ -209,7 +209,9 @@ static enum hm_status create_session(struct hm_module_ctx *ctx, struct run *run)
         return reject_request(run, HM_FULL, "session limit reached; destroy unused sessions");
     }
     session->host = *hm_module_name(ctx);
-    session->node = hm_id_is_none(&session->node) ? session->node : hm_module_node_id(ctx);
+    if (!hm_id_is_none(&session->node)) {
+        session->node = hm_module_node_id(ctx);
+    }
     HM_LOCAL(hm_buf, value);
     hm_consul_session_encode(session, &value);
     hm_write_change(run->records, request->scope, request->key, &value, &run->arena, &run->write);
@@ -285,6 +287,22 @@ static bool may_write(struct run *run)
     return !other;
 }
 
+static enum hm_status prepare_write(struct hm_module_ctx *ctx, struct run *run)
+{
+    switch (run->request->kind) {
+    case HM_KEYS_PUT:
+        return put_key(run);
+    case HM_KEYS_DELETE:
+        return delete_keys(run);
+    case HM_KEYS_CREATE:
+        return create_session(ctx, run);
+    case HM_KEYS_DESTROY:
+        return destroy_session(run);
+    default:
+        return run_transaction(run);
+    }
+}
+
 static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call *call,
                                   struct run *run, uint64_t *write)
 {
@@ -296,15 +314,13 @@ static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call
     }
     if (request->kind == HM_KEYS_READ) {
         /* An index above the latest index predates a restore of the cluster. */
-        request->index = request->index > hm_module_index(ctx) ? 0 : request->index;
+        if (request->index > hm_module_index(ctx)) {
+            request->index = 0;
+        }
         return read_records(run, hm_consul_of(call)->deletion_index);
     }
     hm_write_begin(&run->write, &run->arena);
-    enum hm_status status = request->kind == HM_KEYS_PUT       ? put_key(run)
-                            : request->kind == HM_KEYS_DELETE  ? delete_keys(run)
-                            : request->kind == HM_KEYS_CREATE  ? create_session(ctx, run)
-                            : request->kind == HM_KEYS_DESTROY ? destroy_session(run)
-                                                               : run_transaction(run);
+    enum hm_status status = prepare_write(ctx, run);
     if (status == HM_OK && !may_write(run)) {
         status = HM_DENIED;
     }

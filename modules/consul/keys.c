@@ -126,7 +126,9 @@ static void add_name(const struct hm_http_call *call, json_t *names, struct hm_b
                              ? memmem(key.data + request->key.size, key.size - request->key.size,
                                       separator, strlen(separator))
                              : NULL;
-    key.size = end ? (size_t)(end - key.data) + strlen(separator) : key.size;
+    if (end) {
+        key.size = (size_t)(end - key.data) + strlen(separator);
+    }
     json_t *name = hm_json_text(key);
     if (json_equal(name, json_array_get(names, json_array_size(names) - 1))) {
         json_decref(name);
@@ -326,7 +328,9 @@ static bool read_session(struct hm_http_call *call, const char *text, struct hm_
     size_t size = 0;
     for (; *text && size < HM_ID_TEXT_BYTES - 1; text++) {
         digits[size] = *text;
-        size += *text != '-';
+        if (*text != '-') {
+            size++;
+        }
     }
     return !*text && hm_id_parse(digits, size, out) && !hm_id_is_none(out);
 }
@@ -372,7 +376,13 @@ static bool read_lock(struct hm_http_call *call, struct hm_key_request *request)
 {
     const char *acquire = hm_consul_argument(call, "acquire");
     const char *release = hm_consul_argument(call, "release");
-    request->lock = acquire ? HM_KEYS_ACQUIRE : release ? HM_KEYS_RELEASE : HM_KEYS_PLAIN;
+    if (acquire) {
+        request->lock = HM_KEYS_ACQUIRE;
+    } else if (release) {
+        request->lock = HM_KEYS_RELEASE;
+    } else {
+        request->lock = HM_KEYS_PLAIN;
+    }
     if (acquire && release) {
         hm_http_refuse(call, 400, "`acquire` and `release` cannot be combined");
         return false;
@@ -409,9 +419,13 @@ static void serve_key(struct hm_http_call *call, const struct hm_message *reply)
     if (!request) {
         return;
     }
-    request->kind = strcmp(method, "PUT") == 0      ? HM_KEYS_PUT
-                    : strcmp(method, "DELETE") == 0 ? HM_KEYS_DELETE
-                                                    : HM_KEYS_READ;
+    if (strcmp(method, "PUT") == 0) {
+        request->kind = HM_KEYS_PUT;
+    } else if (strcmp(method, "DELETE") == 0) {
+        request->kind = HM_KEYS_DELETE;
+    } else {
+        request->kind = HM_KEYS_READ;
+    }
     request->key = hm_bytes_of_text(hm_conf_text(call->values, "key"));
     request->recurse =
         hm_consul_has_parameter(call, "recurse") || hm_consul_has_parameter(call, "keys");
@@ -451,10 +465,14 @@ static void read_operation(struct hm_http_call *call, const json_t *json,
     const json_t *index = hm_consul_field(json, "Index");
     size_t size = strlen(value);
     uint8_t *bytes = hm_arena_alloc(&call->arena, size + HM_KEY_VALUE_BYTES_MAX, 1);
-    *out = found ? *found : *out;
-    if (!found || refusal.http_status || (index && !json_is_integer(index)) ||
-        sodium_base642bin(bytes, size, value, size, NULL, &size, NULL,
-                          sodium_base64_VARIANT_ORIGINAL) != 0 ||
+    if (found) {
+        *out = *found;
+    }
+    bool has_valid_fields = found && !refusal.http_status && (!index || json_is_integer(index));
+    bool is_decoded =
+        has_valid_fields && sodium_base642bin(bytes, size, value, size, NULL, &size, NULL,
+                                              sodium_base64_VARIANT_ORIGINAL) == 0;
+    if (!is_decoded ||
         (out->lock != HM_KEYS_PLAIN && !read_session(call, session, &out->session))) {
         hm_http_refuse(call, 400,
                        "each operation must be {\"KV\": {\"Verb\": .., \"Key\": .., \"Value\": "
@@ -505,9 +523,10 @@ static void create_session(struct hm_http_call *call, const struct hm_message *r
 {
     struct hm_consul_refusal refusal = {0};
     struct hm_key_request *request = begin_request(call, HM_SCOPE_KEY_SESSIONS, reply);
-    json_auto_t *body = !request                   ? NULL
-                        : call->request->body.size ? hm_consul_body(call)
-                                                   : json_object();
+    if (!request) {
+        return;
+    }
+    json_auto_t *body = call->request->body.size ? hm_consul_body(call) : json_object();
     if (!body) {
         return;
     }
@@ -515,7 +534,9 @@ static void create_session(struct hm_http_call *call, const struct hm_message *r
     const char *name = hm_consul_text(body, "Name", &refusal);
     const char *host = hm_consul_text(body, "Node", &refusal);
     const json_t *checks = hm_consul_field(body, "NodeChecks");
-    checks = checks ? checks : hm_consul_field(body, "Checks");
+    if (!checks) {
+        checks = hm_consul_field(body, "Checks");
+    }
     const char *check = json_string_value(json_array_get(checks, 0));
     uint32_t ttl_ms = hm_consul_time(body, "TTL", &refusal);
     uint32_t delay_ms =

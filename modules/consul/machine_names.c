@@ -73,7 +73,9 @@ bool hm_machine_names_contain(struct hm_machine_names *names, const char *name)
 {
     char lower[HM_DOMAIN_MAX + 1] = "";
     size_t size = strlen(name);
-    size -= size > 0 && name[size - 1] == '.';
+    if (size > 0 && name[size - 1] == '.') {
+        size--;
+    }
     if (size == 0 || size > HM_DOMAIN_MAX) {
         return false;
     }
@@ -113,7 +115,9 @@ bool hm_machine_names_find_alias(const char *name, struct hm_addr *out)
         return false;
     }
     struct hm_bytes wanted = hm_bytes_of_text(name);
-    wanted.size -= wanted.size > 0 && name[wanted.size - 1] == '.';
+    if (wanted.size > 0 && name[wanted.size - 1] == '.') {
+        wanted.size--;
+    }
     char *line = NULL;
     size_t capacity = 0;
     bool is_found = false;

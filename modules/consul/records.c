@@ -65,7 +65,9 @@ void hm_consul_keys_end_session(const struct hm_records *records, const struct h
             return;
         }
         key.session = (struct hm_id){{0}};
-        key.created = key.created ? key.created : record->index;
+        if (!key.created) {
+            key.created = record->index;
+        }
         hm_consul_keys_change(records, record->key, deletes ? NULL : &key, arena, write);
         if (ended.delay_ms) {
             HM_LOCAL(hm_buf, delay);

@@ -147,7 +147,9 @@ static bool is_loopback_name(const char *text)
 {
     static const char *const names[] = {"localhost", "localhost.localdomain", "ip6-localhost"};
     size_t size = strlen(text);
-    size -= size > 0 && text[size - 1] == '.';
+    if (size > 0 && text[size - 1] == '.') {
+        size--;
+    }
     return HM_FIND(names, HM_COUNT(names), name,
                    strlen(*name) == size && strncasecmp(*name, text, size) == 0);
 }
@@ -179,7 +181,9 @@ static bool set_server_name(struct hm_check_tag *tag, const char *text)
     if (!uses_tls || name.size == 0 || hm_addr_parse(text, 0, &addr)) {
         return true;
     }
-    name.size -= text[name.size - 1] == '.';
+    if (text[name.size - 1] == '.') {
+        name.size--;
+    }
     if (!hm_name_is_domain(name)) {
         return false;
     }
@@ -198,13 +202,19 @@ static void read_target(const char *text, struct hm_consul *consul, const struct
     size_t size = strcspn(at, "/?");
     const char *path = at + size;
     const char *port = memrchr(at, ':', size);
-    port = port && !memchr(port, ']', (size_t)(at + size - port)) ? port : at + size;
+    if (!port || memchr(port, ']', (size_t)(at + size - port))) {
+        port = at + size;
+    }
     size_t bracket = *at == '[';
     snprintf(host, sizeof host, "%.*s", (int)((size_t)(port - at) - 2 * bracket), at + bracket);
     bool is_tls = strncasecmp(text, "https:", strlen("https:")) == 0;
-    tag->port = *port == ':' ? (uint32_t)strtoul(port + 1, NULL, 10)
-                : scheme     ? is_tls ? 443 : 80
-                             : 0;
+    if (*port == ':') {
+        tag->port = (uint32_t)strtoul(port + 1, NULL, 10);
+    } else if (scheme) {
+        tag->port = is_tls ? 443 : 80;
+    } else {
+        tag->port = 0;
+    }
     tag->on_loopback =
         is_loopback_name(host) || strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0;
     if (scheme) {
@@ -266,7 +276,9 @@ bool hm_consul_check_read(const json_t *body, struct hm_consul *consul,
         "UDP",       "H2PING",       "Script",    "Args",   "DockerContainerID",
         "OSService", "AliasService", "AliasNode", "Header", "Body"};
     const char *id = hm_consul_text(body, "CheckID", refusal);
-    id = *id ? id : hm_consul_text(body, "ID", refusal);
+    if (!*id) {
+        id = hm_consul_text(body, "ID", refusal);
+    }
     const char *status = hm_consul_text(body, "Status", refusal);
     const char *http = hm_consul_text(body, "HTTP", refusal);
     const char *tcp = hm_consul_text(body, "TCP", refusal);
@@ -298,7 +310,9 @@ bool hm_consul_check_read(const json_t *body, struct hm_consul *consul,
         }
         tag->every_ms = hm_consul_time(body, "Interval", refusal);
         tag->timeout_ms = hm_consul_time(body, "Timeout", refusal);
-        tag->timeout_ms = tag->timeout_ms ? tag->timeout_ms : 10000; /* Consul's default */
+        if (!tag->timeout_ms) {
+            tag->timeout_ms = 10000; /* Consul's default */
+        }
         json_int_t fall = json_integer_value(hm_consul_field(body, "FailuresBeforeCritical"));
         tag->fall = fall > 1 ? (uint32_t)hm_min((uint64_t)fall, UINT32_MAX) : 1;
     } else {
@@ -318,9 +332,13 @@ bool hm_consul_check_read(const json_t *body, struct hm_consul *consul,
     tag->gone_ms = hm_consul_time(body, "DeregisterCriticalServiceAfter", refusal);
     snprintf(tag->id, sizeof tag->id, "%s", id);
     snprintf(tag->name, sizeof tag->name, "%s", hm_consul_text(body, "Name", refusal));
-    out->initial_status = !*status                          ? HM_CONSUL_REPORTS_NOTHING
-                          : strcmp(status, "critical") == 0 ? HM_CONSUL_REPORTS_FAILING
-                                                            : HM_CONSUL_REPORTS_PASSING;
+    if (!*status) {
+        out->initial_status = HM_CONSUL_REPORTS_NOTHING;
+    } else if (strcmp(status, "critical") == 0) {
+        out->initial_status = HM_CONSUL_REPORTS_FAILING;
+    } else {
+        out->initial_status = HM_CONSUL_REPORTS_PASSING;
+    }
     return refusal->http_status == 0;
 }
 
@@ -358,7 +376,9 @@ static void read_numbers(const json_t *body, struct hm_consul_registration *out,
         return;
     }
     out->announce.port = (uint16_t)json_integer_value(port);
-    weight = weight < WEIGHT_MAX ? weight : WEIGHT_MAX;
+    if (weight > WEIGHT_MAX) {
+        weight = WEIGHT_MAX;
+    }
     out->announce.weight = (uint16_t)(weight > 0 ? weight * HM_SHOW_WEIGHT_UNIT : 0);
 }
 

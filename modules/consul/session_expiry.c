@@ -32,7 +32,9 @@ struct sessions {
 /* Discards the timers from an earlier term of this node as the leader. */
 static void begin_term(struct sessions *sessions, uint64_t term)
 {
-    sessions->count = sessions->term == term ? sessions->count : 0;
+    if (sessions->term != term) {
+        sessions->count = 0;
+    }
     sessions->term = term;
 }
 
