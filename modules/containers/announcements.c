@@ -58,8 +58,10 @@ static bool is_gone(const struct target *target, const struct hm_host_service *o
     struct hm_bytes engine = hm_bytes_of_text(id ? id + strlen(HM_CHECK_CONTAINER) : "");
     struct hm_bytes name = hm_text_word(&engine);
     engine = hm_text_word(&engine);
-    return id && hm_bytes_equal(all->engine, engine) &&
-           !HM_FIND(all->services, all->services_count, item,
+    if (!id || !hm_bytes_equal(all->engine, engine)) {
+        return false;
+    }
+    return !HM_FIND(all->services, all->services_count, item,
                     hm_bytes_equal(item->container, name) &&
                         (is_same_instance(target, own, item) ||
                          (item->service.name.size == 0 && item->service.draining)));

@@ -108,7 +108,9 @@ static const char *read_label(const char *label, const char *name, const char *t
     if (status == HM_OK && result.exit_code == 0 &&
         hm_message_decode_only(output, HM_MSG_announce, arena, &message) == HM_OK) {
         *out = message.announce;
-        out->port = out->port == atoi(NO_PORT) ? 0 : out->port;
+        if (out->port == atoi(NO_PORT)) {
+            out->port = 0;
+        }
         return NULL;
     }
     const char *sentence = strstr(hm_buf_text(&result.output), ": "); /* skips the prefix */
@@ -182,7 +184,9 @@ bool hm_container_read(struct hm_container *container, json_t *details, json_t *
                     "State", "Pid", &pid) != 0) {
         return false;
     }
-    name += *name == '/';
+    if (*name == '/') {
+        name++;
+    }
     if (!container->details || strncmp(container->name, name, sizeof container->name - 1) != 0) {
         snprintf(container->name, sizeof container->name, "%s", name);
         read_labels(container, labels);
@@ -233,9 +237,10 @@ static const char *address_in(const struct hm_container *container, const char *
     json_t *value;
     json_object_foreach(json_object_get(settings, "Networks"), key, value) {
         const char *tail = strrchr(key, '_');
-        if ((strcmp(key, network) == 0 || (tail && strcmp(tail + 1, network) == 0)) &&
-            strcmp(key, "bridge") != 0 && strcmp(key, "podman") != 0 &&
-            strcmp(network, "default") != 0) {
+        bool matches = strcmp(key, network) == 0 || (tail && strcmp(tail + 1, network) == 0);
+        bool is_default = strcmp(key, "bridge") == 0 || strcmp(key, "podman") == 0 ||
+                          strcmp(network, "default") == 0;
+        if (matches && !is_default) {
             const char *ip = hm_json_text_at(value, "IPAddress");
             return *ip ? ip : hm_json_text_at(value, "GlobalIPv6Address");
         }
@@ -280,7 +285,9 @@ static uint16_t find_port(const struct hm_container *container,
             return 0;
         }
         port = other;
-        protocol = protocol ? protocol : strchr(key, '/');
+        if (!protocol) {
+            protocol = strchr(key, '/');
+        }
         const char *requested_port =
             hm_json_text_at(json_array_get(json_object_get(requested, key), 0), "HostPort");
         item->is_dynamic_port =
@@ -349,7 +356,9 @@ static enum hm_health find_fault(const struct hm_container *container,
                       container->stops_until ? " because the container is stopping" : "");
         return HM_HEALTH_CLOSED;
     }
-    label->open_until = must_check_port ? now + open_ms : label->open_until;
+    if (must_check_port) {
+        label->open_until = now + open_ms;
+    }
     if (is_known || *status == '\0' || strcmp(status, "none") == 0) {
         return HM_HEALTH_PASSING;
     }
@@ -372,7 +381,9 @@ static void publish_check(const json_t *ports, struct hm_check_tag *check)
     snprintf(key, sizeof key, "%u/tcp", check->port);
     json_array_foreach(json_object_get(ports, key), i, binding) {
         uint16_t port = (uint16_t)atoi(hm_json_text_at(binding, "HostPort"));
-        check->port = port ? port : check->port;
+        if (port) {
+            check->port = port;
+        }
         if (strncmp(hm_json_text_at(binding, "HostIp"), "127.", 4) != 0) {
             return;
         }

@@ -82,8 +82,9 @@ static void enforce_limits(struct hm_containers *list, struct hm_arena *arena)
     while (size > CONTAINER_SERVICES_MAX) {
         struct hm_container_service *largest = items;
         for (uint32_t i = 0; i < count; i++) {
-            largest =
-                size_of(&items[i].service) >= size_of(&largest->service) ? &items[i] : largest;
+            if (size_of(&items[i].service) >= size_of(&largest->service)) {
+                largest = &items[i];
+            }
         }
         size -= size_of(&largest->service);
         largest->service = (struct hm_service){0};
@@ -290,7 +291,9 @@ static json_t *request_json(struct reader *reader, const char *id, const char *w
         reader->list_ms = memmem(text, (size_t)(body - text), "Libpod", 6) ? PROBE_MS : LIST_MS;
     }
     json_t *json = *http_status && answer.size < limit ? json_loads(body, 0, NULL) : NULL;
-    reader->answered_at = json && *http_status == 200 ? hm_now_ms() : reader->answered_at;
+    if (json && *http_status == 200) {
+        reader->answered_at = hm_now_ms();
+    }
     return json;
 }
 
@@ -368,7 +371,9 @@ static void refresh_list(struct reader *reader)
         if (strcmp(state, "stopping") == 0) { /* Podman would block until the stop finishes */
             reader->probe_at = 0;
         } else if (is_changed) {
-            container->inspections_due -= container->inspections_due > 0;
+            if (container->inspections_due > 0) {
+                container->inspections_due--;
+            }
             inspect_container(reader, container);
         }
     }
