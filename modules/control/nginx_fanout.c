@@ -47,7 +47,9 @@ hm_ms hm_nginx_fanout_send(struct hm_nginx_fanout *fanout, struct hm_module_ctx 
         if (now >= target->send_at && hm_module_request(ctx, &request, &target->request) != HM_OK) {
             pause_target(target, now);
         }
-        next = target->request ? next : hm_min(next, target->send_at);
+        if (!target->request) {
+            next = hm_min(next, target->send_at);
+        }
     }
     return next;
 }

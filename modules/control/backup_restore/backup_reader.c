@@ -104,7 +104,11 @@ static void print_json(const struct hm_backup_check *check)
 
 void hm_backup_reader_print(const struct hm_backup_check *check, bool json)
 {
-    (json ? print_json : print_table)(check);
+    if (json) {
+        print_json(check);
+    } else {
+        print_table(check);
+    }
 }
 
 void hm_backup_reader_describe_splits(const struct hm_backup_check *check, struct hm_buf *out)

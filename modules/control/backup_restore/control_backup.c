@@ -35,12 +35,20 @@ struct output {
 
 static const char *way_out(int why)
 {
-    return why == ENOENT ? ". Create the directory first"
-           : why == EACCES || why == EPERM || why == EROFS
-               ? ". Choose a directory that this user can write to"
-           : why == ENOSPC || why == EDQUOT || why == EFBIG
-               ? ". Choose a file system with enough free space"
-               : "";
+    switch (why) {
+    case ENOENT:
+        return ". Create the directory first";
+    case EACCES:
+    case EPERM:
+    case EROFS:
+        return ". Choose a directory that this user can write to";
+    case ENOSPC:
+    case EDQUOT:
+    case EFBIG:
+        return ". Choose a file system with enough free space";
+    default:
+        return "";
+    }
 }
 
 static int file_failed(struct output *output)

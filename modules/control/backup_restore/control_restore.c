@@ -542,7 +542,9 @@ static struct hm_addr address_of(const struct hm_node_location *location)
     struct hm_addr addr = hm_addr_is_none(&location->advertise)
                               ? hm_node_paths_address(NULL, 0, NULL, 0)
                               : location->advertise;
-    addr.port = addr.port ? addr.port : HM_DAEMON_PORT;
+    if (!addr.port) {
+        addr.port = HM_DAEMON_PORT;
+    }
     return addr;
 }
 

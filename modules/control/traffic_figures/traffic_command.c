@@ -128,7 +128,9 @@ static void print_coverage(struct hm_cli *cli, const json_t *report, bool has_ro
     const json_t *nodes = json_object_get(report, "nginx"), *node;
     size_t i, reporting = 0;
     json_array_foreach(nodes, i, node) {
-        reporting += read_integer(node, "window_ms") > 0;
+        if (read_integer(node, "window_ms") > 0) {
+            reporting++;
+        }
     }
     if (json_array_size(nodes) == 0) {
         hm_cli_print(cli, "no traffic figures: the cluster has no nginx node");

@@ -43,7 +43,9 @@ static enum hm_error_level classify_errors(const struct hm_traffic_counts *count
 
 static void raise_level(struct hm_traffic_sum *sum, enum hm_error_level level)
 {
-    sum->level = level > sum->level ? level : sum->level;
+    if (level > sum->level) {
+        sum->level = level;
+    }
 }
 
 static void add_row(struct hm_traffic_sums *sums, const struct hm_traffic_row *row,

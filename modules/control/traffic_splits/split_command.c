@@ -86,10 +86,13 @@ static void put_undo_command(const char *service, const struct hm_split *previou
 {
     bool resembles_option =
         HM_FIND(previous->shares, previous->count, share, share->tag.text[0] == '-');
-    hm_buf_printf(out, "hivemind split %s %s", service,
-                  previous->count == 0 ? "--clear"
-                  : resembles_option   ? "-- "
-                                       : "");
+    const char *option = "";
+    if (previous->count == 0) {
+        option = "--clear";
+    } else if (resembles_option) {
+        option = "-- ";
+    }
+    hm_buf_printf(out, "hivemind split %s %s", service, option);
     hm_split_describe(previous, out);
 }
 
