@@ -59,7 +59,9 @@ struct hm_dc_record *hm_dc_load(struct hm_module_ctx *ctx, struct hm_dc_draft *d
         }
         /* Change the order only to add an address. Nodes with different `address` settings would
          * otherwise keep overwriting each other. */
-        *self = missing ? *self : before;
+        if (!missing) {
+            *self = before;
+        }
     }
     return own;
 }

@@ -169,7 +169,11 @@ static uint64_t add_site(struct hm_module_ctx *ctx, uint64_t token, const char *
     int words = sscanf(text, "%63s %63[^, ],%63[^, ],%5u", word[2], word[0], word[1], &port);
     added.name = hm_name_of(word[0]);
     bool keeps_name = own->name.size && (own->state != HM_DC_STANDALONE || *word[2] == '-');
-    self.name = keeps_name ? own->name : hm_name_of(*word[2] == '-' ? "dc-0" : word[2]);
+    if (keeps_name) {
+        self.name = own->name;
+    } else {
+        self.name = hm_name_of(*word[2] == '-' ? "dc-0" : word[2]);
+    }
     bool has_valid_names = hm_name_is_label(&added.name) && hm_name_is_label(&self.name);
     bool has_valid_address =
         port > 0 && port <= UINT16_MAX && hm_addr_parse(word[1], (uint16_t)port, &addrs[0]);
@@ -207,16 +211,20 @@ static uint64_t remove_sites(struct hm_module_ctx *ctx, uint64_t token, const ch
     struct hm_dc_change change = {.gone = gone, .lost = *text == '1'};
     char word[HM_NAME_MAX + 1];
     int size;
-    for (text += *text != '\0';
-         change.gone_count < HM_DC_SITES_MAX && sscanf(text, " %63s%n", word, &size) == 1;
+    if (*text != '\0') {
+        text++;
+    }
+    for (; change.gone_count < HM_DC_SITES_MAX && sscanf(text, " %63s%n", word, &size) == 1;
          text += size) {
         struct hm_name name = hm_name_of(word); /* a forged list may contain upper-case names */
         const struct hm_dc_site *site = HM_FIND(own->list.sites, own->list.sites_count, one,
                                                 hm_name_equal_nocase(&one->name, &name));
         bool is_exact = hm_dc_index_of(&own->list, &name) < own->list.sites_count;
         gone[change.gone_count] = site && !is_exact ? site->name : name;
-        change.nonmember_count +=
-            hm_dc_find_peer(hm_module_state(ctx), &gone[change.gone_count++])->denies_membership;
+        if (hm_dc_find_peer(hm_module_state(ctx), &gone[change.gone_count])->denies_membership) {
+            change.nonmember_count++;
+        }
+        change.gone_count++;
     }
     if (change.gone_count == 0 && own->list.federation && change.lost) {
         for (; change.gone_count < own->list.sites_count; change.gone_count++) {
@@ -294,11 +302,14 @@ void hm_dc_report_list(struct hm_module_ctx *ctx, uint64_t token)
         const struct hm_dc_peer *site = hm_dc_find_peer(dc, name);
         bool is_self = hm_name_equal(name, &self.name);
         hm_ms unreachable = hm_dc_unreachable_ms(ctx, site);
-        const char *state = is_self && hm_gips_are_drained(ctx) ? "drained"
-                            : is_self                           ? hm_dc_state_name(own->state)
-                            : site->denies_membership           ? "elsewhere"
-                            : unreachable                       ? "unreachable"
-                                                                : "member";
+        const char *state = "member";
+        if (is_self) {
+            state = hm_gips_are_drained(ctx) ? "drained" : hm_dc_state_name(own->state);
+        } else if (site->denies_membership) {
+            state = "elsewhere";
+        } else if (unreachable) {
+            state = "unreachable";
+        }
         hm_buf_printf(&body,
                       "%s{\"name\":\"%s\",\"state\":\"%s\",\"round_trip_ms\":%llu,"
                       "\"unreachable_s\":%llu,\"gips\":%zu}",

@@ -28,7 +28,9 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
         } else if (reply->status == HM_CONFLICT && !done.command) {
             hm_dc_apply_peer_request(ctx, done.token, hm_buf_view(&done.incoming));
         } else if (reply->status == HM_CONFLICT && (!is_plan || dc->plan.token == done.token)) {
-            dc->plan.token = is_plan ? 0 : dc->plan.token;
+            if (is_plan) {
+                dc->plan.token = 0;
+            }
             hm_dc_apply_command(ctx, done.token, done.command, hm_buf_view(&done.incoming));
         } else if (!done.command) {
             hm_dc_reply_to_site(ctx, done.token, reply->status, reply->reason);
@@ -104,7 +106,9 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         hm_gips_update_members(ctx, &dc->gips);
         hm_dc_send_to_all(ctx, own, HM_DC_COMPARE);
     }
-    dc->settled_at = dc->settled_at ? dc->settled_at : now + SETTLE_MS;
+    if (!dc->settled_at) {
+        dc->settled_at = now + SETTLE_MS;
+    }
     if (now >= dc->settled_at) {
         hm_dc_choose_answers(ctx, own);
     }

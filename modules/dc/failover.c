@@ -42,7 +42,11 @@ static hm_ms *record_health(struct hm_gips *gips, const char *name, bool is_heal
     bool was_healthy = gips->health[i].name != hash || gips->health[i].since != HM_NEVER;
     hm_ms since = gips->health[i].name == hash ? gips->health[i].since : 0;
     gips->health[i].name = hash;
-    gips->health[i].since = !is_healthy ? HM_NEVER : was_healthy ? since : now;
+    if (is_healthy) {
+        gips->health[i].since = was_healthy ? since : now;
+    } else {
+        gips->health[i].since = HM_NEVER;
+    }
     return &gips->health[i].since;
 }
 
@@ -268,7 +272,9 @@ static struct choice choose_addresses(const struct pass *pass, const char *name,
         choice.other = first_unhealthy_offer(pass, name);
     }
     /* Skip the failback delay if no other DC offers the service. */
-    *since = choice.own.is_healthy && choice.other.count == 0 ? 0 : *since;
+    if (choice.own.is_healthy && choice.other.count == 0) {
+        *since = 0;
+    }
     return choice;
 }
 

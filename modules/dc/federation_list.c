@@ -23,10 +23,13 @@ struct hm_federation_summary hm_dc_summarize(const struct hm_dc_record *own, str
     struct hm_federation_summary summary = {
         .members = hm_arena_alloc(arena, own->list.sites_count, sizeof *summary.members),
         .state = hm_name_of(hm_dc_state_name(own->state)),
-        .freeze = own->state == HM_DC_REVIEW    ? HM_FREEZE_ALL
-                  : own->state == HM_DC_INVITED ? HM_FREEZE_ADDITIONS
-                                                : HM_FREEZE_NOTHING,
+        .freeze = HM_FREEZE_NOTHING,
         .deadline_ms = own->deadline_ms};
+    if (own->state == HM_DC_REVIEW) {
+        summary.freeze = HM_FREEZE_ALL;
+    } else if (own->state == HM_DC_INVITED) {
+        summary.freeze = HM_FREEZE_ADDITIONS;
+    }
     HM_EACH(own->list.sites, own->list.sites_count, site) {
         summary.members[summary.members_count++] = site->name;
     }
@@ -57,8 +60,10 @@ static bool list_contains(const struct hm_dc_list *list, const struct hm_name *n
 /* Compares two lists. Returns a positive value if `a` takes precedence. */
 static int compare_lists(const struct hm_dc_list *a, const struct hm_dc_list *b)
 {
-    return a->number != b->number ? (a->number > b->number ? 1 : -1)
-                                  : strcmp(a->by.text, b->by.text);
+    if (a->number != b->number) {
+        return a->number > b->number ? 1 : -1;
+    }
+    return strcmp(a->by.text, b->by.text);
 }
 
 bool hm_dc_same_list(const struct hm_dc_list *a, const struct hm_dc_list *b)
@@ -71,7 +76,9 @@ void hm_dc_release(struct hm_dc_record *own)
     /* If the first plan failed, dissolve the single-member federation that it created. */
     bool is_first = own->list.number == 1 && own->list.sites_count == 1;
     own->state = own->list.federation && !is_first ? HM_DC_MEMBER : HM_DC_STANDALONE;
-    own->list = own->state == HM_DC_MEMBER ? own->list : (struct hm_dc_list){0};
+    if (own->state != HM_DC_MEMBER) {
+        own->list = (struct hm_dc_list){0};
+    }
     own->requester = (struct hm_name){0};
     own->deadline_ms = 0;
     own->plan = (struct hm_dc_list){0};

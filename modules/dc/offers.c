@@ -42,7 +42,9 @@ static void add_addr(struct hm_gip_addrs *addrs, struct hm_addr addr)
         if (order == 0) {
             return;
         }
-        at = order > 0 && at == addrs->count ? i : at;
+        if (order > 0 && at == addrs->count) {
+            at = i;
+        }
     }
     if (addrs->count < HM_GIP_ADDRS_MAX) {
         memmove(addrs->items + at + 1, addrs->items + at, (addrs->count - at) * sizeof addr);
@@ -184,7 +186,9 @@ static bool find_nginx(const struct hm_module_ctx *ctx, const char *site,
         add_addr(&vips, addrs->items[i]);
     }
     vips.is_healthy = addrs->is_healthy;
-    *addrs = vips.count ? vips : *addrs;
+    if (vips.count) {
+        *addrs = vips;
+    }
     return is_found;
 }
 
@@ -209,7 +213,9 @@ struct hm_gip_addrs hm_gip_local_addrs(const struct hm_module_ctx *ctx, const ch
     if (addrs.is_explicit == (gip->count > 0) && is_site && find_nginx(ctx, name, &nginx)) {
         nginx.is_healthy &= addrs.is_healthy;
         addrs.is_healthy = nginx.is_healthy;
-        addrs = addrs.is_explicit || nginx.count == 0 ? addrs : nginx;
+        if (!addrs.is_explicit && nginx.count > 0) {
+            addrs = nginx;
+        }
     }
     return addrs;
 }
@@ -384,7 +390,9 @@ void hm_offer_builder_add_zone(struct hm_offer_builder *builder, const struct hm
             has_remote_server |= may_belong_to_other_dc(ctx, gips, addr);
         }
     }
-    offer.nameservers_count = has_remote_server ? offer.nameservers_count : 0;
+    if (!has_remote_server) {
+        offer.nameservers_count = 0;
+    }
     HM_LOCAL(hm_buf, item);
     hm_dc_zone_offer_encode(&offer, &item);
     if (reserve_space(builder, &item, HM_GIP_OFFERS_MAX)) {

@@ -40,7 +40,9 @@ struct hm_dc_peer *hm_dc_find_peer(struct hm_dc *dc, const struct hm_name *name)
             index = site;
             break;
         }
-        index = site->listed_at < index->listed_at ? site : index;
+        if (site->listed_at < index->listed_at) {
+            index = site;
+        }
     }
     if (!hm_name_equal(&index->name, name)) {
         *index = (struct hm_dc_peer){.name = *name};
@@ -124,13 +126,18 @@ void hm_dc_send_to_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own
         if (!hm_name_equal(&site->name, &own->name)) {
             struct hm_dc_peer *seen = hm_dc_find_peer(dc, &site->name);
             seen->listed_at = hm_module_now(ctx);
-            seen->since = seen->since ? seen->since : seen->listed_at;
+            if (!seen->since) {
+                seen->since = seen->listed_at;
+            }
             /* Try the next address if a request from the previous comparison is still
              * unanswered. */
             for (size_t k = 0; k < HM_DC_JOBS_MAX && what == HM_DC_COMPARE; k++) {
-                seen->at += hm_name_equal(&dc->jobs[k].to, &site->name) && dc->jobs[k].is_used &&
-                            dc->jobs[k].kind != HM_DC_OFFERS &&
-                            dc->jobs[k].at == seen->at % hm_max(site->addrs_count, 1u);
+                const struct hm_dc_job *job = &dc->jobs[k];
+                bool is_unanswered = hm_name_equal(&job->to, &site->name) && job->is_used &&
+                                     job->kind != HM_DC_OFFERS;
+                if (is_unanswered && job->at == seen->at % hm_max(site->addrs_count, 1u)) {
+                    seen->at++;
+                }
             }
             hm_dc_send_to_site(ctx, hm_dc_add_job(ctx, 0, (struct hm_bytes){0}), own, site, what);
         }

@@ -149,9 +149,11 @@ static void apply_peer_reply(struct hm_module_ctx *ctx, const struct hm_dc_job *
         site->trip_ms = site->replied_at - job->sent;
         if (job->kind == HM_DC_COMPARE && job->change == own->list.number) {
             bool is_same = hm_dc_same_list(list, &own->list);
-            site->differs_since = is_same               ? 0
-                                  : site->differs_since ? site->differs_since
-                                                        : site->replied_at;
+            if (is_same) {
+                site->differs_since = 0;
+            } else if (!site->differs_since) {
+                site->differs_since = site->replied_at;
+            }
             site->denies_membership = list->federation != own->list.federation;
             if (site->denies_membership) { /* the DC is in another federation: discard its offers */
                 HM_LOCAL(hm_buf, nothing);
@@ -207,8 +209,9 @@ void hm_dc_on_peer_reply(struct hm_module_ctx *ctx, uint64_t number, const struc
                    job->at) { /* otherwise another request has already advanced `site->at` */
             site->at = job->at + 1;
         }
-        site->key_rejected_at =
-            reply->status == HM_UNSEALED ? hm_module_now(ctx) : site->key_rejected_at;
+        if (reply->status == HM_UNSEALED) {
+            site->key_rejected_at = hm_module_now(ctx);
+        }
         if (reply->status == HM_WRONG_CLUSTER) {
             site->misdirected_at = hm_module_now(ctx);
             site->wrong_addr = job->addrs[job->at];
