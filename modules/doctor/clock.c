@@ -30,11 +30,15 @@ void hm_check_clock(struct hm_doctor *doctor)
     size_t off = 0;
     HM_LOCAL(hm_buf, who);
     HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
-        measured += neighbor->has_clock;
+        if (neighbor->has_clock) {
+            measured++;
+        }
         if (neighbor->has_clock && llabs(neighbor->clock_ms) > CLOCK_MS) {
             hm_neighbor_append(neighbor, &who);
             off++;
-            worst = worst ? worst : neighbor;
+            if (!worst) {
+                worst = neighbor;
+            }
         }
     }
     if (worst) {

@@ -101,7 +101,9 @@ static void report_unanswered(struct hm_doctor *doctor)
         hm_buf_printf(&text, "; %s %s", HM_ADDR_TEXT(&neighbor->addr), results[neighbor->dial]);
         bool worse =
             neighbor->dial != HM_CONNECTION_GREETED && (!worst || neighbor->dial > worst->dial);
-        worst = worse ? neighbor : worst;
+        if (worse) {
+            worst = neighbor;
+        }
     }
     hm_doctor_problem(doctor, "%s", hm_buf_text(&text));
     if (worst && worst->dial == HM_CONNECTION_SILENT &&
@@ -275,6 +277,24 @@ static bool has_inbound_result(const struct hm_neighbor *neighbor)
     return neighbor->inbound[HM_PACKETS_UDP] != HM_REACHABILITY_UNKNOWN;
 }
 
+static const char *choose_recovery_advice(const struct hm_doctor *doctor, bool has_quorum)
+{
+    if (!doctor->has_control && doctor->status.status != HM_OK) {
+        return ". If the cluster was restored at another address, add that address to `join` on "
+               "this node and restart it. If the cluster was restored with new keys, run `hivemind "
+               "join TOKEN` on this machine";
+    }
+    if (!doctor->has_control) {
+        return ". Run `hivemind doctor` on another control node to check the "
+               "quorum and see how to replace this node";
+    }
+    if (has_quorum) {
+        return ". If it is permanently lost, join another machine to replace it";
+    }
+    return ". The control plane has no quorum, so no changes can be committed. If a majority of "
+           "the control nodes is permanently lost, run `hivemind control recover`";
+}
+
 /* Reports a control node that is unresponsive or is not participating. */
 static void check_control_node(struct hm_doctor *doctor, const struct hm_neighbor *neighbor)
 {
@@ -297,32 +317,29 @@ static void check_control_node(struct hm_doctor *doctor, const struct hm_neighbo
         return;
     }
     bool has_other_key = neighbor->dial == HM_CONNECTION_OTHER_KEY || neighbor->rejected_key_id;
-    if (!neighbor->is_control || has_other_key ||
-        (is_reached ? (seen ? seen->responsive : !hangs) && !is_outside
-                    : has_inbound_result(neighbor))) {
+    if (!neighbor->is_control || has_other_key) {
+        return;
+    }
+    bool is_responsive = seen ? seen->responsive : !hangs;
+    bool participates = is_reached ? is_responsive && !is_outside : has_inbound_result(neighbor);
+    if (participates) {
         return;
     }
     struct hm_name on = hm_neighbor_name(neighbor);
-    const char *state =
-        is_outside && seen ? "is a voter, but has not been admitted as a member"
-        : is_outside
-            ? "is running, but does not participate in the control plane; it may have lost its data"
-        : is_reached ? "accepts connections, but does not participate in the control plane"
-        : neighbor->dial == HM_CONNECTION_REFUSED ? "refuses connections"
-                                                  : "does not respond";
-    hm_doctor_problem(
-        doctor, "control node %s (%s) %s%s", on.text, HM_ADDR_TEXT(&neighbor->addr), state,
-        is_reached && quorum ? ""
-        : !doctor->has_control && doctor->status.status != HM_OK
-            ? ". If the cluster was restored at another address, add that address to `join` on "
-              "this node and restart it. If the cluster was restored with new keys, run `hivemind "
-              "join TOKEN` on this machine"
-        : !doctor->has_control ? ". Run `hivemind doctor` on another control node to check the "
-                                 "quorum and see how to replace this node"
-        : quorum
-            ? ". If it is permanently lost, join another machine to replace it"
-            : ". The control plane has no quorum, so no changes can be committed. If a majority of "
-              "the control nodes is permanently lost, run `hivemind control recover`");
+    const char *state = "does not respond";
+    if (is_outside && seen) {
+        state = "is a voter, but has not been admitted as a member";
+    } else if (is_outside) {
+        state =
+            "is running, but does not participate in the control plane; it may have lost its data";
+    } else if (is_reached) {
+        state = "accepts connections, but does not participate in the control plane";
+    } else if (neighbor->dial == HM_CONNECTION_REFUSED) {
+        state = "refuses connections";
+    }
+    const char *advice = is_reached && quorum ? "" : choose_recovery_advice(doctor, quorum);
+    hm_doctor_problem(doctor, "control node %s (%s) %s%s", on.text, HM_ADDR_TEXT(&neighbor->addr),
+                      state, advice);
     hm_doctor_fix_on(doctor, on,
                      is_reached ? "hivemind doctor"
                                 : "systemctl start hivemind; hivemind doctor  # if the node is "

@@ -98,7 +98,9 @@ static bool find_member(const struct hm_doctor *doctor, char *out, size_t size)
     }
     HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
         bool better = !found || (neighbor->is_control && !found->is_control);
-        found = better && !hm_route_is_own(&neighbor->addr) ? neighbor : found;
+        if (better && !hm_route_is_own(&neighbor->addr)) {
+            found = neighbor;
+        }
     }
     if (found) {
         const char *text = HM_IP_TEXT(&found->addr);

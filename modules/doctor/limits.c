@@ -40,7 +40,9 @@ static uint64_t count_descriptors(struct hm_doctor *doctor)
     }
     uint64_t count = 0;
     for (const struct dirent *entry; (entry = readdir(directory));) {
-        count += entry->d_name[0] != '.';
+        if (entry->d_name[0] != '.') {
+            count++;
+        }
     }
     closedir(directory);
     return count;

@@ -69,7 +69,9 @@ void hm_check_port(struct hm_doctor *doctor)
 {
     struct hm_addr addr = hm_doctor_address(doctor);
     struct hm_port_owner owner;
-    addr.family = addr.family ? addr.family : 4;
+    if (!addr.family) {
+        addr.family = 4;
+    }
     if (!doctor->pid && doctor->has_settings &&
         hm_doctor_report_port_owner(doctor, &addr, "cluster traffic", &owner)) {
         hm_doctor_fix_port_owner(doctor, &owner);
@@ -123,7 +125,9 @@ static void check_dead_names(struct hm_doctor *doctor)
             (neighbor->dial < HM_CONNECTION_REFUSED || neighbor->is_control)) {
             return; /* an offline control node is reported separately, and may return */
         }
-        named += neighbor->joined_by != NULL;
+        if (neighbor->joined_by != NULL) {
+            named++;
+        }
     }
     if (phase && strcmp(phase, "ready") == 0 && named && line) {
         hm_doctor_note(

@@ -77,9 +77,10 @@ static void add_joined(struct hm_doctor *doctor, const char *line)
 
 static enum hm_reachability way_of(bool open, bool would_show)
 {
-    return open         ? HM_REACHABILITY_OPEN
-           : would_show ? HM_REACHABILITY_CLOSED
-                        : HM_REACHABILITY_UNKNOWN;
+    if (open) {
+        return HM_REACHABILITY_OPEN;
+    }
+    return would_show ? HM_REACHABILITY_CLOSED : HM_REACHABILITY_UNKNOWN;
 }
 
 /* Evaluates the node's path tests. A kind of packet is considered lost only if another kind

@@ -25,10 +25,15 @@ static const struct hm_neighbor *list_lost(const struct hm_doctor *doctor,
     size_t open = 0;
     HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
         enum hm_reachability way = (is_inbound ? neighbor->inbound : neighbor->outbound)[packets];
-        open += way == HM_REACHABILITY_OPEN;
+        if (way == HM_REACHABILITY_OPEN) {
+            open++;
+        }
         if (way == HM_REACHABILITY_CLOSED) {
             hm_neighbor_append(neighbor, out);
-            first = lost++ ? first : neighbor;
+            if (!first) {
+                first = neighbor;
+            }
+            lost++;
         }
     }
     hm_put_u8(out, 0);
@@ -201,7 +206,9 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
         return;
     }
     HM_EACH(doctor->neighbors, doctor->neighbor_count, neighbor) {
-        same += neighbor->dial == HM_CONNECTION_GREETED;
+        if (neighbor->dial == HM_CONNECTION_GREETED) {
+            same++;
+        }
         if (neighbor->dial == HM_CONNECTION_OTHER_KEY && is_in && !neighbor->name.size) {
             hm_doctor_note(doctor,
                            "%s is not a member and has a different cluster key; it may have been "
@@ -210,7 +217,9 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
         } else if (neighbor->dial == HM_CONNECTION_OTHER_KEY) {
             hm_neighbor_append(neighbor, &who);
             others++;
-            other = other ? other : neighbor;
+            if (!other) {
+                other = neighbor;
+            }
         }
     }
     bool is_ours = others > same || (others && others == same && obstacle);

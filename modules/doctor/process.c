@@ -151,7 +151,11 @@ void hm_check_reload(struct hm_doctor *doctor)
     }
     if (find_newer(doctor, read_ms, newer)) {
         hm_doctor_problem(doctor, "%s has changed since the node loaded it", newer);
-        (needs_restart(doctor) ? hm_doctor_fix_restart : hm_doctor_fix_reload)(doctor);
+        if (needs_restart(doctor)) {
+            hm_doctor_fix_restart(doctor);
+        } else {
+            hm_doctor_fix_reload(doctor);
+        }
     } else if (keys) {
         hm_doctor_problem(doctor, "a restart is required to apply %llu change%s in %s",
                           (unsigned long long)keys, keys == 1 ? "" : "s", doctor->file);

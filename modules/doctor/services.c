@@ -62,7 +62,9 @@ static void note_wrong_address(struct hm_doctor *doctor, const struct hm_instanc
     while (line && !hm_addr_same_ip(&line->addr, &instance->addr)) {
         line = line->next;
     }
-    line = line ? line : find_item(doctor, instance);
+    if (!line) {
+        line = find_item(doctor, instance);
+    }
     if (line) {
         hm_doctor_note(doctor,
                        "clients are sent to %s for service %s, but this machine does not have that "
