@@ -79,18 +79,17 @@ static enum hm_status check_address(const struct hm_host *host, const struct hm_
                                     bool is_privileged, struct hm_buf *why)
 {
     bool is_near = hm_addr_reach(&own->address) < hm_addr_reach(hm_module_address(host->ctx));
-    enum hm_status status = hm_addr_is_none(&own->address) ? HM_OK
-                            : !is_privileged               ? HM_DENIED
-                            : is_near                      ? HM_BAD_ARGUMENT
-                                                           : HM_OK;
-    if (status != HM_OK) {
-        hm_buf_printf(
-            why, "service '%s' at %s: %s", own->service.name.text, HM_IP_TEXT(&own->address),
-            !is_privileged
-                ? "a custom address requires root, or `address:` in the configuration file"
-                : "other machines cannot reach this address");
+    if (hm_addr_is_none(&own->address) || (is_privileged && !is_near)) {
+        return HM_OK;
     }
-    return status;
+    hm_buf_printf(why, "service '%s' at %s: ", own->service.name.text, HM_IP_TEXT(&own->address));
+    if (!is_privileged) {
+        hm_buf_printf(why,
+                      "a custom address requires root, or `address:` in the configuration file");
+        return HM_DENIED;
+    }
+    hm_buf_printf(why, "other machines cannot reach this address");
+    return HM_BAD_ARGUMENT;
 }
 
 struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_service *service,
@@ -247,7 +246,9 @@ static const struct hm_host_service *find_selected(const struct hm_host *host,
     const struct hm_host_service *found = NULL;
     for (size_t i = 0; i < host->settings.services.count; i++) {
         const struct hm_host_service *own = host->settings.services.items[i];
-        found = hm_host_is_selected(host, own, requested) ? own : found;
+        if (hm_host_is_selected(host, own, requested)) {
+            found = own;
+        }
     }
     return found;
 }
@@ -301,8 +302,11 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
     for (size_t i = 0; i < services->count; i++) {
         const struct hm_host_service *own = services->items[i];
         if (hm_host_is_selected(host, own, requested)) {
-            announced += !is_fixed(own);
-            declared = is_fixed(own) && !declared ? own : declared;
+            if (!is_fixed(own)) {
+                announced++;
+            } else if (!declared) {
+                declared = own;
+            }
         }
     }
     if (announced == 0) {
@@ -317,7 +321,9 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
         if (!is_fixed(own) && hm_host_is_selected(host, own, requested)) {
             has_persistent = has_persistent || own->expires == HM_NEVER;
             /* Record the address if only one instance is withdrawn. */
-            addr = announced == 1 ? hm_host_addr(host, &own->service) : addr;
+            if (announced == 1) {
+                addr = hm_host_addr(host, &own->service);
+            }
             hm_host_set_drained(host, own, host->drain_all);
             if (hm_text_is(requested->id, HM_WITHDRAW_AS_LOST)) {
                 hm_host_add_lost(host, &own->service);
@@ -441,10 +447,17 @@ static enum hm_status change_instance(struct hm_host *host, const struct hm_host
     if (requested->service.size ? !own : !is_all) {
         return refuse_unknown(host, request, requested);
     }
-    return requested->what >= HM_REPORT_PASSING ? handle_check_update(host, request, own, requested)
-           : requested->what == HM_SET_TAGS     ? set_tags(host, request, own, requested)
-           : requested->what == HM_WITHDRAW     ? handle_withdraw(host, request, requested)
-                                                : handle_drain(host, request, requested);
+    if (requested->what >= HM_REPORT_PASSING) {
+        return handle_check_update(host, request, own, requested);
+    }
+    switch (requested->what) {
+    case HM_SET_TAGS:
+        return set_tags(host, request, own, requested);
+    case HM_WITHDRAW:
+        return handle_withdraw(host, request, requested);
+    default:
+        return handle_drain(host, request, requested);
+    }
 }
 
 enum hm_status hm_host_apply_request(struct hm_host *host, const struct hm_host_request *request)

@@ -143,7 +143,9 @@ void hm_host_wake(struct hm_host *host)
     soonest = hm_min(hm_host_health_waits_deadline(host), soonest);
     soonest = hm_min(host->feature_poll_at, soonest);
     soonest = hm_min(hm_host_lost_deadline(host), soonest);
-    soonest = host->undecided ? hm_min(hm_module_now(host->ctx) + UNDECIDED_MS, soonest) : soonest;
+    if (host->undecided) {
+        soonest = hm_min(hm_module_now(host->ctx) + UNDECIDED_MS, soonest);
+    }
 
     for (size_t i = 0; i < host->settings.services.count; i++) {
         const struct hm_host_service *own = host->settings.services.items[i];
@@ -403,11 +405,13 @@ static void report_refusal(struct hm_module_ctx *ctx, const char *key,
             "control node or DNS server, if the current owner is permanently gone",
             HM_TEXT(why), service->name.text, HM_TEXT(site));
     } else {
-        hm_module_status_field(ctx, key, "%.*s; # %s", HM_TEXT(why),
-                               in_container ? "change the container's label"
-                               : obstacle == HM_CLAIM_OBSTACLE_RESTRICTED
-                                   ? "announce the service with one of these options"
-                                   : "announce the service with a different --vhost");
+        const char *advice = "announce the service with a different --vhost";
+        if (in_container) {
+            advice = "change the container's label";
+        } else if (obstacle == HM_CLAIM_OBSTACLE_RESTRICTED) {
+            advice = "announce the service with one of these options";
+        }
+        hm_module_status_field(ctx, key, "%.*s; # %s", HM_TEXT(why), advice);
     }
 }
 

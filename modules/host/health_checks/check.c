@@ -116,7 +116,9 @@ static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const ch
     bool is_grpc = tag->kind == HM_CHECK_GRPC;
     const char *grpc_service = tag->path + (*tag->path == '/');
     uint32_t every_ms = reported ? HM_CHECK_REPORTED_ONCE : 500;
-    host = *tag->server_name ? tag->server_name : host;
+    if (*tag->server_name) {
+        host = tag->server_name;
+    }
     uint32_t fall = tag->fall ? tag->fall : 3;
     struct hm_check_plan plan = {
         .reported = reported,
@@ -147,10 +149,16 @@ struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, con
             continue;
         }
         if (check.kind == HM_CHECK_NONE) {
-            plan.every_ms = last ? plan.every_ms : 0;
+            if (!last) {
+                plan.every_ms = 0;
+            }
             continue;
         }
-        struct hm_check_plan *one = last ? last->next = hm_alloc(1, sizeof *one) : &plan;
+        struct hm_check_plan *one = &plan;
+        if (last) {
+            one = hm_alloc(1, sizeof *one);
+            last->next = one;
+        }
         *one = plan_of_tag(&check, host);
         /* Services on loopback trust local clients, so a container image must not make us probe
          * them. */
@@ -306,7 +314,9 @@ struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_pl
                                .health = health,
                                .last_pass_at = hm_module_now(checks->ctx),
                                .next_at = hm_module_now(checks->ctx)};
-    check->next_at = plan->reported ? ttl_expiry(check) : check->next_at;
+    if (plan->reported) {
+        check->next_at = ttl_expiry(check);
+    }
     checks->first = check;
     check->next_of_service =
         plan->next ? hm_check_new(checks, plan->next, name, addr, health) : NULL;
@@ -420,9 +430,10 @@ enum hm_health hm_check_health(const struct hm_check *check)
     for (check = check->next_of_service; check && health < HM_HEALTH_FAILING;
          check = check->next_of_service) {
         /* Ignore a port that was never open if another check passes. */
-        bool says = check->health >= HM_HEALTH_FAILING ||
-                    (check->health == HM_HEALTH_UNKNOWN && !check->plan.listens);
-        health = says ? check->health : health;
+        if (check->health >= HM_HEALTH_FAILING ||
+            (check->health == HM_HEALTH_UNKNOWN && !check->plan.listens)) {
+            health = check->health;
+        }
     }
     return health;
 }
@@ -450,10 +461,14 @@ void hm_check_assume_health(struct hm_check *check, enum hm_health health)
 {
     for (; check; check = check->next_of_service) {
         if (check->health == HM_HEALTH_UNKNOWN) {
-            check->checks->awaits_scan |= check->plan.listens;
-            check->health = check->plan.listens                    ? HM_HEALTH_FAILING
-                            : check->reported >= HM_HEALTH_FAILING ? reported_health(check)
-                                                                   : health;
+            if (check->plan.listens) {
+                check->checks->awaits_scan = true;
+                check->health = HM_HEALTH_FAILING;
+            } else if (check->reported >= HM_HEALTH_FAILING) {
+                check->health = reported_health(check);
+            } else {
+                check->health = health;
+            }
         }
     }
 }
@@ -557,7 +572,9 @@ static void handle_result(struct hm_check *check, bool passed, const char *why)
 {
     const char *id = check->plan.id && !passed ? check->plan.id : "";
     snprintf(check->why, sizeof check->why, "%.200s%s%s", id, *id ? ": " : "", passed ? "" : why);
-    check->last_pass_at = passed ? hm_module_now(check->checks->ctx) : check->last_pass_at;
+    if (passed) {
+        check->last_pass_at = hm_module_now(check->checks->ctx);
+    }
     if (!passed && check->is_result_pending && check->passes > 0 && !check->awaits_pass) {
         check->next_at += check->plan.every_ms; /* the early run replaces the next regular run */
     }
@@ -632,7 +649,9 @@ static hm_ms next_start(const struct hm_check *check, hm_ms now)
 {
     uint64_t every = check->plan.every_ms;
     uint64_t moment = (uint32_t)(check->number * 2654435769u) * every >> 32;
-    moment = check->plan.listens ? 0 : moment; /* one scan serves all port checks */
+    if (check->plan.listens) {
+        moment = 0; /* one scan serves all port checks */
+    }
     return now + every - (now + every - moment) % every;
 }
 
@@ -751,8 +770,9 @@ static void collect_scan(struct hm_checks *checks, hm_ms now)
     for (struct hm_check *check = checks->first; check; check = check->next) {
         if (check->port_step == PORT_SCANNING) {
             check->port_step = PORT_DECIDED;
-            check->listening =
-                scan.queries ? scan.queries[check->query_index].is_open : check->listening;
+            if (scan.queries) {
+                check->listening = scan.queries[check->query_index].is_open;
+            }
         }
     }
 }
@@ -805,8 +825,12 @@ hm_ms hm_checks_deadline(const struct hm_checks *checks)
     }
     for (const struct hm_check *check = checks->first; check; check = check->next) {
         hm_ms at = is_running(check) ? check->deadline : check->next_at;
-        at = is_reading_body(check) ? hm_min(at, check->deadline) : at;
-        soonest = waits_for_scan(check) ? soonest : hm_min(at, soonest);
+        if (is_reading_body(check)) {
+            at = hm_min(at, check->deadline);
+        }
+        if (!waits_for_scan(check)) {
+            soonest = hm_min(at, soonest);
+        }
     }
     if (checks->scan_started_at != HM_NEVER) {
         soonest = hm_min(checks->scan_poll_at, soonest);

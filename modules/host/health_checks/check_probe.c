@@ -229,7 +229,9 @@ static void on_ready(void *user, int)
     if (!probe->connected && getsockopt(probe->fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) {
         error = errno;
     }
-    error = !error && is_self_connection(probe->fd) ? ECONNREFUSED : error;
+    if (!error && is_self_connection(probe->fd)) {
+        error = ECONNREFUSED;
+    }
     if (error) {
         end_probe(probe, false, strerror(error));
     } else if (probe->request.size) {

@@ -77,10 +77,12 @@ static void restore_previous_health(struct hm_host *host, uint64_t joined)
         enum hm_health before = HM_HEALTH_UNKNOWN;
         for (enum hm_health one = HM_HEALTH_PASSING; one <= HM_HEALTH_FAILING; one++) {
             struct hm_name key = key_of(host, own, one);
-            bool is_it = HM_FIND(passed->services, passed->services_count, saved,
-                                 saved->port == own->service.port &&
-                                     hm_name_equal_nocase(&saved->name, &key));
-            before = is_it ? one : before;
+            bool is_saved = HM_FIND(passed->services, passed->services_count, saved,
+                                    saved->port == own->service.port &&
+                                        hm_name_equal_nocase(&saved->name, &key));
+            if (is_saved) {
+                before = one;
+            }
         }
         if (before && own->service.checked && joined == 0) {
             host->undecided = true;

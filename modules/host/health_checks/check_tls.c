@@ -76,19 +76,23 @@ static ssize_t explain_error(struct hm_tls *tls, int result, int *events, const 
     const struct library *library = &tls->library;
     int system = errno;
     int error = library->SSL_get_error(tls->ssl, result);
-    *events = error == SSL_ERROR_WANT_READ    ? HM_WATCH_READ
-              : error == SSL_ERROR_WANT_WRITE ? HM_WATCH_WRITE
-                                              : 0;
+    if (error == SSL_ERROR_WANT_READ) {
+        *events = HM_WATCH_READ;
+    } else if (error == SSL_ERROR_WANT_WRITE) {
+        *events = HM_WATCH_WRITE;
+    } else {
+        *events = 0;
+    }
     if (error == SSL_ERROR_ZERO_RETURN) {
         return 0;
     }
     if (*events == 0) {
         const char *reason = library->ERR_reason_error_string(library->ERR_get_error());
         bool by_system = error == SSL_ERROR_SYSCALL && system;
-        snprintf(tls->why, sizeof tls->why, "TLS: %s",
-                 reason      ? reason
-                 : by_system ? strerror(system)
-                             : "connection closed");
+        if (!reason) {
+            reason = by_system ? strerror(system) : "connection closed";
+        }
+        snprintf(tls->why, sizeof tls->why, "TLS: %s", reason);
         *why = tls->why;
     }
     return -1;
