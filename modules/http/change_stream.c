@@ -41,7 +41,10 @@ static bool add_changes(struct hm_http_feed *feed, enum hm_status status, struct
     const json_t *rows = json_object_get(json, "rows");
     json_t *item;
     size_t i;
-    feed->lost = status == HM_COMPACTED ? ++feed->round : feed->lost; /* the streams end */
+    if (status == HM_COMPACTED) {
+        feed->round++; /* the streams end */
+        feed->lost = feed->round;
+    }
     if (status != HM_OK || !version || strlen(version) > HM_WIRE_TEXT_BYTES_MAX) {
         return false;
     }

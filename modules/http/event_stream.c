@@ -198,7 +198,9 @@ static void pump_feed(struct hm_http_feed *feed)
         feed->beats++;
         feed->failed = false;
     }
-    feed->round += (news & HM_HTTP_FEED_CLOSED) != 0;
+    if (news & HM_HTTP_FEED_CLOSED) {
+        feed->round++;
+    }
     if (!feed->requested && !feed->failed) {
         feed->requested = true;
         feed->source->request_events(feed);
@@ -328,7 +330,9 @@ static ssize_t fill_stream(struct hm_http_request *request, char *out, size_t ca
         return size ? (ssize_t)size : -1;
     }
     if (size == 0 && feed->caught_up) {
-        stream->next = stream->next ? stream->next : feed->oldest;
+        if (!stream->next) {
+            stream->next = feed->oldest;
+        }
         if (can_resume(stream)) {
             size = write_events(stream, out, capacity);
         } else if (stream->offset || feed->topic.stream) {
@@ -422,8 +426,8 @@ void hm_http_feed_stream(struct hm_http_feed *feed, struct hm_http_call *call, u
     pthread_mutex_lock(&feed->lock);
     if (!feed->front) {
         feed->news &= ~(unsigned)HM_HTTP_FEED_CLOSED; /* it applied only to earlier streams */
+        feed->front = call->request;
     }
-    feed->front = feed->front ? feed->front : call->request;
     pthread_mutex_unlock(&feed->lock);
     call->own = stream;
     call->free_user_data = end_stream;

@@ -72,16 +72,21 @@ static bool add_page(struct hm_http_call *call, struct event_page *reading,
     for (uint32_t i = 0;
          i < page->events_count && json_array_size(reading->events) < reading->max_count; i++) {
         add_event(call, reading, &page->events[i]);
-        reading->bytes += json_array_size(reading->events) ? page->events[i].body.size : 0;
-        reading->max_count =
-            reading->bytes < PAGE_BYTES_MAX ? reading->max_count : json_array_size(reading->events);
+        if (json_array_size(reading->events)) {
+            reading->bytes += page->events[i].body.size;
+        }
+        if (reading->bytes >= PAGE_BYTES_MAX) {
+            reading->max_count = json_array_size(reading->events);
+        }
     }
     if (!page->events_count && reading->next < reading->from) { /* names and services are known */
         reading->next = reading->from;
         return false;
     }
-    reading->gap |= !page->events_count && page->next < reading->from;
-    reading->next = page->events_count ? reading->next : page->next;
+    if (!page->events_count) {
+        reading->gap |= page->next < reading->from;
+        reading->next = page->next;
+    }
     return page->events_count == 0 || json_array_size(reading->events) == reading->max_count;
 }
 

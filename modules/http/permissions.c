@@ -148,12 +148,13 @@ hm_http_permissions_load(const char *path, struct hm_conf_remedy *remedy, struct
     hm_buf_reserve(&text, FILE_BYTES_MAX + 1); /* so that it leaves no copy in the heap */
     const char *unread = hm_plain_file_read(path, FILE_BYTES_MAX, &text, &what);
     if (unread) {
-        hm_buf_printf(
-            &why, "%s%s", unread,
-            errno == ENOENT
-                ? "; create the file with mode 0600 and one line `TOKEN PERMISSION` per token"
-            : errno == EACCES ? "; the file must be owned by the user that runs the node"
-                              : "");
+        const char *advice = "";
+        if (errno == ENOENT) {
+            advice = "; create the file with mode 0600 and one line `TOKEN PERMISSION` per token";
+        } else if (errno == EACCES) {
+            advice = "; the file must be owned by the user that runs the node";
+        }
+        hm_buf_printf(&why, "%s%s", unread, advice);
     } else if (what.st_mode & 077) {
         hm_buf_printf(
             &why,

@@ -77,6 +77,14 @@ static void store_reply(void *user, const struct hm_reply *reply)
     hm_http_resume(call->request);
 }
 
+static unsigned choose_reserved_eighths(const struct hm_http_route *route)
+{
+    if (is_probe(route)) {
+        return 0;
+    }
+    return is_change(route) ? 1 : 2;
+}
+
 /* Builds the query for a call. A change is completed and logged even if its client disconnects, and
  * so is a response that other clients wait for. */
 static struct hm_http_node_request build_request(struct hm_http_call *call)
@@ -89,9 +97,8 @@ static struct hm_http_node_request build_request(struct hm_http_call *call)
                                            .request = must_finish ? NULL : call->request,
                                            .sites = call->sites,
                                            .registration = call->registration,
-                                           .reserved_eighths = is_probe(call->route)    ? 0
-                                                               : is_change(call->route) ? 1
-                                                                                        : 2};
+                                           .reserved_eighths =
+                                               choose_reserved_eighths(call->route)};
     call->sites = (struct hm_buf){0};
     return request;
 }
@@ -120,8 +127,9 @@ void hm_http_query_role(struct hm_http_call *call, const char *role, uint32_t nu
     struct hm_http_node_request request = build_request(call);
     request.role = hm_name_of(role);
     request.number = number;
-    request.reserved_eighths +=
-        request.reserved_eighths == 2; /* a role may wait for a version, or run a long query */
+    if (request.reserved_eighths == 2) {
+        request.reserved_eighths++; /* a role may wait for a version, or run a long query */
+    }
     hm_buf_append(&request.body, body.data, body.size);
     call->wants_data = true;
     query_node(call->api, &request, wait_ms);

@@ -63,9 +63,13 @@ static bool read_argument(const char *text, size_t size, const char *const *free
     argument->name = percent_decode(text, name_size, QUERY, arena, why);
     enum part part =
         argument->name && is_listed(free_text_parameters, argument->name) ? REMARK : QUERY;
-    argument->value = !argument->name ? NULL
-                      : equals ? percent_decode(equals + 1, size - name_size - 1, part, arena, why)
-                               : "";
+    if (!argument->name) {
+        argument->value = NULL;
+    } else if (equals) {
+        argument->value = percent_decode(equals + 1, size - name_size - 1, part, arena, why);
+    } else {
+        argument->value = "";
+    }
     return argument->value != NULL;
 }
 
@@ -74,7 +78,9 @@ bool hm_http_target_read(const char *target, const struct hm_http_target_syntax 
 {
     static const struct hm_http_target_syntax usual;
     const char *at = target;
-    syntax = syntax ? syntax : &usual;
+    if (!syntax) {
+        syntax = &usual;
+    }
     *out = (struct hm_http_target){0};
     if (*at != '/') {
         hm_buf_append_text(why, "the URL path must begin with /");
@@ -104,7 +110,10 @@ bool hm_http_target_read(const char *target, const struct hm_http_target_syntax 
         if (size && !read_argument(at, size, syntax->free_text_parameters, arena, out, why)) {
             return false;
         }
-        at += size + (at[size] == '&');
+        at += size;
+        if (*at == '&') {
+            at++;
+        }
     }
     return true;
 }

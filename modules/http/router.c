@@ -17,7 +17,9 @@
 /* The next part of a pattern; "" at the end. */
 static struct hm_bytes next_segment(const char **at)
 {
-    *at += **at == '/';
+    if (**at == '/') {
+        (*at)++;
+    }
     struct hm_bytes part = {(const uint8_t *)*at, strcspn(*at, "/")};
     *at += part.size;
     return part;

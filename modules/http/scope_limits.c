@@ -72,8 +72,9 @@ static void count_claims(struct usage *usage)
 {
     HM_SORT(usage->claims, usage->totals[VHOSTS], compare_claims);
     for (size_t i = 0; i < usage->totals[VHOSTS]; i++) {
-        usage->totals[CLAIMS] +=
-            i == 0 || compare_claims(&usage->claims[i - 1], &usage->claims[i]) != 0;
+        if (i == 0 || compare_claims(&usage->claims[i - 1], &usage->claims[i]) != 0) {
+            usage->totals[CLAIMS]++;
+        }
     }
 }
 

@@ -220,7 +220,9 @@ static void make_room(struct hm_http_server *server)
 {
     struct clients *fullest = &server->stages[0];
     for (size_t i = 1; i < STAGE_SERVED; i++) {
-        fullest = server->stages[i].count > fullest->count ? &server->stages[i] : fullest;
+        if (server->stages[i].count > fullest->count) {
+            fullest = &server->stages[i];
+        }
     }
     if (fullest->count) {
         end_client(server, TAILQ_FIRST(&fullest->queue));
@@ -269,7 +271,9 @@ static hm_ms end_late_clients(struct hm_http_server *server)
                now >= client->since + limits_ms[i]) {
             end_client(server, client);
         }
-        next = client ? hm_min(next, client->since + limits_ms[i] - now) : next;
+        if (client) {
+            next = hm_min(next, client->since + limits_ms[i] - now);
+        }
     }
     return next;
 }
@@ -375,8 +379,10 @@ static void reject_request(struct hm_http_request *request, unsigned status, con
 static enum MHD_Result count_lengths(void *count, enum MHD_ValueKind, const char *name,
                                      const char *)
 {
-    *(unsigned *)count += strcasecmp(name, MHD_HTTP_HEADER_CONTENT_LENGTH) == 0 ||
-                          strcasecmp(name, MHD_HTTP_HEADER_TRANSFER_ENCODING) == 0;
+    if (strcasecmp(name, MHD_HTTP_HEADER_CONTENT_LENGTH) == 0 ||
+        strcasecmp(name, MHD_HTTP_HEADER_TRANSFER_ENCODING) == 0) {
+        (*(unsigned *)count)++;
+    }
     return MHD_YES;
 }
 

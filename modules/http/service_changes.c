@@ -44,7 +44,9 @@ void hm_http_service_changes_note(struct hm_http_service_changes *changes,
         changes->oldest = changes->version;
     } else {
         changes->names[changes->version % CHANGES_MAX] = service;
-        changes->oldest += changes->version - changes->oldest > CHANGES_MAX;
+        if (changes->version - changes->oldest > CHANGES_MAX) {
+            changes->oldest++;
+        }
     }
 }
 
