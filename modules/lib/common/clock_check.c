@@ -51,10 +51,13 @@ enum hm_clock_state hm_clock_evaluate(const struct hm_paths *paths, bool is_cont
             near++;
         }
     }
-    return near < far                               ? HM_CLOCK_DIFFERS
-           : is_control || (near > far && near > 1) ? HM_CLOCK_AGREES
-           : far                                    ? HM_CLOCK_UNDECIDED
-                                                    : HM_CLOCK_UNKNOWN;
+    if (near < far) {
+        return HM_CLOCK_DIFFERS;
+    }
+    if (is_control || (near > far && near > 1)) {
+        return HM_CLOCK_AGREES;
+    }
+    return far ? HM_CLOCK_UNDECIDED : HM_CLOCK_UNKNOWN;
 }
 
 bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, uint64_t request_id,

@@ -49,9 +49,13 @@ static int connect_to_node(const struct hm_addr *addr, uint32_t mtu, enum hm_con
         return fd;
     }
     hm_close(fd);
-    *why = error == ECONNREFUSED                           ? HM_CONNECTION_REFUSED
-           : error == ENETUNREACH || error == EAFNOSUPPORT ? HM_CONNECTION_NO_ROUTE
-                                                           : HM_CONNECTION_SILENT;
+    if (error == ECONNREFUSED) {
+        *why = HM_CONNECTION_REFUSED;
+    } else if (error == ENETUNREACH || error == EAFNOSUPPORT) {
+        *why = HM_CONNECTION_NO_ROUTE;
+    } else {
+        *why = HM_CONNECTION_SILENT;
+    }
     return -1;
 }
 

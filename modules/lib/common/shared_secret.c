@@ -136,14 +136,18 @@ bool hm_shared_secret_tick(struct hm_shared_secret *secret, struct hm_module_ctx
     }
     bool has = has_committed(secret, record), lacks = record && !has;
     secret->is_ready = has && !hm_shared_secret_is_exposed(secret, record);
-    secret->missing_at = has ? 0 : secret->missing_at;
+    if (has) {
+        secret->missing_at = 0;
+    }
     /* A restored backup may refer to a secret that this node has since replaced. The node then
      * commits a newer secret immediately, and distributes the older secrets with it. */
     bool is_past = lacks && HM_FIND(secret->bytes, secret->count, earlier,
                                     is_committed(secret, *earlier, record));
     secret->wanted = has ? !secret->is_ready : secret->wanted || is_past;
-    if (!secret->is_ready && !secret->write && !secret->request_id &&
-        !(lacks && !is_past && complete && query_next_node(secret, ctx))) {
+    bool must_act = !secret->is_ready && !secret->write && !secret->request_id;
+    bool may_fetch = lacks && !is_past && complete;
+    bool is_fetching = must_act && may_fetch && query_next_node(secret, ctx);
+    if (must_act && !is_fetching) {
         /* A secret that this node lacks may be replaced only while no record needs it, and after a
          * delay: the node that created it may not know yet that it was committed. */
         hm_ms wait_ms = secret->is_unsure ? SILENT_MS : RETRY_MS;
@@ -151,7 +155,9 @@ bool hm_shared_secret_tick(struct hm_shared_secret *secret, struct hm_module_ctx
                         !secret->kind->lacks_secret(secret, ctx);
         secret->is_unsure = false;
         /* A node without all records has not queried any peer yet. */
-        secret->missing_at = lacks && complete && !secret->missing_at ? now : secret->missing_at;
+        if (lacks && complete && !secret->missing_at) {
+            secret->missing_at = now;
+        }
         bool may_replace = !lacks || is_past || replaces;
         /* A write may be committed before its record is known here. */
         bool has_recent_write = secret->written_at && now < secret->written_at + RETRY_MS;
@@ -262,7 +268,8 @@ bool hm_shared_secret_answered(struct hm_shared_secret *secret, struct hm_module
     if (request_id != secret->request_id) {
         return false;
     }
-    if (reply->status == HM_OK && size && size % BYTES == 0 && size <= sizeof received &&
+    bool has_valid_size = size && size % BYTES == 0 && size <= sizeof received;
+    if (reply->status == HM_OK && has_valid_size &&
         crypto_box_seal_open(received, reply->body.data, reply->body.size, secret->answer_lock,
                              secret->answer_key) == 0 &&
         is_committed(secret, received, find_fingerprint(secret, ctx))) {

@@ -102,9 +102,11 @@ static enum verdict evaluate_rule(const json_t *rule, const char *protocol, uint
         }
         about_port = about_port || is_port;
         about_others = about_others || (match && !is_port && !is_protocol);
-        verdict = json_object_get(part, "drop") || json_object_get(part, "reject") ? DROPS
-                  : json_object_get(part, "accept")                                ? ACCEPTS
-                                                                                   : verdict;
+        if (json_object_get(part, "drop") || json_object_get(part, "reject")) {
+            verdict = DROPS;
+        } else if (json_object_get(part, "accept")) {
+            verdict = ACCEPTS;
+        }
     }
     return verdict == ACCEPTS && (about_others || !about_port) ? NO_VERDICT : verdict;
 }

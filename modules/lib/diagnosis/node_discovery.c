@@ -191,7 +191,10 @@ static void read_unit(struct hm_doctor *doctor, const char *name)
     snprintf(doctor->unit, sizeof doctor->unit, "%s", name);
     snprintf(doctor->unit_state, sizeof doctor->unit_state, "%s", unit.active);
     snprintf(doctor->unit_enabled, sizeof doctor->unit_enabled, "%s", unit.file);
-    const struct passwd *user = doctor->pid ? NULL : getpwnam(*unit.user ? unit.user : "root");
+    if (doctor->pid) {
+        return;
+    }
+    const struct passwd *user = getpwnam(*unit.user ? unit.user : "root");
     if (user) {
         doctor->uid_known = true;
         doctor->uid = user->pw_uid;

@@ -22,7 +22,9 @@ struct hm_addr hm_resolver_parse(struct hm_bytes resolv_conf)
         if (hm_text_is(hm_text_word(&line), "nameserver") &&
             hm_text_copy(hm_text_word(&line), text, sizeof text)) {
             text[strcspn(text, "%")] = 0; /* drops the scope of a link-local address */
-            found = hm_addr_parse(text, HM_DNS_PORT, &found) ? found : (struct hm_addr){0};
+            if (!hm_addr_parse(text, HM_DNS_PORT, &found)) {
+                found = (struct hm_addr){0};
+            }
         }
     }
     return found;

@@ -232,7 +232,9 @@ struct hm_bytes hm_nginx_find_reason(const struct hm_buf *result)
         if (word.size) {
             struct hm_bytes behind = reason;
             word = hm_text_word(&behind);
-            reason = word.size && memchr(word.data, '#', word.size) ? behind : reason;
+            if (word.size && memchr(word.data, '#', word.size)) {
+                reason = behind;
+            }
             size_t blank = reason.size > 0;
             return (struct hm_bytes){reason.data + blank, reason.size - blank};
         }

@@ -60,7 +60,9 @@ bool hm_package_find_mixed_releases(struct hm_buf *out)
         release.size = strspn((const char *)release.data, "0123456789.");
         hm_buf_printf(out, "%s%.*s %.*s", first_release.data ? ", " : "", HM_TEXT(name),
                       HM_TEXT(release));
-        first_release = first_release.data ? first_release : release;
+        if (!first_release.data) {
+            first_release = release;
+        }
         is_mixed |= !hm_bytes_equal(release, first_release);
     }
     return is_mixed;

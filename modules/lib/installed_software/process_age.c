@@ -74,7 +74,9 @@ bool hm_process_is_older(int pid, bool workers, const char *const *paths)
     if (pid <= 0 || !read_stat(text, &parent, &ticks)) {
         return false;
     }
-    ticks = workers ? find_youngest_child(pid, ticks) : ticks;
+    if (workers) {
+        ticks = find_youngest_child(pid, ticks);
+    }
     /* The start time is rounded up to a whole tick. Timestamps in the future mean that the clock
      * stepped backward, and are ignored. */
     int64_t since_boot_ms = (int64_t)((ticks + 1) * 1000 / (uint64_t)sysconf(_SC_CLK_TCK));

@@ -37,7 +37,10 @@ static list_end parse_file(const struct parser *includer, const char *path,
 
 static void advance_parser(struct parser *parser)
 {
-    parser->line += *parser->at++ == '\n';
+    if (*parser->at == '\n') {
+        parser->line++;
+    }
+    parser->at++;
 }
 
 static void skip_space_and_comments(struct parser *parser)
@@ -56,7 +59,8 @@ static const char *read_word(struct parser *parser)
 {
     const char quote[] = {*parser->at == '"' || *parser->at == '\'' ? *parser->at : '\0', '\0'};
     const char *terminators = *quote ? quote : " \t\r\n;{";
-    const char *start = parser->at += strlen(quote);
+    parser->at += strlen(quote);
+    const char *start = parser->at;
     while (*parser->at && !strchr(terminators, *parser->at)) {
         bool is_escape = parser->at[0] == '\\' && parser->at[1];
         if (is_escape || (parser->at[0] == '$' && parser->at[1] == '{')) {
@@ -65,7 +69,9 @@ static const char *read_word(struct parser *parser)
         advance_parser(parser);
     }
     const char *word = hm_arena_text(parser->reader->arena, start, (size_t)(parser->at - start));
-    parser->at += *quote && *parser->at;
+    if (*quote && *parser->at) {
+        parser->at++;
+    }
     return word;
 }
 
@@ -118,7 +124,9 @@ static list_end parse_block(struct parser *parser, const struct hm_nginx_directi
     while (parser->depth < DEPTH_MAX) {
         struct hm_nginx_directive *directive = read_directive(parser);
         char terminator = *parser->at;
-        parser->at += terminator != '\0';
+        if (terminator != '\0') {
+            parser->at++;
+        }
         if (terminator == '\0' || terminator == '}') {
             break;
         }

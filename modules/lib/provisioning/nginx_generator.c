@@ -124,7 +124,9 @@ size_t hm_setup_read_nginx_zones(char names[][HM_DOMAIN_MAX + 1], const char **z
             size_t size = 0;
             while (at && ++at < word.data + word.size) {
                 names[count][size] = (char)*at;
-                size += size < HM_DOMAIN_MAX && !strchr("\\$;", *at);
+                if (size < HM_DOMAIN_MAX && !strchr("\\$;", *at)) {
+                    size++;
+                }
             }
             names[count][size] = '\0';
             if (size) {

@@ -42,7 +42,13 @@ static struct hm_addr parse_listener(const char *text)
     const char *colon = strrchr(text, ':');
     bool is_port = text[strspn(text, "0123456789")] == '\0';
     addr = strncmp(text, "localhost", 9) == 0 ? loopback : (struct hm_addr){.family = 4};
-    addr.port = (uint16_t)(colon ? atoi(colon + 1) : is_port ? atoi(text) : HTTP_PORT);
+    if (colon) {
+        addr.port = (uint16_t)atoi(colon + 1);
+    } else if (is_port) {
+        addr.port = (uint16_t)atoi(text);
+    } else {
+        addr.port = HTTP_PORT;
+    }
     return addr;
 }
 

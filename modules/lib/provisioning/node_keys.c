@@ -99,8 +99,12 @@ enum hm_status hm_setup_write_data_file(const char *name, const char *file, stru
     snprintf(op.file, sizeof op.file, "%s", file);
     hm_buf_printf(&path, "/var/lib/hivemind/%s", name);
     enum hm_status status = hm_process_find_user(HM_SETUP_USER, &uid, &gid, error);
-    status = status == HM_OK ? hm_disk_change_owner(hm_buf_text(&path), uid, gid, error) : status;
-    status = status == HM_OK ? open_data(hm_buf_text(&path), &data, error) : status;
+    if (status == HM_OK) {
+        status = hm_disk_change_owner(hm_buf_text(&path), uid, gid, error);
+    }
+    if (status == HM_OK) {
+        status = open_data(hm_buf_text(&path), &data, error);
+    }
     bool lacks_key = status == HM_NOT_FOUND && data.name; /* the directory is still open */
     return status == HM_OK || lacks_key ? write_file(&data, op, error) : status;
 }
@@ -114,7 +118,9 @@ static enum hm_status find_key(const char *name, const struct hm_key *seed, bool
     enum hm_status status = open_data(name, data, error);
     if (status == HM_NOT_FOUND || (status == HM_OK && replaces)) {
         hm_key_generate_random(&data->seed);
-        data->seed = seed ? *seed : data->seed;
+        if (seed) {
+            data->seed = *seed;
+        }
         hm_key_format(&data->seed, text);
         status = write_file(
             data, (struct hm_disk_op){.file = HM_NODE_KEY_FILE, .bytes = hm_bytes_of_text(text)},
@@ -177,9 +183,10 @@ int hm_setup_step_node_key(struct hm_setup_steps *steps)
         return EXIT_OK;
     }
     enum hm_status status = make_user_directory(directory, steps->uid, steps->gid, &error);
-    status = status == HM_OK ? find_key(directory, request->seed,
-                                        request->renews_keys && request->seed, &data, &error)
-                             : status;
+    if (status == HM_OK) {
+        status = find_key(directory, request->seed, request->renews_keys && request->seed, &data,
+                          &error);
+    }
     if (status == HM_OK && request->token) {
         status = write_endorsement(&data, request, NULL, HM_ENDORSEMENT_JOINS, true, &error);
     }
@@ -200,8 +207,12 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
     bool has_own_user =
         getpwnam(HM_NGINX_NODE_USER) && hm_nginx_state_is_reachable(HM_SETUP_NGINX_DATA);
     const char *user = has_own_user ? HM_NGINX_NODE_USER : plan->nginx.user;
-    status = status == HM_OK ? hm_process_find_user(user, &uid, &gid, &error) : status;
-    status = status == HM_OK ? make_user_directory(HM_SETUP_NGINX_DATA, uid, gid, &error) : status;
+    if (status == HM_OK) {
+        status = hm_process_find_user(user, &uid, &gid, &error);
+    }
+    if (status == HM_OK) {
+        status = make_user_directory(HM_SETUP_NGINX_DATA, uid, gid, &error);
+    }
     if (status == HM_OK) {
         /* Replace any key from an earlier installation with the key that enrolled, through which
          * `revoke` finds the token. */

@@ -419,7 +419,9 @@ static uint16_t find_http_port(const char *sites)
             const char *colon = strrchr(word, ':'); /* may follow an address */
             unsigned long found = strtoul(colon ? colon + 1 : word, NULL, 10);
             is_plain = found != 0 && found != 443 && !memmem(line.data, line.size, "ssl", 3);
-            port = is_plain || port == 0 ? found : port;
+            if (is_plain || port == 0) {
+                port = found;
+            }
         }
     }
     return port > 0 && port <= UINT16_MAX ? (uint16_t)port : HTTP_PORT;

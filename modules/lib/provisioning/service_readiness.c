@@ -60,10 +60,16 @@ bool hm_setup_node_runs(const struct hm_setup_plan *plan)
 enum hm_status hm_setup_read_refusal(const struct hm_pair *field)
 {
     struct hm_bytes word = field->value;
-    return !hm_text_is(field->key, "joining.obstacle")              ? HM_OK
-           : hm_text_is(word, "name") || hm_text_is(word, "copy")   ? HM_NAME_TAKEN
-           : hm_text_is(word, "allow") || hm_text_is(word, "trust") ? HM_DENIED
-                                                                    : HM_OK;
+    if (!hm_text_is(field->key, "joining.obstacle")) {
+        return HM_OK;
+    }
+    if (hm_text_is(word, "name") || hm_text_is(word, "copy")) {
+        return HM_NAME_TAKEN;
+    }
+    if (hm_text_is(word, "allow") || hm_text_is(word, "trust")) {
+        return HM_DENIED;
+    }
+    return HM_OK;
 }
 
 static enum hm_status classify_status(const struct hm_status_reply *reply)
@@ -233,7 +239,9 @@ bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, 
     while (status != HM_OK && now < (needs_operator(status, conditions) ? joins_until : end)) {
         pause_step();
         now = hm_now_ms();
-        joins_until = needs_operator(status, conditions) ? joins_until : now + REFUSED_MS;
+        if (!needs_operator(status, conditions)) {
+            joins_until = now + REFUSED_MS;
+        }
         status = query_summary(plan, why, &conditions);
     }
     if (status == HM_UNREACHABLE || why->size == 0) {
@@ -253,9 +261,10 @@ static bool names_machine(const struct hm_setup_plan *plan, const struct hm_addr
     char name[DOMAIN_SIZE];
     struct hm_dns_response reply;
     bool host = plan->roles & HM_SETUP_HOST;
-    uint16_t type = !host                   ? HM_DNS_TYPE_SOA
-                    : plan->own.family == 4 ? HM_DNS_TYPE_A
-                                            : HM_DNS_TYPE_AAAA;
+    uint16_t type = HM_DNS_TYPE_SOA;
+    if (host) {
+        type = plan->own.family == 4 ? HM_DNS_TYPE_A : HM_DNS_TYPE_AAAA;
+    }
     snprintf(name, sizeof name, "%s%s%s", host ? plan->name.text : "", host ? ".host." : "", zone);
     return hm_dns_probe_query(server, name, type, timeout_ms, &reply) == HM_OK &&
            reply.code == HM_DNS_NO_ERROR && reply.answers > 0;
@@ -269,11 +278,15 @@ static bool knows_zone(const struct hm_setup_plan *plan, const struct hm_addr *s
 {
     struct hm_dns_response theirs;
     struct hm_dns_response own;
-    return names_machine(plan, server, zone, timeout_ms) ||
-           (settled && !names_machine(plan, &plan->dns, zone, timeout_ms) &&
-            hm_dns_probe_query(server, zone, HM_DNS_TYPE_SOA, timeout_ms, &theirs) == HM_OK &&
-            hm_dns_probe_query(&plan->dns, zone, HM_DNS_TYPE_SOA, timeout_ms, &own) == HM_OK &&
-            theirs.code == own.code);
+    if (names_machine(plan, server, zone, timeout_ms)) {
+        return true;
+    }
+    if (!settled || names_machine(plan, &plan->dns, zone, timeout_ms)) {
+        return false;
+    }
+    return hm_dns_probe_query(server, zone, HM_DNS_TYPE_SOA, timeout_ms, &theirs) == HM_OK &&
+           hm_dns_probe_query(&plan->dns, zone, HM_DNS_TYPE_SOA, timeout_ms, &own) == HM_OK &&
+           theirs.code == own.code;
 }
 
 bool hm_setup_await_dns(const struct hm_setup_plan *plan, const struct hm_addr *server,
@@ -320,7 +333,9 @@ enum hm_status hm_setup_query_nginx(const struct hm_setup_plan *plan, struct hm_
     HM_LOCAL(hm_buf, path);
     HM_LOCAL(hm_buf, verdict);
     hm_control_path(hm_setup_name_nginx(plan).text, &path);
-    why = why ? why : &verdict;
+    if (!why) {
+        why = &verdict;
+    }
     unsigned conditions = 0;
     enum hm_status status = query_summary_at(hm_buf_text(&path), why, &conditions);
     /* The node still belongs to the cluster from before a restore. */
@@ -377,8 +392,11 @@ bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t t
             status == HM_UNREACHABLE || status == HM_NOT_READY || status == HM_NOT_FOUND;
         is_out = status == HM_REMOVED || status == HM_DENIED || status == HM_NAME_TAKEN ||
                  (is_out && may_join);
-        joins_until = status == HM_DENIED ? joins_until : hm_now_ms() + REFUSED_MS;
-        if (!is_out && (!may_join || hm_now_ms() >= join_may_fail_until) &&
+        if (status != HM_DENIED) {
+            joins_until = hm_now_ms() + REFUSED_MS;
+        }
+        bool may_probe = !is_out && (!may_join || hm_now_ms() >= join_may_fail_until);
+        if (may_probe &&
             hm_http_probe_status(&local, HM_SETUP_NGINX_STATUS, "/", ANSWER_MS, &reply) == HM_OK &&
             (any || (reply.code == HTTP_OK && reply.json))) {
             return true;
