@@ -47,12 +47,15 @@ static int print_result(const struct hm_invocation *invocation, const struct hm_
     const char *name = invocation->words[0];
     int code = hm_status_exit_code((enum hm_status)answer->status);
     if (invocation->options.json) {
-        json_t *has = holder                    ? hm_json_text(holder->owner)
-                      : answer->status == HM_OK ? hm_json_text(owner)
-                                                : json_null();
+        json_t *current_owner = json_null();
+        if (holder) {
+            current_owner = hm_json_text(holder->owner);
+        } else if (answer->status == HM_OK) {
+            current_owner = hm_json_text(owner);
+        }
         hm_json_print(json_pack("{s:o*, s:s, s:o*, s:I}", "name", json_string(name), "status",
-                                hm_status_name((enum hm_status)answer->status), "owner", has,
-                                "index", (json_int_t)answer->index));
+                                hm_status_name((enum hm_status)answer->status), "owner",
+                                current_owner, "index", (json_int_t)answer->index));
     } else if (holder) {
         hm_print_error("'%s' belongs to '%.*s'", name, HM_TEXT(holder->owner));
     } else if (answer->status == HM_NOT_FOUND) {
