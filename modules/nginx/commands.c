@@ -154,7 +154,11 @@ static const char *read_zone(const struct hm_cli *cli, char out[300])
 {
     const char *zone = hm_cli_option(cli, 'z');
     const char *wildcard = hm_cli_option(cli, 'w');
-    snprintf(out, 300, "%s%.253s", wildcard ? "*." : "", wildcard ? wildcard : zone ? zone : "");
+    if (wildcard) {
+        snprintf(out, 300, "*.%.253s", wildcard);
+    } else {
+        snprintf(out, 300, "%.253s", zone ? zone : "");
+    }
     return out;
 }
 

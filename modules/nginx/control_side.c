@@ -128,7 +128,9 @@ static void prune_scope(struct hm_module_ctx *ctx, const char *scope)
     for (size_t cursor = 0; (record = hm_role_next_record(ctx, scope, &cursor));) {
         if (!hm_consumer_is_live(hm_role_record(ctx, HM_SCOPE_CONSUMERS, record->key),
                                  HM_NGINX_ROLE)) {
-            oldest = oldest && oldest->index < record->index ? oldest : record;
+            if (!oldest || record->index <= oldest->index) {
+                oldest = record;
+            }
             count++;
         }
     }
@@ -161,7 +163,9 @@ static void list_local_config(struct hm_module_ctx *ctx, uint64_t, struct hm_byt
     hm_buf_printf(&key, "%s-" HM_NGINX_ROLE, machine.text);
     const struct hm_module_record *record =
         hm_role_record(ctx, HM_LOCAL_CONFIG_SCOPE, hm_buf_view(&key));
-    record = record ? record : hm_role_record(ctx, HM_LOCAL_CONFIG_SCOPE, hm_name_bytes(&machine));
+    if (!record) {
+        record = hm_role_record(ctx, HM_LOCAL_CONFIG_SCOPE, hm_name_bytes(&machine));
+    }
     struct hm_bytes items = record ? record->value : (struct hm_bytes){0};
     while (hm_local_config_next(&items, &item)) {
         hm_buf_printf(reply, "%.*s: %.*s\n", HM_TEXT(item.file), HM_TEXT(item.description));

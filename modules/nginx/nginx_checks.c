@@ -195,15 +195,20 @@ void hm_check_nginx_running(struct hm_doctor *doctor)
                                   "no `hivemind` block, so it is not a cluster member");
         hm_doctor_fix(doctor, "hivemind init --roles nginx  # finishes the setup of nginx");
     }
-    if (geteuid() == 0 && !hm_doctor_has_problem(doctor, "nginx-module") &&
-        !hm_doctor_has_problem(doctor, "nginx-configuration") && has_module && nginx.is_member &&
-        hm_nginx_find_master(&nginx) == 0 && !hm_control_find_nginx(NULL)) {
+    if (geteuid() != 0 || hm_doctor_has_problem(doctor, "nginx-module") ||
+        hm_doctor_has_problem(doctor, "nginx-configuration")) {
+        return;
+    }
+    if (has_module && nginx.is_member && hm_nginx_find_master(&nginx) == 0 &&
+        !hm_control_find_nginx(NULL)) {
         hm_doctor_problem(doctor,
                           "nginx is not running, so this machine does not serve any virtual hosts");
-        hm_doctor_fix(doctor, strcmp(doctor->file, HM_SETUP_FILE) == 0
-                                  ? "hivemind init  # starts nginx, or reports why it cannot start"
-                              : doctor->systemd ? "systemctl start nginx"
-                                                : "service nginx start");
+        if (strcmp(doctor->file, HM_SETUP_FILE) == 0) {
+            hm_doctor_fix(doctor, "hivemind init  # starts nginx, or reports why it cannot start");
+        } else {
+            hm_doctor_fix(doctor,
+                          doctor->systemd ? "systemctl start nginx" : "service nginx start");
+        }
     }
 }
 
@@ -450,6 +455,26 @@ static bool is_certificate_unreadable(const json_t *site)
                    : hm_phrase_reports_unreadable_certificate(hm_json_text_at(site, "state"));
 }
 
+static void suggest_certificate_fix(struct hm_doctor *doctor, const json_t *site)
+{
+    if (lacks_uacme(site)) {
+        hm_doctor_fix_composed(doctor, "%s uacme  # on each machine with nginx",
+                               hm_package_find_install_command());
+    } else if (is_certificate_unreadable(site)) {
+        hm_doctor_fix(doctor,
+                      "hivemind https remove SITE  # if no former nginx node returns, remove the "
+                      "certificates that you added; ACME certificates are then reissued");
+    } else if (json_integer_value(json_object_get(site, "ends"))) {
+        hm_doctor_fix(doctor,
+                      "hivemind https add FILE.pem  # see `hivemind help own-certificates`");
+    } else if (*hm_json_text_at(site, "site") == '*') {
+        hm_doctor_fix(doctor, "hivemind https on --wildcard ZONE");
+    } else {
+        hm_doctor_fix(doctor,
+                      "hivemind https on  # repeat your original options to retry immediately");
+    }
+}
+
 void hm_check_certificates(struct hm_doctor *doctor)
 {
     size_t i;
@@ -459,21 +484,7 @@ void hm_check_certificates(struct hm_doctor *doctor)
         if (*hm_json_text_at(site, "fix")) {
             hm_doctor_problem(doctor, "certificate for %s: %s", hm_json_text_at(site, "site"),
                               hm_json_text_at(site, "state"));
-            if (lacks_uacme(site)) {
-                hm_doctor_fix_composed(doctor, "%s uacme  # on each machine with nginx",
-                                       hm_package_find_install_command());
-                continue;
-            }
-            hm_doctor_fix(
-                doctor,
-                is_certificate_unreadable(site)
-                    ? "hivemind https remove SITE  # if no former nginx node returns, remove the "
-                      "certificates that you added; ACME certificates are then reissued"
-                : json_integer_value(json_object_get(site, "ends"))
-                    ? "hivemind https add FILE.pem  # see `hivemind help own-certificates`"
-                : *hm_json_text_at(site, "site") == '*'
-                    ? "hivemind https on --wildcard ZONE"
-                    : "hivemind https on  # repeat your original options to retry immediately");
+            suggest_certificate_fix(doctor, site);
         }
     }
     probe_certificates(doctor, sites);

@@ -325,7 +325,9 @@ static void find_last_emergency(const struct hm_nginx_install *nginx, struct hm_
         (void)hm_text_word(&words); /* the time */
         /* This summary follows the errors that name the address. */
         bool is_summary = memmem(line.data, line.size, BIND_SUMMARY, strlen(BIND_SUMMARY));
-        last = hm_text_is(hm_text_word(&words), "[emerg]") && !is_summary ? line : last;
+        if (hm_text_is(hm_text_word(&words), "[emerg]") && !is_summary) {
+            last = line;
+        }
     }
     hm_buf_append(out, last.data, last.size);
 }
@@ -421,7 +423,9 @@ static int activate_files(struct hm_setup_steps *steps, const struct generated_f
     const struct hm_setup_plan *plan = steps->plan;
     bool is_edited = files->sites.previous_state == HM_GENERATED_EDITED;
     int code = plan->systemd ? leave_old_cluster(steps) : EXIT_OK;
-    code = code == EXIT_OK ? hm_setup_give_nginx_key(plan) : code;
+    if (code == EXIT_OK) {
+        code = hm_setup_give_nginx_key(plan);
+    }
     if (code != EXIT_OK) {
         return code;
     }

@@ -67,7 +67,9 @@ static void count_descriptors(int pid, struct hm_worker_usage *usage)
         }
         /* Without CAP_SYS_PTRACE, as in a container, every descriptor is counted as a socket. */
         bool is_unknown = readlinkat(dirfd(listing), entry->d_name, target, sizeof target - 1) < 0;
-        usage->connections += is_unknown || strcmp(target, "socket:") == 0;
+        if (is_unknown || strcmp(target, "socket:") == 0) {
+            usage->connections++;
+        }
         usage->files++;
     }
 }
