@@ -214,7 +214,9 @@ int hm_setup_retire_nodes(enum hm_setup_move move, const char *new_name)
             code = hm_setup_stop_unit("nginx.service");
         }
     }
-    code = code == EXIT_OK ? check_ended() : code;
+    if (code == EXIT_OK) {
+        code = check_ended();
+    }
     HM_LOCAL(hm_buf, old);
     HM_LOCAL(hm_buf, drained);
     HM_LOCAL(hm_buf, announced);

@@ -94,10 +94,10 @@ static void resolve_peer(struct enrollment *enrollment, const char *text, struct
     }
     const char *colon = strrchr(text, ':');
     size_t size = colon ? (size_t)(colon - text) : strlen(text);
-    bool ok = size > 0 && size < sizeof host &&
-              (!colon ||
-               (sscanf(colon + 1, "%5u%c", &port, &end) == 1 && port > 0 && port <= UINT16_MAX));
-    if (!ok) {
+    bool has_valid_host = size > 0 && size < sizeof host;
+    bool has_valid_port =
+        !colon || (sscanf(colon + 1, "%5u%c", &port, &end) == 1 && port > 0 && port <= UINT16_MAX);
+    if (!has_valid_host || !has_valid_port) {
         hm_buf_printf(error, "%s'%s' is not a valid node address: use HOST or HOST:PORT",
                       error->size ? "; " : "", text);
         return;
@@ -205,6 +205,31 @@ static void copy_enrollment(const struct hm_enroll_answer *answer, const struct 
     }
 }
 
+static const char *choose_advice(enum hm_status status, bool is_authentic)
+{
+    if (status == HM_NO_QUORUM) {
+        return ". To see which control nodes are down, run `hivemind control status` on a member";
+    }
+    if (!is_authentic) {
+        return ""; /* a forged refusal must not prompt the operator to change anything */
+    }
+    switch (status) {
+    case HM_CONFLICT:
+        return ". Start the node and repeat the command, which then generates a new key";
+    case HM_BAD_CONFIG:
+        return ". Restore that name in the configuration. To rename the machine, then run "
+               "`hivemind join --rename NEW TOKEN`";
+    case HM_NAME_TAKEN:
+        return ". Choose another name with --name, or replace that machine with a token from "
+               "`hivemind token create --name NAME`";
+    case HM_NOT_FOUND:
+    case HM_DENIED:
+        return ". To get a new token, run `hivemind token create` on a control node";
+    default:
+        return "";
+    }
+}
+
 /* Evaluates a refusal. NO_ANSWER_YET: keep trying, because the refusal is temporary or the leader
  * has not signed it. Otherwise returns the final answer of the cluster. */
 static enum hm_status evaluate_refusal(struct enrollment *enrollment, struct peer *peer,
@@ -218,21 +243,7 @@ static enum hm_status evaluate_refusal(struct enrollment *enrollment, struct pee
     struct hm_bytes fallback = hm_bytes_of_text(
         peer->reply_status == HM_OK ? "accepted, but the signature or the cluster key is missing"
                                     : hm_status_text(peer->reply_status));
-    const char *advice =
-        peer->reply_status == HM_NO_QUORUM
-            ? ". To see which control nodes are down, run `hivemind control status` on a member"
-        : !is_authentic ? ""
-        : peer->reply_status == HM_CONFLICT
-            ? ". Start the node and repeat the command, which then generates a new key"
-        : peer->reply_status == HM_BAD_CONFIG
-            ? ". Restore that name in the configuration. To rename the machine, then run "
-              "`hivemind join --rename NEW TOKEN`"
-        : peer->reply_status == HM_NAME_TAKEN
-            ? ". Choose another name with --name, or replace that machine with a token from "
-              "`hivemind token create --name NAME`"
-        : peer->reply_status == HM_NOT_FOUND || peer->reply_status == HM_DENIED
-            ? ". To get a new token, run `hivemind token create` on a control node"
-            : "";
+    const char *advice = choose_advice(peer->reply_status, is_authentic);
     snprintf(peer->reason, sizeof peer->reason, "%s replied%s: %.*s%s", HM_ADDR_TEXT(&peer->addr),
              is_authentic ? "" : " (unverified)", HM_TEXT(reason.size ? reason : fallback), advice);
     if (!is_authentic || peer->reply_status == HM_OK || peer->reply_status == HM_NOT_READY ||
@@ -256,7 +267,9 @@ static enum hm_status handle_reply(struct enrollment *enrollment, struct peer *p
     bool has_key = false;
     enum hm_status status = NO_ANSWER_YET;
     if (size < 0) {
-        peer->why = errno == EAGAIN ? peer->why : errno;
+        if (errno != EAGAIN) {
+            peer->why = errno;
+        }
         return status;
     }
     peer->why = 0;
@@ -333,7 +346,9 @@ static void try_tcp(struct enrollment *enrollment)
         bool silent = peer->why == 0 && !peer->reason[0];
         fds[i] = (struct pollfd){.fd = silent ? hm_socket_connect(&peer->addr, SOCK_STREAM) : -1,
                                  .events = POLLOUT};
-        waiting += fds[i].fd >= 0;
+        if (fds[i].fd >= 0) {
+            waiting++;
+        }
     }
     for (hm_ms now = hm_now_ms(); waiting > 0 && now < until; now = hm_now_ms()) {
         if (poll(fds, enrollment->count, (int)(until - now)) <= 0) {

@@ -174,10 +174,15 @@ int hm_setup_step_key(struct hm_setup_steps *steps)
     struct hm_buf error = {0};
     bool key_exists = access(HM_SETUP_KEY, F_OK) == 0;
     bool needed = plan->cluster != 0 || plan->settings.join_count > 0;
-    return report_failure(key_exists                      ? check_key(steps, &error)
-                          : needed && !plan->request->key ? refuse_new_key(plan, &error)
-                                                          : write_key(steps, &error),
-                          &error);
+    enum hm_status status;
+    if (key_exists) {
+        status = check_key(steps, &error);
+    } else if (needed && !plan->request->key) {
+        status = refuse_new_key(plan, &error);
+    } else {
+        status = write_key(steps, &error);
+    }
+    return report_failure(status, &error);
 }
 
 /* ---- configuration ---- */

@@ -601,10 +601,12 @@ static int move_machine(struct hm_invocation *invocation, const struct hm_token 
     if (code == EXIT_OK && changes_name(own, standing)) {
         code = check_other_control(&own->enrolled);
     }
-    code = code == EXIT_OK ? check_roles(&own->setup, true) : code;
-    code = code == EXIT_OK
-               ? hm_setup_retire_nodes(choose_move(invocation, standing), own->name.text)
-               : code;
+    if (code == EXIT_OK) {
+        code = check_roles(&own->setup, true);
+    }
+    if (code == EXIT_OK) {
+        code = hm_setup_retire_nodes(choose_move(invocation, standing), own->name.text);
+    }
     return code;
 }
 

@@ -230,7 +230,9 @@ int hm_setup_step_node(struct hm_setup_steps *steps)
     }
     if (steps->plan->systemd) {
         int code = start_unit(steps);
-        code = code == EXIT_OK ? await_node(steps->plan) : code;
+        if (code == EXIT_OK) {
+            code = await_node(steps->plan);
+        }
         if (code == EXIT_OK && !steps->plan->request->backup) {
             start_backups(steps);
         }

@@ -18,7 +18,9 @@ static struct hm_restore_target describe_target(const struct hm_setup_plan *plan
                                        .key = plan->request->key,
                                        .replaces = plan->request->replaces,
                                        .root_key = plan->request->root_key};
-    target.addr.port = target.addr.port ? target.addr.port : HM_DAEMON_PORT;
+    if (!target.addr.port) {
+        target.addr.port = HM_DAEMON_PORT;
+    }
     return target;
 }
 

@@ -95,7 +95,9 @@ static void fetch_cluster_zones(struct hm_setup_plan *plan)
         return;
     }
     size_t configured_count = hm_setup_read_nginx_zones(plan->zone_names, plan->zones);
-    plan->zone_count = configured_count ? configured_count : plan->zone_count;
+    if (configured_count) {
+        plan->zone_count = configured_count;
+    }
     const char *const argv[] = {"/proc/self/exe",
                                 "dns",
                                 "zones",
@@ -249,7 +251,9 @@ int hm_setup_run(const struct hm_setup *setup)
     }
     enum hm_status status = hm_setup_plan_make(setup, &plan, &error);
     if (status != HM_OK) { /* configuration errors end with a newline */
-        error.size -= error.size && error.data[error.size - 1] == '\n';
+        if (error.size && error.data[error.size - 1] == '\n') {
+            error.size--;
+        }
         hm_print_error("%s", hm_buf_text(&error));
         code = hm_status_exit_code(status);
     } else if (setup->dry_run) {
@@ -257,7 +261,9 @@ int hm_setup_run(const struct hm_setup *setup)
         print_files(&plan);
     } else {
         code = hm_setup_check_restore(&plan);
-        code = code == EXIT_OK ? run_steps(&plan) : code;
+        if (code == EXIT_OK) {
+            code = run_steps(&plan);
+        }
     }
     return code;
 }

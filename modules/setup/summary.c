@@ -17,7 +17,10 @@ static void list_roles(const struct hm_setup_plan *plan, struct hm_buf *out)
         names[count++] = hm_name_of("nginx");
     }
     for (size_t i = 0; i < count; i++) {
-        hm_buf_printf(out, "%s%s", i == 0 ? "" : i + 1 < count ? ", " : " and ", names[i].text);
+        if (i > 0) {
+            hm_buf_append_text(out, i + 1 < count ? ", " : " and ");
+        }
+        hm_buf_append_text(out, names[i].text);
     }
     hm_buf_append_text(out, count > 1 ? " are running" : " is running");
 }

@@ -110,8 +110,12 @@ static bool read_stages(struct round *round, enum hm_rotation_stage *earliest,
         if (!hm_rotation_read_stage(&round->rotation, reader->key_file, &stage, error)) {
             return false;
         }
-        *earliest = stage < *earliest ? stage : *earliest;
-        *latest = stage > *latest ? stage : *latest;
+        if (stage < *earliest) {
+            *earliest = stage;
+        }
+        if (stage > *latest) {
+            *latest = stage;
+        }
     }
     return true;
 }
