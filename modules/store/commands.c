@@ -187,7 +187,9 @@ static int run_status(struct hm_cli *cli)
                 } else if (!value || (number == 0 && columns[k].is_time)) {
                     hm_cli_cell(cli, "-"); /* a node without a replica has no measurements */
                 } else {
-                    number = columns[k].is_time ? fmax(now - number, 0) : number;
+                    if (columns[k].is_time) {
+                        number = fmax(now - number, 0);
+                    }
                     hm_cli_cell(cli, columns[k].format, number);
                 }
             }
@@ -529,7 +531,9 @@ static int run_import(struct hm_cli *cli)
                                        HM_TEXT(changes[count].key));
                     continue;
                 }
-                first = count ? first : line;
+                if (!count) {
+                    first = line;
+                }
                 bytes += changes[count++].row.size;
                 rows++;
             } else {

@@ -50,8 +50,12 @@ static void check_dataset(struct hm_problem_list *list, const json_t *dataset)
         return;
     }
     json_array_foreach(replicas, i, replica) {
-        ready += strcmp(hm_json_text_at(replica, "state"), "ready") == 0;
-        gone += strcmp(hm_json_text_at(replica, "state"), "gone") == 0;
+        const char *state = hm_json_text_at(replica, "state");
+        if (strcmp(state, "ready") == 0) {
+            ready++;
+        } else if (strcmp(state, "gone") == 0) {
+            gone++;
+        }
     }
     size_t total = json_array_size(replicas);
     if (gone == total) {

@@ -121,7 +121,11 @@ static void decode_write(const struct hm_http_input *input, struct hm_bytes repl
     json_auto_t *json = parse_json(reply);
     bool is_append = has_key(input) && strcmp(input->path->method, "POST") == 0;
     (void)json_unpack(json, "{s:I, s:I}", "acks", &acks, "acks_required", &required);
-    output->status = acks < required ? 202 : is_append ? 201 : 200;
+    if (acks < required) {
+        output->status = 202;
+    } else {
+        output->status = is_append ? 201 : 200;
+    }
     put_json(json, output);
 }
 

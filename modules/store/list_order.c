@@ -127,7 +127,10 @@ static enum hm_status set_position(struct hm_store_file *file, struct hm_store_c
                           : "no position is left between these rows: renumber field %.*s in all "
                             "rows of the list",
                       HM_TEXT(change->by));
-        return status == HM_TIMEOUT ? HM_TOO_LARGE : status == HM_OK ? HM_BAD_ARGUMENT : status;
+        if (status == HM_TIMEOUT) {
+            return HM_TOO_LARGE;
+        }
+        return status == HM_OK ? HM_BAD_ARGUMENT : status;
     }
     json_auto_t *row = change->row.size ? json_loadb((const char *)change->row.data,
                                                      change->row.size, JSON_REJECT_DUPLICATES, NULL)

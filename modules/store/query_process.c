@@ -33,7 +33,11 @@ static bool exchange_with_process(int end, struct hm_bytes sql, struct hm_buf *o
         struct pollfd ready = {end, (short)(POLLIN | (sent < sql.size ? POLLOUT : 0)), 0};
         if (poll(&ready, 1, (int)(until - now)) > 0 && (ready.revents & POLLOUT)) {
             ssize_t size = send(end, sql.data + sent, sql.size - sent, MSG_DONTWAIT | MSG_NOSIGNAL);
-            sent = size < 0 && errno == EPIPE ? sql.size : sent + (size_t)(size > 0 ? size : 0);
+            if (size > 0) {
+                sent += (size_t)size;
+            } else if (size < 0 && errno == EPIPE) {
+                sent = sql.size;
+            }
             if (sent == sql.size) {
                 (void)shutdown(end, SHUT_WR);
             }

@@ -318,7 +318,9 @@ static double distance_km(const struct hm_module_ctx *ctx, const struct hm_name 
     for (uint32_t i = 0; i < dataset->replicas_count; i++) {
         if (locate_node(ctx, &dataset->replicas[i].name, &other_location)) {
             double distance = hm_location_distance_km(&local_location, &other_location);
-            nearest = distance < nearest ? distance : nearest;
+            if (distance < nearest) {
+                nearest = distance;
+            }
         }
     }
     return nearest;
@@ -614,7 +616,9 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
     const struct hm_module_record *record =
         hm_role_record(ctx, HM_STORE_SCOPE, hm_name_bytes(&requested->dataset));
     uint64_t index = dataset ? dataset->index : 0;
-    index = !index && record && requested->what == HM_STORE_DROP ? record->index : index;
+    if (!index && record && requested->what == HM_STORE_DROP) {
+        index = record->index;
+    }
     job->call = write_draft(ctx, &requested->dataset, index, &draft);
     job->answered = finish_dataset_command;
     job->next = store->called;
@@ -754,14 +758,19 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
         if (offline_ms < REPLACE_AFTER_MS && i < dataset->own) {
             return; /* the first live replica is responsible for repairs */
         }
-        member_count += offline_ms < REPLACE_AFTER_MS;
-        gone = offline_ms >= REPLACE_AFTER_MS ? i : gone;
-        expired_index = offline_ms >= REPLICA_EXPIRY_MS &&
-                                !is_store_member(ctx, &dataset->record.dataset.replicas[i])
-                            ? i
-                            : expired_index;
+        if (offline_ms < REPLACE_AFTER_MS) {
+            member_count++;
+        } else {
+            gone = i;
+        }
+        if (offline_ms >= REPLICA_EXPIRY_MS &&
+            !is_store_member(ctx, &dataset->record.dataset.replicas[i])) {
+            expired_index = i;
+        }
         bool may_go = dataset->record.dataset.replicas[i].added && has_all_of(dataset, i);
-        substitute = may_go ? i : substitute;
+        if (may_go) {
+            substitute = i;
+        }
     }
     begin_draft(&draft, dataset);
     if (expired_index < count) {
@@ -813,12 +822,17 @@ static void describe_replica(const struct hm_module_ctx *ctx,
     bool is_own = dataset->files && replica_index == dataset->own;
     hm_buf_append_text(out, "{\"node\":");
     hm_utf8_put_json(out, replica->name.text, replica->name.size);
-    hm_buf_printf(out, ",\"state\":\"%s\"",
-                  is_own                                  ? hm_store_state(dataset)
-                  : !is_store_member(ctx, replica)        ? "gone"
-                  : peer->is_offline                      ? "unreachable"
-                  : dataset->files && !peer->caught_up_ms ? hm_status_text(HM_NOT_READY)
-                                                          : "ready");
+    const char *state = "ready";
+    if (is_own) {
+        state = hm_store_state(dataset);
+    } else if (!is_store_member(ctx, replica)) {
+        state = "gone";
+    } else if (peer->is_offline) {
+        state = "unreachable";
+    } else if (dataset->files && !peer->caught_up_ms) {
+        state = hm_status_text(HM_NOT_READY);
+    }
+    hm_buf_printf(out, ",\"state\":\"%s\"", state);
     if (dataset->files) {
         uint64_t last_contact = is_own ? now : contact_ms(dataset, replica_index);
         hm_buf_printf(out,

@@ -58,7 +58,9 @@ bool hm_store_reserve_space(struct hm_store_files *files, uint32_t rows, size_t 
                             bool is_urgent)
 {
     uint64_t needed = (uint64_t)rows * ROW_ROOM_BYTES + 2 * (uint64_t)bytes;
-    *files->free_bytes = *files->free_bytes ? *files->free_bytes : find_space(files);
+    if (!*files->free_bytes) {
+        *files->free_bytes = find_space(files);
+    }
     if (*files->free_bytes <= needed ||
         (!is_urgent && !has_spare(files, *files->free_bytes, needed))) {
         return false;
@@ -181,10 +183,15 @@ static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
     commit->is_elsewhere =
         HM_FIND(files->replica.peers, files->replica.peer_count, other,
                 other->contact_ms && hm_vector_covers(&other->vector, &files->replica.vector));
-    commit->status = status != HM_OK            ? status
-                     : files->replica.must_copy ? HM_NOT_READY
-                     : files->is_full           ? HM_NO_SPACE
-                                                : HM_OK;
+    if (status != HM_OK) {
+        commit->status = status;
+    } else if (files->replica.must_copy) {
+        commit->status = HM_NOT_READY;
+    } else if (files->is_full) {
+        commit->status = HM_NO_SPACE;
+    } else {
+        commit->status = HM_OK;
+    }
     hm_worker_post(worker, commit);
 }
 
@@ -241,7 +248,9 @@ void hm_store_finish_writes(struct hm_module_ctx *ctx, struct hm_store_dataset *
         bool is_requested = false;
         for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
             const struct hm_store_peer *peer = &dataset->peers[i];
-            copies += i != dataset->own && peer->saved >= job->time;
+            if (i != dataset->own && peer->saved >= job->time) {
+                copies++;
+            }
             is_requested |= i != dataset->own && peer->answered < job->time && !peer->is_offline;
         }
         if (copies < job->wanted && may_rise && is_requested) {
@@ -443,7 +452,9 @@ void hm_store_exchange(struct hm_module_ctx *ctx, struct hm_store_dataset *datas
     if (dataset->files) {
         hm_store_add_job(ctx, hm_store_job_new(dataset, run_tick, end_tick));
         size_t peer = (dataset->requested + 1) % count;
-        peer = peer == dataset->own ? (peer + 1) % count : peer;
+        if (peer == dataset->own) {
+            peer = (peer + 1) % count;
+        }
         if (peer != dataset->own) {
             hm_store_pull(ctx, dataset, peer);
         }

@@ -91,7 +91,9 @@ static struct hm_bytes accept_receipt(struct hm_module_ctx *ctx, struct hm_store
     if (!hm_store_receipt_decode(body, &arena, &receipt) ||
         receipt.bases.writers_count > HM_STORE_BASES_MAX) {
         receipt = (struct hm_store_receipt){0};
-        job->status = job->status == HM_OK ? HM_BAD_BYTES : job->status;
+        if (job->status == HM_OK) {
+            job->status = HM_BAD_BYTES;
+        }
     }
     job->receipt.time = receipt.time;
     hm_vector_copy(&job->receipt.bases, &receipt.bases);
@@ -138,7 +140,9 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
     }
     /* A reply from a replica is a definitive rejection. Other errors are not: a duplicate of the
      * request may still be in the network. */
-    job->ends_at = reply->index || was_probe ? 0 : job->ends_at;
+    if (reply->index || was_probe) {
+        job->ends_at = 0;
+    }
     if (!is_answer(job->status) && hm_module_now(ctx) < job->ends_at) {
         job->next = job->dataset->until_ready;
         job->dataset->until_ready = job;
@@ -147,8 +151,9 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
     } else {
         observe_version(job, answer);
         job->dataset->answered_last = job->peer;
-        job->dataset->passed_ms =
-            job->dataset->is_ready ? job->dataset->passed_ms : (uint64_t)hm_wall_ms();
+        if (!job->dataset->is_ready) {
+            job->dataset->passed_ms = (uint64_t)hm_wall_ms();
+        }
         hm_buf_append(&job->answer, answer.data, answer.size);
         hm_buf_append(&job->why, reply->reason.data, reply->reason.size);
         hm_store_end_job(ctx, job);
@@ -183,9 +188,12 @@ static void forward_to_peer(struct hm_module_ctx *ctx, struct hm_store_job *job,
                                        .body = hm_buf_view(&job->body)};
     hm_ms now = hm_module_now(ctx);
     bool is_write = job->message.kind == HM_KIND_store_write;
-    uint32_t number = is_write                                  ? HM_STORE_FORWARDED_WRITE
-                      : job->message.kind == HM_KIND_store_read ? HM_STORE_FORWARDED_READ
-                                                                : HM_STORE_FORWARDED_MANAGE;
+    uint32_t number = HM_STORE_FORWARDED_MANAGE;
+    if (is_write) {
+        number = HM_STORE_FORWARDED_WRITE;
+    } else if (job->message.kind == HM_KIND_store_read) {
+        number = HM_STORE_FORWARDED_READ;
+    }
     job->samples_clock = is_write && (!peer->clock_at || now > peer->clock_at + CLOCK_MS);
     job->ends_at = is_write && !job->samples_clock ? now + wait_ms - DRIFT_MS : 0;
     forward.deadline_ms = job->ends_at ? job->ends_at + peer->clock_ahead : 0;
@@ -461,7 +469,8 @@ static void run_note_damage(struct hm_store_job *job)
 static void end_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     const struct hm_store_read *read = &job->message.store_read;
-    struct hm_bytes key = read->single ? read->key : read->after.size ? read->after : read->before;
+    struct hm_bytes cursor = read->after.size ? read->after : read->before;
+    struct hm_bytes key = read->single ? read->key : cursor;
     if (job->status == HM_TIMEOUT) {
         read_slowly(ctx, job);
         return;
@@ -503,7 +512,9 @@ static void end_positions(struct hm_module_ctx *ctx, struct hm_store_job *job)
         job->next = job->dataset->until_ready;
         job->dataset->until_ready = job;
     } else {
-        job->status = is_answer(job->status) ? job->status : HM_NOT_READY;
+        if (!is_answer(job->status)) {
+            job->status = HM_NOT_READY;
+        }
         hm_store_saved(ctx, job);
     }
 }
@@ -538,7 +549,9 @@ static void begin_answer(struct hm_module_ctx *ctx, struct hm_store_job *job)
         const struct hm_store_write *write = &job->message.store_write;
         bool has_positions = HM_FIND(write->changes, write->changes_count, change, change->by.size);
         job->is_synchronized = has_pulled_since(dataset, job->preceded_at);
-        job->order.limit = job->is_forwarded ? job->order.limit : find_client_limit(job);
+        if (!job->is_forwarded) {
+            job->order.limit = find_client_limit(job);
+        }
         job->run = has_positions ? run_slowly : run_write;
         job->done = has_positions ? end_positions : hm_store_saved;
         hm_worker_add(has_positions ? &store->slow : &store->writer, job);

@@ -22,7 +22,11 @@ static void print_later(struct hm_store_replica *replica, const struct hm_store_
     bool is_put = has_head && later.cells[0].row == later.cells[0].time;
     bool exists = hm_row_exists(row);
     if (later.cells_count) {
-        hm_buf_append_text(out, !exists ? "{\"delete\":" : is_put ? "{\"put\":" : "{\"patch\":");
+        if (exists) {
+            hm_buf_append_text(out, is_put ? "{\"put\":" : "{\"patch\":");
+        } else {
+            hm_buf_append_text(out, "{\"delete\":");
+        }
         hm_row_quote(key, out);
         if (exists && !has_head) { /* `later` has a free slot for the row's head cell */
             memmove(&later.cells[1], later.cells, later.cells_count++ * sizeof *later.cells);
@@ -40,7 +44,9 @@ static void print_later(struct hm_store_replica *replica, const struct hm_store_
  * value. */
 static int append_line(FILE **file, const char *name, const struct hm_buf *line)
 {
-    *file = *file ? *file : fopen(name, "ae");
+    if (!*file) {
+        *file = fopen(name, "ae");
+    }
     return *file && fwrite(line->data, 1, line->size, *file) == line->size ? 0 : errno;
 }
 
@@ -81,7 +87,9 @@ int hm_store_quarantine(struct hm_store_replica *replica, struct hm_store_vector
     }
     sqlite3_reset(statement);
     if (file) {
-        error = error ? error : sync_file(file, hm_buf_text(&name));
+        if (!error) {
+            error = sync_file(file, hm_buf_text(&name));
+        }
         fclose(file);
         if (error) { /* otherwise the next attempt would append to an incomplete line */
             (void)!truncate(hm_buf_text(&name), size_before);

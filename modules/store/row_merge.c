@@ -6,9 +6,13 @@
 
 static bool is_newer(const struct hm_store_cell *a, const struct hm_store_cell *b)
 {
-    return a->row != b->row     ? a->row > b->row
-           : a->time != b->time ? a->time > b->time
-                                : a->writer > b->writer;
+    if (a->row != b->row) {
+        return a->row > b->row;
+    }
+    if (a->time != b->time) {
+        return a->time > b->time;
+    }
+    return a->writer > b->writer;
 }
 
 /* Returns the head cell, or NULL. It comes first, and records whether the row exists. */
@@ -41,12 +45,23 @@ bool hm_row_merge(struct hm_store_row *row, const struct hm_store_row *changes, 
     for (uint32_t i = 0, j = 0; i < row->cells_count || j < changes->cells_count;) {
         const struct hm_store_cell *old = i < row->cells_count ? &row->cells[i] : NULL;
         const struct hm_store_cell *new = j < changes->cells_count ? &changes->cells[j] : NULL;
-        int order = !old ? 1 : !new ? -1 : hm_bytes_compare(old->name, new->name);
+        int order;
+        if (!old) {
+            order = 1;
+        } else if (!new) {
+            order = -1;
+        } else {
+            order = hm_bytes_compare(old->name, new->name);
+        }
         bool takes = order > 0 || (order == 0 && is_newer(new, old));
         merged.cells[merged.cells_count++] = takes ? *new : *old;
         changed |= takes;
-        i += order <= 0;
-        j += order >= 0;
+        if (order <= 0) {
+            i++;
+        }
+        if (order >= 0) {
+            j++;
+        }
     }
     const struct hm_store_cell *head = head_of(&merged);
     HM_FILTER(merged.cells, merged.cells_count, cell, !is_discardable(head, cell, forgotten));

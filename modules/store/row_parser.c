@@ -83,10 +83,12 @@ static bool read_plain_row(struct hm_bytes json, struct hm_arena *arena, struct 
     bool has_more = consume_mark(&json, '{');
     while (has_more) {
         struct hm_store_cell *cell = &out->cells[out->cells_count];
-        if (out->cells_count++ > max_fields || !consume_plain(&json, &cell->name) ||
-            cell->name.data[0] != '"' || cell->name.size == 2 ||
-            cell->name.size > HM_ROW_NAME_BYTES_MAX + 2 || !consume_mark(&json, ':') ||
-            !consume_plain(&json, &cell->value)) {
+        if (out->cells_count++ > max_fields || !consume_plain(&json, &cell->name)) {
+            return false;
+        }
+        bool has_valid_name = cell->name.data[0] == '"' && cell->name.size != 2 &&
+                              cell->name.size <= HM_ROW_NAME_BYTES_MAX + 2;
+        if (!has_valid_name || !consume_mark(&json, ':') || !consume_plain(&json, &cell->value)) {
             return false;
         }
         has_more = consume_mark(&json, ',');

@@ -208,9 +208,13 @@ enum hm_status hm_reader_answer(struct hm_store_file *file, const struct hm_stor
                                 const struct hm_store_vector *since, int64_t now_ms,
                                 struct hm_buf *out)
 {
-    return read->since.size ? answer_changes(file, has, read, since, now_ms, out)
-           : read->single   ? answer_one(file, has, read->key, now_ms, out)
-                            : answer_list(file, has, read, now_ms, out);
+    if (read->since.size) {
+        return answer_changes(file, has, read, since, now_ms, out);
+    }
+    if (read->single) {
+        return answer_one(file, has, read->key, now_ms, out);
+    }
+    return answer_list(file, has, read, now_ms, out);
 }
 
 /* ---- client SQL queries ---- */

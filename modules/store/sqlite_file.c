@@ -57,10 +57,12 @@ static void read_fields(sqlite3_context *context, int count, sqlite3_value **val
         sqlite3_result_error_code(context, SQLITE_CORRUPT);
         return;
     }
-    /* Never read `cells` as text: SQLite would convert the value and free its bytes. */
-    const char *name = count > 1 ? (const char *)sqlite3_value_text(values[1]) : NULL;
-    json_auto_t *value =
-        count > 1 ? hm_row_value(&message.store_row, hm_bytes_of_text(name ? name : "")) : NULL;
+    json_auto_t *value = NULL;
+    if (count > 1) {
+        /* Never read `cells` as text: SQLite would convert the value and free its bytes. */
+        const char *name = (const char *)sqlite3_value_text(values[1]);
+        value = hm_row_value(&message.store_row, hm_bytes_of_text(name ? name : ""));
+    }
     if (count == 1) {
         hm_row_print(&message.store_row, &text);
         sqlite3_result_text(context, (const char *)text.data, (int)text.size, SQLITE_TRANSIENT);

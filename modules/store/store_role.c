@@ -153,7 +153,9 @@ static void update_peer_averages(struct hm_store_dataset *dataset, size_t replic
     }
     dataset->is_healing |= answered && peer->is_offline;
     peer->is_offline = !answered;
-    peer->answered_ms = answered ? (uint64_t)hm_wall_ms() : peer->answered_ms;
+    if (answered) {
+        peer->answered_ms = (uint64_t)hm_wall_ms();
+    }
 }
 
 /* Handles the result of a peer request or of a record write. */
@@ -175,8 +177,10 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
                 hm_store_has_dropped_role(ctx, &record->replicas[job->peer].node)) {
                 reply = &unreached;
             }
-            peer->clock_at = reply->index ? hm_now_ms() : peer->clock_at;
-            peer->clock_ahead = reply->index ? reply->index - peer->clock_at : peer->clock_ahead;
+            if (reply->index) {
+                peer->clock_at = hm_now_ms();
+                peer->clock_ahead = reply->index - peer->clock_at;
+            }
             update_peer_averages(job->dataset, job->peer,
                                  reply->status != HM_TIMEOUT && reply->status != HM_UNREACHABLE &&
                                      (reply->status != HM_NOT_FOUND || job->token),

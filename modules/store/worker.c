@@ -99,7 +99,9 @@ static void *run_worker(void *argument)
         hm_ms began = hm_now_ms();
         run_round(worker, jobs);
         hm_ms now = hm_now_ms();
-        turn_ends = is_hosts_turn ? turn_ends : now + hm_max(now - began, HOSTS_TURN_MS);
+        if (!is_hosts_turn) {
+            turn_ends = now + hm_max(now - began, HOSTS_TURN_MS);
+        }
         pthread_mutex_lock(&worker->lock);
     }
     pthread_mutex_unlock(&worker->lock);

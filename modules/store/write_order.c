@@ -24,7 +24,9 @@ void hm_write_bases_add(struct hm_store_vector *bases, uint64_t writer, uint64_t
     /* Instead of the oldest change, require the changes of all writers up to its timestamp. */
     struct hm_store_known *oldest = bases->writers;
     HM_EACH(bases->writers, bases->writers_count, base) {
-        oldest = base->wrote < oldest->wrote ? base : oldest;
+        if (base->wrote < oldest->wrote) {
+            oldest = base;
+        }
     }
     bases->ended = hm_max(bases->ended, oldest->wrote);
     *oldest = bases->writers[--bases->writers_count];
