@@ -31,14 +31,16 @@ static const char *try_vip(const char *text, bool is_old)
     int error = hm_vip_connect(&vip, CONNECT_MS, &own);
     bool is_reachable =
         error == 0 || error == ECONNREFUSED; /* a refusal also proves reachability */
-    return !is_reachable
-               ? "this machine cannot connect to the address. If the network ignores ARP, as "
-                 "cloud networks do, set `vip: {command: ..}` to route the address to its "
-                 "host (see `hivemind help vip`)"
-           : hm_addr_same_ip(&own, &vip) && !is_old
-               ? "only this machine can hold the address, so there is no failover. Add the vip "
-                 "role to another machine that runs nginx"
-               : NULL;
+    if (!is_reachable) {
+        return "this machine cannot connect to the address. If the network ignores ARP, as "
+               "cloud networks do, set `vip: {command: ..}` to route the address to its "
+               "host (see `hivemind help vip`)";
+    }
+    if (hm_addr_same_ip(&own, &vip) && !is_old) {
+        return "only this machine can hold the address, so there is no failover. Add the vip "
+               "role to another machine that runs nginx";
+    }
+    return NULL;
 }
 
 /* Returns an argument as a name. A longer argument is truncated, and the role then rejects it. */
@@ -106,7 +108,9 @@ static int change_vip(struct hm_cli *cli, enum hm_vip_request_number number,
     struct hm_cli_reply reply;
     int code = await_listed(cli, &change.address, number != HM_VIP_ADD);
     hm_ms began = hm_now_ms();
-    code = code ? code : send_change(cli, number, &change, &reply);
+    if (code == 0) {
+        code = send_change(cli, number, &change, &reply);
+    }
     if (code == 0) {
         hm_cli_print(cli, "%s, %u ms", reply.reason, (unsigned)(hm_now_ms() - began));
         (void)hm_cli_json_value(cli, NULL, reply.body, reply.size);
@@ -125,9 +129,13 @@ static int map_sites(struct hm_cli *cli, const char *zone, bool is_old)
     change.zone = (struct hm_bytes){(const uint8_t *)zone, strnlen(zone, HM_DOMAIN_MAX)};
     (void)await_listed(cli, &change.address, true);
     const char *error = try_vip(change.address.text, is_old);
-    int code = error ? hm_cli_error(cli, HM_UNREACHABLE, "VIP %s %s: %s", change.address.text,
-                                    is_old ? "already exists" : "was not added", error)
-                     : send_change(cli, HM_VIP_MAP_SITES, &change, &reply);
+    int code;
+    if (error) {
+        code = hm_cli_error(cli, HM_UNREACHABLE, "VIP %s %s: %s", change.address.text,
+                            is_old ? "already exists" : "was not added", error);
+    } else {
+        code = send_change(cli, HM_VIP_MAP_SITES, &change, &reply);
+    }
     if (code == 0) {
         hm_cli_print(cli, "the virtual hosts in %s now resolve to this VIP",
                      *zone ? zone : "all zones");
@@ -149,7 +157,10 @@ static int run_add(struct hm_cli *cli)
     bool is_old = false;
     int code = change_vip(cli, HM_VIP_ADD,
                           parse_change(cli, sites ? HM_SITES_SERVICE : service, ""), &is_old);
-    return code == 0 && sites ? map_sites(cli, zone ? zone : "", is_old) : code;
+    if (code == 0 && sites) {
+        code = map_sites(cli, zone ? zone : "", is_old);
+    }
+    return code;
 }
 
 static int run_remove(struct hm_cli *cli)

@@ -87,7 +87,12 @@ static void visit_instance(void *context, const struct hm_module_instance *insta
         bool holds_another = HM_FIND(vips->items, vips->count, vip,
                                      hm_name_equal(&vip->holder, &host) &&
                                          hm_name_equal(&vip->service, instance->service));
-        uint64_t quarters = instance->suspect ? 0 : holds_another ? 1 : 2;
+        uint64_t quarters = 2;
+        if (instance->suspect) {
+            quarters = 0;
+        } else if (holds_another) {
+            quarters = 1;
+        }
         uint64_t rank = is_subject ? 1 : score / 4 + quarters * (UINT64_MAX / 4);
         if (can_have && rank < ranking->rank_limit && rank >= ranking->rank) {
             ranking->first = host;
@@ -95,8 +100,10 @@ static void visit_instance(void *context, const struct hm_module_instance *insta
         }
         ranking->passes |= can_have && is_subject;
         ranking->is_suspect |= is_subject && (instance->suspect || !can_have);
-        ranking->before += can_have && !instance->suspect &&
-                           score > hm_hash(ranking->seed, hm_name_bytes(ranking->host));
+        if (can_have && !instance->suspect &&
+            score > hm_hash(ranking->seed, hm_name_bytes(ranking->host))) {
+            ranking->before++;
+        }
         ranking->last = host;
     }
 }

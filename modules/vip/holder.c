@@ -37,7 +37,9 @@ static void run_command(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now
         {"VIP_SERVICE", hm_name_bytes(&vip->service)},
         {"VIP_INTERFACE", hm_bytes_of_text(vip->link.name)}};
     const struct hm_module_command command = {vips->command, variables, 3, {0}};
-    vip->runner = vip->runner ? vip->runner : hm_module_runner_new(ctx, RUNS_MAX, 1);
+    if (!vip->runner) {
+        vip->runner = hm_module_runner_new(ctx, RUNS_MAX, 1);
+    }
     vip->failures = hm_module_runner_failures(vip->runner);
     vip->run_at = now + hm_min(1000u << hm_min(vip->runs++, 6), 60000);
     vip->runs_again = false;
@@ -75,7 +77,9 @@ static void begin_to_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms n
                   vip->service.text, vip->link.name);
     if (vips->command &&
         vip->index == HM_VIP_RESTORED) { /* the command runs once the record confirms this holder */
-        vip->runner = vip->runner ? vip->runner : hm_module_runner_new(ctx, RUNS_MAX, 1);
+        if (!vip->runner) {
+            vip->runner = hm_module_runner_new(ctx, RUNS_MAX, 1);
+        }
         vip->run_at = now;
     } else if (vips->command) {
         run_command(ctx, vip, now);
@@ -204,8 +208,11 @@ void hm_vip_on_claims(void *user, int)
     char text[18];
     for (int i = 0; i < PACKETS_MAX && hm_vip_receive(vips->fds, &received); i++) {
         struct hm_vip *vip = hm_vip_find(vips, &received.vip);
-        unsigned interface = !vip ? 0 : vip->link.index ? vip->link.index : vip->probed_on;
-        if (!vip || (interface && received.interface != interface)) {
+        if (!vip) {
+            continue;
+        }
+        unsigned interface = vip->link.index ? vip->link.index : vip->probed_on;
+        if (interface && received.interface != interface) {
             continue;
         }
         snprintf(text, sizeof text, "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3],
@@ -214,15 +221,18 @@ void hm_vip_on_claims(void *user, int)
             vip->leaves_until = hm_module_now(ctx) + SHUTDOWN_SUSPICION_MS;
             hm_module_wake(ctx, hm_module_now(ctx));
         } else if (vip->token && !vip->index && !vip->write && !vip->probed_at) {
-            vip->takeover_at = vip->is_claimed ? vip->takeover_at : hm_module_now(ctx) + GONE_MS;
+            if (!vip->is_claimed) {
+                vip->takeover_at = hm_module_now(ctx) + GONE_MS;
+            }
             vip->is_claimed = true;
         } else if (vip->token && !vip->index && !vip->write) {
             hm_vip_reply(ctx, &vip->token, HM_EXISTS, "",
                          "%s is already in use by the machine with the MAC address %s", vip->text,
                          text);
         } else if (!vip->link.index) {
-            vip->unanswered_since =
-                vip->unanswered_since == HM_NEVER ? HM_NEVER : hm_module_now(ctx);
+            if (vip->unanswered_since != HM_NEVER) {
+                vip->unanswered_since = hm_module_now(ctx);
+            }
         } else if (!vip->is_claimed && memcmp(mac, vip->link.mac, sizeof received.mac) != 0 &&
                    /* the previous holder may claim it until its lifetime expires */
                    hm_module_now(ctx) + ANNOUNCE_MS >= vip->announce_end + LIFETIME_S * 1000) {

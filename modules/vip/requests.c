@@ -46,15 +46,18 @@ static void forward_request(struct hm_module_ctx *ctx, struct hm_vip_request *re
             ctx, &request->token, HM_DENIED, "",
             "nginx on that host is not a cluster member: run `hivemind doctor` on that host");
     } else if (host->size ? !ranking.passes : !ranking.first.size) {
-        hm_vip_reply(
-            ctx, &request->token, HM_DENIED, "",
-            "%s service %s%s; check `hivemind role list` and `hivemind services`",
-            !host->size
-                ? "no host can hold the VIP: no host with the vip role has a healthy instance of"
-            : hm_role_has_member(ctx, "vip", host)
-                ? "that host has no healthy instance of"
-                : "that host is offline or lacks the vip role, so it cannot hold a VIP of",
-            service->text, ranking.fitness & HM_VIP_AT_PORT_80 ? " on port 80" : "");
+        const char *reason;
+        if (!host->size) {
+            reason =
+                "no host can hold the VIP: no host with the vip role has a healthy instance of";
+        } else if (hm_role_has_member(ctx, "vip", host)) {
+            reason = "that host has no healthy instance of";
+        } else {
+            reason = "that host is offline or lacks the vip role, so it cannot hold a VIP of";
+        }
+        hm_vip_reply(ctx, &request->token, HM_DENIED, "",
+                     "%s service %s%s; check `hivemind role list` and `hivemind services`", reason,
+                     service->text, ranking.fitness & HM_VIP_AT_PORT_80 ? " on port 80" : "");
     } else if (vips->forwarded.token || hm_module_request(ctx, &outgoing, &number) != HM_OK) {
         hm_vip_reply(ctx, &request->token, HM_BUSY, "",
                      "another VIP change is in progress: try again");
@@ -188,7 +191,9 @@ static void reply_with_list(struct hm_module_ctx *ctx, uint64_t token)
 static void note_port(void *context, const struct hm_module_instance *instance)
 {
     struct hm_addr *addr = context;
-    addr->port = addr->port ? addr->port : instance->addr->port;
+    if (!addr->port) {
+        addr->port = instance->addr->port;
+    }
 }
 
 static void reply_with_endpoints(struct hm_module_ctx *ctx, uint64_t token)
@@ -244,9 +249,12 @@ static bool federation_blocks(const struct hm_module_ctx *ctx, uint32_t request,
         return false;
     }
     bool adds = request == HM_VIP_ADD || (request == HM_VIP_ACQUIRE && !(vip && vip->index));
-    enum hm_address_change change = adds                       ? HM_ADDRESS_ADD
-                                    : request == HM_VIP_REMOVE ? HM_ADDRESS_REMOVE
-                                                               : HM_ADDRESS_MOVE;
+    enum hm_address_change change = HM_ADDRESS_MOVE;
+    if (adds) {
+        change = HM_ADDRESS_ADD;
+    } else if (request == HM_VIP_REMOVE) {
+        change = HM_ADDRESS_REMOVE;
+    }
     return hm_federation_blocks(&federation, hm_wall_ms(), change, "VIP", error);
 }
 

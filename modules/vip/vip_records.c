@@ -45,7 +45,12 @@ void hm_vip_write_record(struct hm_module_ctx *ctx, struct hm_vip *vip, const ch
     struct hm_module_change changes[] = {{scope, key, holder && *holder, hm_buf_view(&value)},
                                          {site_scope, key, false, {0}}};
     bool maps_sites = hm_role_record(ctx, HM_VIP_DNS_SCOPE, key);
-    uint32_t count = !holder ? 0 : !*holder && maps_sites ? 2 : 1;
+    uint32_t count = 1;
+    if (!holder) {
+        count = 0;
+    } else if (!*holder && maps_sites) {
+        count = 2;
+    }
     struct hm_module_write write = {&unchanged, !holder || *holder, changes, count};
     vip->write =
         hm_module_write(ctx, &write, hm_module_now(ctx) + (holder ? WRITE_MS : CONFIRM_MS));
@@ -88,7 +93,9 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
         vip->service = now.service;
         vip->holder = now.holder;
         vip->is_claimed = vip->is_paused = false;
-        vip->write = removes ? vip->write : 0;
+        if (!removes) {
+            vip->write = 0;
+        }
         vip->takeover_at = HM_NEVER;
         vip->leaves_until = 0;
         vip->runs_again = vip->runner != NULL;

@@ -57,14 +57,15 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
 {
     struct hm_vips *vips = hm_module_state(ctx);
     if (vips->sites_write == write) {
-        hm_vip_reply(ctx, &vips->sites_token, result->status, "", "%s",
-                     result->status == HM_DENIED
-                         ? "permission denied: run this command on a machine that has the vip role "
-                           "and either the dns or the control role. To add the vip role to a DNS "
-                           "server, run `sudo hivemind role add vip` there"
-                     : result->status == HM_OK && vips->sites_removes
-                         ? "the address was not a VIP; virtual hosts no longer resolve to it"
-                         : hm_status_text(result->status));
+        const char *reason = hm_status_text(result->status);
+        if (result->status == HM_DENIED) {
+            reason = "permission denied: run this command on a machine that has the vip role "
+                     "and either the dns or the control role. To add the vip role to a DNS "
+                     "server, run `sudo hivemind role add vip` there";
+        } else if (result->status == HM_OK && vips->sites_removes) {
+            reason = "the address was not a VIP; virtual hosts no longer resolve to it";
+        }
+        hm_vip_reply(ctx, &vips->sites_token, result->status, "", "%s", reason);
     }
     for (struct hm_vip *vip = vips->items; vip < vips->items + vips->count; vip++) {
         if (vip->write == write && !result->index) { /* otherwise the record is about to change */
