@@ -18,9 +18,13 @@ int hm_id_compare(const struct hm_id *a, const struct hm_id *b)
 
 static int digit_of(char character)
 {
-    return character >= '0' && character <= '9'   ? character - '0'
-           : character >= 'a' && character <= 'f' ? character - 'a' + 10
-                                                  : -1;
+    if (character >= '0' && character <= '9') {
+        return character - '0';
+    }
+    if (character >= 'a' && character <= 'f') {
+        return character - 'a' + 10;
+    }
+    return -1;
 }
 
 bool hm_id_parse(const char *text, size_t size, struct hm_id *out)

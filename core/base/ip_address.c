@@ -13,7 +13,14 @@ bool hm_addr_is_none(const struct hm_addr *addr)
 
 size_t hm_addr_ip_bytes(const struct hm_addr *addr)
 {
-    return addr->family == 4 ? 4 : addr->family == 6 ? 16 : 0;
+    switch (addr->family) {
+    case 4:
+        return 4;
+    case 6:
+        return 16;
+    default:
+        return 0;
+    }
 }
 
 bool hm_addr_same_ip(const struct hm_addr *a, const struct hm_addr *b)

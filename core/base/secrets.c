@@ -29,7 +29,7 @@ void hm_hide_secrets(struct hm_buf *out, const char *text)
         if (is_secret(text, size)) {
             hm_buf_append_text(out, "(hidden)");
         } else {
-            size += size == 0;
+            size = hm_max(size, 1u);
             hm_buf_append(out, text, size);
         }
         text += size;

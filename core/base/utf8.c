@@ -1,15 +1,29 @@
 #include "core/base/utf8.h"
 
+/* Returns the bytes of the sequence that begins with `first`, or 0 if `first` is invalid. */
+static size_t sequence_size(uint8_t first)
+{
+    if (first < 0x80) {
+        return 1;
+    }
+    if ((first & 0xe0) == 0xc0) {
+        return 2;
+    }
+    if ((first & 0xf0) == 0xe0) {
+        return 3;
+    }
+    if ((first & 0xf8) == 0xf0) {
+        return 4;
+    }
+    return 0;
+}
+
 /* Decodes the code point at `at` and stores its length in `*size`. Returns -1 if it is invalid. */
 static int32_t next_character(const uint8_t *at, size_t left, size_t *size)
 {
     static const int32_t lowest[] = {0, 0, 0x80, 0x800, 0x10000};
     uint8_t first = at[0];
-    size_t count = first < 0x80             ? 1
-                   : (first & 0xe0) == 0xc0 ? 2
-                   : (first & 0xf0) == 0xe0 ? 3
-                   : (first & 0xf8) == 0xf0 ? 4
-                                            : 0;
+    size_t count = sequence_size(first);
     if (count == 0 || count > left) {
         return -1;
     }
@@ -28,8 +42,10 @@ static int32_t next_character(const uint8_t *at, size_t left, size_t *size)
 /* Returns true for characters that reorder the surrounding text (Unicode Bidi_Control). */
 static bool is_bidi_control(int32_t point)
 {
-    return point == 0x61c || point == 0x200e || point == 0x200f ||
-           (point >= 0x202a && point <= 0x202e) || (point >= 0x2066 && point <= 0x2069);
+    bool is_mark = point == 0x61c || point == 0x200e || point == 0x200f;
+    bool is_embedding_or_override = point >= 0x202a && point <= 0x202e;
+    bool is_isolate = point >= 0x2066 && point <= 0x2069;
+    return is_mark || is_embedding_or_override || is_isolate;
 }
 
 static size_t character_size(struct hm_bytes text, bool must_be_printable)

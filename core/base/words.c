@@ -143,8 +143,10 @@ static void put_formatted(struct hm_buf *out, const char *format, va_list origin
             for (const char *character = text; *character; character++) {
                 hm_put_u8(out, *character == ';' ? ',' : (uint8_t)*character);
             }
+        } else if (is_quoted) {
+            put_quoted(out, text);
         } else {
-            (is_quoted ? put_quoted : hm_text_put_word)(out, text);
+            hm_text_put_word(out, text);
         }
     }
     va_end(arguments);
@@ -167,7 +169,9 @@ struct hm_bytes hm_text_before_commands(struct hm_bytes text)
         struct hm_bytes rest = {text.data + i, text.size - i};
         bool is_plain = isalnum(*rest.data) || memchr(" .,:;-_()[]", *rest.data, 11) ||
                         hm_bytes_has_prefix(rest, hm_bytes_of_text("'s "));
-        clause = i && *rest.data == ' ' && strchr(":;", text.data[i - 1]) ? i - 1 : clause;
+        if (i && *rest.data == ' ' && strchr(":;", text.data[i - 1])) {
+            clause = i - 1;
+        }
         if (!is_plain || hm_bytes_has_prefix(rest, hm_bytes_of_text("hivemind "))) {
             text.size = clause;
         }
