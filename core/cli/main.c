@@ -46,7 +46,9 @@ static void fill_closed_streams(void)
 static int close_output(int code)
 {
     struct pollfd output = {.fd = STDOUT_FILENO};
-    errno = ferror(stdout) ? errno : 0; /* keep the errno of an earlier write error */
+    if (!ferror(stdout)) { /* keep the errno of an earlier write error */
+        errno = 0;
+    }
     if (fflush(stdout) == 0 && !ferror(stdout)) {
         return code;
     }

@@ -101,7 +101,13 @@ static bool is_run_by_unit(const char *file)
 static const char *find_node_user(const char *file, const struct hm_settings *settings)
 {
     const char *configured = hm_conf_text(settings->root, "user");
-    return configured ? configured : is_run_by_unit(file) ? HM_SETUP_USER : NULL;
+    if (configured) {
+        return configured;
+    }
+    if (is_run_by_unit(file)) {
+        return HM_SETUP_USER;
+    }
+    return NULL;
 }
 
 /* Returns false if the node's user cannot read the secrets, which the node reads after dropping

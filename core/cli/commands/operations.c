@@ -129,9 +129,10 @@ static int withdraw_instances(struct hm_invocation *invocation, uint64_t *index)
                                  " withdrawn,", index);
     }
     invocation->client.silent_status = HM_NOT_FOUND; /* the service may have no other instance */
-    code = code ? code
-                : hm_change_request(invocation, request, &effect, requested->service.text,
-                                    " withdrawn,", index);
+    if (code == EXIT_OK) {
+        code = hm_change_request(invocation, request, &effect, requested->service.text,
+                                 " withdrawn,", index);
+    }
     if (code != EXIT_NOT_FOUND) {
         return code;
     }

@@ -542,7 +542,9 @@ static int run_node(struct run *run)
     } else {
         hm_print_error("%.*s", HM_TEXT(run->error));
         code = status == HM_BAD_CONFIG ? EXIT_USAGE : EXIT_FAILED;
-        run->end = status == HM_STALE ? status : run->end;
+        if (status == HM_STALE) {
+            run->end = status;
+        }
     }
     close_loop(run);
     return code;

@@ -74,7 +74,9 @@ static int width_of(const struct hm_command *const *verbs)
     int width = 0;
     for (; *verbs; verbs++) {
         int size = (*verbs)->hidden ? 0 : print_use(use, sizeof use, *verbs);
-        width = size > width ? size : width;
+        if (size > width) {
+            width = size;
+        }
     }
     return width;
 }
@@ -297,8 +299,9 @@ int hm_invocation_read_data(const struct hm_invocation *invocation, const char *
         return EXIT_FAILED;
     }
     *out = reads ? hm_buf_view(input) : hm_bytes_of_text(text);
-    out->size -=
-        hm_invocation_option(invocation, 'n') && out->size && out->data[out->size - 1] == '\n';
+    if (hm_invocation_option(invocation, 'n') && out->size && out->data[out->size - 1] == '\n') {
+        out->size--;
+    }
     if (out->size > max_bytes) {
         hm_print_error("cannot send the data: it exceeds the limit of %zu bytes. Store large data "
                        "elsewhere and send a reference to it",
@@ -322,15 +325,20 @@ void hm_check_trim(const struct hm_invocation *invocation, struct argp_state *st
 static size_t argument_count(const struct hm_command *command, bool least)
 {
     size_t count = 0;
-    for (const char *at = command->words; at && *at && *at != '-' && strncmp(at, "[-", 2) != 0;
-         at += *at == ' ') {
+    const char *at = command->words;
+    while (at && *at && *at != '-' && strncmp(at, "[-", 2) != 0) {
         size_t size = strcspn(at, " ");
         bool repeats = size > 2 && memcmp(at + size - 2, "..", 2) == 0;
         if (repeats && !least) {
             return HM_COMMAND_ARGUMENTS_MAX;
         }
-        count += !least || *at != '[';
+        if (!least || *at != '[') {
+            count++;
+        }
         at += size;
+        if (*at == ' ') {
+            at++;
+        }
     }
     return count;
 }
@@ -417,15 +425,21 @@ static bool has_short_name(const struct argp_option *options, int short_name)
     return false;
 }
 
+static bool accepts_short_name(const struct hm_command *command, int short_name)
+{
+    if (strchr("-?V", short_name) || has_short_name(command->options, short_name)) {
+        return true;
+    }
+    return !command->is_local && has_short_name(hm_options_argp.options, short_name);
+}
+
 /* Returns an argument that would be mistaken for an option, such as "-all" in an SPF record, or
  * NULL. An argument after an option is skipped, because it may be the option's value. */
 static const char *find_dashed(const struct hm_command *command, int argc, char **argv)
 {
     for (int i = 2; i < argc && strcmp(argv[i - 1], "--") != 0; i++) {
         int short_name = argv[i][0] == '-' ? argv[i][1] : 0;
-        if (short_name && !strchr("-?V", short_name) && argv[i - 1][0] != '-' &&
-            !has_short_name(command->options, short_name) &&
-            (command->is_local || !has_short_name(hm_options_argp.options, short_name))) {
+        if (short_name && argv[i - 1][0] != '-' && !accepts_short_name(command, short_name)) {
             return argv[i];
         }
     }
@@ -442,6 +456,18 @@ static const struct hm_renamed *find_renamed_option(const char *scope, int argc,
         renamed = hm_renamed_find(HM_RENAMED_OPTION, scope, name);
     }
     return renamed;
+}
+
+static bool starts_without_node(const struct hm_invocation *invocation)
+{
+    const struct hm_command *command = invocation->command;
+    if (command->is_local || command->connects_late) {
+        return true;
+    }
+    if (command->is_local_without_arguments && !invocation->words[0]) {
+        return true;
+    }
+    return command->local_option && hm_invocation_option(invocation, command->local_option);
 }
 
 static int run_one(const struct hm_command *called, int argc, char **argv)
@@ -480,10 +506,7 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
     /* Container labels are untrusted, so disable argp's built-in options, which include --HANG. */
     argp_parse(&argp, argc, argv, argc > 1 && strcmp(argv[1], "--label") == 0 ? ARGP_NO_HELP : 0,
                NULL, &invocation);
-    bool alone =
-        command->is_local || command->connects_late ||
-        (command->is_local_without_arguments && !invocation.words[0]) ||
-        (command->local_option && hm_invocation_option(&invocation, command->local_option));
+    bool alone = starts_without_node(&invocation);
     int code = alone ? EXIT_OK : hm_client_open(&invocation.client, &invocation.options);
     if (code == EXIT_OK) {
         code = command->run(&invocation);
@@ -497,5 +520,8 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
 
 int hm_command_main(const struct hm_command *command, int argc, char **argv)
 {
-    return (command->verbs ? run_group : run_one)(command, argc, argv);
+    if (command->verbs) {
+        return run_group(command, argc, argv);
+    }
+    return run_one(command, argc, argv);
 }

@@ -27,7 +27,8 @@ uint64_t hm_option_number(struct argp_state *state, const char *text, const char
     char *end;
     errno = 0;
     unsigned long long value = strtoull(text, &end, 10);
-    if (errno != 0 || end == text || *end != '\0' || *text == '-' || value < low || value > high) {
+    bool is_number = errno == 0 && end != text && *end == '\0' && *text != '-';
+    if (!is_number || value < low || value > high) {
         argp_error(state, "%s must be a number from %llu to %llu, not '%s'", what,
                    (unsigned long long)low, (unsigned long long)high, text);
     }
@@ -58,7 +59,9 @@ struct hm_name hm_option_service(struct argp_state *state, const char *text)
 struct hm_bytes hm_option_domain(struct argp_state *state, char *text, const char *what)
 {
     size_t size = strlen(text);
-    size -= size > 0 && text[size - 1] == '.';
+    if (size > 0 && text[size - 1] == '.') {
+        size--;
+    }
     if (size == 0 || size > HM_DOMAIN_MAX || strpbrk(text, ":/")) {
         argp_error(state, "%s must be a domain name such as www.corp.internal, not '%s'", what,
                    text);

@@ -222,7 +222,9 @@ static void complete_command(const struct line *line, const struct hm_command *g
             continue;
         }
         option = find_option(command, line->words[at]);
-        argument_count += line->words[at][0] != '-';
+        if (line->words[at][0] != '-') {
+            argument_count++;
+        }
         if (option &&
             (!option->arg || option->flags & OPTION_ARG_OPTIONAL || strchr(line->words[at], '='))) {
             option = NULL;
@@ -256,9 +258,13 @@ static size_t count_name_words(const struct line *line, size_t at, const struct 
         return 0;
     }
     const char *rest = command->name + size;
-    return *rest == '\0'                                                                        ? 1
-           : *rest == ' ' && at + 2 < line->count && strcmp(rest + 1, line->words[at + 1]) == 0 ? 2
-                                                                                                : 0;
+    if (*rest == '\0') {
+        return 1;
+    }
+    if (*rest == ' ' && at + 2 < line->count && strcmp(rest + 1, line->words[at + 1]) == 0) {
+        return 2;
+    }
+    return 0;
 }
 
 /* Completes a command name in a group. For "key add", offers `key` first and then `add`. */

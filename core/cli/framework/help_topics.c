@@ -166,7 +166,9 @@ static void search_page(struct search *search, const struct hm_topic *topic, str
         }
         matched_end = section.text.data + section.text.size;
         search->match_count++;
-        search->title_count += section.level == 1;
+        if (section.level == 1) {
+            search->title_count++;
+        }
         hm_buf_printf(&search->list, "  %-22s %.*s\n", topic->name, HM_TEXT(section.title));
         if (search->match_count == 1 || (section.level == 1 && search->title_count == 1)) {
             hm_buf_clear(&search->best);

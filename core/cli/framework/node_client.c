@@ -78,7 +78,10 @@ static void classify_node(struct nodes *kinds, const char *socket,
 {
     struct hm_control_client client;
     HM_LOCAL(hm_buf, error);
-    enum node_kind kind = !daemon ? DEAD : daemon->is_in_use ? DAEMON : GUESSED;
+    enum node_kind kind = DEAD;
+    if (daemon) {
+        kind = daemon->is_in_use ? DAEMON : GUESSED;
+    }
     enum hm_status status = hm_control_connect(socket, &client, &error);
     if (status == HM_OK) {
         kind = kind != DAEMON && hm_control_is_of_nginx(&client) ? NGINX : DAEMON;

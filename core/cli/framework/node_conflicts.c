@@ -123,7 +123,9 @@ static void add_setting(struct listeners *all, const struct hm_conf_node *sectio
 {
     const struct hm_conf_node *value = hm_conf_get(section, key->name);
     const bool is_list = key->shape == HM_CONF_LIST;
-    value = is_list ? value->first : value;
+    if (is_list) {
+        value = value->first;
+    }
     if (!value) {
         add_listener(all, (struct hm_addr){0}, key->listen_port, section->name, key->name);
     }

@@ -174,11 +174,15 @@ enum hm_status hm_node_paths_check_name(const char *file, const struct hm_settin
     HM_LISTING(listing, begins && realpath(file, path) ? opendir(DATA_PARENT) : NULL);
     const struct dirent *entry = listing ? readdir(listing) : NULL;
     /* Consider only valid node names, which excludes *.old directories and shell metacharacters. */
-    while (entry && (!hm_conf_name_fits(HM_CONF_LABEL, entry->d_name) ||
-                     !last_ran_with_config(entry->d_name, path) ||
-                     (moves && strcmp(entry->d_name, location->name.text) != 0) ||
-                     !was_here(entry->d_name))) {
-        entry = readdir(listing);
+    for (; entry; entry = readdir(listing)) {
+        const char *name = entry->d_name;
+        if (moves && strcmp(name, location->name.text) != 0) {
+            continue;
+        }
+        if (hm_conf_name_fits(HM_CONF_LABEL, name) && last_ran_with_config(name, path) &&
+            was_here(name)) {
+            break;
+        }
     }
     if (entry) {
         snprintf(old, sizeof old, DATA_PARENT "/%s", entry->d_name);

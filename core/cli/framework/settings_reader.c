@@ -541,7 +541,9 @@ static void undo_change(struct hm_arena *arena, const struct hm_conf_change *cha
     }
     struct hm_conf_node *next = *link ? (*link)->next : NULL;
     if (change->before) {
-        *link = *link ? *link : hm_arena_alloc(arena, 1, sizeof **link);
+        if (!*link) {
+            *link = hm_arena_alloc(arena, 1, sizeof **link);
+        }
         **link = *change->before;
         (*link)->next = next;
     } else {

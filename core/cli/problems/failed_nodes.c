@@ -47,7 +47,9 @@ static void clear_failure(struct hm_node_history *history, const struct hm_name 
 static void mark_service_updated(struct hm_node_history *history, const struct hm_name *service,
                                  uint64_t index)
 {
-    history->service_updates = history->service_updates ? history->service_updates : json_object();
+    if (!history->service_updates) {
+        history->service_updates = json_object();
+    }
     json_object_set_new(history->service_updates, hm_name_lower(service).text,
                         json_integer((json_int_t)index));
 }

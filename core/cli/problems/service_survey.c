@@ -17,7 +17,9 @@ static bool add_name(json_t **set, const struct hm_name *name)
     if (has_name(*set, name)) {
         return false;
     }
-    *set = *set ? *set : json_object();
+    if (!*set) {
+        *set = json_object();
+    }
     json_object_set_new_nocheck(*set, hm_name_lower(name).text, json_true());
     return true;
 }
@@ -94,7 +96,9 @@ static struct hm_service_summary *find_summary(struct hm_service_survey *survey,
     if (survey->service_count == 0 ||
         !hm_name_equal_nocase(&survey->services[survey->service_count - 1].name,
                               &instance->service)) {
-        survey->service_names = survey->service_names ? survey->service_names : json_object();
+        if (!survey->service_names) {
+            survey->service_names = json_object();
+        }
         json_object_set_new_nocheck(survey->service_names, hm_name_lower(&instance->service).text,
                                     json_integer((json_int_t)survey->service_count));
         HM_APPEND(survey->services, survey->service_count) =

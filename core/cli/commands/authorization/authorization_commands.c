@@ -34,21 +34,28 @@ static const char *refusal_advice(const struct hm_key_command *command,
                                   const struct hm_answer *answer)
 {
     if (command->what == HM_KEYS_ALLOW) {
-        return answer->status == HM_NOT_FOUND
-                   ? ". To admit a new machine, use `hivemind token create`"
-               : answer->status == HM_CONFLICT
-                   ? ". First run `hivemind role remove` on that machine, or revoke the machine"
-                   : "";
+        switch (answer->status) {
+        case HM_NOT_FOUND:
+            return ". To admit a new machine, use `hivemind token create`";
+        case HM_CONFLICT:
+            return ". First run `hivemind role remove` on that machine, or revoke the machine";
+        default:
+            return "";
+        }
     }
-    return answer->status == HM_NOT_FOUND
-               ? ". Check the name with `hivemind members --all`. If a restore has erased the "
-                 "machine's record, run `hivemind revoke --secrets` to rotate the secrets of all "
-                 "roles"
-           : answer->status == HM_CONFLICT ? ". Revoke that node with `hivemind revoke NAME`"
-           : answer->status == HM_BAD_ARGUMENT
-               ? ". Cut that machine off from the network, then run this command on another "
-                 "control node"
-               : "";
+    switch (answer->status) {
+    case HM_NOT_FOUND:
+        return ". Check the name with `hivemind members --all`. If a restore has erased the "
+               "machine's record, run `hivemind revoke --secrets` to rotate the secrets of all "
+               "roles";
+    case HM_CONFLICT:
+        return ". Revoke that node with `hivemind revoke NAME`";
+    case HM_BAD_ARGUMENT:
+        return ". Cut that machine off from the network, then run this command on another "
+               "control node";
+    default:
+        return "";
+    }
 }
 
 /* Sends a command to the leader, with a new name list unless `names` is NULL. Returns EXIT_OK, or
@@ -120,7 +127,9 @@ bool hm_role_is_known(const char *word, struct hm_buf *hint)
     }
     HM_AUTO(hm_module_names_fini) struct hm_module_names known = hm_loader_names(&loader);
     HM_EACH(known.items, known.count, name) {
-        near = hm_loader_is_role(&loader, *name) ? hm_text_best_match(word, near, *name) : near;
+        if (hm_loader_is_role(&loader, *name)) {
+            near = hm_text_best_match(word, near, *name);
+        }
     }
     if (near) {
         hm_buf_printf(hint, "; did you mean '%s'?", near);
@@ -318,7 +327,12 @@ static void put_automatic_rotations(const struct hm_revocation *result, struct h
     HM_EACH(result->advice, result->advice_count, advice) {
         if (advice->is_automatic) {
             listed++;
-            const char *separator = listed == 1 ? " " : listed == count ? " and " : ", ";
+            const char *separator = ", ";
+            if (listed == 1) {
+                separator = " ";
+            } else if (listed == count) {
+                separator = " and ";
+            }
             hm_buf_printf(text, "%s%s", separator, advice->role.text);
         }
     }

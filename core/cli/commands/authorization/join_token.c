@@ -137,7 +137,9 @@ static bool choose_terms(const struct hm_token_spec *spec, bool offline, struct 
         spec->role_count > ROLES_SENT
             ? "a token has at most 8 roles. Add the others later with `hivemind allow`"
             : hm_token_terms_fault(&checked, offline);
-    fault = fault ? fault : hm_token_names_fault(out, get_names(spec));
+    if (!fault) {
+        fault = hm_token_names_fault(out, get_names(spec));
+    }
     if (fault) {
         hm_print_error("cannot create the token: %s", fault);
     }
@@ -361,7 +363,9 @@ static int find_names(struct hm_invocation *invocation, const char *name,
         return EXIT_OK;
     }
     struct machine_history history = {spec, name};
-    code = code == EXIT_OK ? read_events(&invocation->client, visit_removal, &history) : code;
+    if (code == EXIT_OK) {
+        code = read_events(&invocation->client, visit_removal, &history);
+    }
     if (code == EXIT_OK && history.status == MACHINE_REMOVED_WITH_LIST) {
         hm_print_error("cannot copy the name list of %s: the list was deleted when the machine was "
                        "revoked or expired. Specify the list with --names",
@@ -518,7 +522,9 @@ static int run_create(struct hm_invocation *invocation)
         return EXIT_USAGE;
     }
     int code = like ? find_roles(invocation, like, spec) : EXIT_OK;
-    code = like && code == EXIT_OK ? find_names(invocation, like, &lists) : code;
+    if (like && code == EXIT_OK) {
+        code = find_names(invocation, like, &lists);
+    }
     /* The default roles include dns and nginx, which handle the traffic of all names. */
     if (hm_names_are_restricted(get_names(spec)) && spec->role_count == 0) {
         spec->roles[spec->role_count++].name = hm_name_of(HM_ROLE_HOST);

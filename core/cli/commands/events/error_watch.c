@@ -22,7 +22,9 @@ static json_t *query_errors(struct hm_error_watch *watch, struct hm_client *clie
                                             : reply.answer.reason;
     }
     if (status != HM_OK && !watch->has_warned) {
-        reason = reason.size ? reason : hm_bytes_of_text(hm_status_text(status));
+        if (reason.size == 0) {
+            reason = hm_bytes_of_text(hm_status_text(status));
+        }
         hm_print_error("cannot check which services return errors: %.*s. Retrying",
                        HM_TEXT(reason));
     }
@@ -44,7 +46,9 @@ void hm_error_watch_poll(struct hm_error_watch *watch, struct hm_client *client,
     json_t *versions;
     const char *service;
     watch->poll_at = hm_now_ms() + POLL_MS;
-    watch->failing = watch->failing ? watch->failing : json_object();
+    if (!watch->failing) {
+        watch->failing = json_object();
+    }
     json_auto_t *previous = json_copy(watch->failing);
     json_object_foreach(failing, service, versions) {
         if (!json_object_get(previous, service)) {

@@ -19,7 +19,9 @@ static bool query_outages(struct hm_service_watch *watch, struct hm_client *clie
         status = HM_OK; /* the list may only be incomplete */
     }
     if (status != HM_OK && !watch->is_failing) {
-        reason = reason.size ? reason : hm_bytes_of_text(hm_status_text(status));
+        if (reason.size == 0) {
+            reason = hm_bytes_of_text(hm_status_text(status));
+        }
         hm_print_error("cannot check which services are down: %.*s. Retrying", HM_TEXT(reason));
     }
     watch->is_failing = status != HM_OK;
@@ -106,8 +108,12 @@ void hm_service_watch_poll(struct hm_service_watch *watch, struct hm_client *cli
     if (!query_outages(watch, client, &arena, &list)) {
         return;
     }
-    watch->down = watch->down ? watch->down : json_object();
-    watch->sites = watch->sites ? watch->sites : json_object();
+    if (!watch->down) {
+        watch->down = json_object();
+    }
+    if (!watch->sites) {
+        watch->sites = json_object();
+    }
     json_auto_t *services = json_object();
     json_auto_t *sites = json_object();
     const struct comparison comparison = {watch, report, context, services, sites, ending};

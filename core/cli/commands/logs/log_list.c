@@ -35,7 +35,9 @@ static int run_list(struct hm_invocation *invocation)
     memcpy(logs, reply.log_listed.logs, count * sizeof *logs);
     for (size_t i = 0; i < count; i++) {
         int failed = logs[i].voters ? EXIT_OK : query_details(invocation, &logs[i]);
-        code = failed ? failed : code;
+        if (failed) {
+            code = failed;
+        }
     }
     struct hm_message listing = HM_MSG(log_listed, .logs = logs, .logs_count = (uint32_t)count);
     hm_print_reply(invocation, &listing);

@@ -87,7 +87,9 @@ static int print_pages(struct hm_invocation *invocation, struct hm_log_read *rea
         }
         fflush(stdout);
         bool beyond = read->to == 0 || read->to > page->newest;
-        read->to = beyond && read->wait_ms == 0 ? page->newest : read->to;
+        if (beyond && read->wait_ms == 0) {
+            read->to = page->newest;
+        }
         read->from = page->next;
         if (ferror(stdout) || (read->wait_ms == 0 && read->from > read->to)) {
             return EXIT_OK; /* main() reports write errors */
