@@ -81,13 +81,16 @@ static void add_change(struct hm_conf_diff *diff, const char *prefix,
 static void compare_maps(const struct hm_conf_node *before, const struct hm_conf_node *after,
                          const char *prefix, struct hm_conf_diff *diff);
 
+static bool is_map(const struct hm_conf_node *node)
+{
+    return node && node->schema && node->shape == HM_CONF_ONE;
+}
+
 static void compare_nodes(const struct hm_conf_node *map, const struct hm_conf_node *before,
                           const struct hm_conf_node *after, const char *prefix,
                           struct hm_conf_diff *diff)
 {
-    bool both_maps = before && after && before->schema && after->schema &&
-                     before->shape == HM_CONF_ONE && after->shape == HM_CONF_ONE;
-    if (both_maps) {
+    if (is_map(before) && is_map(after)) {
         HM_LOCAL(hm_buf, path);
         hm_buf_printf(&path, "%s%s.", prefix, after->name);
         compare_maps(before, after, hm_buf_text(&path), diff);

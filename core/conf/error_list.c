@@ -82,7 +82,10 @@ static int compare_errors(const void *a, const void *b)
     const struct hm_conf_error *left = *(const struct hm_conf_error *const *)a;
     const struct hm_conf_error *right = *(const struct hm_conf_error *const *)b;
     int order = hm_conf_origin_compare(&left->at, &right->at);
-    return order ? order : left < right ? -1 : left > right;
+    if (order != 0) {
+        return order;
+    }
+    return left < right ? -1 : left > right;
 }
 
 void hm_conf_error_print(const struct hm_conf_error *error, struct hm_buf *out)
@@ -131,7 +134,9 @@ const char *hm_conf_quote(const char *text, char out[HM_CONF_QUOTED_BYTES])
         uint8_t byte = (uint8_t)at[i];
         /* U+0080 to U+009F, encoded as 0xc2 0x80 to 0xc2 0x9f, are control characters too. */
         bool second = i > 0 && (uint8_t)at[i - 1] == 0xc2u && byte < 0xa0u;
-        at[i] = byte < 0x20u || byte == 0x7fu || second ? '?' : at[i];
+        if (byte < 0x20u || byte == 0x7fu || second) {
+            at[i] = '?';
+        }
     }
     snprintf(out, HM_CONF_QUOTED_BYTES, "'%.*s%s'", (int)quoted_size, at,
              quoted_size < size ? "..." : "");

@@ -48,7 +48,9 @@ enum hm_network_match hm_networks_find(struct hm_bytes list, const struct hm_add
         const uint8_t *comma = memchr(list.data + at, ',', list.size - at);
         size = (comma ? (size_t)(comma - list.data) : list.size) - at;
         enum hm_network_match listed = find_in_item((struct hm_bytes){list.data + at, size}, addr);
-        best = listed > best || listed == HM_MATCH_INVALID_LIST ? listed : best;
+        if (listed > best || listed == HM_MATCH_INVALID_LIST) {
+            best = listed;
+        }
     }
     return best;
 }

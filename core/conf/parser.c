@@ -49,10 +49,12 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
     const char *name = key ? key->name : "the file";
     const char *wanted = hm_conf_type_terms(key ? key->type : HM_CONF_MAP)->article;
     if (!reader->conf->is_yaml) {
-        hm_conf_error(reader->errors, &at, "%s must be %s, not %s", name,
-                      node->shape == HM_CONF_LIST  ? "a list"
-                      : node->shape == HM_CONF_ONE ? wanted
-                                                   : "a map",
+        if (node->shape == HM_CONF_LIST) {
+            wanted = "a list";
+        } else if (node->shape != HM_CONF_ONE) {
+            wanted = "a map";
+        }
+        hm_conf_error(reader->errors, &at, "%s must be %s, not %s", name, wanted,
                       hm_conf_events_at_null(&reader->events)
                           ? "null"
                           : hm_conf_events_kind_text(&reader->events));
@@ -251,7 +253,9 @@ static struct hm_conf_node *open_entry(struct reader *reader, struct hm_conf_nod
     if (!node) {
         bool table = map->shape != HM_CONF_ONE;
         enum hm_conf_shape shape = table ? HM_CONF_ONE : key->shape;
-        shape = map->shape == HM_CONF_LISTS ? HM_CONF_LIST : shape;
+        if (map->shape == HM_CONF_LISTS) {
+            shape = HM_CONF_LIST;
+        }
         node = hm_conf_node_new(conf, map, key, shape, name);
         node->origin = at;
     }
@@ -271,10 +275,11 @@ static void read_entry(struct reader *reader, struct hm_conf_node *map)
     if (hm_conf_events_at(&reader->events, YAML_SCALAR_EVENT)) {
         const char *text = hm_conf_events_text(&reader->events);
         const struct hm_conf_key *key = text ? find_entry(reader, map, text) : NULL;
-        const char *name = !key                        ? NULL
-                           : map->shape == HM_CONF_ONE ? key->name
-                                                       : copy_name(reader->conf, text);
-        node = key ? open_entry(reader, map, key, name, at) : NULL;
+        if (key) {
+            const char *name =
+                map->shape == HM_CONF_ONE ? key->name : copy_name(reader->conf, text);
+            node = open_entry(reader, map, key, name, at);
+        }
     } else if (!hm_conf_events_at(&reader->events, YAML_ALIAS_EVENT)) {
         hm_conf_error(reader->errors, &at, "a key must be a single word, not %s",
                       hm_conf_events_kind_text(&reader->events));

@@ -50,10 +50,15 @@ const char *hm_plain_file_read(const char *path, size_t max_bytes, struct hm_buf
     ssize_t got = 1;
     HM_AUTO_CLOSE int fd = open_plain(path, about);
     if (fd < 0) {
-        return errno == EINVAL  ? "not a regular file"
-               : errno == EXDEV ? "the path is another user's symbolic link to a private file: "
-                                  "change the link's owner to the file's owner or to root"
-                                : strerror(errno);
+        switch (errno) {
+        case EINVAL:
+            return "not a regular file";
+        case EXDEV:
+            return "the path is another user's symbolic link to a private file: "
+                   "change the link's owner to the file's owner or to root";
+        default:
+            return strerror(errno);
+        }
     }
     while (got > 0 && out->size - before <= max_bytes) {
         size_t room = hm_min(max_bytes + 1 - (out->size - before), PART_BYTES);

@@ -124,7 +124,9 @@ static void check_group(const struct hm_conf_node *map, size_t first_row,
                           "'%s' and '%s' are mutually exclusive: set only one of them", set->name,
                           node->name);
         }
-        set = node ? node : set;
+        if (node) {
+            set = node;
+        }
     }
     if (!set && first->required) {
         report_missing(map, first, hm_buf_text(&names), errors);

@@ -93,7 +93,9 @@ struct hm_addr hm_conf_address(const struct hm_conf_node *map, const char *name,
     struct hm_addr addr = {0};
     if (node) {
         addr = node->addr;
-        addr.port = addr.port ? addr.port : port_default;
+        if (addr.port == 0) {
+            addr.port = port_default;
+        }
     }
     return addr;
 }

@@ -46,10 +46,13 @@ const char *hm_conf_suggest_key(const struct hm_conf *conf, const struct hm_conf
         hm_buf_printf(text, "did you mean '%s'?", best);
         return best;
     } else if (find_elsewhere(conf->schema, name, &path)) {
-        hm_buf_append_text(text, path.size ? "it belongs in "
-                                 : conf->is_yaml
-                                     ? "it belongs at the top level, without indentation"
-                                     : "it belongs at the top level");
+        if (path.size) {
+            hm_buf_append_text(text, "it belongs in ");
+        } else if (conf->is_yaml) {
+            hm_buf_append_text(text, "it belongs at the top level, without indentation");
+        } else {
+            hm_buf_append_text(text, "it belongs at the top level");
+        }
         hm_buf_append(text, path.data, path.size);
     } else if (accepts_modules) {
         hm_buf_append_text(text, "if this is a module's section, add the module to 'roles' or "

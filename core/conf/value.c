@@ -130,7 +130,9 @@ static bool read_host(char *text, struct hm_addr *out)
         return false;
     }
     size_t size = colon ? (size_t)(colon - text) : strlen(text);
-    size -= size > 1 && text[size - 1] == '.';
+    if (size > 1 && text[size - 1] == '.') {
+        size--;
+    }
     text[size] = '\0';
     if (!hm_name_is_domain(hm_bytes_of_text(text))) {
         return false;
@@ -224,9 +226,12 @@ bool hm_conf_name_fits(enum hm_conf_type type, const char *text)
 void hm_conf_number_print(enum hm_conf_type type, int64_t number, struct hm_buf *out)
 {
     const struct unit *units = type == HM_CONF_DURATION ? duration_units : size_units;
-    size_t count = type == HM_CONF_DURATION ? HM_COUNT(duration_units)
-                   : type == HM_CONF_SIZE   ? HM_COUNT(size_units)
-                                            : 0;
+    size_t count = 0;
+    if (type == HM_CONF_DURATION) {
+        count = HM_COUNT(duration_units);
+    } else if (type == HM_CONF_SIZE) {
+        count = HM_COUNT(size_units);
+    }
     const char *word = type == HM_CONF_DURATION ? "ms" : "";
     int64_t factor = 1;
     for (size_t i = 0; i < count && number != 0; i++) {
@@ -309,7 +314,9 @@ static bool read_typed(struct hm_conf_node *node, char *text)
     case HM_CONF_SERVICE:
         return hm_conf_name_fits(node->key->type, text);
     case HM_CONF_DOMAIN:
-        size -= size > 1 && text[size - 1] == '.';
+        if (size > 1 && text[size - 1] == '.') {
+            size--;
+        }
         text[size] = '\0';
         return node->key->unit ? hm_name_is_vhost(hm_bytes_of_text(text))
                                : hm_name_is_domain(hm_bytes_of_text(text));

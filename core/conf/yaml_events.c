@@ -99,13 +99,15 @@ static void report_syntax_error(struct hm_conf_events *events)
     yaml_mark_t mark = yaml->problem_mark;
     if (yaml->error == YAML_READER_ERROR) {
         mark = mark_at(events->text, yaml->problem_offset);
-        problem = strcmp(problem, "control characters are not allowed") == 0
-                      ? problem
-                      : "the text is not UTF-8";
+        if (strcmp(problem, "control characters are not allowed") != 0) {
+            problem = "the text is not UTF-8";
+        }
     }
     const char *hint = NULL;
     for (size_t i = 0; i < HM_COUNT(hints); i++) {
-        hint = strcmp(problem, hints[i].problem) == 0 ? hints[i].hint : hint;
+        if (strcmp(problem, hints[i].problem) == 0) {
+            hint = hints[i].hint;
+        }
     }
     HM_LOCAL(hm_buf, text);
     hm_buf_printf(&text, "invalid YAML: %s", problem);
@@ -123,9 +125,14 @@ static void check_limits(struct hm_conf_events *events)
     bool start =
         event->type == YAML_MAPPING_START_EVENT || event->type == YAML_SEQUENCE_START_EVENT;
     bool end = event->type == YAML_MAPPING_END_EVENT || event->type == YAML_SEQUENCE_END_EVENT;
-    events->depth += start;
-    events->depth -= end;
-    events->values += start || event->type == YAML_SCALAR_EVENT;
+    if (start) {
+        events->depth++;
+    } else if (end) {
+        events->depth--;
+    }
+    if (start || event->type == YAML_SCALAR_EVENT) {
+        events->values++;
+    }
     if (events->depth > DEPTH_MAX) {
         give_up(events, hm_conf_events_origin(events), "nested deeper than 32 levels");
     } else if (events->values > HM_CONF_VALUES_MAX) {
