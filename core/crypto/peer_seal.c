@@ -285,7 +285,9 @@ static bool unseal_body(const struct hm_peer_session *session, uint64_t counter,
     hm_buf_append(out, session->peer.id.bytes, sizeof session->peer.id.bytes);
     hm_put_u8(out, 0);
     bool opens = hm_seal_unseal(session->in.key, counter, context, sealed, out);
-    out->size = opens ? out->size : before;
+    if (!opens) {
+        out->size = before;
+    }
     return opens;
 }
 

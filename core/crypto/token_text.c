@@ -46,13 +46,26 @@ static int value_of(uint8_t c)
     return c >= '2' && c <= '7' ? c - '2' + 26 : -1;
 }
 
+/* Returns the letter that a digit may have been mistaken for, or NULL. */
+static const char *similar_letter(uint8_t c)
+{
+    switch (c) {
+    case '0':
+        return "the letter O";
+    case '1':
+        return "the letter I or L";
+    case '8':
+        return "the letter B";
+    case '9':
+        return "the letter G";
+    default:
+        return NULL;
+    }
+}
+
 static enum hm_status explain_character(uint8_t c, size_t at, struct hm_buf *error)
 {
-    const char *intended = c == '0'   ? "the letter O"
-                           : c == '1' ? "the letter I or L"
-                           : c == '8' ? "the letter B"
-                           : c == '9' ? "the letter G"
-                                      : NULL;
+    const char *intended = similar_letter(c);
     hm_buf_printf(error, "invalid join token: character %zu ", PREFIX_CHARS + at + 1);
     if (c > ' ' && c < 0x7f) {
         hm_buf_printf(error, "is '%c'", c);
