@@ -158,7 +158,9 @@ static bool is_one_family(const struct hm_failure_decision_inquiry *inquiry, boo
         if (!vote->has_family || (is_known && first && !hm_id_equal(first, &vote->family))) {
             return false;
         }
-        first = is_known ? &vote->family : first;
+        if (is_known) {
+            first = &vote->family;
+        }
         is_any = true;
     }
     return is_any;
@@ -350,13 +352,17 @@ static bool is_gone(struct hm_failure_decision *decision,
     size_t requested = 0; /* observers that were asked, and are still members */
     HM_EACH(inquiry->votes, inquiry->vote_count, vote) {
         struct hm_peer known;
-        requested += decision->config.member(decision->config.context, &vote->peer.id, &known);
+        if (decision->config.member(decision->config.context, &vote->peer.id, &known)) {
+            requested++;
+        }
         if (vote->response == SILENT || !counts_as_observer(decision, &vote->peer.id) ||
             (vote->response == QUERIED && is_suspected(decision, &vote->peer.id))) {
             continue;
         }
         d++;
-        gone += vote->response == GONE;
+        if (vote->response == GONE) {
+            gone++;
+        }
     }
     /* Where many were asked and few answer, those few must still be more than two. */
     size_t least = requested < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
@@ -680,7 +686,9 @@ static bool awaits_more(const struct hm_failure_decision *decision)
     bool maybe_more = false;
     for (size_t i = 0; i < decision->count && unreported < decision->config.gone_max; i++) {
         const struct hm_failure_decision_inquiry *inquiry = &decision->inquiries[i];
-        unreported += inquiry->decided && !inquiry->reported_until;
+        if (inquiry->decided && !inquiry->reported_until) {
+            unreported++;
+        }
         more = more || is_between_watermarks(inquiry);
         maybe_more = maybe_more || is_new_suspicion(inquiry);
     }
@@ -723,9 +731,12 @@ static hm_ms removal_due(const struct hm_failure_decision *decision)
         decision->reported_at ? decision->reported_at + BATCH_INTERVAL_MS : 0;
     hm_ms at = HM_NEVER;
     if (decision->decided_at != HM_NEVER) {
-        hm_ms wait_ms = may_be_isolated(decision) ? UNSETTLED_MS
-                        : awaits_more(decision)   ? BATCH_WAIT_MS
-                                                  : 0;
+        hm_ms wait_ms = 0;
+        if (may_be_isolated(decision)) {
+            wait_ms = UNSETTLED_MS;
+        } else if (awaits_more(decision)) {
+            wait_ms = BATCH_WAIT_MS;
+        }
         at = decision->decided_at + wait_ms;
     }
     if (decision->settled_at < at) {
@@ -766,7 +777,9 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
         *since = hm_min(again, *since);
     }
     /* The batch after a full batch is not delayed. */
-    decision->reported_at = count && count < max_count ? now : decision->reported_at;
+    if (count && count < max_count) {
+        decision->reported_at = now;
+    }
     assert_inquiry_invariants(decision, now);
     return count;
 }

@@ -480,7 +480,9 @@ void hm_feed_note_peer_position(struct hm_feed *feed, hm_ms now, const struct hm
     if (!link && !hm_feed_is_ahead(cursor, feed->cursor)) {
         return;
     }
-    link = link ? link : hm_feed_link_for(feed, from);
+    if (!link) {
+        link = hm_feed_link_for(feed, from);
+    }
     raise_link_position(link, cursor);
     if (feed->started && is_too_far_behind(feed, cursor)) {
         return;
@@ -598,7 +600,9 @@ static bool buffer_out_of_order_event(struct hm_feed *feed, const struct hm_even
     if (!is_accepted(feed, event)) {
         return true;
     }
-    feed->early_count += early->bytes.data == NULL;
+    if (early->bytes.data == NULL) {
+        feed->early_count++;
+    }
     free_held(early);
     *early = (struct hm_feed_buffered_event){cursor.epoch, cursor.position,
                                              hm_bytes_copy(encode_event(feed, event))};

@@ -61,8 +61,12 @@ void hm_feed_check_links(const struct hm_feed *feed)
     unsigned announcer_count = 0;
     HM_EACH(feed->links, feed->count, link) {
         HM_ASSERT(!link->first || link->peer_mode == HM_FEED_PUSHES);
-        first += link->first;
-        announcer_count += link->peer_mode == HM_FEED_ANNOUNCES;
+        if (link->first) {
+            first++;
+        }
+        if (link->peer_mode == HM_FEED_ANNOUNCES) {
+            announcer_count++;
+        }
     }
     HM_ASSERT(first <= 1 && announcer_count <= 1);
     HM_ASSERT(!feed->links[feed->count].first);

@@ -13,7 +13,9 @@ static uint32_t count_recent(struct hm_join_batch *batch, hm_ms now)
     for (; batch->count && now >= batch->since + HALF_LIFE_MS; batch->since += HALF_LIFE_MS) {
         batch->count /= 2;
     }
-    batch->since = batch->count ? batch->since : now;
+    if (batch->count == 0) {
+        batch->since = now;
+    }
     return batch->count;
 }
 

@@ -151,7 +151,9 @@ static bool insert_on_ring(struct hm_partial_view *slice, uint32_t number,
         return false;
     }
     uint8_t peer_index = keep_peer(slice, peer);
-    side->known = side->known < HM_RINGS_DEPTH ? (uint8_t)(side->known + 1) : side->known;
+    if (side->known < HM_RINGS_DEPTH) {
+        side->known++;
+    }
     for (uint8_t i = (uint8_t)(side->known - 1); i > at; i--) {
         side->peers[i] = side->peers[i - 1];
     }
@@ -260,7 +262,9 @@ bool hm_partial_view_leave(struct hm_partial_view *slice, hm_ms now, const struc
     }
     size_t gone = find_member(slice, id);
     bool changed = false;
-    slice->other_member_count -= slice->other_member_count > 0;
+    if (slice->other_member_count > 0) {
+        slice->other_member_count--;
+    }
     for (uint32_t number = 0; gone < slice->count && number < side_count(slice); number++) {
         struct hm_partial_view_side *side = &slice->sides[number];
         for (uint8_t i = 0; i < side->known; i++) {

@@ -151,7 +151,9 @@ void hm_rings_add(struct hm_rings *rings, uint32_t member)
     for (uint32_t ring = 0; ring < rings->config.rings; ring++) {
         add_to_ring(rings, ring, member);
     }
-    rings->count += rings->config.rings > 0;
+    if (rings->config.rings > 0) {
+        rings->count++;
+    }
 }
 
 static void remove_from_rings(struct hm_rings *rings, uint32_t number, uint32_t member)
@@ -177,7 +179,9 @@ void hm_rings_remove(struct hm_rings *rings, uint32_t member)
     for (uint32_t ring = 0; ring < rings->config.rings; ring++) {
         remove_from_rings(rings, ring, member);
     }
-    rings->count -= rings->config.rings > 0;
+    if (rings->config.rings > 0) {
+        rings->count--;
+    }
 }
 
 /* ---- traversal ---- */
@@ -198,7 +202,10 @@ static uint32_t step_forward(const struct hm_rings_ring *ring, struct ring_posit
 static uint32_t step_back(const struct hm_rings_ring *ring, struct ring_position *ring_position)
 {
     if (ring_position->at == 0) {
-        ring_position->block = (ring_position->block ? ring_position->block : ring->count) - 1;
+        if (ring_position->block == 0) {
+            ring_position->block = ring->count;
+        }
+        ring_position->block--;
         ring_position->at = ring->blocks[ring_position->block].count;
     }
     return ring->blocks[ring_position->block].members[--ring_position->at];

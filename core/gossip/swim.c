@@ -122,10 +122,10 @@ static void report_gone(struct hm_swim *swim, struct hm_swim_member *member)
 /* Schedules the next probe within one interval after a failed probe. */
 static void probe_sooner(hm_ms now, struct hm_swim_member *member)
 {
-    hm_ms due_at = now + HM_SWIM_INTERVAL_MS;
     /* For a temporary member, `regular_at` is the expiry. */
-    bool later = member->regular_at > due_at && !member->temporary;
-    member->regular_at = later ? due_at : member->regular_at;
+    if (!member->temporary) {
+        member->regular_at = hm_min(member->regular_at, now + HM_SWIM_INTERVAL_MS);
+    }
 }
 
 static void suspect_member(struct hm_swim *swim, hm_ms now, struct hm_swim_member *member)
@@ -326,7 +326,9 @@ static void probe_answered(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
 {
     bool regular = member->probe.regular;
     bool requested = member->requested;
-    swim->health -= swim->health > 0;
+    if (swim->health > 0) {
+        swim->health--;
+    }
     if (member->state == HM_SWIM_STATE_STOPPING && now >= member->since + STOP_MAX_MS) {
         member->state = HM_SWIM_STATE_ALIVE;
         hm_swim_notify(swim, HM_SWIM_ALIVE, member);
@@ -769,7 +771,9 @@ void hm_swim_refused(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
         return;
     }
     if (member->state == HM_SWIM_STATE_STOPPING) {
-        member->host_up_at = member->refusable ? now : member->host_up_at;
+        if (member->refusable) {
+            member->host_up_at = now;
+        }
         member->refusable = false;
         return;
     }
@@ -786,11 +790,12 @@ void hm_swim_inquire(struct hm_swim *swim, hm_ms now, const struct hm_suspect *s
 {
     struct hm_swim_member *member = hm_swim_find(swim, &suspicion->target);
     uint32_t by = (uint32_t)hm_hash_id(0, &suspicion->by);
-    bool known = false;
     if (hm_id_equal(&suspicion->target, &swim->config.self.id)) {
         return;
     }
-    member = member ? member : hm_swim_add_temporary(swim, now, suspicion);
+    if (!member) {
+        member = hm_swim_add_temporary(swim, now, suspicion);
+    }
     if (!member) {
         return;
     }
@@ -803,9 +808,7 @@ void hm_swim_inquire(struct hm_swim *swim, hm_ms now, const struct hm_suspect *s
         return;
     }
     hm_ms due = hm_swim_state_due(member);
-    for (uint8_t i = 0; i < member->confirmed; i++) {
-        known = known || member->confirmers[i] == by;
-    }
+    bool known = HM_FIND(member->confirmers, member->confirmed, confirmer, *confirmer == by);
     if (suspicion->incarnation != 0 && suspicion->incarnation < member->incarnation) {
         /* A refuted suspicion is not a confirmation, but the member is still probed. Incarnation
          * 0 comes from an observer that never reached the member, and does count. */
@@ -819,7 +822,9 @@ void hm_swim_inquire(struct hm_swim *swim, hm_ms now, const struct hm_suspect *s
      * stall. */
     hm_ms earliest = hm_min(due, now);
     due = hm_swim_state_due(member);
-    member->since += due < earliest ? earliest - due : 0;
+    if (due < earliest) {
+        member->since += earliest - due;
+    }
     if (member->state == HM_SWIM_STATE_SUSPECT && !member->requested) {
         /* Confirm the probe, because the control plane suspects unresponsive observers. */
         hm_swim_notify(swim, HM_SWIM_PROBE_FAILED, member);

@@ -93,9 +93,9 @@ void hm_swim_watch(struct hm_swim *swim, hm_ms now, const struct hm_peer *subjec
         members[retained_count].inherited = old && !old->temporary ? old->inherited : lost;
         if (members[retained_count].temporary) { /* schedule its first regular probe */
             members[retained_count].regular_at = first_probe_time(swim, now);
-            members[retained_count].since = members[retained_count].state == HM_SWIM_STATE_ALIVE
-                                                ? now
-                                                : members[retained_count].since;
+            if (members[retained_count].state == HM_SWIM_STATE_ALIVE) {
+                members[retained_count].since = now;
+            }
         }
         members[retained_count].temporary = false;
         members[retained_count++].peer = subjects[i];
