@@ -105,14 +105,22 @@ enum hm_status hm_control_send(struct hm_control_client *client, const struct hm
     return status;
 }
 
+static hm_ms time_until(hm_ms deadline)
+{
+    if (deadline == HM_NEVER) {
+        return HM_NEVER;
+    }
+    hm_ms now = hm_now_ms();
+    return deadline > now ? deadline - now : 0;
+}
+
 /* Reads exactly `size` bytes before the deadline. */
 static enum hm_status read_all(int fd, uint8_t *into, size_t size, hm_ms deadline)
 {
     while (size > 0) {
-        hm_ms now = hm_now_ms();
-        hm_ms left = deadline == HM_NEVER ? HM_NEVER : deadline > now ? deadline - now : 0;
+        hm_ms left = time_until(deadline);
         struct pollfd wait = {.fd = fd, .events = POLLIN};
-        int ready = poll(&wait, 1, left == HM_NEVER ? -1 : left < 60000 ? (int)left : 60000);
+        int ready = poll(&wait, 1, left == HM_NEVER ? -1 : (int)hm_min(left, 60000u));
         if (ready == 0 && left <= 60000) {
             return HM_TIMEOUT;
         }
@@ -170,9 +178,7 @@ static enum hm_status exchange_messages(struct hm_control_client *client,
     enum hm_status status = hm_control_send(client, &numbered);
     /* Skip late responses to earlier requests that timed out. */
     for (bool is_late = true; status == HM_OK && is_late;) {
-        hm_ms now = hm_now_ms();
-        hm_ms left = deadline == HM_NEVER ? HM_NEVER : deadline > now ? deadline - now : 0;
-        status = hm_control_receive(client, left, arena, answer);
+        status = hm_control_receive(client, time_until(deadline), arena, answer);
         is_late =
             status == HM_OK && answer->kind != HM_MSG_NONE && answer->answer.call < client->calls;
     }

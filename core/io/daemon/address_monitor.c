@@ -88,6 +88,14 @@ struct network_snapshot {
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
 };
 
+static struct hm_addr previous_address(const struct hm_address_monitor *monitor)
+{
+    if (!monitor->daemon) {
+        return monitor->last;
+    }
+    return monitor->own.kind <= HM_ADDRESS_SOURCE_SPARE ? (struct hm_addr){0} : monitor->own.addr;
+}
+
 static void gather_interfaces(const struct hm_address_monitor *monitor, bool is_assigned,
                               struct network_snapshot *out)
 {
@@ -100,9 +108,7 @@ static void gather_interfaces(const struct hm_address_monitor *monitor, bool is_
         .joins = config->join_count > 0,
         .on_loopback = hm_join_routes_on_loopback(config->join, config->join_count),
         .peers = out->peers,
-        .last = !monitor->daemon                               ? monitor->last
-                : monitor->own.kind <= HM_ADDRESS_SOURCE_SPARE ? (struct hm_addr){0}
-                                                               : monitor->own.addr,
+        .last = previous_address(monitor),
         .may_change_family = monitor->daemon && is_assigned && !has_other_members(monitor),
         .links = out->links,
     };
@@ -221,7 +227,9 @@ static enum hm_status start_daemon(struct hm_address_monitor *monitor,
     if (status != HM_OK) {
         return status;
     }
-    node.addr.port = node.addr.port ? node.addr.port : daemon.sockets.addr.port;
+    if (node.addr.port == 0) {
+        node.addr.port = daemon.sockets.addr.port;
+    }
     hm_standby_free(monitor->standby);
     monitor->standby = NULL;
     daemon.control_fd = copy_of(monitor->control_fd);
@@ -284,10 +292,15 @@ static void schedule_check(struct hm_address_monitor *monitor)
     bool awaits_route =
         monitor->own.kind <= HM_ADDRESS_SOURCE_OTHER || is_abandoned_address_back(monitor);
     bool uses_long_interval = !monitor->watch || (found && awaits_route);
-    hm_timer_set(monitor->check_timer, *monitor->why              ? POLL_INTERVAL_MS
-                                       : found && !monitor->ready ? JOINING_MS
-                                       : uses_long_interval       ? SLOW_POLL_MS
-                                                                  : HM_NEVER);
+    hm_ms delay_ms = HM_NEVER;
+    if (*monitor->why) {
+        delay_ms = POLL_INTERVAL_MS;
+    } else if (found && !monitor->ready) {
+        delay_ms = JOINING_MS;
+    } else if (uses_long_interval) {
+        delay_ms = SLOW_POLL_MS;
+    }
+    hm_timer_set(monitor->check_timer, delay_ms);
 }
 
 /* Chooses the first address, and starts a daemon there. */

@@ -171,7 +171,8 @@ static void drain_actions(struct hm_daemon *daemon)
         hm_ms now = now_of(daemon);
         daemon->armed = at;
         /* Never 0: libuv would run the timer again and again, without polling in between. */
-        hm_timer_set(daemon->timer, at == HM_NEVER ? HM_NEVER : at > now ? at - now : 1);
+        hm_ms delay_ms = at > now ? at - now : 1;
+        hm_timer_set(daemon->timer, at == HM_NEVER ? HM_NEVER : delay_ms);
     }
 }
 

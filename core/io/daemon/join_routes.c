@@ -70,7 +70,9 @@ static void try_targets(struct hm_join_routes *routes)
     bool several = false;
     for (size_t i = 0; i < count; i++) {
         if (!peers[i].own && !hm_addr_is_none(&peers[i].source)) {
-            first = first ? first : &peers[i].source;
+            if (!first) {
+                first = &peers[i].source;
+            }
             several = several || !hm_addr_same_ip(first, &peers[i].source);
         }
     }

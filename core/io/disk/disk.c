@@ -489,7 +489,9 @@ static void on_wake(uv_async_t *wake)
         if (batch == NULL) {
             return;
         }
-        disk->failures_logged += batch->status != HM_OK;
+        if (batch->status != HM_OK) {
+            disk->failures_logged++;
+        }
         note_time(disk, batch->sync_ns);
         disk->done(disk->context, batch->number, batch->status);
         hm_free(batch);

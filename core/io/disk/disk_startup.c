@@ -93,7 +93,9 @@ static int open_directory(int from, const char *path, int links)
             (void)setfsuid(0);
         }
         int next = hm_disk_open_in(at, name, O_PATH);
-        errno = next < 0 && errno == ENOENT && why_not ? why_not : errno;
+        if (next < 0 && errno == ENOENT && why_not) {
+            errno = why_not;
+        }
         if (next >= 0 && fstat(next, &about) == 0 && !S_ISDIR(about.st_mode)) {
             ssize_t length = readlinkat(next, "", target, sizeof target - 1);
             bool of_root =
@@ -120,9 +122,14 @@ static bool change_owner(int at, const char *name, uid_t from, uid_t uid, gid_t 
 {
     struct stat about;
     HM_AUTO_CLOSE int fd = hm_disk_open_in(at, name, O_PATH);
-    return fd >= 0 && fstat(fd, &about) == 0 &&
-           (about.st_uid != from || (about.st_uid == uid && about.st_gid == gid) ||
-            fchownat(fd, "", uid, gid, AT_EMPTY_PATH) == 0);
+    if (fd < 0 || fstat(fd, &about) != 0) {
+        return false;
+    }
+    bool has_new_owner = about.st_uid == uid && about.st_gid == gid;
+    if (about.st_uid != from || has_new_owner) {
+        return true;
+    }
+    return fchownat(fd, "", uid, gid, AT_EMPTY_PATH) == 0;
 }
 
 /* Returns true if the format file is from a release 0.x, and false if it is newer or corrupt. */
@@ -204,7 +211,9 @@ static int open_lock(int at)
     int fd = openat(at, HM_DISK_LOCK_FILE, O_RDWR | O_CREAT | flags, 0600);
     if (fd < 0 && errno == EROFS) {
         fd = openat(at, HM_DISK_LOCK_FILE, O_RDONLY | flags);
-        errno = fd < 0 && errno == ENOENT ? EROFS : errno;
+        if (fd < 0 && errno == ENOENT) {
+            errno = EROFS;
+        }
     }
     if (fd < 0 && (errno == EROFS || errno == ENOSPC || errno == EDQUOT)) {
         fd = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -275,9 +284,13 @@ static bool read_file(int at, const char *name, uint8_t *into, size_t size)
         if (got < 0 && errno == EINTR) {
             continue;
         }
-        errno = got == 0 ? EIO : errno; /* the file is shorter than when it was listed */
+        if (got == 0) {
+            errno = EIO; /* the file is shorter than when it was listed */
+        }
         ok = got > 0;
-        done += ok ? (size_t)got : 0;
+        if (ok) {
+            done += (size_t)got;
+        }
     }
     hm_close(fd);
     return ok;
@@ -356,7 +369,9 @@ static enum hm_status load_file(DIR *listing, const char *directory, size_t size
 {
     file->content.size = size;
     if (strncmp(file->name, "journal-", 8) == 0) {
-        *source = *source ? *source : open_source(dirfd(listing), directory);
+        if (!*source) {
+            *source = open_source(dirfd(listing), directory);
+        }
         file->source = &(*source)->interface;
         return HM_OK;
     }

@@ -67,10 +67,16 @@ static enum hm_status explain_error(struct hm_buf *error, enum key_file_action a
     } else if (why == ENOENT) {
         hm_buf_append_text(error, "; create its directory first");
     }
-    return why == ENOENT   ? HM_NOT_FOUND
-           : why == EEXIST ? HM_EXISTS
-           : why == EACCES ? HM_DENIED
-                           : HM_IO;
+    switch (why) {
+    case ENOENT:
+        return HM_NOT_FOUND;
+    case EEXIST:
+        return HM_EXISTS;
+    case EACCES:
+        return HM_DENIED;
+    default:
+        return HM_IO;
+    }
 }
 
 /* Reads a file that only this user can read. The caller wipes `text`. */

@@ -31,6 +31,18 @@ static enum hm_status parse_token(struct hm_bytes text, const struct hm_roots *r
     return HM_OK;
 }
 
+static enum hm_status status_of_error(int error)
+{
+    switch (error) {
+    case ENOENT:
+        return HM_NOT_FOUND;
+    case EACCES:
+        return HM_DENIED;
+    default:
+        return HM_IO;
+    }
+}
+
 enum hm_status hm_token_file_read(const char *path, const struct hm_roots *roots,
                                   struct hm_token *out, struct hm_buf *error)
 {
@@ -44,7 +56,7 @@ enum hm_status hm_token_file_read(const char *path, const struct hm_roots *roots
     const char *file = hm_buf_text(&redacted_path);
     HM_AUTO_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0 || fstat(fd, &about) != 0 || (size = read(fd, text, sizeof text)) < 0) {
-        status = errno == ENOENT ? HM_NOT_FOUND : errno == EACCES ? HM_DENIED : HM_IO;
+        status = status_of_error(errno);
         hm_buf_append_text(&why, strerror(errno));
     } else if (about.st_mode & S_IRWXO) {
         status = HM_DENIED;

@@ -228,9 +228,12 @@ struct hm_module_runner *hm_module_runner_new(struct hm_module_ctx *ctx, size_t 
 enum hm_status hm_module_runner_run(struct hm_module_runner *runner,
                                     const struct hm_module_command *command)
 {
-    enum hm_status status = command->input.size > HM_MODULE_INPUT_BYTES_MAX ? HM_TOO_LARGE
-                            : runner->waiting == runner->waiting_max        ? HM_FULL
-                                                                            : HM_OK;
+    enum hm_status status = HM_OK;
+    if (command->input.size > HM_MODULE_INPUT_BYTES_MAX) {
+        status = HM_TOO_LARGE;
+    } else if (runner->waiting == runner->waiting_max) {
+        status = HM_FULL;
+    }
     for (size_t i = 0; i < runner->running_max && runner->running == runner->running_max; i++) {
         if (hm_module_now(runner->ctx) >= runner->slots[i].since + HANG_TIMEOUT_MS) {
             kill_command(&runner->slots[i]);

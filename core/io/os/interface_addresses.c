@@ -25,7 +25,9 @@ bool hm_route_source(const struct hm_addr *to, struct hm_addr *out)
 {
     struct sockaddr_storage name;
     struct hm_addr target = *to;
-    target.port = target.port ? target.port : PORT_DISCARD;
+    if (target.port == 0) {
+        target.port = PORT_DISCARD;
+    }
     socklen_t size = hm_socket_address(&target, 0, &name);
     int fd = size ? socket(name.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
     if (fd < 0) {

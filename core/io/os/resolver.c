@@ -73,7 +73,9 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
         struct hm_addr source;
         struct hm_addr addr = hm_socket_addr(at->ai_addr);
         if (hm_route_is_own_hostname(lookup->host, &addr)) {
-            addr = hm_addr_is_loopback(&resolver->self) ? addr : resolver->self;
+            if (!hm_addr_is_loopback(&resolver->self)) {
+                addr = resolver->self;
+            }
         } else if (!hm_route_source(&addr, &source)) {
             continue; /* no route, for example in an unconfigured address family */
         }
@@ -84,8 +86,9 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
         }
     }
     uv_freeaddrinfo(found);
-    resolver->found += is_found;
-    if (!is_found && !resolver->freed) {
+    if (is_found) {
+        resolver->found++;
+    } else if (!resolver->freed) {
         resolver->events.failed(resolver->events.context, lookup->host,
                                 uv_strerror(status ? status : UV_EAI_NODATA));
     }
@@ -153,8 +156,10 @@ void hm_resolver_start(struct hm_resolver *resolver)
             resolver->found++;
         } else if (lookup->host[0] != 0) {
             lookup->request.data = lookup;
-            resolver->pending += uv_getaddrinfo(resolver->loop, &lookup->request, on_resolved,
-                                                lookup->host, NULL, &hints) == 0;
+            if (uv_getaddrinfo(resolver->loop, &lookup->request, on_resolved, lookup->host, NULL,
+                               &hints) == 0) {
+                resolver->pending++;
+            }
         }
     }
 }

@@ -120,8 +120,11 @@ static void handle_request(struct hm_transport *transport, const struct hm_addr 
     hm_ms now = hm_transport_now(transport);
     enum hm_status status = hm_enroll_read(enrollment->key_hash, frame, &query, &body);
     if (status != HM_OK || transport->events.enroll == NULL) {
-        transport->counters.unsealed += status == HM_UNSEALED;
-        transport->counters.malformed += status != HM_UNSEALED;
+        if (status == HM_UNSEALED) {
+            transport->counters.unsealed++;
+        } else {
+            transport->counters.malformed++;
+        }
         return;
     }
     struct hm_enroll_slot *slot = find_enroll_slot(enrollment, &query);

@@ -126,7 +126,9 @@ static struct hm_peer_route *find_or_add_route(struct hm_transport *transport,
         if (hm_addr_equal(&route->addr, &to->addr)) {
             return route;
         }
-        idlest = idlest && idlest->used_at <= route->used_at ? idlest : route;
+        if (!idlest || route->used_at < idlest->used_at) {
+            idlest = route;
+        }
     }
     if (count >= ID_ROUTES_MAX) {
         route = idlest;

@@ -85,7 +85,9 @@ static void enter_group(struct hm_in_link *link, enum hm_in_group group)
     link->group = group;
     TAILQ_INSERT_TAIL(&transport->in[group].queue, link, in_group);
     transport->in[group].count++;
-    transport->counters.streams_in += group != HM_IN_UNPROVED;
+    if (group != HM_IN_UNPROVED) {
+        transport->counters.streams_in++;
+    }
 }
 
 static void leave_group(struct hm_in_link *link)
@@ -94,7 +96,9 @@ static void leave_group(struct hm_in_link *link)
     HM_ASSERT(transport->in[link->group].count > 0);
     TAILQ_REMOVE(&transport->in[link->group].queue, link, in_group);
     transport->in[link->group].count--;
-    transport->counters.streams_in -= link->group != HM_IN_UNPROVED;
+    if (link->group != HM_IN_UNPROVED) {
+        transport->counters.streams_in--;
+    }
 }
 
 /* Makes the link the last link of a group, which may be the link's current group. */
@@ -128,8 +132,11 @@ static bool answer_preamble(struct hm_in_link *link, const struct hm_key *key)
     uint64_t cluster;
     enum hm_status status = hm_preamble_read(key, link->input.data, &cluster);
     if (status != HM_OK) {
-        transport->counters.unsealed += status == HM_UNSEALED;
-        transport->counters.malformed += status == HM_BAD_BYTES;
+        if (status == HM_UNSEALED) {
+            transport->counters.unsealed++;
+        } else if (status == HM_BAD_BYTES) {
+            transport->counters.malformed++;
+        }
         return false;
     }
     randombytes_buf(random, sizeof random);
@@ -226,7 +233,9 @@ static bool make_room_for_frame(struct hm_in_link *link)
         HM_EACH(transport->in, HM_IN_GROUPS, links) {
             for (struct hm_in_link *other = TAILQ_FIRST(&links->queue); other;
                  other = TAILQ_NEXT(other, in_group)) {
-                slowest = other->counted_bytes && is_slower(other, slowest) ? other : slowest;
+                if (other->counted_bytes && is_slower(other, slowest)) {
+                    slowest = other;
+                }
             }
         }
         transport->counters.turned_away++;
@@ -500,9 +509,12 @@ static void limit_unauthenticated_links(struct hm_transport *transport, const st
             host_count++;
         }
     }
-    struct hm_in_link *victim = host_count >= limits->unproved_per_host_max ? of_host
-                                : count >= limits->unproved_max             ? of_all
-                                                                            : NULL;
+    struct hm_in_link *victim = NULL;
+    if (host_count >= limits->unproved_per_host_max) {
+        victim = of_host;
+    } else if (count >= limits->unproved_max) {
+        victim = of_all;
+    }
     if (victim) {
         transport->counters.turned_away++;
         close_link(victim);

@@ -115,13 +115,18 @@ static void set_timer(struct hm_out_link *link)
 {
     hm_ms at = deadline_of(link);
     hm_ms now = hm_transport_now(link->transport);
-    hm_timer_set(link->timer, at == HM_NEVER ? HM_NEVER : at > now ? at - now : 0);
+    hm_ms delay_ms = at > now ? at - now : 0;
+    hm_timer_set(link->timer, at == HM_NEVER ? HM_NEVER : delay_ms);
 }
 
 static void set_stage(struct hm_out_link *link, enum out_stage stage)
 {
-    link->transport->counters.streams_out -= link->stage != OUT_CLOSED;
-    link->transport->counters.streams_out += stage != OUT_CLOSED;
+    if (link->stage != OUT_CLOSED) {
+        link->transport->counters.streams_out--;
+    }
+    if (stage != OUT_CLOSED) {
+        link->transport->counters.streams_out++;
+    }
     link->stage = stage;
     link->began = hm_transport_now(link->transport);
     set_timer(link);
@@ -162,8 +167,7 @@ static void close_stream(struct hm_out_link *link, enum hm_status why)
         link->failing_since = now;
     } else if (now >= link->failing_since + (hm_ms)RESTART_TRIES * limits->backoff_min_ms) {
         link->backoff *= 2;
-        link->backoff =
-            link->backoff < limits->backoff_max_ms ? link->backoff : limits->backoff_max_ms;
+        link->backoff = hm_min(link->backoff, limits->backoff_max_ms);
     }
     link->hold_at = now + link->backoff;
     link->retry_at = silent && link->backoff ? now + limits->backoff_min_ms : link->hold_at;
@@ -248,8 +252,11 @@ static void seal_ahead(struct hm_out_link *link)
         /* Members and keys may have changed since the greeting. */
         enum hm_status verdict = is_lost ? HM_DENIED : authorize_receiver(link, payload);
         if (verdict != HM_OK) {
-            link->transport->counters.misdirected += verdict == HM_DENIED;
-            link->transport->counters.forged += verdict == HM_UNSEALED;
+            if (verdict == HM_DENIED) {
+                link->transport->counters.misdirected++;
+            } else if (verdict == HM_UNSEALED) {
+                link->transport->counters.forged++;
+            }
             continue;
         }
         size_t before = link->wire.size;
@@ -429,7 +436,9 @@ static void on_readable(struct hm_out_link *link)
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
         return;
     }
-    link->transport->counters.malformed += got > 0;
+    if (got > 0) {
+        link->transport->counters.malformed++;
+    }
     close_stream(link, got < 0 ? status_of_error(errno) : HM_IO);
 }
 
@@ -600,8 +609,10 @@ static void limit_queues(struct hm_transport *transport)
         for (size_t i = 0; i < transport->out_count; i++) {
             size_t size = transport->out[i]->queue.size + transport->out[i]->wire.size;
             total += size;
-            longest = size > longest_size ? transport->out[i] : longest;
-            longest_size = hm_max(size, longest_size);
+            if (size > longest_size) {
+                longest = transport->out[i];
+                longest_size = size;
+            }
         }
         if (total <= QUEUES_BYTES_MAX) {
             return;

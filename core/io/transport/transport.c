@@ -58,7 +58,8 @@ static void reschedule_timer(struct hm_transport *transport)
     next = hm_min(check, next);
     hm_ms now = hm_transport_now(transport);
     transport->timing_changed = false;
-    hm_timer_set(transport->timer, next == HM_NEVER ? HM_NEVER : next > now ? next - now : 0);
+    hm_ms delay_ms = next > now ? next - now : 0;
+    hm_timer_set(transport->timer, next == HM_NEVER ? HM_NEVER : delay_ms);
 }
 
 void hm_transport_flush(struct hm_transport *transport)
@@ -114,7 +115,7 @@ static void on_due(void *user)
 /* The smaller value, but at least 1. */
 static size_t cap_limit(size_t value, size_t max_value)
 {
-    return value < max_value ? value : max_value ? max_value : 1;
+    return max_value == 0 ? 1 : hm_min(value, max_value);
 }
 
 static void set_limits(struct hm_transport_limits *limits)
