@@ -204,10 +204,11 @@ static enum hm_status request_change(struct hivemind_participant *participant,
     struct embed_call *call = NULL;
     struct hm_peer peer = {0};
     memcpy(&peer.id, &id, sizeof peer.id);
-    if (participant->log_end &&
-        (hm_id_is_none(&peer.id) ||
-         (kind == EMBED_CHANGE_ADD &&
-          (!address || !hm_addr_parse(address, 0, &peer.addr) || peer.addr.port == 0)))) {
+    bool is_valid = !hm_id_is_none(&peer.id);
+    if (is_valid && kind == EMBED_CHANGE_ADD) {
+        is_valid = address && hm_addr_parse(address, 0, &peer.addr) && peer.addr.port != 0;
+    }
+    if (participant->log_end && !is_valid) {
         return embed_fail(participant->server, HM_BAD_ARGUMENT,
                           "a member requires a nonzero ID and an address of the form IP:PORT");
     }
@@ -514,7 +515,9 @@ void embed_handle_reply(struct hivemind_participant *participant, const struct h
     bool refusal = answer->kind == HM_MSG_participant_refusal;
     uint64_t id = refusal ? answer->participant_refusal.call : answer->submitted.call;
     struct hm_call *found = hm_calls_find(&participant->submits, id);
-    found = found ? found : hm_calls_find(&participant->other_calls, id);
+    if (!found) {
+        found = hm_calls_find(&participant->other_calls, id);
+    }
     if (!found || !hm_id_equal(&found->peer.id, &from->id)) {
         return; /* the call has ended, or was sent to another participant since */
     }

@@ -80,7 +80,10 @@ static hm_ms next_step_delay(struct hivemind_server *server)
     int of_loop = uv_backend_timeout(&server->loop);
     hm_ms now = embed_now(server);
     hm_ms deadline = find_deadline(server);
-    hm_ms left = deadline == HM_NEVER ? HM_NEVER : deadline > now ? deadline - now : 0;
+    hm_ms left = HM_NEVER;
+    if (deadline != HM_NEVER) {
+        left = deadline > now ? deadline - now : 0;
+    }
     if (server->woken) {
         return 0;
     }
@@ -98,7 +101,7 @@ int hivemind_timeout_ms(const struct hivemind_server *server)
         uv_update_time(&own->loop);
     }
     hm_ms left = next_step_delay(own);
-    return left == HM_NEVER ? -1 : left > INT32_MAX ? INT32_MAX : (int)left;
+    return left == HM_NEVER ? -1 : (int)hm_min(left, (hm_ms)INT32_MAX);
 }
 
 int hivemind_fd(const struct hivemind_server *server)

@@ -55,9 +55,14 @@ void embed_answer(struct hivemind_participant *participant, uint64_t token, enum
 
 static uint64_t call_of(const struct hm_message *request)
 {
-    return request->kind == HM_MSG_submit             ? request->submit.call
-           : request->kind == HM_MSG_participant_read ? request->participant_read.call
-                                                      : request->participant_change.call;
+    switch (request->kind) {
+    case HM_MSG_submit:
+        return request->submit.call;
+    case HM_MSG_participant_read:
+        return request->participant_read.call;
+    default:
+        return request->participant_change.call;
+    }
 }
 
 static enum hm_status propose_request(struct hivemind_participant *participant,
@@ -171,6 +176,20 @@ static enum hm_status try_change(struct hivemind_participant *participant,
     }
 }
 
+static const char *change_error_text(enum hm_status status)
+{
+    switch (status) {
+    case HM_BAD_ARGUMENT:
+        return "the last voting member cannot be removed";
+    case HM_FULL:
+        return "the log has reached its member limit";
+    case HM_NOT_FOUND:
+        return "this server is not a voting member of the log";
+    default:
+        return "";
+    }
+}
+
 /* Starts the oldest change. Returns false if it must be retried later. */
 static bool begin_change(struct hivemind_participant *participant)
 {
@@ -187,11 +206,7 @@ static bool begin_change(struct hivemind_participant *participant)
     } else if (status == HM_EXISTS || (status == HM_NOT_FOUND && removes)) {
         pop_change(participant, HM_OK, "no change was needed");
     } else {
-        pop_change(participant, status,
-                   status == HM_BAD_ARGUMENT ? "the last voting member cannot be removed"
-                   : status == HM_FULL       ? "the log has reached its member limit"
-                   : status == HM_NOT_FOUND  ? "this server is not a voting member of the log"
-                                             : "");
+        pop_change(participant, status, change_error_text(status));
     }
     return true;
 }

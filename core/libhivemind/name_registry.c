@@ -198,7 +198,9 @@ static enum hm_status submit_request(struct hivemind_names *names, const struct 
 {
     HM_LOCAL(hm_buf, body);
     enum hm_status status = check_text(names, "the name", name);
-    status = status == HM_OK ? check_text(names, "the owner", owner) : status;
+    if (status == HM_OK) {
+        status = check_text(names, "the owner", owner);
+    }
     if (status != HM_OK) {
         return status;
     }

@@ -121,10 +121,16 @@ static enum hivemind_role role_of(const struct hivemind_participant *participant
     case HM_RAFT_PRECANDIDATE:
         return HIVEMIND_CANDIDATE;
     default:
-        return participant->removed ? HIVEMIND_REMOVED
-               : !self              ? HIVEMIND_UNJOINED
-               : self->voting       ? HIVEMIND_FOLLOWER
-                                    : HIVEMIND_LEARNER;
+        if (participant->removed) {
+            return HIVEMIND_REMOVED;
+        }
+        if (!self) {
+            return HIVEMIND_UNJOINED;
+        }
+        if (self->voting) {
+            return HIVEMIND_FOLLOWER;
+        }
+        return HIVEMIND_LEARNER;
     }
 }
 
@@ -211,7 +217,9 @@ enum hm_status hivemind_snapshot(struct hivemind_participant *participant, const
         status = hm_participant_snapshot(participant->log_end, &participant->last_snapshot);
     }
     if (status != HM_OK) {
-        status = status == HM_BAD_ARGUMENT || status == HM_STALE ? HM_NOT_READY : status;
+        if (status == HM_BAD_ARGUMENT || status == HM_STALE) {
+            status = HM_NOT_READY;
+        }
         return embed_fail(participant->server, status, "cannot take a snapshot of log %s: %s",
                           participant->name.text, hm_status_text(status));
     }
@@ -321,9 +329,11 @@ static enum hm_status check_config(struct hivemind_server *server,
         !config->snapshot ||
         (config->joins && read_snapshot((struct hm_bytes){config->snapshot, config->snapshot_size},
                                         log, &arena, &message));
-    return is_valid ? HM_OK
-                    : embed_fail(server, config->joins ? HM_BAD_BYTES : HM_BAD_ARGUMENT,
-                                 "the snapshot is not valid for joining log %s", config->name);
+    if (is_valid) {
+        return HM_OK;
+    }
+    return embed_fail(server, config->joins ? HM_BAD_BYTES : HM_BAD_ARGUMENT,
+                      "the snapshot is not valid for joining log %s", config->name);
 }
 
 enum hm_status hivemind_open(struct hivemind_server *server,
@@ -451,7 +461,9 @@ enum hm_status embed_begin(struct hivemind_participant *participant)
     enum hm_status status = HM_OK;
     if (!hm_logs_find(logs, participant->log)) {
         status = resume_log(participant);
-        status = status == HM_NOT_FOUND ? start_new_log(participant) : status;
+        if (status == HM_NOT_FOUND) {
+            status = start_new_log(participant);
+        }
     }
     if (status == HM_OK) {
         participant->log_end = hm_logs_find(logs, participant->log);
@@ -518,7 +530,9 @@ enum hm_status hivemind_forget(struct hivemind_participant *participant)
 {
     struct hivemind_server *server = participant->server;
     enum hm_status status = check_outside(participant);
-    status = status == HM_OK ? embed_check_started(participant) : status;
+    if (status == HM_OK) {
+        status = embed_check_started(participant);
+    }
     if (status != HM_OK) {
         return status;
     }

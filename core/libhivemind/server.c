@@ -125,7 +125,9 @@ static bool parse_local_addr(const char *text, struct hm_addr *out)
         free_port[size - 1] = '1';
         free_port[size] = 0;
         bool is_valid = hm_addr_parse(free_port, 0, out);
-        out->port = is_valid ? 0 : out->port;
+        if (is_valid) {
+            out->port = 0;
+        }
         return is_valid;
     }
     return text && hm_addr_parse(text, 0, out) && out->port != 0;
