@@ -208,7 +208,9 @@ static void record_lease_holders(struct lite_lease *lease, const struct hm_keepa
     for (uint32_t i = 0; i < reply->lease_holders_count && count < LITE_HOLDERS_MAX; i++) {
         holders[count] =
             find_target(lease->holders, lease->holder_count, &reply->lease_holders[i].addr);
-        count += !hm_addr_is_none(&holders[count].addr) && holders[count].addr.port != 0;
+        if (!hm_addr_is_none(&holders[count].addr) && holders[count].addr.port != 0) {
+            count++;
+        }
     }
     if (count) {
         memcpy(lease->holders, holders, count * sizeof *holders);
@@ -245,7 +247,13 @@ static enum lite_lease_event handle_lease_granted(struct lite_lease *lease, hm_m
     if (reply->reason.size && note_reason(lease, reply->reason)) {
         return LITE_LIMITED;
     }
-    return !news ? LITE_NOTHING : lease->committed ? LITE_COMMITTED : LITE_LEASED;
+    if (!news) {
+        return LITE_NOTHING;
+    }
+    if (lease->committed) {
+        return LITE_COMMITTED;
+    }
+    return LITE_LEASED;
 }
 
 static enum lite_lease_event handle_refusal(struct lite_lease *lease, hm_ms now,

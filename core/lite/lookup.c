@@ -23,8 +23,11 @@ bool lite_join_name_read(struct lite_join_name *target, const char *text, uint16
         return target->literal.port != 0;
     }
     size_t dot = size > 1 && text[size - 1] == '.';
-    if ((colon && (!isdigit((unsigned char)colon[1]) || *end)) || port < 1 || port > UINT16_MAX ||
-        size >= LITE_HOST_MAX ||
+    bool is_port_numeric = !colon || (isdigit((unsigned char)colon[1]) && *end == '\0');
+    if (!is_port_numeric || port < 1 || port > UINT16_MAX) {
+        return false;
+    }
+    if (size >= LITE_HOST_MAX ||
         !hm_name_is_domain((struct hm_bytes){(const uint8_t *)text, size - dot})) {
         return false;
     }

@@ -96,8 +96,10 @@ static bool read_service(struct lite_options *options, char *text)
             text, LITE_SERVICES_MAX);
         return false;
     }
-    if (!colon || !isdigit((unsigned char)colon[1]) || *end || port < 1 || port > 65535 ||
-        !hm_name_set(&service->name, text, size) || !hm_name_is_service(&service->name)) {
+    bool is_port_numeric = colon && isdigit((unsigned char)colon[1]) && *end == '\0';
+    bool is_port_valid = is_port_numeric && port >= 1 && port <= 65535;
+    if (!is_port_valid || !hm_name_set(&service->name, text, size) ||
+        !hm_name_is_service(&service->name)) {
         lite_print_warning(
             "--service: '%s' is not NAME:PORT. NAME can have at most %d letters, digits, "
             "inner hyphens and underscores; PORT is 1 to 65535",
@@ -118,7 +120,9 @@ static bool read_vhost(struct lite_options *options, char *text)
         return false;
     }
     struct hm_service *service = &options->services[options->config.services_count - 1];
-    size -= size > 0 && text[size - 1] == '.';
+    if (size > 0 && text[size - 1] == '.') {
+        size--;
+    }
     for (size_t i = 0; i < size; i++) {
         text[i] = (char)tolower((unsigned char)text[i]);
     }
