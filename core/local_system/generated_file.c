@@ -130,8 +130,17 @@ enum hm_status hm_file_write(const char *path, struct hm_bytes text,
         return HM_OK;
     }
     hm_buf_printf(error, "cannot write %s: %s", path, strerror(why));
-    return why == EEXIST                                   ? HM_EXISTS
-           : why == ENOSPC || why == EDQUOT                ? HM_NO_SPACE
-           : why == EACCES || why == EPERM || why == EROFS ? HM_DENIED
-                                                           : HM_IO;
+    switch (why) {
+    case EEXIST:
+        return HM_EXISTS;
+    case ENOSPC:
+    case EDQUOT:
+        return HM_NO_SPACE;
+    case EACCES:
+    case EPERM:
+    case EROFS:
+        return HM_DENIED;
+    default:
+        return HM_IO;
+    }
 }

@@ -23,7 +23,8 @@
 
 static bool find_in(const char *directories, const char *name, char path[HM_PROGRAM_PATH_BYTES])
 {
-    for (const char *at = directories; at && *at; at += *at == ':') {
+    const char *at = directories;
+    while (at && *at) {
         size_t size = strcspn(at, ":");
         char candidate[HM_PROGRAM_PATH_BYTES];
         int length = snprintf(candidate, sizeof candidate, "%.*s/%s", (int)size, at, name);
@@ -33,6 +34,9 @@ static bool find_in(const char *directories, const char *name, char path[HM_PROG
             return true;
         }
         at += size;
+        if (*at == ':') {
+            at++;
+        }
     }
     return false;
 }
