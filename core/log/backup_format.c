@@ -251,9 +251,11 @@ enum hm_status hm_backup_open(struct hm_backup_reader *reader)
 static bool is_listed(const struct hm_backup_reader *reader, const struct hm_backup_log *log)
 {
     const struct hm_log_name *listed = &reader->logs[reader->log_count];
-    return log->log == listed->log && hm_name_equal(&log->name, &listed->name) &&
-           log->applied != 0 && log->applied <= NUMBER_MAX && log->term != 0 &&
-           log->term <= NUMBER_MAX && log->bytes != 0 && log->bytes <= HM_WIRE_STORED_BYTES_MAX;
+    bool is_same_log = log->log == listed->log && hm_name_equal(&log->name, &listed->name);
+    bool has_valid_index = log->applied != 0 && log->applied <= NUMBER_MAX;
+    bool has_valid_term = log->term != 0 && log->term <= NUMBER_MAX;
+    bool has_valid_size = log->bytes != 0 && log->bytes <= HM_WIRE_STORED_BYTES_MAX;
+    return is_same_log && has_valid_index && has_valid_term && has_valid_size;
 }
 
 static enum hm_status read_state(struct hm_backup_reader *reader, uint64_t bytes)

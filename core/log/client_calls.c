@@ -28,7 +28,9 @@ struct hm_call *hm_calls_add(struct hm_calls *calls, unsigned kind, uint64_t use
     call->user = user;
     call->retry_at = HM_NEVER;
     call->deadline = deadline;
-    calls->due = calls->count || calls->in_round ? calls->due : HM_NEVER;
+    if (calls->count == 0 && !calls->in_round) {
+        calls->due = HM_NEVER;
+    }
     HM_ENQUEUE(calls->items, calls->first, calls->count) = call;
     note_due(calls, call);
     return call;
@@ -52,7 +54,9 @@ void hm_calls_take(struct hm_calls *calls, struct hm_call *call)
         memmove(slot, slot + 1, (calls->count - at - 1) * sizeof(struct hm_call *));
     }
     calls->count--;
-    calls->first = calls->count ? calls->first : 0;
+    if (calls->count == 0) {
+        calls->first = 0;
+    }
     if (at < calls->cursor) {
         calls->cursor--;
     } else if (at == calls->cursor) {
@@ -136,7 +140,9 @@ void hm_calls_pause(struct hm_calls *calls, hm_ms at)
 
 void hm_calls_resume(struct hm_calls *calls)
 {
-    calls->due = calls->paused ? 0 : calls->due;
+    if (calls->paused) {
+        calls->due = 0;
+    }
 }
 
 hm_ms hm_calls_deadline(const struct hm_calls *calls)

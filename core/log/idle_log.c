@@ -60,7 +60,9 @@ enum hm_status hm_idle_restore(const struct hm_idle_log *idle, struct hm_raft *r
     enum hm_status status = hm_raft_restore(raft, &message);
     if (status == HM_OK && idle->snapshot.size) {
         status = hm_message_decode_only(idle->snapshot, HM_MSG_log_snapshot, &arena, &message);
-        status = status == HM_OK ? hm_raft_restore(raft, &message) : status;
+        if (status == HM_OK) {
+            status = hm_raft_restore(raft, &message);
+        }
     }
     for (size_t i = 0; i < idle->moved_count && status == HM_OK; i++) {
         hm_arena_clear(&arena);

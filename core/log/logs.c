@@ -366,7 +366,9 @@ bool hm_logs_output(struct hm_logs *logs, hm_ms now, struct hm_log_effect *out)
 {
     /* Takes all effects of one log, then of the next, until no log has any. */
     for (size_t idle = 0; idle < logs->count;) {
-        logs->turn = logs->turn < logs->count ? logs->turn : 0;
+        if (logs->turn >= logs->count) {
+            logs->turn = 0;
+        }
         struct hm_participant *participant = logs->items[logs->turn].participant;
         if (!hm_participant_output(participant, out)) {
             logs->turn++;

@@ -165,7 +165,9 @@ uint64_t hm_packed_written(const struct hm_packed *packed, const struct hm_id *s
         for (uint32_t i = 0; i < block->count; i++) {
             next_item(&cursor);
             bool same = cursor.item.seq == seq && hm_id_equal(&cursor.item.session, session);
-            found = same ? cursor.item.index : found;
+            if (same) {
+                found = cursor.item.index;
+            }
         }
     }
     return found;

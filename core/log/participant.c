@@ -461,7 +461,9 @@ static void begin_writing(struct hm_participant *participant, enum snapshot_purp
         return; /* the snapshot is requested again */
     }
     participant->purpose = purpose;
-    participant->applied_bytes = purpose == TO_SERVE ? participant->applied_bytes : 0;
+    if (purpose != TO_SERVE) {
+        participant->applied_bytes = 0;
+    }
     participant->write_at = 0;
     if (machine->snapshot_begin) {
         machine->snapshot_begin(participant->config.context, &writing->state);

@@ -44,7 +44,9 @@ static struct hm_session *add_session(struct hm_sessions *sessions, const struct
     size_t at = find_index(sessions, id);
     HM_ASSERT(sessions->count < HM_SESSIONS_MAX);
     HM_ASSERT(at == sessions->count || !hm_id_equal(&sessions->items[at].id, id));
-    sessions->oldest_ms = sessions->count ? sessions->oldest_ms : UINT64_MAX;
+    if (sessions->count == 0) {
+        sessions->oldest_ms = UINT64_MAX;
+    }
     HM_INSERT(sessions->items, sessions->count, at) = (struct hm_session){.id = *id};
     return &sessions->items[at];
 }
@@ -56,7 +58,9 @@ enum hm_status hm_sessions_note(struct hm_sessions *sessions, const struct hm_id
     if (!session && sessions->count >= HM_SESSIONS_MAX) {
         return HM_FULL;
     }
-    session = session ? session : add_session(sessions, id);
+    if (!session) {
+        session = add_session(sessions, id);
+    }
     use_session(sessions, session, now_ms);
     if (seq > session->last_seq) {
         uint64_t step = seq - session->last_seq;

@@ -776,7 +776,9 @@ static void records_done(struct hm_journal *journal)
     journal->durable = journal->flight_number;
     HM_EACH(journal->logs, journal->log_count, log) {
         log->durable_snapshot_index = log->snapshot_index;
-        log->held_from = log->moved ? log->moving_to : log->held_from;
+        if (log->moved) {
+            log->held_from = log->moving_to;
+        }
         log->moved = false;
     }
     hm_buf_fini(&journal->snapshot);

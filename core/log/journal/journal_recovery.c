@@ -319,7 +319,9 @@ static enum hm_status find_files(struct recovery *recovery, const struct hm_disk
         }
     }
     struct found_segment *last = &recovery->segments[recovery->segment_count - 1];
-    status = status == HM_OK ? open_segment(recovery, last) : status;
+    if (status == HM_OK) {
+        status = open_segment(recovery, last);
+    }
     last->renamed = status == HM_OK && recovery->segment_count > 1 && is_renamed(recovery, last);
     return status;
 }

@@ -11,7 +11,9 @@
 
 static uint32_t clamp_value(uint32_t value, uint32_t preset, uint32_t max_value)
 {
-    value = value ? value : preset;
+    if (value == 0) {
+        value = preset;
+    }
     return hm_min(value, max_value);
 }
 

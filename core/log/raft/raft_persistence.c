@@ -108,12 +108,20 @@ void raft_truncate(struct hm_raft *raft, uint64_t from)
     }
     raft_log_truncate(&raft->log, from);
     HM_EACH(raft->writes, raft->writes_count, write) {
-        write->last_index = write->last_index < from ? write->last_index : from - 1;
+        if (write->last_index >= from) {
+            write->last_index = from - 1;
+        }
     }
     raft->unsaved = hm_min(raft->unsaved, from);
-    raft->durable_index = raft->durable_index < from ? raft->durable_index : from - 1;
-    raft->ack_match = raft->ack_match < from ? raft->ack_match : from - 1;
-    raft->ack_sent = raft->ack_sent < from ? raft->ack_sent : from - 1;
+    if (raft->durable_index >= from) {
+        raft->durable_index = from - 1;
+    }
+    if (raft->ack_match >= from) {
+        raft->ack_match = from - 1;
+    }
+    if (raft->ack_sent >= from) {
+        raft->ack_sent = from - 1;
+    }
     if (raft->voters_index >= from) {
         raft_voters_reload(raft);
     }
@@ -220,8 +228,10 @@ static enum hm_status restore_append(struct hm_raft *raft, const struct hm_log_a
 
 static enum hm_status restore_snapshot(struct hm_raft *raft, const struct hm_log_snapshot *message)
 {
-    if (raft->snapshot || raft_log_last(&raft->log) || message->last_index == 0 ||
-        message->last_index > RAFT_NUMBER_MAX || message->last_term > raft->term ||
+    bool has_log = raft->snapshot || raft_log_last(&raft->log);
+    bool has_valid_position = message->last_index != 0 && message->last_index <= RAFT_NUMBER_MAX &&
+                              message->last_term <= raft->term;
+    if (has_log || !has_valid_position ||
         !raft_voters_valid(message->voters, message->voters_count)) {
         return HM_DAMAGED;
     }
@@ -288,11 +298,13 @@ void hm_raft_export_log(const struct hm_raft *raft, uint64_t index, hm_raft_expo
         export_snapshot(raft->snapshot, take, context);
         index = raft->snapshot->last_index;
     }
-    last = last < raft->unsaved ? last : raft->unsaved - 1;
+    if (last >= raft->unsaved) {
+        last = raft->unsaved - 1;
+    }
     while (index < last) {
         uint32_t count =
             raft_log_batch(&raft->log, index + 1, WRITE_ENTRIES_MAX, raft->config.batch_bytes_max);
-        count = last - index < count ? (uint32_t)(last - index) : count;
+        count = (uint32_t)hm_min(count, last - index);
         take(context, &HM_MSG(log_append, .log = raft->config.log, .first_index = index + 1,
                               .entries = (struct hm_entry *)raft_log_at(&raft->log, index + 1),
                               .entries_count = count));

@@ -167,7 +167,9 @@ static void handle_accepted(struct hm_raft *raft, struct raft_peer *peer,
     if (reply->match > peer->match) {
         peer->match = reply->match;
         peer->match_round = raft->round;
-        peer->next = peer->next > peer->match ? peer->next : peer->match + 1;
+        if (peer->next <= peer->match) {
+            peer->next = peer->match + 1;
+        }
     }
     while (peer->flights_count && peer->flights[peer->flights_first] <= peer->match) {
         peer->flights_first = (peer->flights_first + 1) % raft->config.inflight_max;
@@ -321,9 +323,10 @@ static bool is_valid_append(struct hm_raft *raft, const struct hm_append *append
         return false;
     }
     HM_EACH(append->entries, append->entries_count, entry) {
-        if (entry->term < term || entry->term == 0 || entry->term > append->term ||
-            entry->kind > HM_RAFT_REQUEST || entry->body.size > HM_RAFT_ENTRY_BYTES_MAX ||
-            (entry->kind == HM_RAFT_NOOP && entry->body.size)) {
+        bool has_valid_term =
+            entry->term != 0 && entry->term >= term && entry->term <= append->term;
+        size_t body_bytes_max = entry->kind == HM_RAFT_NOOP ? 0 : HM_RAFT_ENTRY_BYTES_MAX;
+        if (!has_valid_term || entry->kind > HM_RAFT_REQUEST || entry->body.size > body_bytes_max) {
             return false;
         }
         term = entry->term;

@@ -146,7 +146,9 @@ uint64_t hm_raft_evictable_index(const struct hm_raft *raft, uint64_t index)
     }
     uint64_t least = min_match_index(raft);
     uint32_t trailing = raft->config.trailing_entries;
-    trailing = trailing ? trailing : TRAILING_ENTRIES;
+    if (trailing == 0) {
+        trailing = TRAILING_ENTRIES;
+    }
     uint64_t base = raft->applied;
     size_t bytes = 0;
     for (; base > raft->log.base_index; base--) {

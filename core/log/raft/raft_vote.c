@@ -13,8 +13,12 @@
 
 void raft_default_times(struct hm_raft_config *config)
 {
-    config->election_ms = config->election_ms ? config->election_ms : 300;
-    config->heartbeat_ms = config->heartbeat_ms ? config->heartbeat_ms : 50;
+    if (config->election_ms == 0) {
+        config->election_ms = 300;
+    }
+    if (config->heartbeat_ms == 0) {
+        config->heartbeat_ms = 50;
+    }
 }
 
 /* An unusually long gap between heartbeats means that some machine, possibly this one, is
