@@ -102,8 +102,9 @@ static struct position make_room(struct names_map *map, struct position position
     }
     struct names_block *next = hm_alloc(1, sizeof *next);
     next->users = 1;
-    size_t left = !block ? 0 : position.at == BLOCK_NAMES ? BLOCK_NAMES : BLOCK_NAMES / 2;
+    size_t left = 0;
     if (block) {
+        left = position.at == BLOCK_NAMES ? BLOCK_NAMES : BLOCK_NAMES / 2;
         next->count = (uint16_t)(BLOCK_NAMES - left);
         memcpy(next->names, block->names + left, next->count * sizeof *next->names);
         block->count = (uint16_t)left;

@@ -140,11 +140,19 @@ static void handle_duplicate(void *context, const struct hm_log_entry *entry,
     bool own = known && hm_bytes_equal(names_owner(known), owner);
     if (!entry->was_rejected) {
         out->status = HM_OK;
-        out->index = registers && own ? known->index : out->index;
+        if (registers && own) {
+            out->index = known->index;
+        }
         return;
     }
     if (out->status == HM_OK) {
-        out->status = registers ? HM_NAME_TAKEN : known ? HM_DENIED : HM_NOT_FOUND;
+        if (registers) {
+            out->status = HM_NAME_TAKEN;
+        } else if (known) {
+            out->status = HM_DENIED;
+        } else {
+            out->status = HM_NOT_FOUND;
+        }
     }
     if (known && !own && (out->status == HM_NAME_TAKEN || out->status == HM_DENIED)) {
         reply_with_holder(names, known, out->status, out);
@@ -339,10 +347,13 @@ static bool get_name(struct snapshot_reader *reading, struct hm_bytes *name)
 {
     size_t shared = hm_get_u8(&reading->in);
     struct hm_bytes rest = hm_get_bytes(&reading->in, hm_get_u8(&reading->in));
-    if (reading->in.bad || shared > reading->name_size ||
-        shared + rest.size > NAMES_TEXT_BYTES_MAX || rest.size == 0 ||
-        (shared < reading->name_size && rest.data[0] <= reading->name[shared])) {
-        return false; /* out of order, or invalid prefix length */
+    bool has_valid_size =
+        shared <= reading->name_size && rest.size > 0 && shared + rest.size <= NAMES_TEXT_BYTES_MAX;
+    if (reading->in.bad || !has_valid_size) {
+        return false;
+    }
+    if (shared < reading->name_size && rest.data[0] <= reading->name[shared]) {
+        return false; /* out of order */
     }
     memcpy(reading->name + shared, rest.data, rest.size);
     reading->name_size = shared + rest.size;
