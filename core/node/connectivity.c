@@ -147,9 +147,12 @@ void hm_connectivity_on_path(struct hm_node *node, const struct hm_sender *sende
 {
     bool stream = message->kind == HM_MSG_path_stream;
     const struct hm_path_datagram *datagram = &message->path_datagram;
-    uint8_t form = stream                  ? HM_PATH_STREAM
-                   : datagram->filler.size ? HM_PATH_FULL
-                                           : HM_PATH_DATAGRAM;
+    uint8_t form = HM_PATH_DATAGRAM;
+    if (stream) {
+        form = HM_PATH_STREAM;
+    } else if (datagram->filler.size) {
+        form = HM_PATH_FULL;
+    }
     uint64_t call = stream ? message->path_stream.call : datagram->call;
     uint8_t received = stream ? message->path_stream.received : datagram->received;
     if (received) {

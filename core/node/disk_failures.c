@@ -110,7 +110,9 @@ static void journal_done(struct hm_node *node, enum hm_status status)
 static void retry_writes(struct hm_node *node)
 {
     struct hm_disk_queue *disk = node->disk_queue;
-    disk->side_retry_at = node->now < disk->side_retry_at ? disk->side_retry_at : HM_NEVER;
+    if (node->now >= disk->side_retry_at) {
+        disk->side_retry_at = HM_NEVER;
+    }
     if (node->now < disk->retry_at || disk->busy) {
         return;
     }

@@ -295,11 +295,15 @@ static bool is_local_destination(const struct hm_node *node, const struct hm_req
 {
     struct hm_role_call role_call;
     bool is_ours = hm_id_is_none(&request->from) || hm_id_equal(&request->from, &node->id);
-    return hm_role_request_unwrap(request->message, &role_call) &&
-           hm_role_messages_has_role(node, &recipient->role) &&
-           (hm_id_equal(&recipient->node, &node->id) ||
-            (hm_id_is_none(&recipient->node) &&
-             (!is_ours || hm_members_count_role(&node->view->members, recipient->role.text) <= 1)));
+    if (!hm_role_request_unwrap(request->message, &role_call) ||
+        !hm_role_messages_has_role(node, &recipient->role)) {
+        return false;
+    }
+    if (hm_id_equal(&recipient->node, &node->id)) {
+        return true;
+    }
+    return hm_id_is_none(&recipient->node) &&
+           (!is_ours || hm_members_count_role(&node->view->members, recipient->role.text) <= 1);
 }
 
 /* Returns the status for an unhandled request. A role request that did not reach its role gets
@@ -400,7 +404,9 @@ static void handle_request(struct hm_node *node, const struct hm_request *reques
     }
     enum hm_status status =
         hm_permissions_role_request(node, request->sender, &request->from, request->message);
-    status = status == HM_OK ? hm_modules_run_chain(node, request) : status;
+    if (status == HM_OK) {
+        status = hm_modules_run_chain(node, request);
+    }
     if (status == HM_OK) {
         request_handler *handler = find_row(request->message->kind)->request;
         if (handler) {
@@ -614,7 +620,9 @@ void hm_node_cluster_reply(struct hm_node *node, hm_ms now, uint64_t number, enu
     node->now = now;
     if (status != HM_OK || hm_message_decode_first(message, &node->arena, &answer) != HM_OK ||
         answer.kind != HM_MSG_answer) {
-        status = status == HM_OK ? HM_BAD_BYTES : status;
+        if (status == HM_OK) {
+            status = HM_BAD_BYTES;
+        }
         answer = HM_MSG(answer, .status = (uint16_t)status,
                         .reason = hm_bytes_of_text(hm_status_text(status)));
     }

@@ -129,8 +129,11 @@ static void report_members(struct hm_node *node, const struct hm_metric *metric)
     uint64_t stopping = 0;
     for (size_t i = 0; i < members->count; i++) {
         enum hm_swim_state state = hm_swim_state(&node->swim, &members->items[i]->id);
-        suspect += state == HM_SWIM_STATE_SUSPECT || state == HM_SWIM_STATE_GONE;
-        stopping += state == HM_SWIM_STATE_STOPPING;
+        if (state == HM_SWIM_STATE_SUSPECT || state == HM_SWIM_STATE_GONE) {
+            suspect++;
+        } else if (state == HM_SWIM_STATE_STOPPING) {
+            stopping++;
+        }
     }
     uint64_t others = suspect + stopping;
     uint64_t total = hm_max(node->view->total, others);

@@ -61,7 +61,9 @@ static enum hm_status open_machine(struct hm_module_ctx *ctx, struct hm_buf *err
 {
     const char *role = ctx->module->roles[0];
     ctx->machine = *ctx->module->machine;
-    ctx->machine.admit = ctx->machine.admit ? ctx->machine.admit : hm_list_machine.admit;
+    if (!ctx->machine.admit) {
+        ctx->machine.admit = hm_list_machine.admit;
+    }
     ctx->log = hm_named_logs_id_of_role(role);
     for (const struct hm_module_ctx *other = ctx->node->modules; other < ctx; other++) {
         if (other->log == ctx->log) {

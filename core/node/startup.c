@@ -67,13 +67,21 @@ static bool roles_have_modules(struct hm_node *node, struct hm_buf *error)
 
 static void set_defaults(struct hm_node_config *config)
 {
-    config->rings = config->rings ? config->rings : HM_RINGS_DEFAULT;
-    config->voters_target = config->voters_target ? config->voters_target : VOTERS_TARGET;
-    config->restart_grace_ms =
-        config->restart_grace_ms ? config->restart_grace_ms : RESTART_GRACE_MS;
-    config->removal_brake_ms =
-        config->removal_brake_ms ? config->removal_brake_ms : REMOVAL_BRAKE_MS;
-    config->feature = config->feature ? config->feature : HM_FEATURE_LEVEL;
+    if (config->rings == 0) {
+        config->rings = HM_RINGS_DEFAULT;
+    }
+    if (config->voters_target == 0) {
+        config->voters_target = VOTERS_TARGET;
+    }
+    if (config->restart_grace_ms == 0) {
+        config->restart_grace_ms = RESTART_GRACE_MS;
+    }
+    if (config->removal_brake_ms == 0) {
+        config->removal_brake_ms = REMOVAL_BRAKE_MS;
+    }
+    if (config->feature == 0) {
+        config->feature = HM_FEATURE_LEVEL;
+    }
 }
 
 struct hm_node *hm_node_new(const struct hm_node_config *config, struct hm_buf *error)

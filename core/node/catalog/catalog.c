@@ -257,9 +257,13 @@ void hm_catalog_refresh(struct hm_catalog *catalog, const struct hm_id *host)
         member = &was;
     }
     if (member) {
-        entry = entry ? entry : hm_host_table_add(&catalog->entries, host);
+        if (!entry) {
+            entry = hm_host_table_add(&catalog->entries, host);
+        }
         entry->seen = true;
-        entry->failed_at = member == &was ? entry->failed_at : 0;
+        if (member != &was) {
+            entry->failed_at = 0;
+        }
         set_suspicion(catalog, entry, member == &was, entry->host.suspect_until);
         update_member(catalog, entry, member);
         apply_committed(catalog, entry);
@@ -280,7 +284,9 @@ void hm_catalog_refresh_lite(struct hm_catalog *catalog, const struct hm_name *n
     struct hm_catalog_entry *entry = hm_host_table_find(&catalog->entries, &lite.id);
     struct hm_member like = {
         .id = lite.id, .name = lite.name, .addr = lite.addr, .joined = lite.joined};
-    entry = entry ? entry : hm_host_table_add(&catalog->entries, &lite.id);
+    if (!entry) {
+        entry = hm_host_table_add(&catalog->entries, &lite.id);
+    }
     if (entry->joined != lite.joined) {
         /* The entry belongs to an earlier lease, and versions may restart. */
         hm_pending_rules_end(&entry->pending, &catalog->pending);
@@ -465,7 +471,9 @@ void hm_catalog_write_config(const struct hm_catalog *catalog, const struct hm_i
 /* Schedules a tick for the expiry time `at`. Does nothing if `at` is 0. */
 static void expire_at(struct hm_catalog *catalog, hm_ms at)
 {
-    catalog->next_expiry = at && at < catalog->next_expiry ? at : catalog->next_expiry;
+    if (at && at < catalog->next_expiry) {
+        catalog->next_expiry = at;
+    }
 }
 
 void hm_catalog_suspect(struct hm_catalog *catalog, const struct hm_id *host, hm_ms until)
@@ -818,7 +826,9 @@ bool hm_catalog_vhost(const struct hm_catalog *catalog, struct hm_bytes vhost,
     for (size_t i = 0; !record && i < catalog->withdrawn_count; i++) {
         if (hm_bytes_equal(catalog->withdrawn[i].vhost, vhost)) {
             bool is_reserved = hm_view_reserved(catalog->view, vhost, &reserved);
-            *service = is_reserved ? reserved.service : *service;
+            if (is_reserved) {
+                *service = reserved.service;
+            }
             return is_reserved;
         }
     }

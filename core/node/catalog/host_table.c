@@ -84,7 +84,7 @@ void hm_host_table_remove(struct hm_catalog_entries *entries, struct hm_catalog_
 {
     hm_index_remove(&entries->by_id, hm_hash_id(0, &entry->host.id), entry->slot);
     entries->items[entry->slot] = NULL;
-    entries->first_free = entry->slot < entries->first_free ? entry->slot : entries->first_free;
+    entries->first_free = hm_min(entries->first_free, entry->slot);
     free_entry(entry);
 }
 

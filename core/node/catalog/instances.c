@@ -67,7 +67,13 @@ void hm_catalog_instances_of(const struct hm_catalog_host *host, const struct hm
     bool is_own = !hm_addr_is_none(&only);
     uint32_t count = is_own ? 0 : config->addresses_count;
     for (uint32_t i = 0; i < count || i == 0; i++) {
-        instance.addr = is_own ? only : count ? config->addresses[i].addr : host->addr;
+        if (is_own) {
+            instance.addr = only;
+        } else if (count) {
+            instance.addr = config->addresses[i].addr;
+        } else {
+            instance.addr = host->addr;
+        }
         instance.addr.port = service->port;
         if (hm_catalog_reaches(own, &instance.addr)) {
             each(context, &instance);

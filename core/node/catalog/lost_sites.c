@@ -14,7 +14,9 @@ static int compare_sites(const void *left, const void *right)
     const struct hm_lost_site *a = left;
     const struct hm_lost_site *b = right;
     int order = strcasecmp(a->service.text, b->service.text);
-    order = order ? order : a->is_redirect - b->is_redirect;
+    if (order == 0) {
+        order = a->is_redirect - b->is_redirect;
+    }
     return order ? order : hm_bytes_compare(a->vhost, b->vhost);
 }
 

@@ -196,7 +196,9 @@ void hm_committed_hosts_read(struct hm_committed_hosts *hosts, const struct hm_r
     if (!entry && !is_found) {
         return;
     }
-    entry = entry ? entry : hm_host_table_add(&hosts->entries, &id);
+    if (!entry) {
+        entry = hm_host_table_add(&hosts->entries, &id);
+    }
     struct hm_packed_config old = entry->held;
     struct hm_catalog_host before = entry->host;
     if (before.config) {

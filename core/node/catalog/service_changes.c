@@ -112,10 +112,14 @@ static void report_services(const struct sorted_services *before,
     size_t b = 0;
     size_t a = 0;
     while (b < before->count || a < after->count) {
-        int order = b == before->count ? 1
-                    : a == after->count
-                        ? -1
-                        : compare_names(&before->items[b]->name, &after->items[a]->name);
+        int order;
+        if (b == before->count) {
+            order = 1;
+        } else if (a == after->count) {
+            order = -1;
+        } else {
+            order = compare_names(&before->items[b]->name, &after->items[a]->name);
+        }
         size_t gone = order <= 0 ? run_length(before, b) : 0;
         size_t come = order >= 0 ? run_length(after, a) : 0;
         bool same = !all && gone == come;

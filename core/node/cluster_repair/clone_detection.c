@@ -29,7 +29,9 @@ bool hm_clone_detection_is_allowed(struct hm_node *node, const struct hm_peer *j
     }
     if (node->now >= former_address->next_at) {
         struct hm_peer former = {member->id, member->addr};
-        former_address->call = former_address->is_claimed ? former_address->call : call;
+        if (!former_address->is_claimed) {
+            former_address->call = call;
+        }
         struct hm_message request = HM_MSG(moved_query, .call = former_address->call);
         former_address->next_at = node->now + QUERY_GAP_MS;
         hm_io_queue_send(node, &former, &request);

@@ -74,8 +74,10 @@ size_t hm_lost_voters_find_excluded(const struct hm_node *node,
             begins_list = true;
         } else if (is_other_control && event->time_ms == recovered_ms &&
                    (begins_list || count < HM_RAFT_VOTERS_MAX)) {
-            count = begins_list ? 0 : count;
-            begins_list = false;
+            if (begins_list) {
+                count = 0;
+                begins_list = false;
+            }
             out[count++] = (struct hm_excluded_voter){member->name, member->addr};
         }
     }

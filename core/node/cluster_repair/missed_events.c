@@ -30,7 +30,9 @@ void hm_missed_events_find(const struct hm_node *node, struct hm_feed_position r
         if (cursor.position == 0 || !hm_feed_is_ahead(cursor, reported)) {
             continue;
         }
-        out->lost -= out->lost > 0;
+        if (out->lost > 0) {
+            out->lost--;
+        }
         if (is_user_event(event)) {
             out->events[out->events_count++] = *event;
         }

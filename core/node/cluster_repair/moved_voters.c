@@ -84,7 +84,9 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_sender *sender,
             (struct moved_voter){.id = requester->id, .from = *committed, .to = requester->addr};
     }
     all->items[slot].at = node->now;
-    all->count += slot == all->count;
+    if (slot == all->count) {
+        all->count++;
+    }
     forward_join(node, join);
     if (has_changed) {
         node->callbacks->schedule_join(

@@ -63,10 +63,13 @@ bool hm_split_brain_yields(const struct hm_node *node)
 {
     const struct hm_conflicting_cluster *conflicting_cluster =
         &node->split_brain->conflicting_cluster;
-    return node->phase == HM_PHASE_MEMBER && is_recent(node) && node->split_brain->is_certified &&
-           is_empty(node->view) &&
-           (!conflicting_cluster->empty || conflicting_cluster->cluster < node->cluster ||
-            is_alone(node));
+    bool may_yield = node->phase == HM_PHASE_MEMBER && is_recent(node) &&
+                     node->split_brain->is_certified && is_empty(node->view);
+    if (!may_yield) {
+        return false;
+    }
+    return !conflicting_cluster->empty || conflicting_cluster->cluster < node->cluster ||
+           is_alone(node);
 }
 
 /* ---- detection ---- */

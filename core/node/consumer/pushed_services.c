@@ -80,8 +80,12 @@ static enum hm_status handle_push(void *context, const struct hm_host_state *pus
     if (!member && !hm_version_can_rise(&state.version, node->now + node->wall_offset)) {
         status = HM_DENIED;
     }
-    status = status == HM_OK ? hm_catalog_push(node->catalog, &state) : status;
-    node->dropped += status == HM_BAD_BYTES;
+    if (status == HM_OK) {
+        status = hm_catalog_push(node->catalog, &state);
+    }
+    if (status == HM_BAD_BYTES) {
+        node->dropped++;
+    }
     if (status == HM_OK) {
         hm_lite_leases_pushed(&node->lite_leases, node->now, &state);
     }

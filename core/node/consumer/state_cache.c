@@ -57,8 +57,10 @@ static uint64_t wall_ms(const struct hm_node *node)
 /* Returns true if the node has the complete, verified and current cluster state. */
 static bool is_current(const struct hm_node *node)
 {
-    return node->state_cache->is_wanted && node->phase == HM_PHASE_MEMBER &&
-           hm_initial_sync_is_done(node) && !hm_initial_sync_is_running(node) && !node->stale &&
+    if (!node->state_cache->is_wanted || node->phase != HM_PHASE_MEMBER || node->stale) {
+        return false;
+    }
+    return hm_initial_sync_is_done(node) && !hm_initial_sync_is_running(node) &&
            !hm_initial_sync_is_unverified(node);
 }
 

@@ -97,8 +97,10 @@ static size_t count_silent(const struct hm_node *node, size_t first)
         if (node->config.join_entry[i] == node->config.join_entry[first]) {
             size_t family = join_slot->addr.family == 6;
             all[family]++;
-            silent[family] += hm_id_is_none(&join_slot->id) &&
-                              !hm_cluster_bootstrap_is_own_addr(node, &join_slot->addr);
+            if (hm_id_is_none(&join_slot->id) &&
+                !hm_cluster_bootstrap_is_own_addr(node, &join_slot->addr)) {
+                silent[family]++;
+            }
         }
     }
     if (all[0] && all[1]) {
@@ -136,13 +138,19 @@ struct hm_electorate hm_cluster_bootstrap_electorate(const struct hm_node *node)
     };
     for (size_t i = 0; i < node->config.join_count; i++) {
         const struct hm_join_slot *join_slot = &cluster_bootstrap->join_slots[i];
-        all.total += is_first_of_entry(node, i) ? count_silent(node, i) : 0;
+        if (is_first_of_entry(node, i)) {
+            all.total += count_silent(node, i);
+        }
         if (!hm_id_is_none(&join_slot->id) && join_slot->control && is_first_of_node(node, i)) {
             const struct hm_applicant *applicant =
                 hm_cluster_bootstrap_applicant(node, &join_slot->id);
             all.total++;
-            all.reachable += applicant != NULL;
-            all.promised += applicant && has_promised(node, applicant);
+            if (applicant != NULL) {
+                all.reachable++;
+            }
+            if (applicant && has_promised(node, applicant)) {
+                all.promised++;
+            }
         }
     }
     return all;
@@ -286,7 +294,9 @@ static struct hm_applicant *slot_for(struct hm_cluster_bootstrap *cluster_bootst
         if (hm_id_equal(&one->peer.id, id)) {
             return one;
         }
-        oldest = one->last_seen_at < oldest->last_seen_at ? one : oldest;
+        if (one->last_seen_at < oldest->last_seen_at) {
+            oldest = one;
+        }
     }
     return cluster_bootstrap->applicant_count < HM_NODE_APPLICANTS_MAX
                ? &cluster_bootstrap->applicants[cluster_bootstrap->applicant_count++]

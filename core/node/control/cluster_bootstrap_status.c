@@ -136,7 +136,9 @@ bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, si
     snprintf(text, size, "%s", hm_buf_text(&line));
     /* Names come from other nodes, and may contain control characters. */
     for (char *character = text; *character; character++) {
-        *character = iscntrl((unsigned char)*character) ? ' ' : *character;
+        if (iscntrl((unsigned char)*character)) {
+            *character = ' ';
+        }
     }
     return true;
 }

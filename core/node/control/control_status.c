@@ -63,8 +63,12 @@ static enum hm_status write_summary(const struct hm_node *node,
     size_t voting = 0;
     size_t silent = 0;
     HM_EACH(reply->nodes, reply->nodes_count, one) {
-        voting += one->voting;
-        silent += one->voting && one->known && !one->responsive;
+        if (one->voting) {
+            voting++;
+        }
+        if (one->voting && one->known && !one->responsive) {
+            silent++;
+        }
     }
     if (node->phase == HM_PHASE_FENCED) {
         snprintf(text, size, "fenced: %s", hm_generation_fence_text());

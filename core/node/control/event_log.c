@@ -202,11 +202,14 @@ static void role_changed(struct hm_node *node, const struct hm_log_effect *effec
     bool leads = hm_raft_role(node->control.raft) == HM_RAFT_LEADER;
     const struct hm_member *leader = hm_members_find(&node->view->members, &effect->peer.id);
     if (leads != event_log->was_leader || leader) {
+        const char *leader_name = "none";
+        if (leads) {
+            leader_name = node->config.name.text;
+        } else if (leader) {
+            leader_name = leader->name.text;
+        }
         hm_io_queue_log(node, HM_LOG_INFO, leads ? "became leader" : "became follower",
-                        "term=%llu leader=%s", (unsigned long long)effect->number,
-                        leads    ? node->config.name.text
-                        : leader ? leader->name.text
-                                 : "none");
+                        "term=%llu leader=%s", (unsigned long long)effect->number, leader_name);
     }
     if (node->phase == HM_PHASE_JOINING && !hm_id_is_none(&effect->peer.id)) {
         node->callbacks->schedule_join(
@@ -346,7 +349,9 @@ static void pump_logs(struct hm_node *node)
              * elect a leader. */
             const struct hm_member *member =
                 effect.log != 0 ? hm_members_find(&node->view->members, &effect.peer.id) : NULL;
-            effect.peer.addr = member ? member->addr : effect.peer.addr;
+            if (member) {
+                effect.peer.addr = member->addr;
+            }
             struct hm_peer to = hm_moved_voters_locate(node, &effect.peer);
             hm_io_queue_send_bytes(node, &to, effect.message);
             break;

@@ -59,7 +59,9 @@ static enum hm_reach_result try_witnesses(struct hm_node *node, const struct hm_
 enum hm_reach_result hm_join_reachability_try(struct hm_node *node, const struct hm_peer *joiner,
                                               uint64_t call, struct hm_joiner_probe *reach)
 {
-    reach->until = reach->until ? reach->until : node->now + SILENT_MS;
+    if (reach->until == 0) {
+        reach->until = node->now + SILENT_MS;
+    }
     if (!reach->requested && !reach->stream) {
         struct hm_message request = HM_MSG(reach_stream, .call = call);
         hm_io_queue_send(node, joiner, &request);
@@ -85,8 +87,10 @@ void hm_join_reachability_note(struct hm_node *node, struct hm_joiner_probe *rea
     reach->datagram = reach->datagram || !stream;
     reach->stream = reach->stream || stream;
     if (reach->datagram && reach->stream) {
-        reach->next_at = was_both ? reach->next_at : node->now;
-        reach->until = was_both ? reach->until : node->now + WITNESS_MS;
+        if (!was_both) {
+            reach->next_at = node->now;
+            reach->until = node->now + WITNESS_MS;
+        }
     } else if (first) {
         reach->tries = 0;
         reach->next_at = node->now;

@@ -130,10 +130,13 @@ static bool is_as_known(const struct hm_node *node, const struct hm_member *requ
     if (hm_authorization_restrict(node->view, requester, &roles, &allowed)) {
         requester = &allowed;
     }
-    bool is_unchanged =
-        known && known->boot <= requester->boot && hm_addr_equal(&known->addr, &requester->addr) &&
-        hm_name_equal(&known->name, &requester->name) &&
-        known->roles_count == requester->roles_count && has_same_release(known, requester);
+    if (!known || known->boot > requester->boot) {
+        return false;
+    }
+    bool is_unchanged = hm_addr_equal(&known->addr, &requester->addr) &&
+                        hm_name_equal(&known->name, &requester->name) &&
+                        known->roles_count == requester->roles_count &&
+                        has_same_release(known, requester);
     for (uint32_t i = 0; is_unchanged && i < known->roles_count; i++) {
         is_unchanged = hm_name_equal(&known->roles[i].name, &requester->roles[i].name);
     }

@@ -267,10 +267,12 @@ static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit
     const struct hm_members *members = &node->view->members;
     bool leaves = request->kind == HM_MSG_request_leave;
     bool revokes = request->kind == HM_MSG_request_revoke;
-    const struct hm_member *voter =
-        revokes  ? hm_members_find_name(members, &request->request_revoke.name)
-        : leaves ? hm_members_find(members, &submit->session)
-                 : NULL;
+    const struct hm_member *voter = NULL;
+    if (revokes) {
+        voter = hm_members_find_name(members, &request->request_revoke.name);
+    } else if (leaves) {
+        voter = hm_members_find(members, &submit->session);
+    }
     /* The log rejects a request to revoke the leader itself. */
     if (!voter || !hm_raft_votes(node->control.raft, &voter->id) ||
         (revokes && hm_id_equal(&voter->id, &node->id))) {
@@ -285,13 +287,17 @@ static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit
     struct hm_other_voters others =
         hm_peers_other_voters(node, &voter->id, leaves, removal->requested_at);
     others.count = hm_max(others.count, removal->other_voters.count);
-    others.missing = others.missing.size ? others.missing : removal->other_voters.missing;
+    if (others.missing.size == 0) {
+        others.missing = removal->other_voters.missing;
+    }
     removal->other_voters = others;
     if (hm_peers_lack_quorum(&others, leaves, out) &&
         node->now < removal->requested_at + VOTERS_ANSWER_MS) {
         out->status = HM_BUSY;
     }
-    removal->approved_voter = out->status == HM_OK ? voter->id : removal->approved_voter;
+    if (out->status == HM_OK) {
+        removal->approved_voter = voter->id;
+    }
     if (revokes && out->status == HM_OK) {
         node->control.revoking = voter->id;
         node->control.revoking_until = node->now + REMOVAL_RETENTION_MS;
@@ -427,7 +433,9 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
             hm_proposals_propose(node, &submit->session, submit->seq,
                                  complete_request(node, submit->request, &completed), &pending);
         /* HM_FULL here means a full proposal queue, which is temporary. */
-        status = status == HM_FULL ? HM_BUSY : status;
+        if (status == HM_FULL) {
+            status = HM_BUSY;
+        }
     }
     if (status == HM_OK || (status == HM_NOT_LEADER && forward_to_leader(node, request->message))) {
         return;
@@ -436,7 +444,9 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
      * rejection. */
     if (hm_id_equal(&request->from, &submit->session) ||
         hm_permissions_is_control(node, &request->from)) {
-        status = status == HM_NOT_LEADER ? HM_NO_QUORUM : status;
+        if (status == HM_NOT_LEADER) {
+            status = HM_NO_QUORUM;
+        }
         reject_request(node, &(struct hm_peer){submit->session, pending.joiner.addr}, submit,
                        status, refusal.reason[0] ? refusal.reason : hm_status_text(status));
     }

@@ -104,7 +104,9 @@ static void note_quorum(struct hm_node *node)
     struct hm_recovery *recovery = node->recovery;
     if (hm_raft_has_quorum(node->control.raft, node->now)) {
         bool again = recovery->quorum_since && node->now < recovery->quorum_seen + LAPSE_MS;
-        recovery->quorum_since = again ? recovery->quorum_since : node->now;
+        if (!again) {
+            recovery->quorum_since = node->now;
+        }
         recovery->quorum_seen = node->now;
     } else if (recovery->quorum_seen == 0) {
         recovery->quorum_seen = node->now; /* this node has just started */
@@ -300,7 +302,9 @@ static uint64_t next_epoch(const struct hm_node *node)
     for (size_t i = 0; i < HM_COUNT(known); i++) {
         /* A forged claim can contain any number. */
         bool possible = known[i] < UINT32_MAX - HM_EPOCH_RECOVERY;
-        epoch = known[i] > epoch && possible ? known[i] : epoch;
+        if (known[i] > epoch && possible) {
+            epoch = known[i];
+        }
     }
     return epoch + HM_EPOCH_RECOVERY;
 }

@@ -426,14 +426,19 @@ static enum hm_status begin_restore(const struct restore_job *restoring, uint64_
     /* The node raises the format when it applies the log. */
     hm_format_file_put(HM_FEATURE_OLDEST, &format);
     enum hm_status status = write_file(restoring, HM_NODE_FORMAT_FILE, &format);
-    status = status == HM_OK ? write_file(restoring, HM_RESTORE_BEGUN, &bytes) : status;
+    if (status == HM_OK) {
+        status = write_file(restoring, HM_RESTORE_BEGUN, &bytes);
+    }
     if (status == HM_OK && restoring->config->root_key.size) {
         const struct hm_disk_op op = {.kind = HM_DISK_REPLACE,
                                       .file = HM_NODE_ROOT_KEY_FILE,
                                       .bytes = restoring->config->root_key};
         status = restoring->write(restoring->context, &op, 1);
     }
-    return status == HM_OK ? restoring->write(restoring->context, ops, key.size ? 2 : 1) : status;
+    if (status != HM_OK) {
+        return status;
+    }
+    return restoring->write(restoring->context, ops, key.size ? 2 : 1);
 }
 
 enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_backup_check *check,

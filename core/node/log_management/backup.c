@@ -353,7 +353,11 @@ static void handle_piece(struct hm_node *node, struct hm_download *download,
 void hm_backup_send_call(struct hm_node *node, struct hm_call *call)
 {
     struct hm_download *download = download_of(node, call);
-    (download->fetches ? try_next_replica_node : query_leader)(node, download, call);
+    if (download->fetches) {
+        try_next_replica_node(node, download, call);
+    } else {
+        query_leader(node, download, call);
+    }
 }
 
 void hm_backup_call_answered(struct hm_node *node, struct hm_call *call,
@@ -469,8 +473,11 @@ static void read_logs(struct hm_node *node, struct hm_download *download,
         return;
     }
     download->requester = requester;
-    (request->message->backup_query.applied ? continue_download : begin_download)(node, download,
-                                                                                  request);
+    if (request->message->backup_query.applied) {
+        continue_download(node, download, request);
+    } else {
+        begin_download(node, download, request);
+    }
 }
 
 void hm_backup_on_query(struct hm_node *node, const struct hm_request *request)

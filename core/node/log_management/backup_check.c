@@ -21,9 +21,11 @@ static bool has_all_logs(const struct hm_backup_check *check)
     uint32_t found = 1;
     uint32_t abandoned_count = 0;
     while (hm_log_records_next(records, &at, &arena, &log)) {
-        bool is_listed = lists_log(&check->file.head, log.record.id, &log.name);
-        found += is_listed;
-        abandoned_count += !is_listed && log.record.id & HM_ROLE_LOG_BIT;
+        if (lists_log(&check->file.head, log.record.id, &log.name)) {
+            found++;
+        } else if (log.record.id & HM_ROLE_LOG_BIT) {
+            abandoned_count++;
+        }
     }
     return found == check->file.head.logs_count &&
            found + abandoned_count == 1 + hm_log_records_count(records);
@@ -64,7 +66,9 @@ enum hm_status hm_backup_check(struct hm_backup_check *check, bool keeps, hm_bac
     enum hm_status status = hm_backup_open(&check->file);
     for (uint32_t i = 0; status == HM_OK && i < check->file.head.logs_count; i++) {
         status = hm_backup_next(&check->file, &check->logs[i]);
-        status = status == HM_OK ? check_log(check, &check->logs[i]) : status;
+        if (status == HM_OK) {
+            status = check_log(check, &check->logs[i]);
+        }
         if (keeps) {
             check->states[i] = check->file.state;
             check->file.state = (struct hm_buf){0};

@@ -269,8 +269,9 @@ void hm_log_admin_on_create(struct hm_node *node, const struct hm_request *reque
 {
     struct hm_message onward = *request->message;
     if (must_pass_on(node)) {
-        onward.log_create.requested = onward.log_create.requested ? onward.log_create.requested
-                                                                  : hm_random_u64(&node->random);
+        if (onward.log_create.requested == 0) {
+            onward.log_create.requested = hm_random_u64(&node->random);
+        }
         hm_outgoing_forward(node, request->token, &onward);
     } else {
         create_log(node, request);
@@ -418,14 +419,15 @@ void hm_log_admin_reply_members(struct hm_node *node, uint64_t token,
     reply->members =
         hm_arena_alloc(&arena, count + named->maintenance.excluded_count, sizeof *reply->members);
     for (size_t i = 0; i < count; i++) {
-        bool leads = hm_id_equal(&voters[i].id, &leader);
+        const char *state = "learner";
+        if (voters[i].voting) {
+            state = hm_id_equal(&voters[i].id, &leader) ? "voter,leader" : "voter";
+        }
         reply->members[reply->members_count++] =
             (struct hm_log_member){.id = voters[i].id,
                                    .addr = voters[i].addr,
                                    .name = member_name(node, &voters[i].id),
-                                   .state = hm_bytes_of_text(!voters[i].voting ? "learner"
-                                                             : leads           ? "voter,leader"
-                                                                               : "voter")};
+                                   .state = hm_bytes_of_text(state)};
     }
     HM_EACH(named->maintenance.excluded, named->maintenance.excluded_count, id) {
         const struct hm_member *member = hm_members_find(&node->view->members, id);

@@ -85,9 +85,13 @@ static bool targets_event_log(const struct hm_message *message)
 static const struct hm_named_log *log_of(const struct hm_node *node, struct hm_message *message)
 {
     const struct hm_name *name = name_of(message);
-    return !targets_event_log(message) ? hm_named_logs_find(node, name)
-           : node->control.logs        ? hm_named_logs_event_log(node)
-                                       : NULL;
+    if (!targets_event_log(message)) {
+        return hm_named_logs_find(node, name);
+    }
+    if (node->control.logs) {
+        return hm_named_logs_event_log(node);
+    }
+    return NULL;
 }
 
 /* Decodes the request of a call. `out` points into the call. */
@@ -126,6 +130,21 @@ __attribute__((format(printf, 4, 5))) static void end_with_status(struct hm_node
     hm_incoming_answer_status(node, token, status, "%s", reason);
 }
 
+static const char *retry_advice(const struct hm_call *call, const struct hm_message *message)
+{
+    if (message->kind != HM_MSG_log_write) {
+        return "";
+    }
+    if (hm_named_logs_role_of(&message->log_write.name)) {
+        return "; the request may still be applied, so check the result before you retry";
+    }
+    if (call->request_id.slot) {
+        return "; the entry may still be committed, so check the log before you append it again";
+    }
+    return "; the entry may still be committed. A retry with the same session and seq does "
+           "not create a duplicate";
+}
+
 void hm_log_calls_expired(struct hm_node *node, const struct hm_call *call)
 {
     HM_LOCAL(hm_arena, arena);
@@ -138,16 +157,9 @@ void hm_log_calls_expired(struct hm_node *node, const struct hm_call *call)
                                   "no control node with a replica of log %s responds",
                                   name_of(&message)->text);
     } else {
-        hm_incoming_answer_status(
-            node, call->user, HM_NO_QUORUM, "log %s has no leader with a quorum%s",
-            name_of(&message)->text,
-            message.kind != HM_MSG_log_write ? ""
-            : hm_named_logs_role_of(&message.log_write.name)
-                ? "; the request may still be applied, so check the result before you retry"
-            : call->request_id.slot
-                ? "; the entry may still be committed, so check the log before you append it again"
-                : "; the entry may still be committed. A retry with the same session and seq does "
-                  "not create a duplicate");
+        hm_incoming_answer_status(node, call->user, HM_NO_QUORUM,
+                                  "log %s has no leader with a quorum%s", name_of(&message)->text,
+                                  retry_advice(call, &message));
     }
     bool is_cut_off = node->log_calls->is_cut_off || targets_event_log(&message);
     end_call(node, call->id, HM_OK);
@@ -175,16 +187,21 @@ static void transfer_locally(struct hm_node *node, const struct hm_call *call,
     } else {
         enum hm_status status =
             hm_raft_transfer(named->maintenance.raft, node->now, to ? &to->id : NULL);
-        end_with_status(node, call, status,
-                        status == HM_OK ? "%s is becoming the leader of log %s"
-                        : status == HM_NOT_FOUND && to
-                            ? "%s is not a voter of log %s: see `hivemind log members`"
-                        : status == HM_NOT_FOUND ? "%s other than the leader is a voter of log %s"
-                                                 : "%s cannot become the leader of log %s now",
-                        to                       ? to->name.text
-                        : status == HM_NOT_FOUND ? "no node"
-                                                 : "the most up-to-date voter",
-                        log);
+        const char *successor = to ? to->name.text : "the most up-to-date voter";
+        if (status == HM_OK) {
+            end_with_status(node, call, status, "%s is becoming the leader of log %s", successor,
+                            log);
+        } else if (status == HM_NOT_FOUND && to) {
+            end_with_status(node, call, status,
+                            "%s is not a voter of log %s: see `hivemind log members`", successor,
+                            log);
+        } else if (status == HM_NOT_FOUND) {
+            end_with_status(node, call, status,
+                            "no node other than the leader is a voter of log %s", log);
+        } else {
+            end_with_status(node, call, status, "%s cannot become the leader of log %s now",
+                            successor, log);
+        }
     }
 }
 
@@ -195,7 +212,9 @@ static void change_voters_locally(struct hm_node *node, const struct hm_call *ca
     if (change->what == HM_LOG_CHANGE_SNAPSHOT) {
         enum hm_status status = hm_participant_compact(named->participant);
         /* HM_STALE means that the last snapshot already contains all applied entries. */
-        status = status == HM_STALE ? HM_OK : status;
+        if (status == HM_STALE) {
+            status = HM_OK;
+        }
         end_with_status(node, call, status, "log %s %s%s", named->name.text,
                         status == HM_OK ? "has an up-to-date snapshot"
                                         : "cannot take a snapshot now: ",
@@ -602,9 +621,12 @@ static void begin_call(struct hm_node *node, uint64_t token, const struct hm_mes
     struct hm_message onward = *message;
     bool writes = message->kind == HM_MSG_log_write;
     bool own = writes && hm_id_is_none(&message->log_write.session);
-    size_t bytes = writes                              ? message->log_write.data.size
-                   : message->kind == HM_MSG_log_query ? message->log_query.data.size
-                                                       : 0;
+    size_t bytes = 0;
+    if (writes) {
+        bytes = message->log_write.data.size;
+    } else if (message->kind == HM_MSG_log_query) {
+        bytes = message->log_query.data.size;
+    }
     if (node->log_calls->count >= CALLS_MAX || node->log_calls->bytes + bytes > CALLS_BYTES_MAX ||
         exceeds_host_share(node, token, bytes)) {
         /* A forwarding node retries on HM_BUSY. It must not get a final error, because an
@@ -616,9 +638,12 @@ static void begin_call(struct hm_node *node, uint64_t token, const struct hm_mes
         return;
     }
     uint8_t *hops = heading_of(&onward).hops;
-    uint32_t wait_ms = *hops                                                       ? FORWARDED_MS
-                       : node->log_calls->is_cut_off && targets_event_log(message) ? CUT_OFF_MS
-                                                                                   : ANSWER_MS;
+    uint32_t wait_ms = ANSWER_MS;
+    if (*hops) {
+        wait_ms = FORWARDED_MS;
+    } else if (node->log_calls->is_cut_off && targets_event_log(message)) {
+        wait_ms = CUT_OFF_MS;
+    }
     struct hm_call *call = hm_calls_add(&node->calls, HM_CALL_LOG, token, node->now + wait_ms);
     if (own) {
         (void)assign_session(node, call, &onward.log_write,

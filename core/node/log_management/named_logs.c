@@ -409,8 +409,12 @@ bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named_lo
     /* A node that has no data for the log knows only the initial voters. */
     HM_EACH(count ? voters : log.record.voters, count ? count : log.record.voters_count, voter) {
         const struct hm_member *member = hm_members_find(&node->view->members, &voter->id);
-        voting += voter->voting;
-        available += voter->voting && member && hm_named_logs_is_replica_node(&log, member);
+        if (voter->voting) {
+            voting++;
+        }
+        if (voter->voting && member && hm_named_logs_is_replica_node(&log, member)) {
+            available++;
+        }
     }
     return 2 * available <= voting;
 }

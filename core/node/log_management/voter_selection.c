@@ -79,16 +79,22 @@ static struct tally count_candidates(struct hm_node *node,
         }
         if (voter->voting) {
             tally.voting++;
-            tally.follower = hm_id_equal(&voter->id, &node->id) ? tally.follower : voter;
+            if (!hm_id_equal(&voter->id, &node->id)) {
+                tally.follower = voter;
+            }
             if (!member) {
                 tally.dead++;
                 bool is_gone =
                     tally.first_dead && !hm_peers_is_control(node, &tally.first_dead->id);
-                tally.first_dead = is_gone ? tally.first_dead : voter;
+                if (!is_gone) {
+                    tally.first_dead = voter;
+                }
             }
         } else if (member && hm_voter_selection_may_vote(node, maintenance->raft, &voter->id)) {
             tally.caught_up++;
-            tally.candidate = tally.candidate ? tally.candidate : voter;
+            if (!tally.candidate) {
+                tally.candidate = voter;
+            }
         }
     }
     return tally;
@@ -105,12 +111,13 @@ static const struct hm_voter *failed_before(const struct hm_node *node,
     size_t count;
     const struct hm_voter *voters = hm_raft_voters(maintenance->raft, &count);
     bool is_majority = 2 * (tally->voting - tally->dead) > tally->voting - 1;
-    return tally->leaver && tally->leaver->voting && !is_majority &&
-                   !hm_authorization_is_revoked(node->view, &tally->leaver->id)
-               ? HM_FIND(voters, count, voter,
-                         voter->voting && !hm_peers_is_control(node, &voter->id) &&
-                             !is_among(maintenance->left, maintenance->left_count, &voter->id))
-               : NULL;
+    if (!tally->leaver || !tally->leaver->voting || is_majority ||
+        hm_authorization_is_revoked(node->view, &tally->leaver->id)) {
+        return NULL;
+    }
+    return HM_FIND(voters, count, voter,
+                   voter->voting && !hm_peers_is_control(node, &voter->id) &&
+                       !is_among(maintenance->left, maintenance->left_count, &voter->id));
 }
 
 /* Adds one control node as a learner, or updates its changed address. Returns true if it made a
@@ -191,7 +198,9 @@ void hm_voter_selection_tick(struct hm_node *node, struct hm_voter_selection *ma
      * number of voters tolerates no more failures than the next lower odd number. */
     bool is_one_too_many = tally.voting > node->config.voters_target && tally.voting % 2 == 0;
     const struct hm_voter *failed_voter = failed_before(node, maintenance, &tally);
-    failed_voter = failed_voter ? failed_voter : succeeds ? NULL : tally.leaver;
+    if (!failed_voter && !succeeds) {
+        failed_voter = tally.leaver;
+    }
     if (failed_voter) {
         peer = (struct hm_peer){failed_voter->id, failed_voter->addr};
         status = hm_raft_remove(maintenance->raft, node->now, &peer);

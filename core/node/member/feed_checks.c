@@ -109,7 +109,9 @@ static void tick_checks(struct hm_node *node)
     if (begins) {
         return;
     }
-    checks->silent += checks->silent <= UNANSWERED_CHECKS_MAX; /* reset when a response arrives */
+    if (checks->silent <= UNANSWERED_CHECKS_MAX) {
+        checks->silent++; /* reset when a response arrives */
+    }
     checks->repeat_at = node->now + (hm_feed_checks_are_silent(node) ? SILENT_MS : REPEAT_MS);
     if (hm_feed_checks_are_silent(node)) {
         hm_view_refresh_renew_soon(node);

@@ -80,7 +80,9 @@ static void request_digest(struct hm_node *node, const struct hm_sender *sender)
         if (!hm_addr_is_none(&peers[i].addr) &&
             !hm_addr_equal(&peers[i].addr, &node->config.addr)) {
             following->call = hm_joining_send(node, &peers[i]);
-            following->first_call = following->first_call ? following->first_call : following->call;
+            if (following->first_call == 0) {
+                following->first_call = following->call;
+            }
         }
     }
 }

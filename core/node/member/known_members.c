@@ -170,12 +170,13 @@ void hm_known_members_apply_digest(struct hm_node *node, const struct hm_joined 
     struct hm_feed *feed = &node->feeds[HM_FEED_MEMBERS];
     /* If the feed is already at the digest's position, it retains its events for neighbors that
      * lag behind. */
-    bool continues_feed = feed->started && !feed->reported_lag &&
-                          !hm_trust_has_unverified_members(node) &&
-                          node->now >= node->strict_until &&
-                          feed->cursor.epoch == digest->members_feed_position.epoch &&
-                          feed->cursor.position == digest->members_feed_position.position &&
-                          view->members_position == feed->cursor.position;
+    bool is_feed_reliable = feed->started && !feed->reported_lag &&
+                            !hm_trust_has_unverified_members(node) &&
+                            node->now >= node->strict_until;
+    bool is_at_digest = feed->cursor.epoch == digest->members_feed_position.epoch &&
+                        feed->cursor.position == digest->members_feed_position.position &&
+                        view->members_position == feed->cursor.position;
+    bool continues_feed = is_feed_reliable && is_at_digest;
     size_t before_count = view->members.count;
     struct hm_id *before = hm_alloc(before_count, sizeof *before);
     for (size_t i = 0; i < before_count; i++) {
@@ -335,7 +336,9 @@ static void refresh_slices(struct hm_node *node)
     count = hm_partial_view_neighbors(&node->slice, peers);
     hm_swim_set_helpers(&node->swim, peers, count);
     /* Nodes that follow feed `state` also accept membership events only from each other. */
-    count = node->carries_state ? add_state_links(node, peers, count) : count;
+    if (node->carries_state) {
+        count = add_state_links(node, peers, count);
+    }
     hm_feed_set_neighbors(&node->feeds[HM_FEED_MEMBERS], peers, count);
     hold_subjects(node);
     if (node->carries_state) {

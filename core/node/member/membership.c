@@ -47,9 +47,12 @@ void hm_membership_on_member_updated(struct hm_node *node, const struct hm_membe
 void hm_membership_on_member_removed(struct hm_node *node, const struct hm_id *id,
                                      const struct hm_name *name, enum hm_message_kind kind)
 {
-    const char *event = kind == HM_MSG_member_left      ? "member left"
-                        : kind == HM_MSG_member_stopped ? "member stopped"
-                                                        : "member failed";
+    const char *event = "member failed";
+    if (kind == HM_MSG_member_left) {
+        event = "member left";
+    } else if (kind == HM_MSG_member_stopped) {
+        event = "member stopped";
+    }
     bool was_known =
         node->is_control || hm_partial_view_holds(&node->slice, id) || node->is_consumer;
     hm_io_queue_log(node, was_known ? HM_LOG_INFO : HM_LOG_DEBUG, event, "name=%s", name->text);
@@ -140,7 +143,9 @@ static void repeat_reports(struct hm_node *node)
     bool some = hm_swim_list_unhealthy(&node->swim, &unhealthy, 1) > 0;
     node->report_at = some ? node->now + REPORT_AGAIN_MS : HM_NEVER;
     bool hints = node->now >= node->membership->hint_at;
-    node->membership->hint_at = hints ? node->now + HM_HINT_MS / 2 : node->membership->hint_at;
+    if (hints) {
+        node->membership->hint_at = node->now + HM_HINT_MS / 2;
+    }
     struct hm_peer control;
     bool cut_off = hm_swim_is_partitioned(&node->swim);
     hm_view_refresh_note_partition(node, cut_off);

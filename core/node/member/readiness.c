@@ -78,9 +78,12 @@ static enum peer_state find_role(const struct hm_node *node, const char *role)
     enum peer_state found = NO_PEER;
     while (found != RESPONSIVE && (member = hm_members_next(&node->view->members, role, &walk))) {
         bool gone = hm_swim_state(&node->swim, &member->id) == HM_SWIM_STATE_GONE;
-        enum peer_state one = is_responsive(node, &member->id) ? RESPONSIVE
-                              : gone                           ? GONE
-                                                               : UNRESPONSIVE;
+        enum peer_state one = UNRESPONSIVE;
+        if (is_responsive(node, &member->id)) {
+            one = RESPONSIVE;
+        } else if (gone) {
+            one = GONE;
+        }
         found = hm_min(one, found);
     }
     return found;
@@ -210,7 +213,9 @@ static bool is_settling(struct hm_node *node)
     if ((!raft || hm_raft_has_quorum(raft, node->now)) && hm_roles_all_serve(node)) {
         return false;
     }
-    node->settled_by = node->settled_by ? node->settled_by : node->now + SETTLE_MS;
+    if (node->settled_by == 0) {
+        node->settled_by = node->now + SETTLE_MS;
+    }
     return node->now < node->settled_by;
 }
 

@@ -105,9 +105,10 @@ bool hm_trust_sync_accepts_digest(struct hm_node *node, const struct hm_sender *
     bool is_same =
         digest->generation == node->generation ||
         (!node->generation && epoch > HM_EPOCH_FIRST && epoch <= node->trust->date.epoch);
-    bool is_acceptable = listed && !hm_sender_is_revoked(sender) &&
-                         hm_joining_is_unanswered(node) && node->refusal == HM_OK &&
-                         digest->cluster == node->cluster && is_same;
+    bool is_trusted = listed && !hm_sender_is_revoked(sender);
+    bool is_same_cluster = digest->cluster == node->cluster && is_same;
+    bool is_acceptable =
+        is_trusted && hm_joining_is_unanswered(node) && node->refusal == HM_OK && is_same_cluster;
     if (is_acceptable) { /* the list may be outdated, since no control node responds */
         node->provenance.trusted = HM_STATE_FROM_DISK;
         node->trust->next_check_at = node->now;
@@ -124,7 +125,9 @@ void hm_trust_sync_on_event(struct hm_node *node, const struct hm_event *event)
     hm_ms later = node->carries_state ? 0 : hm_random_below(&node->random, node->view->total + 1);
     trust->is_outdated = true;
     trust->wanted = (struct hm_feed_position){event->epoch, event->index};
-    trust->next_check_at = trust->requests_left ? trust->next_check_at : node->now + later;
+    if (trust->requests_left == 0) {
+        trust->next_check_at = node->now + later;
+    }
     trust->requests_left = node->is_control ? 0 : REQUESTS_MAX;
 }
 
@@ -136,7 +139,9 @@ static bool list_lacks_role_of(const struct hm_node *node, const struct hm_membe
         size_t count = 0;
         HM_EACH(node->trust->nodes, node->trust->count, one) {
             const struct hm_member *listed = hm_members_find(&node->view->members, &one->id);
-            count += listed && !one->control && hm_member_has_role(listed, role->name.text);
+            if (listed && !one->control && hm_member_has_role(listed, role->name.text)) {
+                count++;
+            }
         }
         if (count < LISTED_WANTED && !hm_name_is(&role->name, HM_ROLE_HOST)) {
             return true;
@@ -247,7 +252,9 @@ static void tick_trust(struct hm_node *node)
         }
     } else if (trust->requests_left || (waits && node->now >= trust->request_at)) {
         request_list(node);
-        trust->requests_left -= trust->requests_left > 0;
+        if (trust->requests_left > 0) {
+            trust->requests_left--;
+        }
         trust->request_at = node->now + CHECK_INTERVAL_MS;
     } else if (node->provenance.trusted != HM_STATE_FROM_CONTROL) {
         hm_known_members_schedule_refresh(node, CHECK_INTERVAL_MS);

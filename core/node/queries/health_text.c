@@ -32,11 +32,14 @@ const char *hm_health_phase_text(const struct hm_node *node)
     }
     switch (node->phase) {
     case HM_PHASE_JOINING:
-        return hm_joining_refusal_reason(node).size ? "joining"
-               : node->config.addr.family == 6
-                   ? "joining; no node listed under `join` has responded yet. A dual-stack node is "
-                     "reachable only over IPv4 unless its `advertise` setting is an IPv6 address"
-                   : "joining; no node listed under `join` has responded yet";
+        if (hm_joining_refusal_reason(node).size) {
+            return "joining";
+        }
+        if (node->config.addr.family == 6) {
+            return "joining; no node listed under `join` has responded yet. A dual-stack node is "
+                   "reachable only over IPv4 unless its `advertise` setting is an IPv6 address";
+        }
+        return "joining; no node listed under `join` has responded yet";
     case HM_PHASE_BOOTSTRAPPING:
         return "bootstrapping a cluster";
     case HM_PHASE_MEMBER:
@@ -141,14 +144,16 @@ static bool describe_claim(const struct hm_node *node, const char *begin, char *
                  "reports that the control plane was recovered without this node, in epoch %llu",
                  (unsigned long long)claim->generation >> 32);
     }
+    const char *alternative = "";
+    if (hm_peers_is_only_voter(node)) {
+        alternative = ". To keep this control plane instead, run `hivemind control recover` here";
+    } else if (claim->log.size) {
+        alternative = ". To keep this control plane instead, stop that node and see "
+                      "`hivemind help recovery`";
+    }
     snprintf(text, size,
              "%s %s %s. To join that control plane, run `hivemind control rejoin` here%s", begin,
-             HM_ADDR_TEXT(&claim->by), what,
-             hm_peers_is_only_voter(node)
-                 ? ". To keep this control plane instead, run `hivemind control recover` here"
-             : claim->log.size ? ". To keep this control plane instead, stop that node and see "
-                                 "`hivemind help recovery`"
-                               : "");
+             HM_ADDR_TEXT(&claim->by), what, alternative);
     return true;
 }
 
@@ -233,7 +238,9 @@ static size_t count_suspects(struct hm_node *node, const struct hm_peer *subject
     size_t suspects = 0;
     for (size_t i = 0; i < count; i++) {
         enum hm_swim_state state = hm_swim_state(&node->swim, &subjects[i].id);
-        suspects += state == HM_SWIM_STATE_SUSPECT || state == HM_SWIM_STATE_GONE;
+        if (state == HM_SWIM_STATE_SUSPECT || state == HM_SWIM_STATE_GONE) {
+            suspects++;
+        }
     }
     return suspects;
 }

@@ -253,10 +253,16 @@ static bool is_selected(const struct page_builder *builder,
     const struct hm_instance_selection *selection = builder->selection;
     const struct hm_service *service = instance->service;
     bool is_published = service->vhosts_count || builder->has_declaration;
-    if ((selection->host && selection->host != instance->host) ||
-        (selection->with_vhosts && !is_published) ||
-        (selection->not_passing && instance->served && instance->healthy) ||
-        (builder->is_resumed && is_host_before(instance->host, &selection->from))) {
+    if (selection->host && selection->host != instance->host) {
+        return false;
+    }
+    if (selection->with_vhosts && !is_published) {
+        return false;
+    }
+    if (selection->not_passing && instance->served && instance->healthy) {
+        return false;
+    }
+    if (builder->is_resumed && is_host_before(instance->host, &selection->from)) {
         return false;
     }
     return selection->tag.size == 0 || HM_FIND(service->tags, service->tags_count, tag,

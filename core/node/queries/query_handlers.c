@@ -454,7 +454,9 @@ void hm_commands_leave_submitted(struct hm_node *node, const struct hm_call *cal
     /* A leaving voter keeps running until it is removed from the voters or a timeout expires,
      * because a log may need its acknowledgment to commit the removal. */
     bool stays = node->is_control && (node->stop_status == HM_OK || hm_named_logs_votes(node));
-    node->stop_at = stays ? node->stop_at : node->now;
+    if (!stays) {
+        node->stop_at = node->now;
+    }
 }
 
 void hm_commands_leave_expired(struct hm_node *node, const struct hm_call *call)

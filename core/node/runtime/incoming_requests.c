@@ -66,7 +66,7 @@ struct hm_bytes hm_node_format_text(struct hm_arena *arena, const char *format, 
     va_start(arguments, format);
     int size = vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    size_t used = size < 0 ? 0 : (size_t)size < sizeof text ? (size_t)size : sizeof text - 1;
+    size_t used = size < 0 ? 0 : hm_min((size_t)size, sizeof text - 1);
     uint8_t *copy = hm_arena_alloc(arena, used, 1);
     memcpy(copy, text, used);
     return (struct hm_bytes){copy, used};
@@ -149,10 +149,12 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
         is_counted && !hm_id_is_none(&sender->key)
             ? &requests->key_counts[hm_hash_id(node->config.secret, &sender->key) % ADDRESSES]
             : NULL;
-    bool is_greedy = *of_address >= REQUESTS_OF_HOST_MAX ||
-                     (of_key && *of_key >= REQUESTS_OF_HOST_MAX) ||
-                     requests->count >= REQUESTS_OF_HOSTS_MAX ||
-                     (node->now < requests->second_ends && requests->took_us[index] > SHARE_US);
+    bool is_at_host_limit =
+        *of_address >= REQUESTS_OF_HOST_MAX || (of_key && *of_key >= REQUESTS_OF_HOST_MAX);
+    bool exceeds_time_share =
+        node->now < requests->second_ends && requests->took_us[index] > SHARE_US;
+    bool is_greedy =
+        is_at_host_limit || requests->count >= REQUESTS_OF_HOSTS_MAX || exceeds_time_share;
     bool floods =
         node->actions.first < node->actions.count && node->actions.bytes.size > 2 * WAITING_BYTES &&
         !hm_addr_is_none(&sender->source) &&
@@ -160,7 +162,9 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
     if (requests->count >= OPEN_REQUESTS_MAX || (is_counted && is_greedy) || floods) {
         return 0;
     }
-    *of_address += is_counted;
+    if (is_counted) {
+        ++*of_address;
+    }
     if (of_key) {
         ++*of_key;
     }
@@ -195,9 +199,12 @@ bool hm_incoming_charge_body(struct hm_node *node, const struct hm_request *requ
     HM_EACH(requests->origins, requests->count, origin) {
         const struct hm_id *requester =
             hm_id_is_none(&origin->requester) ? &origin->peer.id : &origin->requester;
-        origin->body_bytes =
-            origin->token == request->token ? parameters.body.size : origin->body_bytes;
-        of_one += hm_id_equal(requester, &request->from) ? origin->body_bytes : 0;
+        if (origin->token == request->token) {
+            origin->body_bytes = parameters.body.size;
+        }
+        if (hm_id_equal(requester, &request->from)) {
+            of_one += origin->body_bytes;
+        }
         of_all += origin->body_bytes;
     }
     /* Reserve capacity for this node's local clients. */

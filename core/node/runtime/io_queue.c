@@ -48,7 +48,9 @@ static uint32_t count_of_peer(struct hm_node *node, const char *event, const cha
 {
     struct hm_peer_log_limit *lines = &node->actions.log_limit;
     const char *from = strstr(line, " from=");
-    from = from ? from : strstr(line, " by=");
+    if (!from) {
+        from = strstr(line, " by=");
+    }
     if (from == NULL || node->log_level == HM_LOG_DEBUG) {
         return 0;
     }
@@ -84,7 +86,9 @@ void hm_io_queue_log(struct hm_node *node, enum hm_log_level level, const char *
     /* Reasons and names come from other nodes. Replace control characters to prevent log
      * injection. */
     for (char *character = line; *character; character++) {
-        *character = iscntrl((unsigned char)*character) ? ' ' : *character;
+        if (iscntrl((unsigned char)*character)) {
+            *character = ' ';
+        }
     }
     hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_LOG,
                                                  .level = level,

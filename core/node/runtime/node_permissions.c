@@ -141,9 +141,13 @@ static bool is_lite(const struct hm_node *node, const struct hm_id *id)
 enum hm_sender_class hm_permissions_class_of_member(const struct hm_node *node,
                                                     const struct hm_member *member)
 {
-    return hm_permissions_is_control(node, &member->id) ? HM_SENDER_CONTROL
-           : member->feeds & HM_MEMBER_CARRIES_STATE    ? HM_SENDER_READER
-                                                        : HM_SENDER_HOST;
+    if (hm_permissions_is_control(node, &member->id)) {
+        return HM_SENDER_CONTROL;
+    }
+    if (member->feeds & HM_MEMBER_CARRIES_STATE) {
+        return HM_SENDER_READER;
+    }
+    return HM_SENDER_HOST;
 }
 
 /* Applies the request's policy row to the node that owns the session. Returns HM_BUSY if the
@@ -163,9 +167,12 @@ static enum hm_status check_request(const struct hm_node *node, const struct hm_
         !hm_policy_allows(policy, HM_SENDER_UNKNOWN)) {
         return HM_BUSY;
     }
-    enum hm_sender_class class = member       ? hm_permissions_class_of_member(node, member)
-                                 : is_control ? HM_SENDER_CONTROL
-                                              : HM_SENDER_UNKNOWN;
+    enum hm_sender_class class = HM_SENDER_UNKNOWN;
+    if (member) {
+        class = hm_permissions_class_of_member(node, member);
+    } else if (is_control) {
+        class = HM_SENDER_CONTROL;
+    }
     if (!hm_policy_allows(policy, class) || (policy->subject && is_lite(node, session))) {
         return HM_DENIED;
     }
@@ -209,8 +216,12 @@ enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *f
     enum hm_status status = hm_message_decode(&in, &arena, &request);
     /* The log ignores trailing bytes after a request, but they would hide the request from a
      * middleware. */
-    status = status == HM_OK && hm_reader_left(&in) ? HM_DENIED : status;
-    status = status == HM_OK ? check_request(node, &submit->session, &request) : status;
+    if (status == HM_OK && hm_reader_left(&in)) {
+        status = HM_DENIED;
+    }
+    if (status == HM_OK) {
+        status = check_request(node, &submit->session, &request);
+    }
     if (status == HM_DENIED) {
         (void)deny_request(node, &submit->session, request.kind);
     }

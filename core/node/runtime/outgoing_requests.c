@@ -366,12 +366,16 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_sender *send
      * therefore not applied, and can be retried with a new `seq`. */
     uint32_t *refused = &((struct hm_node_call *)call)->refused;
     if (answer->status == HM_SESSION_EXPIRED && *refused + 1 == call->attempt) {
-        *refused += call->attempt < RENUMBERS_MAX;
+        if (call->attempt < RENUMBERS_MAX) {
+            ++*refused;
+        }
         call->request_id.seq = 0;
         hm_calls_try_sooner(&node->calls, call, node->now);
         return;
     }
-    *refused += answer->status == HM_BUSY;
+    if (answer->status == HM_BUSY) {
+        ++*refused;
+    }
     if (hm_call_was_not_accepted(answer->status)) {
         retry_sooner(node, call, HM_RETRY_STEP_MS);
         return;

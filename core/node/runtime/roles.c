@@ -40,7 +40,13 @@ const char *hm_roles_next_wanted(const struct hm_node *node, size_t *cursor)
 {
     size_t at = (*cursor)++;
     size_t own = node->is_consumer ? 2 : 1;
-    return at == 0 ? "control" : at < own ? HM_ROLE_HOST : role_at(node, at - own, true);
+    if (at == 0) {
+        return "control";
+    }
+    if (at < own) {
+        return HM_ROLE_HOST;
+    }
+    return role_at(node, at - own, true);
 }
 
 bool hm_roles_all_serve(const struct hm_node *node)

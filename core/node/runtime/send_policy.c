@@ -62,16 +62,22 @@ static enum hm_policy_rank rank_of(const struct hm_node *node, const struct hm_i
     struct hm_id owner = hm_key_id_in(id);
     bool is_owner = !hm_id_is_none(key) && hm_id_equal(&owner, key);
     if (!node->carries_state) {
-        return !hm_trust_find_key(node, &owner) ? HM_TO_UNVERIFIED
-               : is_owner                       ? HM_TO_READER
-                                                : HM_TO_IMPOSTOR;
+        if (!hm_trust_find_key(node, &owner)) {
+            return HM_TO_UNVERIFIED;
+        }
+        if (is_owner) {
+            return HM_TO_READER;
+        }
+        return HM_TO_IMPOSTOR;
     }
     bool is_member = hm_permissions_find_member(node, id);
     if (is_member && is_owner) {
         return hm_permissions_replicates_records(node, id) ? HM_TO_READER : HM_TO_AUTHORIZED;
     }
     if (hm_permissions_is_revoked_key(node, key, had)) {
-        *had = is_owner ? *had : 0;
+        if (!is_owner) {
+            *had = 0;
+        }
         return HM_TO_REVOKED;
     }
     *had = 0;
@@ -81,7 +87,13 @@ static enum hm_policy_rank rank_of(const struct hm_node *node, const struct hm_i
     if (!is_member && !is_control && !has_authorization && !hm_trust_find_id(node, id)) {
         return HM_TO_UNKNOWN;
     }
-    return !is_owner ? HM_TO_IMPOSTOR : is_control ? HM_TO_READER : HM_TO_AUTHORIZED;
+    if (!is_owner) {
+        return HM_TO_IMPOSTOR;
+    }
+    if (is_control) {
+        return HM_TO_READER;
+    }
+    return HM_TO_AUTHORIZED;
 }
 
 bool hm_node_knows_peer(const struct hm_node *node, const struct hm_id *id,

@@ -207,7 +207,9 @@ enum hm_order_action hm_store_order_accept(struct hm_store_order *order, hm_ms n
         return HM_ORDER_DELIVER;
     }
     request.limit = 0;
-    request.body = reply.body.size ? reply.body : request.body;
+    if (reply.body.size) {
+        request.body = reply.body;
+    }
     encode_call(header, &request, &call->message);
     return HM_ORDER_REPEAT;
 }

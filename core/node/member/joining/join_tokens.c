@@ -112,7 +112,9 @@ static bool should_log_rejection(struct hm_node *node, uint32_t token)
     size_t count = HM_COUNT(node->token_refused_at);
     hm_ms *at = &node->token_refused_at[token % count];
     bool is_due = *at == 0 || node->now >= *at + REFUSAL_EVERY_MS;
-    *at = is_due ? node->now : *at;
+    if (is_due) {
+        *at = node->now;
+    }
     return is_due;
 }
 
@@ -131,10 +133,12 @@ static void log_enrolled(struct hm_node *node, const struct hm_call *call,
         uint32_t token = hm_state_token_id(requested->public_key);
         /* Anyone can send unknown tokens, or resend an expired token, at any rate. Such requests
          * must not flood the log. */
-        enum hm_log_level level =
-            is_enrolled                                                               ? HM_LOG_INFO
-            : submitted->status == HM_NOT_FOUND || !should_log_rejection(node, token) ? HM_LOG_DEBUG
-                                                                                      : HM_LOG_WARN;
+        enum hm_log_level level = HM_LOG_WARN;
+        if (is_enrolled) {
+            level = HM_LOG_INFO;
+        } else if (submitted->status == HM_NOT_FOUND || !should_log_rejection(node, token)) {
+            level = HM_LOG_DEBUG;
+        }
         hm_io_queue_log(node, level,
                         is_enrolled ? "cluster key given to a machine with a join token"
                                     : "machine with a join token refused",

@@ -124,8 +124,11 @@ void hm_joining_begin(struct hm_node *node)
 void hm_joining_send_soon(struct hm_node *node, const struct hm_addr *destination)
 {
     struct hm_joining *joining = node->joining;
-    joining->caller = destination ? *destination : joining->caller;
-    joining->request_at = destination ? joining->request_at : node->now;
+    if (destination) {
+        joining->caller = *destination;
+    } else {
+        joining->request_at = node->now;
+    }
     joining->joins_once = !destination && node->phase == HM_PHASE_MEMBER;
 }
 
@@ -347,7 +350,9 @@ static bool send_next_joins(struct hm_node *node)
         (void)hm_joining_send(node, &(struct hm_peer){.addr = joining->requested});
     }
     if (is_known && !(is_named && hm_addr_equal(&known, &joining->requested))) {
-        joining->requested = is_named ? joining->requested : known;
+        if (!is_named) {
+            joining->requested = known;
+        }
         (void)hm_joining_send(node, &(struct hm_peer){.addr = known});
     }
     if (hm_trust_has_list(node) && !node->is_control && joining->backoff_ms > BACKOFF_FIRST_MS) {
@@ -449,21 +454,29 @@ static void explain_silence(struct hm_node *node)
         node->now < joining->silent_since + (joining->by_datagram ? 1 : 3) * SILENT_MS) {
         return;
     }
-    snprintf(
-        text, sizeof text,
-        joining->by_datagram
-            ? "members can reach this node over UDP, but no response arrives on TCP port %u "
-              "(%s): the control nodes are down or overloaded, or a firewall blocks the port"
-        : joining->by_stream
-            ? "the control plane can reach this node over TCP, but no datagram arrives on UDP "
-              "port %u (%s): open the firewall port"
-            : "this node can reach the cluster, but no response arrives on port %u (%s): the "
-              "control nodes are down or overloaded, or a firewall blocks UDP and TCP on that port",
-        node->config.addr.port, HM_ADDR_TEXT(&node->config.addr));
-    note_reason(node, HM_UNREACHABLE, hm_bytes_of_text(text),
-                !is_reached          ? "udp, tcp"
-                : joining->by_stream ? "udp"
-                                     : "tcp");
+    const struct hm_addr *addr = &node->config.addr;
+    const char *blocked;
+    if (joining->by_datagram) {
+        blocked = "tcp";
+        snprintf(text, sizeof text,
+                 "members can reach this node over UDP, but no response arrives on TCP port %u "
+                 "(%s): the control nodes are down or overloaded, or a firewall blocks the port",
+                 addr->port, HM_ADDR_TEXT(addr));
+    } else if (joining->by_stream) {
+        blocked = "udp";
+        snprintf(text, sizeof text,
+                 "the control plane can reach this node over TCP, but no datagram arrives on UDP "
+                 "port %u (%s): open the firewall port",
+                 addr->port, HM_ADDR_TEXT(addr));
+    } else {
+        blocked = "udp, tcp";
+        snprintf(
+            text, sizeof text,
+            "this node can reach the cluster, but no response arrives on port %u (%s): the "
+            "control nodes are down or overloaded, or a firewall blocks UDP and TCP on that port",
+            addr->port, HM_ADDR_TEXT(addr));
+    }
+    note_reason(node, HM_UNREACHABLE, hm_bytes_of_text(text), blocked);
     joining->by_datagram = joining->by_stream = joining->connects = false;
     joining->silent_since = node->now;
 }
@@ -677,14 +690,22 @@ static bool is_of_before(const struct hm_node *node, const struct hm_joined *dig
 
 const char *hm_joining_obstacle_of(uint16_t status)
 {
-    return status == HM_UNREACHABLE     ? "udp"
-           : status == HM_NAME_TAKEN    ? "name"
-           : status == HM_REMOVED       ? "allow"
-           : status == HM_CONFLICT      ? "allow"
-           : status == HM_BAD_CONFIG    ? "allow"
-           : status == HM_DENIED        ? "copy"
-           : status == HM_WRONG_CLUSTER ? "cluster"
-                                        : NULL;
+    switch (status) {
+    case HM_UNREACHABLE:
+        return "udp";
+    case HM_NAME_TAKEN:
+        return "name";
+    case HM_REMOVED:
+    case HM_CONFLICT:
+    case HM_BAD_CONFIG:
+        return "allow";
+    case HM_DENIED:
+        return "copy";
+    case HM_WRONG_CLUSTER:
+        return "cluster";
+    default:
+        return NULL;
+    }
 }
 
 /* Appends the reason that another node has sent. Operators run the commands that they read, and
