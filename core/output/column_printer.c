@@ -222,7 +222,9 @@ static void put_cell(const struct hm_column *column, const void *row, struct hm_
     } else {
         json_auto_t *value = value_json(column, row);
         put_value(value, &text);
-        none = none || !json_is_null(value) ? none : "none";
+        if (!none && json_is_null(value)) {
+            none = "none";
+        }
     }
     hm_text_table_put(table, text.size || !none ? hm_buf_view(&text) : hm_bytes_of_text(none));
 }

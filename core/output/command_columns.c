@@ -152,10 +152,13 @@ static const struct hm_column members_reply[] = {
 static json_t *node_state_json(const void *row, const void *)
 {
     const struct hm_control_node *node = row;
-    return json_string(node->leads                        ? "leader"
-                       : node->known && !node->responsive ? "unreachable"
-                       : node->known                      ? "follower"
-                                                          : "unknown");
+    if (node->leads) {
+        return json_string("leader");
+    }
+    if (!node->known) {
+        return json_string("unknown");
+    }
+    return json_string(node->responsive ? "follower" : "unreachable");
 }
 
 static json_t *node_number_json(const void *row, const void *field)
@@ -312,7 +315,9 @@ static void put_joined(const void *row, struct hm_buf *out)
 static void put_token_names(const void *row, struct hm_buf *out)
 {
     struct hm_bytes names = ((const struct hm_listed_token *)row)->names;
-    names = hm_names_are_restricted(names) ? names : hm_bytes_of_text("any");
+    if (!hm_names_are_restricted(names)) {
+        names = hm_bytes_of_text("any");
+    }
     hm_buf_append(out, names.data, names.size);
 }
 

@@ -193,10 +193,14 @@ static void put_authorization(struct hm_buf *out, const struct hm_change *change
         hm_buf_printf(out, " invalidates the earlier tokens of %s", authorization.name.text);
         return;
     }
-    hm_buf_printf(out, "%s%s%s", authorization.name.size ? " of " : "", authorization.name.text,
-                  authorization.revoked       ? " is revoked"
-                  : authorization.roles_count ? " allows"
-                                              : "");
+    if (authorization.name.size) {
+        hm_buf_printf(out, " of %s", authorization.name.text);
+    }
+    if (authorization.revoked) {
+        hm_buf_append_text(out, " is revoked");
+    } else if (authorization.roles_count) {
+        hm_buf_append_text(out, " allows");
+    }
     for (uint32_t i = 0; i < authorization.roles_count && !authorization.revoked; i++) {
         hm_buf_printf(out, "%c%s", i ? '+' : ' ', authorization.roles[i].name.text);
     }

@@ -59,13 +59,23 @@ const struct hm_name *hm_event_hosts_name(const struct hm_event_hosts *hosts,
 static struct hm_id subject_of(const struct hm_message *body)
 {
     const struct hm_member *member = hm_event_member(body);
-    return member                                ? member->id
-           : body->kind == HM_MSG_member_started ? body->member_started.id
-           : body->kind == HM_MSG_host_changed   ? body->host_changed.state.host
-           : body->kind == HM_MSG_host_removed   ? body->host_removed.host
-           : body->kind == HM_MSG_lite_kept      ? body->lite_kept.lite.id
-           : body->kind == HM_MSG_lite_gone      ? body->lite_gone.id
-                                                 : (struct hm_id){0};
+    if (member) {
+        return member->id;
+    }
+    switch (body->kind) {
+    case HM_MSG_member_started:
+        return body->member_started.id;
+    case HM_MSG_host_changed:
+        return body->host_changed.state.host;
+    case HM_MSG_host_removed:
+        return body->host_removed.host;
+    case HM_MSG_lite_kept:
+        return body->lite_kept.lite.id;
+    case HM_MSG_lite_gone:
+        return body->lite_gone.id;
+    default:
+        return (struct hm_id){0};
+    }
 }
 
 const struct hm_name *hm_event_hosts_subject(const struct hm_event_hosts *hosts,

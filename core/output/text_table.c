@@ -29,7 +29,9 @@ static size_t width_of(const char *cell)
 {
     size_t width = 0;
     for (; *cell; cell++) {
-        width += ((unsigned char)*cell & 0xc0) != 0x80;
+        if (((unsigned char)*cell & 0xc0) != 0x80) {
+            width++;
+        }
     }
     return width;
 }
