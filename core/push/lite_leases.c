@@ -154,7 +154,7 @@ static void forget_if_unused(struct hm_lite_leases *leases, struct hm_lite_lease
 
 static void set_due(struct hm_lite_leases *leases, hm_ms at)
 {
-    leases->next_at = at < leases->next_at ? at : leases->next_at;
+    leases->next_at = hm_min(leases->next_at, at);
 }
 
 static struct hm_lease *open_lease(struct hm_lite_leases *leases,
@@ -522,12 +522,15 @@ static enum hm_status keep_lite_host(struct hm_lite_leases *leases, hm_ms now,
 static struct hm_addr address_of(const struct hm_lite_leases *leases,
                                  const struct hm_lite_leases_entry *entry)
 {
-    const struct hm_lease *lease = entry ? entry->lease : NULL;
-    struct hm_version version = lease   ? lease->version
-                                : entry ? newest_of(leases, entry)
-                                        : (struct hm_version){0, 1};
-    bool has_ended = hm_version_is_end(&version) || entry->braked;
-    return has_ended ? (struct hm_addr){0} : lease ? lease->lite.addr : entry->record.addr;
+    if (!entry) {
+        return (struct hm_addr){0};
+    }
+    const struct hm_lease *lease = entry->lease;
+    struct hm_version version = lease ? lease->version : newest_of(leases, entry);
+    if (hm_version_is_end(&version) || entry->braked) {
+        return (struct hm_addr){0};
+    }
+    return lease ? lease->lite.addr : entry->record.addr;
 }
 
 /* Returns HM_DENIED if the client's key did not sign the keepalive, or HM_BUSY if the rate limit
@@ -550,8 +553,10 @@ static enum hm_status check_signature(struct hm_lite_leases *leases, hm_ms now,
         entry->check_at = now + CHECK_AGAIN_MS;
     }
     struct hm_endorsement wanted = hm_endorsement_of_keepalive(message);
-    wanted.signer = endorsement ? endorsement->signer : wanted.signer;
-    wanted.signature = endorsement ? endorsement->signature : wanted.signature;
+    if (endorsement) {
+        wanted.signer = endorsement->signer;
+        wanted.signature = endorsement->signature;
+    }
     struct hm_id signer = hm_endorsement_signer(&wanted);
     /* The ID contains only 96 bits of the key's hash, so the whole key must match the log. */
     bool is_own_key = hm_id_matches_key(id, &signer) &&
@@ -818,8 +823,12 @@ static bool too_many_lapse(const struct hm_lite_leases *leases, hm_ms now)
     for (size_t i = 0; i < leases->count; i++) {
         const struct hm_lease *lease = leases->entries[i].lease;
         bool ended = lease && hm_version_is_end(&lease->version);
-        lapsed += ended && !lease->withdrawn && now < lease->expires_at + LAPSE_WINDOW_MS;
-        living += lease && !ended;
+        if (ended && !lease->withdrawn && now < lease->expires_at + LAPSE_WINDOW_MS) {
+            lapsed++;
+        }
+        if (lease && !ended) {
+            living++;
+        }
     }
     return lapsed >= LAPSED_MIN && lapsed > living;
 }

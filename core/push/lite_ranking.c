@@ -43,7 +43,9 @@ size_t hm_lite_leases_rank(const struct hm_lite_leases *leases, const struct hm_
         if (at == capacity) {
             continue;
         }
-        count += count < capacity;
+        if (count < capacity) {
+            count++;
+        }
         memmove(out + at + 1, out + at, (count - at - 1) * sizeof *out);
         memmove(ranks + at + 1, ranks + at, (count - at - 1) * sizeof *ranks);
         out[at] = one->peer;

@@ -86,10 +86,14 @@ static void widen_reach(struct hm_pusher *push, hm_ms now, uint32_t role)
         bool wanted = (target->roles & role) && (fine < push->config.fanout || is_self(target));
         if (wanted && !target->reached) {
             target->reached = true;
-            fine += counts_toward_fanout(push, target);
+            if (counts_toward_fanout(push, target)) {
+                fine++;
+            }
             try_target(push, now, target);
         }
-        left_out += (target->roles & role) && !target->reached;
+        if ((target->roles & role) && !target->reached) {
+            left_out++;
+        }
     }
     HM_ASSERT(left_out == 0 || fine >= push->config.fanout);
 }

@@ -547,7 +547,9 @@ static void summarize_to_next(struct hm_reconcile *reconcile)
         }
         send_summary(reconcile, &reconcile->peers[reconcile->turn++], &ours);
     }
-    reconcile->pulls_left -= reconcile->pulls_left > 0;
+    if (reconcile->pulls_left > 0) {
+        reconcile->pulls_left--;
+    }
 }
 
 static void expire_held(struct hm_reconcile *reconcile, hm_ms now)
