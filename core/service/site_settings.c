@@ -208,9 +208,13 @@ static const char *find_tag_error(const char *tag)
         return *prefix == '/' ? hm_path_prefix_error(hm_bytes_of_text(prefix))
                               : "expected the prefix of a route, such as /api";
     }
-    return is_route(tag)    ? hm_path_route_error(hm_bytes_of_text(tag + strlen(HM_PATH_ROUTE_TAG)))
-           : is_sticky(tag) ? hm_sticky_cookie_parse(hm_bytes_of_text(tag), &cookie)
-                            : NULL;
+    if (is_route(tag)) {
+        return hm_path_route_error(hm_bytes_of_text(tag + strlen(HM_PATH_ROUTE_TAG)));
+    }
+    if (is_sticky(tag)) {
+        return hm_sticky_cookie_parse(hm_bytes_of_text(tag), &cookie);
+    }
+    return NULL;
 }
 
 struct hm_bytes hm_site_setting_key(struct hm_bytes tag)

@@ -38,7 +38,9 @@ bool hm_tags_add(struct hm_label *tags, uint32_t *count, const char *text)
         left -= part;
         before = CONTINUATION;
     }
-    *count = left > 0 ? *count : used;
+    if (left == 0) {
+        *count = used;
+    }
     return left == 0;
 }
 
@@ -124,7 +126,11 @@ enum hm_site_access hm_tags_site_access(const struct hm_label *tags, uint32_t co
             found = true;
         }
     }
-    return !found                                         ? HM_ACCESS_UNSPECIFIED
-           : strcmp(hm_buf_text(list), HM_ALLOW_ANY) == 0 ? HM_ACCESS_PUBLIC
-                                                          : HM_ACCESS_ALLOWLIST;
+    if (!found) {
+        return HM_ACCESS_UNSPECIFIED;
+    }
+    if (strcmp(hm_buf_text(list), HM_ALLOW_ANY) == 0) {
+        return HM_ACCESS_PUBLIC;
+    }
+    return HM_ACCESS_ALLOWLIST;
 }

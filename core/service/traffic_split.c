@@ -74,13 +74,17 @@ bool hm_split_read(struct hm_bytes value, struct hm_split *out, struct hm_buf *w
 {
     HM_LOCAL(hm_buf, ignored);
     bool is_valid = true;
-    why = why ? why : &ignored;
+    if (!why) {
+        why = &ignored;
+    }
     out->count = 0;
     for (struct hm_bytes line; is_valid && hm_text_line(&value, &line);) {
         is_valid = hm_split_add(out, line, why);
     }
     is_valid = is_valid && hm_split_is_complete(out, why);
-    out->count = is_valid ? out->count : 0;
+    if (!is_valid) {
+        out->count = 0;
+    }
     return is_valid;
 }
 
