@@ -78,15 +78,17 @@ size_t hm_state_count_controls(const struct hm_state *state, const struct hm_nam
     struct hm_members_walk walk = {0};
     size_t count = 0;
     for (const struct hm_member *one; (one = hm_members_next(&view->members, "control", &walk));) {
-        count +=
-            !(one->feeds & HM_MEMBER_LEAVES_CONTROL) && !hm_name_equal_nocase(&one->name, except);
+        if (!(one->feeds & HM_MEMBER_LEAVES_CONTROL) && !hm_name_equal_nocase(&one->name, except)) {
+            count++;
+        }
     }
     struct hm_range all = hm_authorization_range(view, "node");
     for (size_t i = all.first; time_ms && i < all.end && count < HM_STATE_CONTROLS_WANTED; i++) {
         struct hm_authorization machine;
-        count += hm_authorization_read(view->records.items[i], &arena, &machine) &&
-                 is_joining_control(&machine, time_ms) &&
-                 !hm_name_equal_nocase(&machine.name, except);
+        if (hm_authorization_read(view->records.items[i], &arena, &machine) &&
+            is_joining_control(&machine, time_ms) && !hm_name_equal_nocase(&machine.name, except)) {
+            count++;
+        }
         hm_arena_clear(&arena);
     }
     return count;
@@ -181,7 +183,9 @@ static bool check_token(const struct hm_state *state, struct admission *admissio
     const struct hm_name *name = &token.terms.name;
     uint32_t id = token_id(admission);
     admission->is_repeated = admission->own.token == id && admission->own.is_joining;
-    token.used = admission->is_repeated ? 0 : token.used;
+    if (admission->is_repeated) {
+        token.used = 0;
+    }
     const char *end = hm_token_end(&token, admission->time_ms);
     if (name->size && predates_record(state, hm_authorization_demotion_path(name), admission)) {
         hm_state_refuse(out, HM_DENIED,
@@ -281,7 +285,9 @@ static bool check_name(const struct hm_state *state, struct admission *admission
     }
     bool is_bound = hm_authorization_of_name(view, name, &admission->arena, &holder);
     bool is_taken = is_bound && !hm_id_equal(&holder.key.id, &admission->key.id);
-    admission->replaced = is_taken ? holder : admission->replaced;
+    if (is_taken) {
+        admission->replaced = holder;
+    }
     if (hm_authorization_knows_lite(view, name)) {
         hm_state_refuse(out, HM_NAME_TAKEN, "name %s belongs to a lite client", name->text);
     } else if (is_taken && !may_replace(admission)) {

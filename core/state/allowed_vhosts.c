@@ -35,8 +35,10 @@ static bool is_written(const struct hm_allowed_vhosts *allowed, struct hm_bytes 
     size_t count = 0;
     for (size_t i = allowed->first; i < allowed->end; i++) {
         struct hm_bytes key = allowed->records->items[i]->key;
-        count += key.size > zone.size && key.data[zone.size] == ' ' &&
-                 memcmp(key.data, zone.data, zone.size) == 0;
+        if (key.size > zone.size && key.data[zone.size] == ' ' &&
+            memcmp(key.data, zone.data, zone.size) == 0) {
+            count++;
+        }
     }
     return count > 1;
 }

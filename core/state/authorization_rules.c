@@ -292,7 +292,9 @@ static void authorize_registered_lites(struct hm_state *state, struct hm_outcome
                                           hm_arena_copy(&arena, hm_buf_view(&value))}};
         HM_EACH(both, HM_COUNT(both), change) {
             changes[count] = *change;
-            count += change->key.size > 0;
+            if (change->key.size > 0) {
+                count++;
+            }
             if (count == BATCH_MAX) {
                 hm_state_emit_changes(state, changes, count, out);
                 count = 0;

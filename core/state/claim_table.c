@@ -175,7 +175,9 @@ bool hm_claims_next_owner(const struct hm_claims *claims, struct hm_bytes key,
     size_t cursor = 0;
     for (uint32_t at; (at = next_wanted(claims, key, &cursor)) != HM_INDEX_END;) {
         const struct hm_id *first = &claims->wanted[at].hosts[0];
-        lowest = !lowest || hm_id_compare(first, lowest) < 0 ? first : lowest;
+        if (!lowest || hm_id_compare(first, lowest) < 0) {
+            lowest = first;
+        }
     }
     if (lowest) {
         *owner = find_claim(find_claims(claims, lowest), key)->owner;

@@ -111,7 +111,9 @@ static void trim_failed_consumers(struct hm_state *state, struct hm_outcome *out
         const struct hm_record *record = records->items[i];
         if (is_failed(record, NULL) && !is_last_nginx(state, record)) {
             count++;
-            first = first && first->index < record->index ? first : record;
+            if (!first || record->index <= first->index) {
+                first = record;
+            }
         }
     }
     if (count > FAILED_MAX) {

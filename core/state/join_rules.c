@@ -212,7 +212,9 @@ void hm_decide_joins(struct hm_state *state, const struct hm_request_joins *requ
         hm_state_decide(state, &HM_MSG(request_join, joiner->member, joiner->cluster, joiner->seq),
                         &one);
         out->events += one.events;
-        out->index = one.index ? one.index : out->index;
+        if (one.index) {
+            out->index = one.index;
+        }
         if (one.status != HM_OK) {
             hm_state_refuse(out, one.status, "%s", one.reason);
         }

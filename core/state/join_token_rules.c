@@ -66,10 +66,16 @@ const char *hm_token_names_fault(const struct hm_token_terms *terms, struct hm_b
 
 const char *hm_token_end(const struct hm_token_record *token, uint64_t time_ms)
 {
-    return token->revoked                                          ? "revoked"
-           : time_ms >= token->terms.until_ms                      ? "expired"
-           : token->terms.uses && token->used >= token->terms.uses ? "used up"
-                                                                   : NULL;
+    if (token->revoked) {
+        return "revoked";
+    }
+    if (time_ms >= token->terms.until_ms) {
+        return "expired";
+    }
+    if (token->terms.uses && token->used >= token->terms.uses) {
+        return "used up";
+    }
+    return NULL;
 }
 
 /* ---- the records ---- */

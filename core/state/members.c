@@ -120,7 +120,9 @@ static void set_roles(struct hm_members *members, struct hm_members_slot *slot,
     size_t at = 0;
     size_t unused = members->roles_count;
     while (at < members->roles_count && !same_roles(&members->roles[at], member)) {
-        unused = members->roles[at].first == 0 ? at : unused;
+        if (members->roles[at].first == 0) {
+            unused = at;
+        }
         at++;
     }
     if (at == members->roles_count && unused == ROLES_MAX) {

@@ -258,12 +258,18 @@ static bool has_room_for_bytes(const struct hm_state *state, const struct hm_req
     const char *bulk_scope = "";
     HM_EACH(request->changes, request->changes_count, change) {
         bool is_bulk = limit_of(request, &change->scope).is_bulk;
-        bulk_scope = is_bulk ? change->scope.text : bulk_scope;
+        if (is_bulk) {
+            bulk_scope = change->scope.text;
+        }
         if (!is_changed_later(request, change)) {
             const struct hm_record *old = hm_records_find(records, &change->scope, change->key);
             struct growth *growth = is_bulk ? &bulk : &others;
-            growth->added += change->present ? change->key.size + change->value.size : 0;
-            growth->freed += old ? old->key.size + old->value.size : 0;
+            if (change->present) {
+                growth->added += change->key.size + change->value.size;
+            }
+            if (old) {
+                growth->freed += old->key.size + old->value.size;
+            }
         }
     }
     if (bulk.added > bulk.freed && records->bytes + bulk.added - bulk.freed > BULK_GROW_BYTES_MAX) {

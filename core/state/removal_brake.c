@@ -74,7 +74,9 @@ void hm_state_forget_recent_failure(struct hm_state *state, const struct hm_id *
             hm_shares_remove_failure(state, id);
             hm_bytes_free(state->recent_failures[i - 1].host);
             HM_REMOVE(state->recent_failures, state->recent_failures_count, i - 1, 1);
-            state->recent_failures_expired -= i <= state->recent_failures_expired;
+            if (i <= state->recent_failures_expired) {
+                state->recent_failures_expired--;
+            }
         }
     }
 }

@@ -60,9 +60,12 @@ uint32_t hm_state_feature(const struct hm_state *state)
 static void raise_feature(struct hm_state *state)
 {
     const struct hm_members *members = &state->view.members;
-    uint32_t lowest = state->survivor_feature ? state->survivor_feature
-                      : members->count        ? UINT32_MAX
-                                              : state->feature;
+    uint32_t lowest = state->feature;
+    if (state->survivor_feature) {
+        lowest = state->survivor_feature;
+    } else if (members->count) {
+        lowest = UINT32_MAX;
+    }
     for (size_t i = 0; i < members->count && lowest > state->feature; i++) {
         uint32_t feature = members->items[i]->feature;
         lowest = hm_min(feature, lowest);
@@ -197,10 +200,12 @@ static bool is_plain(const struct hm_message *request)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message config;
-    const struct hm_host_state *host =
-        request->kind == HM_MSG_request_host   ? &request->request_host.state
-        : request->kind == HM_MSG_request_keep ? &request->request_keep.state
-                                               : NULL;
+    const struct hm_host_state *host = NULL;
+    if (request->kind == HM_MSG_request_host) {
+        host = &request->request_host.state;
+    } else if (request->kind == HM_MSG_request_keep) {
+        host = &request->request_keep.state;
+    }
     bool plain = request->kind == HM_MSG_request_joins || hm_message_is_plain(request);
     if (plain && host &&
         hm_message_decode_only(host->config, HM_MSG_host_config, &arena, &config) == HM_OK) {

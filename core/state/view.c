@@ -210,7 +210,9 @@ static enum hm_status apply_event_body(struct hm_view *view, const struct hm_eve
     case HM_MSG_member_failed:
     case HM_MSG_member_stopped:
         hm_members_remove(&view->members, &hm_event_member(body)->id);
-        view->total -= view->total > 0;
+        if (view->total > 0) {
+            view->total--;
+        }
         return HM_OK;
     case HM_MSG_epoch_raised:
         /* A recovery loses the events after the survivor's last event, but DNS may have
