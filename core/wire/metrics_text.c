@@ -143,7 +143,8 @@ static void put_escaped(struct hm_buf *out, struct hm_bytes text, bool quoted)
         uint8_t c = text.data[i];
         if (c == '\\' || c == '\n' || (quoted && c == '"')) {
             hm_buf_append(out, text.data + from, i - from);
-            hm_buf_append_text(out, c == '\n' ? "\\n" : c == '"' ? "\\\"" : "\\\\");
+            hm_put_u8(out, '\\');
+            hm_put_u8(out, c == '\n' ? 'n' : c);
             from = i + 1;
         }
     }
