@@ -40,14 +40,14 @@ static void publish(struct hm_module_ctx *ctx)
     struct host_state *state = hm_module_state(ctx);
     const struct hm_node_config *config = hm_module_node_config(ctx);
     struct cluster_node *node = node_of(ctx);
-    struct hm_service services[ACCIDENT_SERVICES];
+    struct hm_service services[MASS_FAILURE_SERVICES];
     struct hm_address address = {.addr = config->addr};
     struct hm_host_config host = {
         .addresses = &address, .addresses_count = 1, .services = services};
-    for (size_t i = 0; i < ACCIDENT_SERVICES; i++) {
+    for (size_t i = 0; i < MASS_FAILURE_SERVICES; i++) {
         if (node->services >> i & 1) {
             services[host.services_count++] =
-                (struct hm_service){.name = hm_name_of(accident_service(i)),
+                (struct hm_service){.name = hm_name_of(mass_failure_service(i)),
                                     .port = (uint16_t)(8000 + state->round % 100),
                                     .weight = 1};
         }
@@ -807,8 +807,8 @@ void cluster_start(struct cluster *cluster)
         sim_after(world, first ? 0 : sim_between(world, 0, 3000), boot_late, cluster, i);
     }
     lites_start(cluster);
-    if (cluster->accident.rounds) {
-        accidents_start(cluster);
+    if (cluster->mass_failure.rounds) {
+        mass_failures_start(cluster);
     }
     operator_start_keys(cluster);
     if (cluster->calm) {

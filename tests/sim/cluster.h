@@ -160,7 +160,7 @@ struct cluster {
     size_t lite_count;
     struct cluster_lite lites[CLUSTER_LITES_MAX];
     size_t lease_holder_slot; /* slot of the lease holder that joined or left */
-    struct accident accident;
+    struct mass_failure mass_failure;
     struct attacker *attacker; /* byzantine.h; NULL: all nodes are honest */
 };
 

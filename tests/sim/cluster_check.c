@@ -204,7 +204,7 @@ static void check_control(struct cluster_node *node, const struct hm_view *view)
     }
     check_host_addresses(node, view);
     note_list(cluster, view);
-    accidents_check_view(node, view);
+    mass_failures_check_view(node, view);
     cluster->details =
         sim_reach(cluster->details, &cluster->fact_count, view->index, sizeof *cluster->details);
     struct cluster_fact *fact = &cluster->details[view->index];
@@ -485,7 +485,7 @@ void cluster_check_end(struct cluster *cluster)
     }
     operator_check_end(cluster);
     lites_check_end(cluster);
-    accidents_check_end(cluster);
+    mass_failures_check_end(cluster);
     if (!cluster->calm && !cluster->wipes) {
         writers_check_end(cluster);
     }

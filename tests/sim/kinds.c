@@ -133,8 +133,9 @@ static bool run_brake(uint64_t seed, bool loud, struct sim_totals *totals, char 
     cluster.host_count = sim_between(world, 3, 7);
     cluster.count = cluster.control_count + cluster.dns_count + cluster.host_count;
     cluster.lite_count = sim_between(world, 0, 4);
-    cluster.brake_ms = sim_between(world, ACCIDENT_BRAKE_MIN_MS, ACCIDENT_BRAKE_MIN_MS + 4000);
-    cluster.accident.rounds = 2;
+    cluster.brake_ms =
+        sim_between(world, MASS_FAILURE_BRAKE_MIN_MS, MASS_FAILURE_BRAKE_MIN_MS + 4000);
+    cluster.mass_failure.rounds = 2;
     cluster.settle_ms = 120000;
     return run_nodes(totals, why);
 }

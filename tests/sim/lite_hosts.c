@@ -28,12 +28,12 @@ struct hm_addr lite_addr(const struct cluster_lite *lite)
 
 static void make_config(struct cluster_lite *lite)
 {
-    struct hm_service services[ACCIDENT_SERVICES];
+    struct hm_service services[MASS_FAILURE_SERVICES];
     struct hm_host_config config = {.services = services};
-    for (size_t i = 0; i < ACCIDENT_SERVICES; i++) {
+    for (size_t i = 0; i < MASS_FAILURE_SERVICES; i++) {
         if (lite->services >> i & 1) {
             services[config.services_count++] = (struct hm_service){
-                .name = hm_name_of(accident_service(i)), .port = lite->port, .weight = 1};
+                .name = hm_name_of(mass_failure_service(i)), .port = lite->port, .weight = 1};
         }
     }
     hm_buf_clear(&lite->config);

@@ -15,21 +15,21 @@
 #define OVER_MS     4000u  /* extra time after the brake expires */
 #define WATCH_MS    200u
 
-_Static_assert(KILLS_MS + SEEN_MS + ELECTION_MS + BACK_MS + KNOWN_MS < ACCIDENT_BRAKE_MIN_MS,
+_Static_assert(KILLS_MS + SEEN_MS + ELECTION_MS + BACK_MS + KNOWN_MS < MASS_FAILURE_BRAKE_MIN_MS,
                "the brake still holds when some are back");
 
-const char *accident_service(size_t number)
+const char *mass_failure_service(size_t number)
 {
-    static const char *const names[ACCIDENT_SERVICES] = {"web", "api", "sql"};
+    static const char *const names[MASS_FAILURE_SERVICES] = {"web", "api", "sql"};
     return names[number];
 }
 
 /* ---- the slots of the hosts ---- */
 
-static struct accident_host *host_in_slot(struct cluster *cluster, size_t slot)
+static struct mass_failure_host *host_in_slot(struct cluster *cluster, size_t slot)
 {
-    HM_ASSERT(slot < ACCIDENT_HOSTS_MAX);
-    return &cluster->accident.hosts[slot];
+    HM_ASSERT(slot < MASS_FAILURE_HOSTS_MAX);
+    return &cluster->mass_failure.hosts[slot];
 }
 
 static size_t slot_count(const struct cluster *cluster)
@@ -64,7 +64,7 @@ static const char *name_at(struct cluster *cluster, size_t slot)
 
 static const char *problem_of_view(struct cluster *cluster, size_t slot, const struct hm_view *view)
 {
-    const struct accident_host *host = host_in_slot(cluster, slot);
+    const struct mass_failure_host *host = host_in_slot(cluster, slot);
     struct hm_id id = id_at(cluster, slot);
     struct hm_arena arena = {0};
     struct hm_host_state state;
@@ -87,7 +87,7 @@ static const char *problem_of_view(struct cluster *cluster, size_t slot, const s
 static const char *problem_of_catalog(struct cluster *cluster, size_t slot,
                                       const struct hm_catalog *catalog)
 {
-    const struct accident_host *host = host_in_slot(cluster, slot);
+    const struct mass_failure_host *host = host_in_slot(cluster, slot);
     struct hm_id id = id_at(cluster, slot);
     const struct hm_catalog_host *served = hm_catalog_host(catalog, &id);
     if (host->away && !host->held) {
@@ -123,7 +123,7 @@ static void check_all(struct cluster *cluster, const char *when)
 
 static void start_round(void *context, uint64_t number, struct hm_bytes bytes);
 
-static void fall(void *context, uint64_t slot, struct hm_bytes bytes)
+static void crash_host(void *context, uint64_t slot, struct hm_bytes bytes)
 {
     (void)bytes;
     struct cluster *cluster = context;
@@ -169,7 +169,7 @@ static void round_is_over(void *context, uint64_t number, struct hm_bytes bytes)
     for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
         host_in_slot(cluster, slot)->held = false;
     }
-    cluster->accident.over++;
+    cluster->mass_failure.over++;
     check_all(cluster, "when the brake has let go");
     bring_back(cluster, true);
     sim_after(&cluster->world, BACK_MS + 2 * KNOWN_MS, start_round, cluster, number);
@@ -195,46 +195,47 @@ static void all_is_seen(void *context, uint64_t number, struct hm_bytes bytes)
  * more than half of the instances of one of that host's services. */
 static void expect(struct cluster *cluster, bool together)
 {
-    size_t falling = 0;
-    size_t all[ACCIDENT_SERVICES] = {0};
-    size_t lost[ACCIDENT_SERVICES] = {0};
+    size_t crash_count = 0;
+    size_t all[MASS_FAILURE_SERVICES] = {0};
+    size_t lost[MASS_FAILURE_SERVICES] = {0};
     for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
-        falling += host_in_slot(cluster, slot)->falls;
-        for (size_t i = 0; i < ACCIDENT_SERVICES; i++) {
+        crash_count += host_in_slot(cluster, slot)->crashes;
+        for (size_t i = 0; i < MASS_FAILURE_SERVICES; i++) {
             bool has = services_of(cluster, slot) >> i & 1;
             all[i] += has;
-            lost[i] += has && host_in_slot(cluster, slot)->falls;
+            lost[i] += has && host_in_slot(cluster, slot)->crashes;
         }
     }
     for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
-        struct accident_host *host = host_in_slot(cluster, slot);
-        for (size_t i = 0; i < ACCIDENT_SERVICES; i++) {
+        struct mass_failure_host *host = host_in_slot(cluster, slot);
+        for (size_t i = 0; i < MASS_FAILURE_SERVICES; i++) {
             bool has = services_of(cluster, slot) >> i & 1;
-            host->held |= host->falls && together && falling >= 3 && has && 2 * lost[i] > all[i];
+            host->held |=
+                host->crashes && together && crash_count >= 3 && has && 2 * lost[i] > all[i];
         }
-        if (host->falls) {
-            sim_trace(&cluster->world, "%s is to fall%s", name_at(cluster, slot),
+        if (host->crashes) {
+            sim_trace(&cluster->world, "%s will crash%s", name_at(cluster, slot),
                       host->held ? ", and to be kept" : "");
         }
     }
 }
 
 /* Kills a random share of the hosts together, and sometimes the leader too. */
-static hm_ms fall_together(struct cluster *cluster)
+static hm_ms crash_together(struct cluster *cluster)
 {
     struct sim_world *world = &cluster->world;
     uint32_t permille = (uint32_t)sim_between(world, 100, 1000);
     hm_ms seen = KILLS_MS + SEEN_MS;
     for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
-        host_in_slot(cluster, slot)->falls = sim_chance(world, permille);
-        if (host_in_slot(cluster, slot)->falls) {
-            sim_after(world, sim_between(world, 0, KILLS_MS), fall, cluster, slot);
+        host_in_slot(cluster, slot)->crashes = sim_chance(world, permille);
+        if (host_in_slot(cluster, slot)->crashes) {
+            sim_after(world, sim_between(world, 0, KILLS_MS), crash_host, cluster, slot);
         }
     }
     for (size_t i = 0; i < cluster->control_count && sim_chance(world, 400); i++) {
         if (hm_node_is_leader(cluster->nodes[i].node)) {
             hm_ms at = sim_between(world, 0, KILLS_MS);
-            sim_after(world, at, fall, cluster, i);
+            sim_after(world, at, crash_host, cluster, i);
             sim_after(world, at + sim_between(world, 100, 3000), come_back, cluster, i);
             seen += ELECTION_MS;
             break;
@@ -243,13 +244,13 @@ static hm_ms fall_together(struct cluster *cluster)
     return seen;
 }
 
-static hm_ms fall_one_by_one(struct cluster *cluster)
+static hm_ms crash_one_by_one(struct cluster *cluster)
 {
     struct sim_world *world = &cluster->world;
     hm_ms at = 0;
     for (size_t slot = first_host_slot(cluster); slot < cluster->count && at < 3 * GAP_MS; slot++) {
-        host_in_slot(cluster, slot)->falls = true;
-        sim_after(world, at, fall, cluster, slot);
+        host_in_slot(cluster, slot)->crashes = true;
+        sim_after(world, at, crash_host, cluster, slot);
         at += GAP_MS;
     }
     return at + SEEN_MS;
@@ -266,10 +267,10 @@ static void start_round(void *context, uint64_t number, struct hm_bytes bytes)
     }
     bool together = sim_chance(world, 800);
     for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
-        host_in_slot(cluster, slot)->falls = false;
+        host_in_slot(cluster, slot)->crashes = false;
         host_in_slot(cluster, slot)->comes_back = sim_chance(world, 500);
     }
-    hm_ms seen = together ? fall_together(cluster) : fall_one_by_one(cluster);
+    hm_ms seen = together ? crash_together(cluster) : crash_one_by_one(cluster);
     expect(cluster, together);
     sim_after(world, seen, all_is_seen, cluster, 0);
     sim_after(world, seen + BACK_MS + KNOWN_MS, some_are_back, cluster, 0);
@@ -281,7 +282,7 @@ static void start_round(void *context, uint64_t number, struct hm_bytes bytes)
 /* Checks that a live host is never removed, not even because of reports from before its restart. */
 static void check_member(struct cluster *cluster, size_t slot, const struct hm_view *view)
 {
-    struct accident_host *host = host_in_slot(cluster, slot);
+    struct mass_failure_host *host = host_in_slot(cluster, slot);
     struct hm_id id = id_at(cluster, slot);
     bool member = hm_members_find(&view->members, &id) != NULL;
     if (host->member && !host->away && !member) {
@@ -321,7 +322,7 @@ static void watch(void *context, uint64_t number, struct hm_bytes bytes)
     sim_after(world, WATCH_MS, watch, cluster, number);
 }
 
-void accidents_check_view(struct cluster_node *node, const struct hm_view *view)
+void mass_failures_check_view(struct cluster_node *node, const struct hm_view *view)
 {
     struct hm_name scope = hm_name_of(HM_SCOPE_HOSTS);
     struct hm_id id = {{0}};
@@ -353,22 +354,22 @@ void accidents_check_view(struct cluster_node *node, const struct hm_view *view)
     }
 }
 
-void accidents_start(struct cluster *cluster)
+void mass_failures_start(struct cluster *cluster)
 {
     struct sim_world *world = &cluster->world;
     for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
-        unsigned services = (unsigned)sim_between(world, 1, (1u << ACCIDENT_SERVICES) - 1);
+        unsigned services = (unsigned)sim_between(world, 1, (1u << MASS_FAILURE_SERVICES) - 1);
         struct cluster_lite *lite = lite_at(cluster, slot);
         *(lite ? &lite->services : &cluster->nodes[slot].services) = services;
     }
-    sim_after(world, FIRST_MS, start_round, cluster, cluster->accident.rounds);
+    sim_after(world, FIRST_MS, start_round, cluster, cluster->mass_failure.rounds);
     sim_after(world, FIRST_MS, watch, cluster, 0);
 }
 
-void accidents_check_end(struct cluster *cluster)
+void mass_failures_check_end(struct cluster *cluster)
 {
-    if (cluster->accident.over != cluster->accident.rounds) {
-        sim_fail(&cluster->world, "%zu of %zu accidents are over", cluster->accident.over,
-                 cluster->accident.rounds);
+    if (cluster->mass_failure.over != cluster->mass_failure.rounds) {
+        sim_fail(&cluster->world, "%zu of %zu mass failures have ended", cluster->mass_failure.over,
+                 cluster->mass_failure.rounds);
     }
 }

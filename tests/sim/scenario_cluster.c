@@ -225,7 +225,7 @@ bool scenario_cluster_not_persisted(uint64_t seed, bool loud, struct sim_totals 
 
 /* ---- a lease holder that fails together with its lite host ---- */
 
-#define FALLS        4u
+#define CRASH_ROUNDS 4u
 #define RETENTION_MS 1000u /* time for a starting lite host to get a lease */
 #define COMMIT_MS    8u    /* approximate time to commit that lease */
 #define FORGOTTEN_MS 8000u /* time for a dead lite host to be removed */
@@ -239,7 +239,7 @@ static size_t leader(void)
     return slot;
 }
 
-static void fall_and_rise(size_t slot)
+static void crash_and_restart(size_t slot)
 {
     cluster_crash(&cluster, slot, sim_chance(&cluster.world, 500));
     sim_net_died(&cluster.net, slot, false);
@@ -249,7 +249,7 @@ static void fall_and_rise(size_t slot)
 /* A lite host restarts, and dies as soon as it has a lease. Its lease holder and the leader crash
  * with it and restart immediately. The lease holder's request may be committed after the lease
  * holder has loaded the committed leases, or never. */
-static void fall_together(struct cluster_lite *lite)
+static void crash_together(struct cluster_lite *lite)
 {
     struct sim_world *world = &cluster.world;
     lite_boot(lite);
@@ -261,8 +261,8 @@ static void fall_together(struct cluster_lite *lite)
     }
     cluster_run(&cluster, world->now + sim_between(world, 0, COMMIT_MS));
     lite_kill(lite);
-    fall_and_rise((size_t)lite->lease.current.ip[3] - 1);
-    fall_and_rise(leader());
+    crash_and_restart((size_t)lite->lease.current.ip[3] - 1);
+    crash_and_restart(leader());
     cluster_run(&cluster, world->now + FORGOTTEN_MS);
 }
 
@@ -275,8 +275,8 @@ bool scenario_lease_holder_fails(uint64_t seed, bool loud, struct sim_totals *to
     cluster.until = 0;
     begin_with(sim_between(&cluster.world, 1, 3));
     settle();
-    for (size_t i = 0; i < FALLS && !cluster.world.failed; i++) {
-        fall_together(&cluster.lites[0]);
+    for (size_t i = 0; i < CRASH_ROUNDS && !cluster.world.failed; i++) {
+        crash_together(&cluster.lites[0]);
     }
     if (!cluster.world.failed) {
         cluster_check_end(&cluster);

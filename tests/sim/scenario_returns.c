@@ -37,7 +37,7 @@ static bool finish(char why[256])
     return passed;
 }
 
-static void fall(size_t slot)
+static void crash_node(size_t slot)
 {
     cluster_crash(&cluster, slot, sim_chance(&cluster.world, 500));
     sim_net_died(&cluster.net, slot, false);
@@ -138,15 +138,15 @@ bool scenario_node_rollback(uint64_t seed, bool loud, struct sim_totals *totals,
         bool starts = sim_chance(world, 500);
         sim_disk_copy(&node->disk, &image);
         if (starts) {
-            fall(slot);
+            crash_node(slot);
             boot(slot);
             await(slot, true, 3, BACK_MS);
         }
         emit("first");
         emit("second");
-        fall(slot);
+        crash_node(slot);
         if (starts && sim_chance(world, 500)) {
-            fall(other);
+            crash_node(other);
             boot(other);
             cluster_run(&cluster, world->now + 2000);
         }
@@ -164,7 +164,7 @@ bool scenario_node_rollback(uint64_t seed, bool loud, struct sim_totals *totals,
              world->now < end && hm_raft_abstains(node->node->control.raft);) {
             cluster_run(&cluster, world->now + 100);
         }
-        fall(other);
+        crash_node(other);
         cluster_run(&cluster, world->now + 2000);
         emit("third");
         boot(other);
@@ -192,7 +192,7 @@ bool scenario_replaced(uint64_t seed, bool loud, struct sim_totals *totals, char
     }
     size_t away = (size_t)sim_between(world, 1, 3);
     for (size_t i = 0; i < away && !world->failed; i++) {
-        fall(voters[i]);
+        crash_node(voters[i]);
         cluster_run(&cluster, world->now + 10000);
         emit("without it");
     }
@@ -229,7 +229,7 @@ bool scenario_role_ends_offline(uint64_t seed, bool loud, struct sim_totals *tot
     while (slot < 3 && (!describe(slot, &node, &voting) || !node.voting)) {
         slot++;
     }
-    fall(slot);
+    crash_node(slot);
     cluster_run(&cluster, world->now + sim_between(world, 5000, 40000));
     boot_as(slot, cluster.control_count);
     const struct cluster_node *host = &cluster.nodes[slot];
@@ -281,8 +281,8 @@ bool scenario_role_returns(uint64_t seed, bool loud, struct sim_totals *totals, 
             slots[count++] = i;
         }
     }
-    fall(slots[0]);
-    fall(slots[1]);
+    crash_node(slots[0]);
+    crash_node(slots[1]);
     for (size_t i = 0; i < 2; i++) {
         boot_as(slots[i], cluster.control_count); /* a node without role control */
     }
@@ -290,7 +290,7 @@ bool scenario_role_returns(uint64_t seed, bool loud, struct sim_totals *totals, 
     emit("with one of them");
     cluster_run(&cluster, world->now + sim_between(world, 0, 3000));
     if (!world->failed) {
-        fall(replaced);
+        crash_node(replaced);
         boot_as(replaced, spared);
         await(replaced, true, 3, BACK_MS);
         slots[0] = slots[1] = slots[replaced == slots[0]];

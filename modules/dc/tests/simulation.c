@@ -543,7 +543,7 @@ static void disturb(void *context, uint64_t draw, struct hm_bytes bytes)
     }
     hm_ms lasts = sim_between(world, 0, sim_chance(world, 700) ? 2000 : 50000);
     lasts = hm_min(lasts, fed.until - world->now);
-    sim_trace(world, "dc%02zu: accident %llu for %llu ms", (size_t)(dc - fed.dcs),
+    sim_trace(world, "dc%02zu: fault %llu for %llu ms", (size_t)(dc - fed.dcs),
               (unsigned long long)draw, (unsigned long long)lasts);
     dc->serves = draw % 3 > 0;
     if (draw < 35) {
