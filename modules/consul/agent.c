@@ -77,6 +77,10 @@ static void replace_service(struct hm_http_call *call, const struct hm_message *
     if (replaced && replaced->vhosts_count && !inherit_sites(call, replaced, &read->announce)) {
         return;
     }
+    if (HM_FIND(own->instances, own->instances_count, one,
+                one->vhosts_count && hm_name_equal_nocase(&one->service, name))) {
+        hm_consul_ignore_refused_sites(call);
+    }
     if (is_found && !is_same_instance(before.instance, read)) {
         deregister_instance(call, before.instance);
     }

@@ -11,7 +11,8 @@ struct change {
     uint32_t count;
     uint32_t next;
     bool lists_services; /* the pending reply lists this host's services */
-    uint64_t index;      /* log index of the last change; 0: none, or already applied locally */
+    bool ignores_refused_sites;
+    uint64_t index; /* log index of the last change; 0: none, or already applied locally */
 };
 
 void hm_consul_add_step(struct hm_http_call *call, struct hm_message step)
@@ -26,6 +27,12 @@ void hm_consul_add_step(struct hm_http_call *call, struct hm_message step)
         }
     }
     change->steps[change->count++] = step;
+}
+
+void hm_consul_ignore_refused_sites(struct hm_http_call *call)
+{
+    struct change *change = call->own;
+    change->ignores_refused_sites = true;
 }
 
 /* Takes the answer to a step. False: the request was refused. A committed change is a success, even
@@ -44,7 +51,8 @@ static bool check_reply(struct hm_http_call *call, const struct hm_message *repl
     }
     bool is_committed = report->status == HM_OK || report->status == HM_NOT_READY ||
                         (report->status == HM_TIMEOUT && report->index);
-    if (!is_committed) {
+    bool is_ignored = report->status == HM_NAME_TAKEN && change->ignores_refused_sites;
+    if (!is_committed && !is_ignored) {
         hm_http_refuse_status(call, (enum hm_status)report->status, report->reason);
         return false;
     }

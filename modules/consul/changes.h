@@ -35,3 +35,6 @@ void hm_consul_change(struct hm_http_call *call, const struct hm_message *reply)
 #define HM_CONSUL_CHANGES(what, keys, handler, summary)    \
     HM_CONSUL_CHANGE("PUT", what, keys, handler, summary), \
         HM_CONSUL_CHANGE("GET", what, keys, handler, summary)
+/* Lets a committed registration succeed although the cluster objects to a virtual host of its
+ * service. The caller of the API has not requested the virtual host, and cannot change it. */
+void hm_consul_ignore_refused_sites(struct hm_http_call *call);
