@@ -33,7 +33,7 @@ class Expectation:
 
     @property
     def is_denied(self):
-        return 403 in self.statuses and not self.pool and not self.location
+        return self.statuses - {400} == {403}
 
 
 def is_on_allowlist(client, allowlist):
