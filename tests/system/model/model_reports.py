@@ -25,7 +25,7 @@ def route_sources(state, target):
     live = [rule.service for rule in state.committed.live_rules() if isinstance(rule.value, Route) and rule.value.target == target]
     retained = [(rule.site, rule.service) for rule in state.committed.retained - state.committed.demoted
                 if isinstance(rule.value, Route) and rule.value.target == target and state.committed.owners.get(rule.site) == rule.service]
-    live += [site.service for site in state.committed.declared.values() if state.instances(site.service)
+    live += [site.service for site in state.committed.declared.values() if site.service != target and state.instances(site.service)
              for route in site.routes if route.target == target]
     return sorted(live) + [service for _, service in sorted(retained)]
 
