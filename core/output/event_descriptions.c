@@ -359,20 +359,6 @@ static json_t *make_member_details(const struct hm_member *member)
     return json_pack("{s:s, s:o}", "addr", HM_ADDR_TEXT(&member->addr), "roles", roles);
 }
 
-static const char *name_service_state(const struct hm_service *service)
-{
-    if (service->checked && service->health == HM_HEALTH_FAILING) {
-        return "failing";
-    }
-    if (service->checked && service->health == HM_HEALTH_CLOSED) {
-        return "closed";
-    }
-    if (service->draining) {
-        return "draining";
-    }
-    return service->checked && service->health == HM_HEALTH_UNKNOWN ? "waiting" : "healthy";
-}
-
 /* Returns NULL if the host's configuration cannot be decoded. */
 static json_t *make_host_details(const struct hm_host_state *state)
 {
@@ -387,7 +373,8 @@ static json_t *make_host_details(const struct hm_host_state *state)
         hm_buf_clear(&key);
         hm_buf_printf(&key, "%s:%u", service->name.text, service->port);
         hm_utf8_make_plain(key.data, key.size);
-        json_object_set_new(services, hm_buf_text(&key), json_string(name_service_state(service)));
+        const char *condition = hm_condition_name(hm_condition_of(service, false, false));
+        json_object_set_new(services, hm_buf_text(&key), json_string(condition));
     }
     return json_pack("{s:o}", "services", services);
 }

@@ -128,6 +128,25 @@ TEST(other_messages_are_not_printed)
     expect_table(&ping, "");
 }
 
+TEST(event_details_have_the_condition_of_each_instance)
+{
+    struct hm_service services[] = {
+        {.name = hm_name_of("web"), .port = 1, .checked = true, .health = HM_HEALTH_TIMED_OUT},
+        {.name = hm_name_of("web"),
+         .port = 2,
+         .checked = true,
+         .health = HM_HEALTH_FAILING,
+         .draining = true},
+    };
+    HM_LOCAL(hm_event_hosts, hosts);
+    HM_LOCAL(hm_buf, config);
+    hm_message_encode(&config, &HM_MSG(host_config, .services = services, .services_count = 2));
+    struct hm_message body = HM_MSG(host_changed, .state.config = hm_buf_view(&config));
+    json_auto_t *json = hm_show_event(&hosts, &(struct hm_event){0}, &body);
+    expect_json(json_incref(json_object_get(json, "details")),
+                "{\"services\":{\"web:1\":\"failing\",\"web:2\":\"draining\"}}");
+}
+
 TEST(events_name_their_host)
 {
     struct hm_event_hosts hosts = {0};
