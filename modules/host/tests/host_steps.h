@@ -21,7 +21,8 @@ static inline void start(struct hm_module_ctx *ctx, const char *yaml)
 }
 
 /* Asserts the services that were last published, in the form "web:80 vhost *". The marks are +
- * for passing, - for failing, x for closed, ? for not yet checked, and * for draining. */
+ * for passing, - for failing, x for closed, t for timed out, ? for not yet checked, and * for
+ * draining. */
 static inline void expect_services(struct hm_module_ctx *ctx, const char *expected)
 {
     struct hm_arena arena = {0};
@@ -42,11 +43,10 @@ static inline void expect_services(struct hm_module_ctx *ctx, const char *expect
             hm_buf_printf(&text, " %.*s", (int)service->vhosts[j].name.size,
                           (const char *)service->vhosts[j].name.data);
         }
-        hm_buf_append_text(&text, !service->checked      ? ""
-                                  : service->health == 0 ? " ?"
-                                  : service->health == 1 ? " +"
-                                  : service->health == 2 ? " -"
-                                                         : " x");
+        if (service->checked) {
+            assert_in_range(service->health, HM_HEALTH_UNKNOWN, HM_HEALTH_TIMED_OUT);
+            hm_buf_printf(&text, " %c", "?+-xt"[service->health]);
+        }
         hm_buf_append_text(&text, service->draining ? " *" : "");
         if (service->weight != 100) {
             hm_buf_printf(&text, " weighs %u", service->weight);

@@ -545,7 +545,7 @@ TEST(an_http_check_reads_the_status)
     fixture_poll(&ctx, fd);
     fixture_advance(&ctx, ctx.now);
     fixture_advance(&ctx, ctx.now + 500);
-    snprintf(expected, sizeof expected, "web:%u shop.example -", port);
+    snprintf(expected, sizeof expected, "web:%u shop.example t", port);
     expect_services(&ctx, expected);
     assert_non_null(strstr(fixture_text(&ctx.logs), "timed out"));
     /* Shut down in the middle of a check. */
