@@ -124,8 +124,12 @@ void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, str
         struct hm_bytes site = hm_text_word(&line);
         struct hm_instance_view instance = {0};
         char tag[2 * HM_TAG_BYTES_MAX]; /* a declared prefix alone can be as long as a tag */
-        if (hm_text_name(&line, &instance.service) && hm_text_name(&line, &instance.host) &&
-            hm_text_copy(hm_text_word(&line), tag, sizeof tag)) {
+        if (!hm_text_name(&line, &instance.service) || !hm_text_name(&line, &instance.host)) {
+            continue;
+        }
+        if (hm_name_is(&instance.host, HM_DECLARED_SERVICE_ABSENT)) {
+            (void)add_name(&survey->absent_owners, &instance.service);
+        } else if (hm_text_copy(hm_text_word(&line), tag, sizeof tag)) {
             add_route(survey, &instance, site, tag);
         }
     }
@@ -166,6 +170,12 @@ bool hm_service_survey_has_outage(const struct hm_service_survey *survey,
     return has_name(survey->unavailable_names, service);
 }
 
+bool hm_service_survey_is_absent_owner(const struct hm_service_survey *survey,
+                                       const struct hm_name *service)
+{
+    return has_name(survey->absent_owners, service);
+}
+
 bool hm_service_survey_has_host(const struct hm_service_survey *survey, const struct hm_name *host)
 {
     return has_name(survey->host_names, host);
@@ -182,6 +192,7 @@ void hm_service_survey_fini(struct hm_service_survey *survey)
     hm_free(survey->site_outages);
     hm_free(survey->lost_services);
     json_decref(survey->unavailable_names);
+    json_decref(survey->absent_owners);
     json_decref(survey->service_names);
     json_decref(survey->host_names);
     json_decref(survey->route_targets);

@@ -48,6 +48,7 @@ struct hm_service_survey {
     json_t *host_names;
     json_t *route_targets;
     json_t *unavailable_names; /* the services in the list of outages */
+    json_t *absent_owners;     /* the services with a declared site, but without an instance */
     struct hm_arena arena;
 };
 
@@ -65,6 +66,9 @@ enum hm_cause hm_service_survey_cause(const struct hm_service_survey *survey,
 /* Returns true if the list of outages has the service, with any cause. */
 bool hm_service_survey_has_outage(const struct hm_service_survey *survey,
                                   const struct hm_name *service);
+/* Returns true if the service has a declared site, but no instance. */
+bool hm_service_survey_is_absent_owner(const struct hm_service_survey *survey,
+                                       const struct hm_name *service);
 /* Returns true if the host has an instance. */
 bool hm_service_survey_has_host(const struct hm_service_survey *survey, const struct hm_name *host);
 /* Frees the survey, and leaves it empty. */

@@ -282,6 +282,9 @@ def check_problem_alerts(run):
             continue
         permitted = {(kind, subject) for kind, subject, _ in reports.problems(state)}
         permitted |= {problem for problem, service in alerts.items() if service in reports.down_services(state)}
+        absent_owners = {site.service for site in state.committed.declared.values() if not state.instances(site.service)}
+        permitted |= {(kind, subject) for (kind, subject), service in alerts.items()
+                      if (subject if kind == "route_broken" else service) in absent_owners}
         compare_open_alerts(run, f"{node}: problem_started without problem_ended", set(alerts), reports.critical_problems(state), permitted)
         run.alerted_problems = reports.critical_problems(state)
 

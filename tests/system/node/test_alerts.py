@@ -235,6 +235,28 @@ def test_a_broken_route_sends_one_alert():
 
 
 @pytest.mark.full
+def test_a_declared_site_without_instances_has_not_recovered():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        control, host = observer.node, observer.add("h1", "host")
+        file = cluster.dir / "sites.yaml"
+        file.write_text("sites: [{name: shop.test, service: shop, allow: any, routes: [{prefix: /api, service: api, allow: any}]},\n"
+                        "        {name: blog.test, service: blog, allow: any}]\n")
+        assert control.cli("site apply", file).returncode == 0
+        with watch_problems(control) as expect:
+            assert host.cli("announce", "blog", free_ports(1)[0]).returncode == 0
+            assert host.cli("announce", "shop", "9", "--check", "tcp").returncode == 0
+            expect("+route_broken:api", "+service_down:shop")
+            assert host.cli("withdraw", "shop").returncode == 0
+            host.kill()
+            expect("+service_down:blog")  # a false recovery would arrive earlier
+            assert control.cli("forget", "h1").returncode == 0
+            expect("-service_down:blog")
+            assert control.cli("site delete", "shop.test").returncode == 0
+            expect("-route_broken:api", "-service_down:shop")
+
+
+@pytest.mark.full
 def test_a_hidden_problem_does_not_end():
     with Cluster() as cluster:
         observer = Observer(cluster)
