@@ -134,6 +134,15 @@ static bool has_same_rules(const struct hm_service *a, const struct hm_service *
                     !hm_bytes_equal(site->name, b->vhosts[site - a->vhosts].name));
 }
 
+static int compare_hashes(const void *left, const void *right)
+{
+    const uint64_t *a = left, *b = right;
+    if (*a == *b) {
+        return 0;
+    }
+    return *a < *b ? -1 : 1;
+}
+
 static void add_instance(void *context, const struct hm_module_instance *instance)
 {
     struct instance_visit *visit = context;
@@ -144,6 +153,8 @@ static void add_instance(void *context, const struct hm_module_instance *instanc
         return;
     }
     visit->service->has_instances = true;
+    HM_APPEND(visit->service->endpoints, visit->service->endpoint_count) =
+        hm_hash_addr(instance->addr);
     if (config->vhosts_count && !has_same_rules(config, &visit->last)) {
         const struct hm_host_config one = {.services = &visit->last, .services_count = 1};
         visit->last = *config;
@@ -214,6 +225,7 @@ const struct hm_access_service *hm_access_map_service(struct hm_access_map *map,
         return service;
     }
     hm_module_instances(map->ctx, name, add_instance, &(struct instance_visit){map, service});
+    HM_SORT(service->endpoints, service->endpoint_count, compare_hashes);
     list_sites(map, service);
     for (size_t i = 0; i < service->site_count && !hm_access_map_is_exhausted(map); i++) {
         map->work += SITE_WORK;
@@ -317,20 +329,28 @@ static void add_route_lists(struct hm_access_map *map, const struct hm_access_si
     }
 }
 
-bool hm_access_map_path(struct hm_access_map *map, const struct hm_access_site *site,
-                        struct hm_bytes path, struct hm_access_lists *out)
+/* Returns the route that receives a path. The route to the site's own service has no prefix. */
+static struct hm_access_route select_route(struct hm_access_map *map,
+                                           const struct hm_access_site *site, struct hm_bytes path)
 {
     struct hm_access_route selected = {.route.target = site->owner};
     map->work += 1 + site->route_count;
-    if (hm_access_map_is_exhausted(map)) {
-        return false;
-    }
     HM_EACH(site->routes, site->route_count, one) {
         if (!one->is_guard && hm_path_has_prefix(path, one->route.prefix) &&
             takes_precedence(&one->route, &selected.route)) {
             selected = *one;
         }
     }
+    return selected;
+}
+
+bool hm_access_map_path(struct hm_access_map *map, const struct hm_access_site *site,
+                        struct hm_bytes path, struct hm_access_lists *out)
+{
+    if (hm_access_map_is_exhausted(map)) {
+        return false;
+    }
+    const struct hm_access_route selected = select_route(map, site, path);
     add_route_lists(map, site, &selected, out);
     HM_EACH(site->routes, site->route_count, one) {
         if (one->is_guard && hm_path_has_prefix(path, one->route.prefix) &&
@@ -339,6 +359,59 @@ bool hm_access_map_path(struct hm_access_map *map, const struct hm_access_site *
         }
     }
     return hm_access_map_service(map, &selected.route.target)->has_instances;
+}
+
+/* ---- aliases ---- */
+
+struct hm_bytes hm_access_service_retained_by(const struct hm_access_service *service)
+{
+    const struct hm_access_list *list =
+        HM_FIND(service->lists.items, service->lists.count, one, one->retained_by.size);
+    return list ? list->retained_by : (struct hm_bytes){0};
+}
+
+static bool is_same_application(struct hm_access_map *map, const struct hm_access_service *a,
+                                const struct hm_access_service *b)
+{
+    HM_EACH(a->endpoints, a->endpoint_count, endpoint) {
+        size_t found = HM_SEARCH(b->endpoint_count, at, b->endpoints[at] < *endpoint);
+        map->work++;
+        if (found < b->endpoint_count && b->endpoints[found] == *endpoint) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void hm_access_map_alias(struct hm_access_map *map, const struct hm_access_site *site,
+                         struct hm_bytes path, const struct hm_access_route *route,
+                         struct hm_access_lists *out)
+{
+    struct hm_bytes prefix = route->route.prefix;
+    const struct hm_retained_route alias = select_route(map, site, path).route;
+    if (!alias.strips || route->route.strips || prefix.size == 0 ||
+        alias.prefix.size + prefix.size != path.size) {
+        return;
+    }
+    do {
+        prefix.size--;
+    } while (prefix.size && prefix.data[prefix.size] != '/');
+    const struct hm_retained_route enclosing = select_route(map, site, prefix).route;
+    const struct hm_access_service *receiver = hm_access_map_service(map, &alias.target);
+    const struct hm_access_service *target = hm_access_map_service(map, &route->route.target);
+    const struct hm_access_service *shadowed = hm_access_map_service(map, &enclosing.target);
+    if (is_same_application(map, receiver, target) ||
+        is_same_application(map, receiver, shadowed)) {
+        return;
+    }
+    struct hm_access_route assumed = *route;
+    assumed.retained_by = hm_access_service_retained_by(target);
+    if (assumed.retained_by.size == 0 && !enclosing.strips) {
+        assumed.retained_by = hm_access_service_retained_by(shadowed);
+    }
+    if (assumed.retained_by.size && target->has_instances) {
+        add_route_lists(map, site, &assumed, out);
+    }
 }
 
 /* ---- the map ---- */
@@ -383,6 +456,7 @@ void hm_access_map_fini(struct hm_access_map *map)
     HM_EACH(map->services, map->service_count, service) {
         hm_records_fini(&(*service)->sets);
         hm_free((*service)->sites);
+        hm_free((*service)->endpoints);
         hm_access_lists_fini(&(*service)->lists);
         hm_free(*service);
     }

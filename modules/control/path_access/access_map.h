@@ -37,6 +37,8 @@ struct hm_access_site {
 struct hm_access_service {
     struct hm_name name;
     bool has_instances;
+    uint64_t *endpoints; /* a hash of each instance's address and port; sorted */
+    size_t endpoint_count;
     struct hm_records sets; /* the rules of the instances; see core/state/rule_sets.h */
     struct hm_bytes *sites; /* those of the instances and of the retained rules; sorted, unique */
     size_t site_count;
@@ -77,6 +79,13 @@ bool hm_access_map_site(struct hm_access_map *map, struct hm_bytes name,
  * receives the path has no instance. */
 bool hm_access_map_path(struct hm_access_map *map, const struct hm_access_site *site,
                         struct hm_bytes path, struct hm_access_lists *out);
+/* Returns the key of a record that retains an allowlist for the service, or an empty key. */
+struct hm_bytes hm_access_service_retained_by(const struct hm_access_service *service);
+/* `path` is a prefix with `strip`, followed by the prefix of `route`. Adds the lists of `route` if
+ * nginx applies them to `path` only because it cannot compare the addresses of failed instances. */
+void hm_access_map_alias(struct hm_access_map *map, const struct hm_access_site *site,
+                         struct hm_bytes path, const struct hm_access_route *route,
+                         struct hm_access_lists *out);
 /* Returns true if `list` admits only clients in `networks`. */
 bool hm_access_map_is_within(struct hm_access_map *map, const struct hm_access_list *list,
                              struct hm_bytes networks);

@@ -62,13 +62,17 @@ static const struct hm_access_list *find_retained_denial(struct hm_access_map *m
     return NULL;
 }
 
-/* Returns true if a line was added. */
+/* Returns true if a line was added. `aliased` is the route that `path` matches after `strip`, or
+ * NULL. */
 static bool report_denied_path(struct access_report *report, const struct hm_access_site *site,
-                               struct hm_bytes path)
+                               struct hm_bytes path, const struct hm_access_route *aliased)
 {
     HM_LOCAL(hm_access_lists, routed);
     if (!hm_access_map_path(&report->map, site, path, &routed)) {
         return false;
+    }
+    if (aliased) {
+        hm_access_map_alias(&report->map, site, path, aliased, &routed);
     }
     const struct hm_access_list *list = find_retained_denial(&report->map, &site->lists, &routed);
     if (!list) {
@@ -84,15 +88,34 @@ static bool report_denied_path(struct access_report *report, const struct hm_acc
     return true;
 }
 
+/* Checks the paths below a prefix with `strip`. Returns true if a line was added. */
+static bool report_denied_alias(struct access_report *report, const struct hm_access_site *site,
+                                struct hm_bytes prefix)
+{
+    for (size_t i = 0; i < site->route_count && !is_full(report); i++) {
+        HM_LOCAL(hm_buf, path);
+        hm_buf_printf(&path, "%.*s%.*s", HM_TEXT(prefix), HM_TEXT(site->routes[i].route.prefix));
+        if (report_denied_path(report, site, hm_buf_view(&path), &site->routes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void report_denied_site(struct access_report *report, struct hm_bytes name)
 {
     HM_LOCAL(hm_access_site, site);
     if (!hm_access_map_site(&report->map, name, &site) ||
-        report_denied_path(report, &site, WHOLE_SITE)) {
+        report_denied_path(report, &site, WHOLE_SITE, NULL)) {
         return;
     }
     HM_EACH(site.routes, site.route_count, one) {
-        if (report_denied_path(report, &site, one->route.prefix)) {
+        if (report_denied_path(report, &site, one->route.prefix, NULL)) {
+            return;
+        }
+    }
+    HM_EACH(site.routes, site.route_count, one) {
+        if (one->route.strips && report_denied_alias(report, &site, one->route.prefix)) {
             return;
         }
     }
@@ -106,8 +129,7 @@ static bool has_affected_service(struct hm_access_map *map)
         struct hm_name name;
         const struct hm_access_service *service =
             hm_text_name(&words, &name) ? hm_access_map_service(map, &name) : NULL;
-        if (service && service->has_instances &&
-            find_retained_denial(map, &service->lists, &(struct hm_access_lists){0})) {
+        if (service && service->has_instances && hm_access_service_retained_by(service).size) {
             return true;
         }
     }

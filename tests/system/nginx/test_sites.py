@@ -407,6 +407,29 @@ def test_rules_of_a_failed_host_keep_applying():
         sites.answer("200 app", WWW)
 
 
+def test_alias_that_a_scale_in_restricts_is_reported():
+    """Only the denial of /api/admin is new: /v1 and /v2 lead to the application that /admin restricts."""
+    with Sites() as sites:
+        (old, new), control = sites.hosts, sites.control
+        shop = start_application("shop")
+        for host in old, new:
+            announce(host, "admin", start_application("admin"), "--vhost", INTRA, f"--allow-from={OFFICE}")
+        announce(new, "api", start_application("api"))
+        announce(new, "twin", shop)
+        site = "shop", shop, "--vhost", SHOP, "--route=/admin=admin", "--route=/v1=shop,strip", "--route=/v2=twin,strip"
+        announce(new, *site, "--route=/api=api,strip")
+        sites.answer("200 api", SHOP, "/api/admin", source=VISITOR)
+        old.kill()
+        sites.answer("403", SHOP, "/api/admin", source=VISITOR)
+        until("the denial is reported", lambda: f"of h0 denies clients of {SHOP}/api/admin" in control.cli("doctor").stdout)
+        announce(new, *site)
+        assert "denies clients" not in control.cli("doctor").stdout
+        announce(new, *site, "--route=/api=api,strip")
+        assert control.cli("forget", "h0").returncode == 0
+        sites.answer("200 api", SHOP, "/api/admin", source=VISITOR)
+        assert "denies clients" not in control.cli("doctor").stdout
+
+
 def test_retained_routes_only_deny():
     with Sites() as sites:
         (old, new), control = sites.hosts, sites.control
