@@ -215,11 +215,16 @@ static bool check_new_name(struct hm_site_batch *batch, const struct hm_records 
     struct hm_bytes name = planned->name;
     struct hm_declared_name other;
     if (hm_declared_name_find(records, name, &batch->arena, &other)) {
+        if (other.target.size == 0) {
+            return hm_site_batch_refuse(batch, REFUSAL(DUPLICATE, planned->change, name),
+                                        "%.*s is a declared site: to make it a redirect, delete it "
+                                        "first, or apply all sites with --prune",
+                                        HM_TEXT(name));
+        }
         return hm_site_batch_refuse(batch, REFUSAL(DUPLICATE, planned->change, name),
                                     "%.*s belongs to the declared site %.*s: change or delete that "
                                     "site first",
-                                    HM_TEXT(name),
-                                    HM_TEXT(other.target.size ? other.target : name));
+                                    HM_TEXT(name), HM_TEXT(other.target));
     }
     const struct hm_name owner = hm_site_owner_of(records, name);
     const struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(records);

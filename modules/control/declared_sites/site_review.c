@@ -1,12 +1,18 @@
 #include "modules/control/declared_sites/site_review.h"
 
 #include "core/base/memory.h"
+#include "core/node/catalog/service_index.h"
+#include "core/node/runtime/node_struct.h"
 #include "core/private_api/availability_calls.h"
 #include "core/service/availability.h"
 #include "core/service/traffic_split.h"
 #include "core/wire/site_requests.h"
 
+#include <hivemind/records.h>
+
 #define WARNINGS_MAX 64u
+/* No further name is compared with the services after this many bytes of warnings. */
+#define WARNINGS_BYTES_MAX (16u << 10)
 
 /* A site or a route that sends requests to a service. */
 struct use {
@@ -86,6 +92,42 @@ static void review_changes(const struct hm_module_ctx *ctx, const struct hm_requ
     }
 }
 
+/* In DNS, the name SERVICE.ZONE takes precedence over the virtual host of another service. */
+static void review_name(const struct hm_module_ctx *ctx, struct hm_bytes name,
+                        const struct hm_name *owner, struct hm_buf *out)
+{
+    const uint8_t *dot = name.size ? memchr(name.data, '.', name.size) : NULL;
+    struct hm_name label;
+    if (!dot || !ctx->node->catalog || out->size > WARNINGS_BYTES_MAX ||
+        !hm_name_set(&label, (const char *)name.data, (size_t)(dot - name.data))) {
+        return;
+    }
+    const struct hm_bytes zone = {dot + 1, name.size - label.size - 1};
+    if (!hm_name_equal_nocase(&label, owner) && hm_role_record(ctx, HM_SCOPE_ZONES, zone) &&
+        hm_service_index_find(hm_catalog_offers(ctx->node->catalog), &label)) {
+        hm_buf_printf(out,
+                      "%.*s is also the DNS name of the service %s. While the zone publishes that "
+                      "service, the name resolves to its hosts instead of nginx. Withdraw %s, or "
+                      "use another name\n",
+                      HM_TEXT(name), label.text, label.text);
+    }
+}
+
+static void review_names(const struct hm_module_ctx *ctx, const struct hm_request_sites *request,
+                         struct hm_buf *out)
+{
+    HM_EACH(request->changes, request->changes_count, change) {
+        const struct hm_site_declaration *site = &change->site;
+        if (change->action != HM_SITE_DECLARE) {
+            continue;
+        }
+        review_name(ctx, site->name, &site->service, out);
+        HM_EACH(site->redirects, site->redirects_count, redirect) {
+            review_name(ctx, redirect->name, &site->service, out);
+        }
+    }
+}
+
 void hm_site_review_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_arena, arena);
@@ -93,6 +135,7 @@ void hm_site_review_on_request(struct hm_module_ctx *ctx, const struct hm_role_r
     struct hm_message message;
     enum hm_status status = HM_BAD_ARGUMENT;
     if (hm_message_decode_only(request->body, HM_MSG_sites_command, &arena, &message) == HM_OK) {
+        review_names(ctx, &message.sites_command.request, &warnings);
         review_changes(ctx, &message.sites_command.request, &warnings);
         status = HM_OK;
     }

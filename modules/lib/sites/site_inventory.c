@@ -128,8 +128,15 @@ json_t *hm_site_inventory_to_json(const struct hm_site_inventory *inventory)
 
 /* ---- export ---- */
 
-static void warn_of_closed_routes(const struct hm_site_declaration *site, json_t *warnings)
+static void warn_of_closed_paths(const struct hm_site_declaration *site, json_t *warnings)
 {
+    if (site->allow.size == 0) {
+        json_array_append_new(
+            warnings,
+            json_sprintf("%.*s is exported with 'allow: none', because its allowlists have no "
+                         "common address. Enter the clients that may use the site",
+                         HM_TEXT(site->name)));
+    }
     HM_EACH(site->routes, site->routes_count, route) {
         if (route->allow.size == 0) {
             json_array_append_new(
@@ -180,7 +187,7 @@ static void export_undeclared_site(const struct hm_site_entry *entry, struct hm_
                                            HM_TEXT(site->name)));
         return;
     }
-    warn_of_closed_routes(site, warnings);
+    warn_of_closed_paths(site, warnings);
     HM_APPEND(file->sites, file->count) = *site;
 }
 

@@ -93,6 +93,15 @@ def test_apply_and_delete():
         assert f"{SHOP}/admin admits more clients" in opened and "all clients to the service admin" in opened, opened
         assert "warning" not in apply_text(sites, shop.replace("[private]", "[10.0.0.0/8]"), "--dry-run")
 
+        for hidden in shop.replace("service: shop", "service: api"), shop.replace(WWW, "api.corp.internal"):
+            assert "is also the DNS name of the service" in apply_text(sites, hidden, "--dry-run")
+
+        renamed = shop.replace(f"name: {SHOP}", "name: store.corp.internal").replace(WWW, SHOP)
+        assert "with --prune" in apply_text(sites, renamed, code=1)
+        apply_text(sites, renamed, "--prune", "--force", "--yes")
+        sites.expect("308 http://store.corp.internal/", SHOP)
+        apply_text(sites, shop, "--prune", "--force", "--yes")
+
         # A refused site keeps the whole file from being committed.
         announce(sites.hosts[1], "blog", start_application("blog"), "--vhost", WIKI)
         refused = apply_text(sites, EXAMPLE.replace("[private]}", "any}"), code=1)
@@ -161,6 +170,9 @@ def test_export_changes_no_response():
 
         announce(first, "blog", start_application("blog"), "--vhost", "blog.corp.internal", "--route", "/secret=absent")
         assert "blog.corp.internal/secret is exported with 'allow: none'" in run_site(sites, "export")
+        for client in "192.0.2.1", "192.0.2.2":
+            announce(first, "crm", start_application("crm"), "--vhost", "crm.corp.internal", "--allow-from", client)
+        assert "crm.corp.internal is exported with 'allow: none'" in run_site(sites, "export")
 
 
 @pytest.mark.namespaces("net")
