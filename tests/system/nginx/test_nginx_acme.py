@@ -405,8 +405,8 @@ def test_orders(nginx_and_cluster, ports):
         assert ordered < 20, ordered
 
         # One joins while the only one that has the key to certificates restarts, and makes another key.
+        nginx.stop()  # first, so that it completes no order whose certificate the other nginx lacks
         other.stop()
-        nginx.stop()
         shutil.rmtree(nginx.values["state"])
         nginx.start()
         until("it has another key", lambda: visit(nginx, "shop.example") == str(ports[0]), 60)
