@@ -57,7 +57,7 @@ static bool knows_peer(void *, const struct hm_id *id, const struct hm_id *)
 /* Lets the transport read from each link once. A read can close any link. */
 static void serve_links(struct hm_transport *transport)
 {
-    transport->signatures = 0;
+    (void)hm_handshake_budget_end_turn(&transport->handshakes);
     transport->turn = (struct hm_in_turn){.number = transport->turn.number + 1};
     for (uint64_t number = 1; number <= transport->last_in; number++) {
         HM_EACH(transport->in, HM_IN_GROUPS, links) {
