@@ -29,7 +29,7 @@ pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_
 
 DEBS = machine.BUILD / "deb"
 RATE = 500  # questions a second
-SIZE_MAX_KIB = 9 * 1024 + 512  # docs/get-started/install.md says "about 9 MiB"
+SIZE_MAX_KIB = 10 * 1024 + 512  # docs/get-started/install.md says "about 10 MiB"
 ZONE = "home.test"
 # A second node, as the template runs it.
 HOST = """key_file: /etc/hivemind/cluster.key
