@@ -84,6 +84,25 @@ static void list_site(json_t *list, struct hm_bytes site, const char *issuer, hm
     json_array_append_new(list, entry);
 }
 
+/* The certificate that was decrypted last. A zeroed struct is valid. */
+struct certificate_cache {
+    struct hm_bytes sealed; /* borrowed from its record */
+    struct hm_certificate_details details;
+    bool is_readable;
+};
+
+/* Like hm_https_read_sealed. Up to a hundred sites share a certificate, and decryption is slow. */
+static bool read_cached(const struct hm_https *https, struct certificate_cache *cache,
+                        struct hm_bytes sealed, struct hm_certificate_details *details)
+{
+    if (!hm_bytes_equal(cache->sealed, sealed)) {
+        cache->sealed = sealed;
+        cache->is_readable = hm_https_read_sealed(https, sealed, &cache->details);
+    }
+    *details = cache->details;
+    return cache->is_readable;
+}
+
 void hm_https_report_states(const struct hm_https *https, uint64_t token)
 {
     static const char add[] = "hivemind https add FILE.pem  # see `hivemind help own-certificates`",
@@ -92,11 +111,12 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
     const struct hm_module_record *record;
     struct hm_certificate_details details;
     struct hm_bytes site;
+    struct certificate_cache cache = {0};
     unsigned count;
     json_auto_t *list = json_array();
     for (size_t cursor = 0; (record = hm_https_next(https, HM_HTTPS_SITE, &cursor, &site));) {
         HM_LOCAL(hm_buf, state);
-        bool read = hm_https_read_sealed(https, record->value, &details);
+        bool read = read_cached(https, &cache, record->value, &details);
         hm_buf_append_text(&state, read ? "" : HM_HTTPS_NOT_READABLE);
         bool is_healthy = read && describe_state(https, site, &details, &state);
         struct problem_codes codes = {
