@@ -356,7 +356,8 @@ def test_last_15_events(node, browser):
 def test_reboot_is_not_a_failure(node, browser):
     browser.until("$('link').innerText == 'live'")
     node.shut_down("web-2")
-    browser.until("$('timeline').innerText.includes('web-2 was shut down') && $('legend').innerText.includes('1 stopped')", 10)
+    # After a slow response, the page waits for up to 30 seconds before it reads the members again.
+    browser.until("$('timeline').innerText.includes('web-2 was shut down') && $('legend').innerText.includes('1 stopped')", 40)
     browser.run("location.hash = 'service=web&member=web-2'")
     browser.until("$('member').innerText.includes('Shut down') && document.querySelector('details[open]')?.innerText.includes('stopped')")
     assert browser.run("document.querySelectorAll('main .bad, main .doubt').length") == 0
