@@ -31,7 +31,7 @@ pytestmark = pytest.mark.exclusive
 GROUPS = {
     (): ["init", "join", "token", "allow", "revoke", "role", "run", "dev", "check-config", "keygen", "rotate-keys", "status", "members", "nodes", "services",
          "events", "emit", "announce", "withdraw", "register", "deregister", "drain", "undrain", "log", "control", "upgrade", "names",
-          "leave", "forget", "backup", "restore", "doctor", "metrics", "version", "schema", "protocol", "split", "traffic", "dc", "dns", "http", "https",
+          "leave", "forget", "backup", "restore", "doctor", "metrics", "version", "schema", "protocol", "split", "traffic", "site", "dc", "dns", "http", "https",
           "store", "vip"],
     ("token",): ["create", "list", "revoke"],
     ("role",): ["list", "add", "remove"],
@@ -39,6 +39,7 @@ GROUPS = {
                "remove", "transfer", "snapshot"],
     ("control",): ["status", "bootstrap", "backup", "restore", "recover", "rejoin"],
     ("upgrade",): ["hold", "finalize"],
+    ("site",): ["apply", "export", "list", "delete", "schema"],
     ("names",): ["register", "check", "release", "list"],
     ("dns",): ["zones", "forget", "commit", "add", "set", "remove", "list", "import", "export", "serial",
               "transfer", "notify", "query", "key add",
