@@ -222,13 +222,17 @@ static const char *describe_source(const struct hm_site_entry *entry)
         [HM_SITE_SOURCE_ALLOWLIST] = "stored allowlist",
     };
     const struct hm_listed_site *listed = &entry->listed;
-    if (listed->source == HM_SITE_SOURCE_ANNOUNCED && entry->has_retained_rules) {
+    enum hm_site_source source = listed->source;
+    if (source == HM_SITE_SOURCE_LOST && entry->is_complete && !entry->has_retained_rules) {
+        source = HM_SITE_SOURCE_RESERVED;
+    }
+    if (source == HM_SITE_SOURCE_ANNOUNCED && entry->has_retained_rules) {
         return "tags, retained rules";
     }
-    if (listed->source == HM_SITE_SOURCE_RESERVED && listed->allowlist_index) {
+    if (source == HM_SITE_SOURCE_RESERVED && listed->allowlist_index) {
         return "reservation, stored allowlist";
     }
-    return texts[listed->source];
+    return texts[source];
 }
 
 static void add_rows(struct hm_cli *cli, const struct hm_site_entry *entry)

@@ -99,6 +99,7 @@ const describeNetworks = list => list.replaceAll(",", ", ") || "no client";
 /* An nginx node of release 1.2 reports no `source`. */
 function describeRuleSource({site, source = "announced"}, sitesWithRetainedRules) {
     if (source === "announced" && sitesWithRetainedRules.has(site)) return "tags, retained rules";
+    if (source === "lost" && !sitesWithRetainedRules.has(site)) return "reservation";
     return RULE_SOURCES[source] || source;
 }
 

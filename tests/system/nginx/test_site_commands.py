@@ -130,6 +130,18 @@ def request_all(proxy):
     return {(*target, client): proxy.get(*target, X_Forwarded_For=client) for target, client in requests}
 
 
+@pytest.mark.full
+@pytest.mark.namespaces("net")
+def test_list_shows_no_retained_rules_after_forget():
+    with Sites() as sites:
+        host = sites.hosts[0]
+        announce(host, "wiki", start_application("wiki"), "--vhost", WIKI, "--internal")
+        host.kill()
+        until("the rules are retained", lambda: re.search(r" wiki +retained rules", run_site(sites, "list")))
+        assert sites.control.cli("forget", host.name).returncode == 0
+        until("the rules have ended", lambda: "reservation, stored allowlist" in run_site(sites, "list"))
+
+
 @pytest.mark.namespaces("net")
 def test_export_changes_no_response():
     """The tags have two allowlists for one site, an alias through a shared port, and the route of a failed host."""
