@@ -10,6 +10,7 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/state/conditional_write.h"
+#include "core/state/feature_hold.h"
 
 #define HM_USER_LOGS_MAX 60u   /* maximum number of logs made with `log create` */
 #define LOGS_MAX         64u   /* maximum number of logs, including the logs of roles */
@@ -252,7 +253,8 @@ static void create_log(struct hm_node *node, const struct hm_request *request)
     } else if (hm_log_records_count(&node->view->records) >= HM_USER_LOGS_MAX) {
         hm_incoming_answer_status(
             node, token, HM_FULL,
-            "cannot create the log: %zu logs already exist, and the limit is %u",
+            "cannot create the log: %zu logs already exist, and the limit is %u. Delete an "
+            "unused log with `hivemind log delete`",
             hm_log_records_count(&node->view->records), HM_USER_LOGS_MAX);
     } else if (record.voters_count == 0) {
         hm_incoming_answer_status(node, token, HM_NO_QUORUM,
@@ -262,12 +264,27 @@ static void create_log(struct hm_node *node, const struct hm_request *request)
     }
 }
 
+/* Returns true if the requester may create or delete this log. Otherwise responds with the reason.
+ * The upgrade hold is not application data: a hold delays security fixes, and its end is final. */
+static bool authorize_log_name(struct hm_node *node, const struct hm_request *request,
+                               const struct hm_name *name)
+{
+    struct hm_name lower = hm_name_lower(name);
+    if (!hm_name_is(&lower, HM_HOLD_LOG)) {
+        return true;
+    }
+    return hm_incoming_may_command(node, request->token, &request->from, NULL);
+}
+
 /* If a control node fails, the forwarding node retries with another control node, although the
  * log may already have been created. The random idempotency key `requested` identifies the retry.
  */
 void hm_log_admin_on_create(struct hm_node *node, const struct hm_request *request)
 {
     struct hm_message onward = *request->message;
+    if (!authorize_log_name(node, request, &onward.log_create.name)) {
+        return;
+    }
     if (must_pass_on(node)) {
         if (onward.log_create.requested == 0) {
             onward.log_create.requested = hm_random_u64(&node->random);
@@ -298,6 +315,9 @@ void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *reque
 {
     struct hm_name name = hm_name_lower(&request->message->log_delete.name);
     uint32_t intended = request->message->log_delete.log;
+    if (!authorize_log_name(node, request, &name)) {
+        return;
+    }
     if (must_pass_on(node)) {
         hm_outgoing_forward(node, request->token, request->message);
         return;

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 import previous_release
-from cluster import BUILD, DEADLINE_S, hivemind, until
+from cluster import BUILD, DEADLINE_S, free_ports, hivemind, until
 from secure import run_ok, run_refused, voters
 from upgrade_cluster import UpgradeCluster
 
@@ -67,6 +67,33 @@ def test_only_node_is_rolled_back_after_a_restore():
         assert "already final" in run_ok(node, "upgrade hold")
 
 
+def test_only_control_nodes_and_listed_roles_change_the_hold():
+    with UpgradeCluster() as cluster:
+        cluster.join = cluster.join[:1]
+        control = cluster.add_machine("c1", "control", BOOTSTRAP)
+        host = cluster.add_machine("h1", "host")
+        dns = cluster.add_machine("d1", "dns", f"dns: {{listen: ['ADDRESS:{free_ports(1)[0]}'], zones: [{{name: corp.test}}]}}")
+        for node in control, host, dns:
+            cluster.start_build(node, BUILD)
+
+        for node in host, dns:
+            assert "role control" in run_refused(node, "upgrade hold")
+            assert "role control" in run_refused(node, "log create", "Hivemind-Upgrade-Hold")
+        assert "upgrade_hold" not in control.facts()
+        run_ok(control, "upgrade hold")
+        for node in host, dns:
+            assert "role control" in run_refused(node, "upgrade finalize", "--yes")
+            assert "role control" in run_refused(node, "log delete", "Hivemind-Upgrade-Hold")
+        assert "upgrade_hold" in control.facts()
+        run_ok(host, "log create", "audit")
+        run_ok(dns, "log delete", "audit")
+
+        control.file.write_text(control.text + "auth: {commands: [host]}\n")
+        install(cluster, BUILD, control)
+        until("the host ends the hold", lambda: host.cli("upgrade finalize", "--yes").returncode == 0)
+        run_ok(host, "upgrade hold")
+
+
 @pytest.mark.full
 def test_hold_under_an_old_leader_survives_failures():
     with UpgradeCluster() as cluster:
@@ -77,8 +104,8 @@ def test_hold_under_an_old_leader_survives_failures():
         first, second = (node for node in controls if node is not leader)
         install(cluster, BUILD, first)
         assert first.facts()["control.leader"] != first.name
-        for node in first, host:
-            assert node.json("upgrade hold") == {"feature_level": OLD_LEVEL, "held": True}
+        for _ in range(2):
+            assert first.json("upgrade hold") == {"feature_level": OLD_LEVEL, "held": True}
         assert leader.name in run_refused(first, "upgrade finalize", "--yes")
         until("the host shows the hold", lambda: "upgrade_hold" in host.facts())
 
