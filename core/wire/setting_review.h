@@ -47,6 +47,8 @@
     "routes"                           /* of a service, without the allowlists of whole sites \
                                         */
 #define HM_RESTRICTIONS_OF_HOST "host" /* of its services, and of a service with the same name */
+/* Of all undeclared sites. NAME has no effect. */
+#define HM_RESTRICTIONS_OF_CLUSTER "cluster"
 
 /* Like HM_SETTING_REVIEW_REQUEST, for the paths that admit more clients than before. The body is
  * the line "INDEX", or "INDEX HOST" to predict the departure of a host, followed by the reply to

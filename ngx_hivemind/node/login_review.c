@@ -98,14 +98,16 @@ static void review_route(struct login_review *review, struct hm_bytes name,
             review,
             &hm_site_find(review->table, HM_ROUTE_VHOST, login->value, &review->other)->service);
     if (is_wanted && !is_refused && review->warning_count++ < WARNINGS_MAX) {
+        const char *remedy = review->site.is_declared ? "change the declaration of the site"
+                                                      : "make the service exclusive";
         hm_buf_printf(review->out,
                       "the %s %.*s%.*s bypasses the login that service %s has on %.*s, so its "
                       "clients need no credentials, and can "
                       "forge the user's identity. Add %.*s to the `server_name` of that login, or "
-                      "make the service exclusive: "
-                      "see `hivemind help declared-sites`\n",
+                      "%s: see `hivemind help declared-sites`\n",
                       route->prefix.size ? "route" : "virtual host", HM_TEXT(name),
-                      HM_TEXT(route->prefix), target.text, HM_TEXT(login->value), HM_TEXT(name));
+                      HM_TEXT(route->prefix), target.text, HM_TEXT(login->value), HM_TEXT(name),
+                      remedy);
     }
 }
 

@@ -8,6 +8,8 @@
 
 /* No further virtual host is reviewed after this many bytes of warnings. */
 #define WARNINGS_BYTES_MAX 4096u
+/* The number of declarations that the review of one announcement reads for its routes. */
+#define DECLARATIONS_MAX 256u
 /* Above this product of their sizes in bytes, two allowlists are compared only as text. */
 #define COMPARISON_WORK_MAX (64u << 10)
 
@@ -86,8 +88,79 @@ static void review_declared_name(const struct hm_declared_name *declared,
     }
 }
 
+/* Returns true if a route restricts `prefix` or a path below it. The empty prefix is the whole
+ * site. */
+static bool has_restricted_route(const struct hm_site_declaration *site, struct hm_bytes prefix)
+{
+    HM_EACH(site->routes, site->routes_count, route) {
+        if (!hm_site_allow_is_public(route->allow) &&
+            (prefix.size == 0 || hm_path_has_prefix(route->prefix, prefix))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true if the site protects a service with an allowlist that undeclared routes do not
+ * borrow. Such routes borrow only the list of the whole site, and only for its own service. */
+static bool has_unshared_allowlist(const struct hm_site_declaration *site,
+                                   const struct hm_name *service)
+{
+    if (hm_name_equal_nocase(&site->service, service)) {
+        return has_restricted_route(site, hm_bytes_of_text(""));
+    }
+    return !hm_site_allow_is_public(site->allow) ||
+           HM_FIND(site->routes, site->routes_count, route,
+                   hm_name_equal_nocase(&route->service, service) &&
+                       has_restricted_route(site, route->prefix));
+}
+
+/* Returns the name of such a site, or an empty name. Each declaration that is read reduces
+ * `budget`. */
+static struct hm_bytes find_bypassed_site(const struct hm_records *records,
+                                          const struct hm_name *service, size_t *budget)
+{
+    static const enum hm_site_use uses[] = {HM_SITE_USE_SITE, HM_SITE_USE_ROUTE};
+    HM_EACH(uses, HM_COUNT(uses), use) {
+        struct hm_range sites = hm_site_uses_of(records, service, *use);
+        for (size_t i = sites.first; i < sites.end && *budget; i++) {
+            HM_LOCAL(hm_arena, arena);
+            struct hm_bytes name = hm_site_use_name(records->items[i]->key);
+            struct hm_declared_name declared;
+            (*budget)--;
+            if (hm_declared_name_find(records, name, &arena, &declared) &&
+                has_unshared_allowlist(&declared.site, service)) {
+                return name;
+            }
+        }
+    }
+    return (struct hm_bytes){0};
+}
+
+static void review_undeclared_route(const struct hm_records *records, struct hm_bytes name,
+                                    const struct hm_declared_route *route, size_t *budget,
+                                    struct hm_buf *out)
+{
+    if (hm_service_is_exclusive(records, &route->service)) {
+        hm_buf_printf(out,
+                      "%.*s%.*s denies all clients, because service %s is exclusive. Declare "
+                      "the site with `hivemind site apply`\n",
+                      HM_TEXT(name), HM_TEXT(route->prefix), route->service.text);
+        return;
+    }
+    struct hm_bytes site = find_bypassed_site(records, &route->service, budget);
+    if (site.size) {
+        hm_buf_printf(out,
+                      "%.*s%.*s reaches service %s without the allowlists that apply to the routes "
+                      "of %.*s. To prevent that, make the service exclusive: see "
+                      "`hivemind help declared-sites`\n",
+                      HM_TEXT(name), HM_TEXT(route->prefix), route->service.text, HM_TEXT(site));
+    }
+}
+
 static void review_undeclared_name(const struct hm_records *records, struct hm_bytes name,
-                                   const struct hm_service *instance, struct hm_buf *out)
+                                   const struct hm_service *instance, size_t *budget,
+                                   struct hm_buf *out)
 {
     HM_LOCAL(hm_buf, allow);
     char tag[HM_TAG_BYTES_MAX + 1];
@@ -119,11 +192,8 @@ static void review_undeclared_name(const struct hm_records *records, struct hm_b
                       HM_TEXT(name), instance->name.text, HM_TEXT(site));
     }
     for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
-        if (read_route(instance, tag, &route) && hm_service_is_exclusive(records, &route.service)) {
-            hm_buf_printf(out,
-                          "%.*s%.*s denies all clients, because service %s is exclusive. Declare "
-                          "the site with `hivemind site apply`\n",
-                          HM_TEXT(name), HM_TEXT(route.prefix), route.service.text);
+        if (read_route(instance, tag, &route)) {
+            review_undeclared_route(records, name, &route, budget, out);
         }
     }
 }
@@ -132,6 +202,7 @@ void hm_review_declared_sites(const struct hm_records *records, const struct hm_
                               struct hm_buf *out)
 {
     size_t end = out->size + WARNINGS_BYTES_MAX;
+    size_t budget = DECLARATIONS_MAX;
     for (uint32_t i = 0; i < instance->vhosts_count && out->size < end; i++) {
         HM_LOCAL(hm_arena, arena);
         struct hm_bytes name = instance->vhosts[i].name;
@@ -143,7 +214,7 @@ void hm_review_declared_sites(const struct hm_records *records, const struct hm_
         if (hm_declared_name_find(records, name, &arena, &declared)) {
             review_declared_name(&declared, instance, out);
         } else {
-            review_undeclared_name(records, name, instance, out);
+            review_undeclared_name(records, name, instance, &budget, out);
         }
     }
 }

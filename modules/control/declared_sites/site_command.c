@@ -1,6 +1,7 @@
 /* `hivemind site`: applies, exports, lists and deletes declared sites. */
 #include "core/base/utf8.h"
 #include "core/cli/framework/plugin_loading/module_commands.h"
+#include "core/cli/framework/reviews.h"
 #include "core/conf/parser.h"
 #include "core/conf/plain_file.h"
 #include "core/output/json.h"
@@ -120,6 +121,27 @@ static bool needs_confirmation(const struct hm_cli *cli, const struct hm_site_op
     return HM_FIND(plan->changes, plan->count, change, change->action == HM_SITE_DELETE);
 }
 
+/* Commits the plan, and warns of effects that the plan does not show: undeclared sites borrow the
+ * allowlists of declared sites, and only nginx knows the logins. Returns the exit code. */
+static int commit_and_review(struct hm_cli *cli, struct hm_site_operation *operation)
+{
+    struct hm_client *client = &cli->invocation->client;
+    const struct hm_name all = hm_name_of("all");
+    HM_LOCAL(hm_opened_paths, opened);
+    hm_opened_paths_begin(&opened, client, HM_RESTRICTIONS_OF_CLUSTER, &all, "");
+    int code = run_until(cli, operation, HM_SITE_STEP_DONE);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    json_int_t index = json_integer_value(json_object_get(operation->result, "index"));
+    hm_opened_paths_find(&opened, client, (uint64_t)index, "");
+    hm_opened_paths_warn(&opened);
+    if (json_integer_value(json_object_get(operation->result, "applied")) > 0) {
+        hm_review_print(client, "nginx", HM_LOGIN_REVIEW_REQUEST, hm_bytes_of_text(""));
+    }
+    return EXIT_OK;
+}
+
 static int change_sites(struct hm_cli *cli, struct hm_site_operation *operation)
 {
     operation->is_dry_run = hm_cli_option(cli, KEY_DRY_RUN);
@@ -141,7 +163,11 @@ static int change_sites(struct hm_cli *cli, struct hm_site_operation *operation)
                                         "including the sites of other files.")) {
         return EXIT_FAILED;
     }
-    code = run_until(cli, operation, HM_SITE_STEP_DONE);
+    if (operation->is_dry_run || operation->plan.count == 0) {
+        code = run_until(cli, operation, HM_SITE_STEP_DONE);
+    } else {
+        code = commit_and_review(cli, operation);
+    }
     return code == EXIT_OK ? report_change(cli, operation) : code;
 }
 

@@ -2,6 +2,7 @@
 
 #include "core/base/search.h"
 #include "core/node/catalog/module_hosts.h"
+#include "core/service/site_declaration.h"
 #include "core/wire/setting_review.h"
 #include "modules/control/path_access/access_map.h"
 
@@ -176,24 +177,39 @@ static void describe_path(struct access_report *report, const struct hm_access_s
     describe_lists(report, site->name, path, &lists);
 }
 
+static void describe_site(struct access_report *report, struct hm_bytes name, bool omits_whole_site,
+                          struct hm_bytes paths)
+{
+    HM_LOCAL(hm_access_site, site);
+    if (!hm_access_map_site(&report->map, name, &site)) {
+        return;
+    }
+    if (!omits_whole_site) {
+        describe_lists(report, site.name, WHOLE_SITE, &site.lists);
+    }
+    HM_EACH(site.routes, site.route_count, one) {
+        describe_path(report, &site, one->route.prefix);
+    }
+    for (struct hm_bytes rest = paths, path; (path = hm_text_word(&rest)).size;) {
+        describe_path(report, &site, path);
+    }
+}
+
+static void describe_all_sites(struct access_report *report)
+{
+    const struct hm_records *records = report->map.records;
+    struct hm_range sites = hm_records_range(records, HM_SCOPE_VHOSTS);
+    for (size_t i = sites.first; i < sites.end && !is_full(report); i++) {
+        describe_site(report, records->items[i]->key, false, hm_bytes_of_text(""));
+    }
+}
+
 static void describe_service(struct access_report *report, const struct hm_name *name,
                              bool omits_whole_sites, struct hm_bytes paths)
 {
     const struct hm_access_service *service = hm_access_map_service(&report->map, name);
     for (size_t i = 0; i < service->site_count && !is_full(report); i++) {
-        HM_LOCAL(hm_access_site, site);
-        if (!hm_access_map_site(&report->map, service->sites[i], &site)) {
-            continue;
-        }
-        if (!omits_whole_sites) {
-            describe_lists(report, site.name, WHOLE_SITE, &site.lists);
-        }
-        HM_EACH(site.routes, site.route_count, one) {
-            describe_path(report, &site, one->route.prefix);
-        }
-        for (struct hm_bytes rest = paths, path; (path = hm_text_word(&rest)).size;) {
-            describe_path(report, &site, path);
-        }
+        describe_site(report, service->sites[i], omits_whole_sites, paths);
     }
     describe_lists(report, hm_name_bytes(name), hm_bytes_of_text(ALL_ROUTES), &service->lists);
     if (service->lists.count == 0 &&
@@ -223,6 +239,20 @@ static void load_host_services(struct hm_access_map *map, const struct hm_name *
     }
 }
 
+static void describe_services(struct access_report *report, struct hm_bytes scope,
+                              const struct hm_name *name, struct hm_bytes paths)
+{
+    (void)hm_access_map_service(&report->map, name);
+    if (hm_text_is(scope, HM_RESTRICTIONS_OF_HOST)) {
+        load_host_services(&report->map, name);
+    }
+    size_t count = report->map.service_count; /* the map also loads the targets of routes */
+    for (size_t i = 0; i < count && !is_full(report); i++) {
+        describe_service(report, &report->map.services[i]->name,
+                         hm_text_is(scope, HM_RESTRICTIONS_OF_ROUTES), paths);
+    }
+}
+
 static bool has_records(const struct hm_module_ctx *ctx, const char *scope)
 {
     return hm_role_next_record(ctx, scope, &(size_t){0}) != NULL;
@@ -239,19 +269,15 @@ void hm_restrictions_on_request(struct hm_module_ctx *ctx, const struct hm_role_
         return;
     }
     if (!has_records(ctx, HM_SCOPE_VHOST_ALLOWLISTS) &&
-        !has_records(ctx, HM_SCOPE_RETAINED_RULES)) {
+        !has_records(ctx, HM_SCOPE_RETAINED_RULES) && !has_records(ctx, HM_SCOPE_SITES)) {
         hm_module_reply(ctx, request->token, &(struct hm_reply){0});
         return;
     }
     hm_access_map_init(&report.map, ctx, &(struct hm_name){0});
-    (void)hm_access_map_service(&report.map, &name);
-    if (hm_text_is(scope, HM_RESTRICTIONS_OF_HOST)) {
-        load_host_services(&report.map, &name);
-    }
-    size_t count = report.map.service_count; /* the map also loads the targets of routes */
-    for (size_t i = 0; i < count && !is_full(&report); i++) {
-        describe_service(&report, &report.map.services[i]->name,
-                         hm_text_is(scope, HM_RESTRICTIONS_OF_ROUTES), words);
+    if (hm_text_is(scope, HM_RESTRICTIONS_OF_CLUSTER)) {
+        describe_all_sites(&report);
+    } else {
+        describe_services(&report, scope, &name, words);
     }
     if (is_full(&report)) {
         hm_buf_append_text(&report.text, INCOMPLETE "\n");
