@@ -25,6 +25,7 @@
 #define CLOCK_MS          60000u /* how long a measured clock offset stays valid */
 #define DRIFT_MS          500u   /* allowance for clock drift within CLOCK_MS */
 #define READY_MS          2000u  /* time to wait for a ready replica, for example after `create` */
+#define STARTING_MS       4000u  /* an intact replica is ready by then, even without its peers */
 #define QUEUED_MS         5000u  /* longest queueing time for a slow request */
 #define REPEATS_MAX       3u /* repeats of a write to one replica, to learn its release and clocks */
 
@@ -219,6 +220,30 @@ static hm_ms find_write_deadline(struct hm_module_ctx *ctx, const struct hm_stor
     return is_valid ? job->deadline_ms : 0;
 }
 
+static bool can_serve_locally(const struct hm_store_job *job)
+{
+    const struct hm_store_dataset *dataset = job->dataset;
+    /* Keep forwarding writes until the changes that another replica just returned to this node's
+     * clients have arrived. Otherwise a patch could be applied to an older row. */
+    const struct hm_store_peer *other = &dataset->peers[dataset->answered_last];
+    bool is_behind = job->message.kind == HM_KIND_store_write && !other->is_offline &&
+                     other->caught_up_ms < dataset->passed_ms &&
+                     (uint64_t)hm_wall_ms() - dataset->passed_ms < VERSION_MS;
+    return dataset->is_ready && !is_behind;
+}
+
+/* Returns true if the job has skipped a local replica that is only waiting for its peers. That wait
+ * ends within seconds, even in a partition. */
+static bool awaits_local_replica(const struct hm_store_job *job)
+{
+    const struct hm_store_dataset *dataset = job->dataset;
+    bool is_starting = dataset->files && dataset->status == HM_OK &&
+                       (uint64_t)hm_wall_ms() - dataset->opened_ms < STARTING_MS;
+    return job->skipped_local && (dataset->is_ready || is_starting);
+}
+
+static void begin_answer(struct hm_module_ctx *ctx, struct hm_store_job *job);
+
 void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     const struct hm_store_message *record = &job->dataset->record;
@@ -227,6 +252,11 @@ void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
     if (job->message.kind == HM_KIND_store_read && !hm_module_reply_is_awaited(ctx, job->token)) {
         job->status = HM_BUSY;
         hm_store_end_job(ctx, job);
+        return;
+    }
+    if (job->skipped_local && can_serve_locally(job)) {
+        job->ends_at = 0;
+        begin_answer(ctx, job);
         return;
     }
     uint32_t count = record->dataset.replicas_count;
@@ -238,7 +268,8 @@ void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
         }
     }
     bool is_origin = !job->is_forwarded;
-    if (is_origin && job->tries >= count && hm_module_now(ctx) < job->until) {
+    bool may_wait = hm_module_now(ctx) < job->until || awaits_local_replica(job);
+    if (is_origin && job->tries >= count && may_wait) {
         job->next = job->dataset->until_ready;
         job->dataset->until_ready = job;
     } else if (!is_origin || job->tries >= count) {
@@ -537,13 +568,8 @@ static void begin_answer(struct hm_module_ctx *ctx, struct hm_store_job *job)
     struct hm_store_dataset *dataset = job->dataset;
     job->files = dataset->files;
     job->tries = 0;
-    /* Keep forwarding writes until the changes that another replica just returned to this node's
-     * clients have arrived. Otherwise a patch could be applied to an older row. */
-    const struct hm_store_peer *other = &dataset->peers[dataset->answered_last];
-    bool is_behind = job->message.kind == HM_KIND_store_write && !other->is_offline &&
-                     other->caught_up_ms < dataset->passed_ms &&
-                     (uint64_t)hm_wall_ms() - dataset->passed_ms < VERSION_MS;
-    if (!dataset->is_ready || is_behind) {
+    job->skipped_local = !can_serve_locally(job);
+    if (job->skipped_local) {
         hm_store_forward_job(ctx, job);
     } else if (job->message.kind == HM_KIND_store_write) {
         const struct hm_store_write *write = &job->message.store_write;

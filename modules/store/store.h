@@ -128,6 +128,7 @@ struct hm_store_job {
     struct hm_ordered_request remote; /* without its body; the marks are in `remote_arena` */
     struct hm_arena remote_arena;
     /* For a forwarded request. */
+    bool skipped_local;  /* the local replica could not serve the request yet */
     bool is_delayed;     /* a read was refused or has timed out, possibly behind slow queries */
     uint32_t repeats;    /* number of times that the request was repeated to the current replica */
     bool is_peer_1_0;    /* the current replica does not support store_ordered_write */
@@ -217,7 +218,8 @@ void hm_store_observe(struct hm_store_dataset *dataset, const struct hm_store_ve
  * applied with a timestamp up to `time`. That attempt could otherwise undo the later writes. */
 void hm_store_supersede_attempt(struct hm_module_ctx *ctx, struct hm_store_job *job, uint64_t time);
 /* Forwards a request to the other replicas in turn. Starts with the replica that responded last,
- * because the others may briefly lack changes that it has returned. */
+ * because the others may briefly lack changes that it has returned. A request that has skipped
+ * the local replica returns to that replica as soon as the replica can serve the request. */
 void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Resumes waiting requests whose changes have arrived or that have timed out. */
 void hm_store_resume_waiting(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);

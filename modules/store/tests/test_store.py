@@ -545,6 +545,22 @@ def test_each_side_writes():
         assert row(other, "k", "few") == {"v": 3}, "a question that the network has held back makes no old write again"
 
 
+def test_a_new_replica_writes_when_its_peers_fall_silent():
+    """A replica forwards writes during its first seconds. If no peer responds, the write must return to that replica."""
+    with Cluster() as cluster:
+        a, b, c = three(cluster)
+        run(a, "create", "blog")
+        for node in b, c:
+            node.signal(signal.SIGSTOP)
+        try:
+            assert "saved on 1 of 3" in run(a, "set", "blog", "k", "x:=1", "--timeout", "15s")
+            run(a, "set", "blog", "k", "x:=2", "--timeout", "15s")
+        finally:
+            for node in b, c:
+                node.signal(signal.SIGCONT)
+        until("all replicas have the later write", lambda: all(own_rows(node).get("k") == {"x": 2} for node in (a, b, c)))
+
+
 def test_the_first_replica_starts_again():
     """Its log has the time when it was the only one. And what it has is there without a quorum."""
     with Cluster() as cluster:
