@@ -9,6 +9,7 @@
 #include "ngx_hivemind/ngx_http_hivemind_outcome.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_response_headers.h"
+#include "ngx_hivemind/ngx_http_hivemind_retry.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 #include "ngx_hivemind/ngx_http_hivemind_status.h"
 #include "ngx_hivemind/ngx_http_hivemind_sticky.h"
@@ -360,22 +361,6 @@ static void set_websocket_timeout(ngx_http_request_t *r, ngx_msec_t timeout)
     }
 }
 
-/* Returns true if the request has no side effects and no response yet, and if nginx would retry the
- * request after a timeout. Otherwise ending the attempt would only turn a delay into an error. */
-static bool is_safe_to_retry(const struct request *request)
-{
-    const ngx_http_request_t *r = request->r;
-    const ngx_http_upstream_t *upstream = request->upstream;
-    if (!(r->method & (NGX_HTTP_GET | NGX_HTTP_HEAD)) || upstream->state->bytes_received > 0 ||
-        r->request_body_no_buffering) {
-        return false;
-    }
-    ngx_msec_t limit = upstream->conf->next_upstream_timeout;
-    bool has_time = limit == 0 || ngx_current_msec - upstream->peer.start_time < limit;
-    return (upstream->conf->next_upstream & NGX_HTTP_UPSTREAM_FT_TIMEOUT) &&
-           request->tries_left > 1 && has_time;
-}
-
 static void poll_active_request(struct ngx_hivemind_peer *peer)
 {
     const struct request *request = (struct request *)peer;
@@ -392,7 +377,8 @@ static void poll_active_request(struct ngx_hivemind_peer *peer)
     if (peer->target.router.counts && upstream->state->header_time != (ngx_msec_t)-1) {
         hm_balance_note_stream(&ngx_hivemind_balance, &peer->tries);
     }
-    peer->may_move = request->conf->closes_unresponsive && is_safe_to_retry(request);
+    peer->may_move = request->conf->closes_unresponsive && request->tries_left > 1 &&
+                     ngx_http_hivemind_is_safe_to_retry(request->r, upstream);
     ngx_hivemind_check_attempt(peer, is_connected(request),
                                upstream->request_body_sent || upstream->header_sent);
 }

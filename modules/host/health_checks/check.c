@@ -42,6 +42,7 @@ struct hm_check {
     bool listening;          /* result of the last port scan, for a plan with `listens` */
     bool awaits_pass;        /* hm_check_wait was called, and the check has not passed since */
     bool is_timed_out;       /* see hm_check_is_timed_out */
+    bool has_error;          /* the last run that did not time out has failed */
     char why[320];           /* id and reason of the last failure; empty: none */
     hm_ms last_pass_at;      /* time of the last pass, or of creation */
     uint32_t passes;         /* number of consecutive passes */
@@ -417,6 +418,7 @@ void hm_check_inherit(struct hm_check *check, const struct hm_check *before)
                 check->health = old->health;
                 check->reported = old->reported;
                 check->is_timed_out = old->is_timed_out;
+                check->has_error = old->has_error;
                 check->last_pass_at = old->last_pass_at;
                 memcpy(check->why, old->why, sizeof check->why);
             }
@@ -621,7 +623,8 @@ bool hm_check_report(struct hm_check *check, const char *id, enum hm_health heal
 
 static void handle_timeout(struct hm_check *check)
 {
-    bool was_passing = check->health == HM_HEALTH_PASSING;
+    /* An application that reports an error and then falls silent may be shutting down. */
+    bool was_passing = check->health == HM_HEALTH_PASSING && !check->has_error;
     cancel_check(check);
     handle_result(check, false, "timed out");
     if (was_passing && check->health == HM_HEALTH_FAILING && !check->plan.listens) {
@@ -635,6 +638,7 @@ static void end_check(void *user, bool passed, const char *why)
     check->finished_probe = check->probe;
     check->probe = NULL;
     check->run = NULL;
+    check->has_error = !passed;
     if (check->is_timed_out) {
         check->is_timed_out = false;
         check->checks->changed = true;

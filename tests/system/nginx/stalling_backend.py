@@ -7,6 +7,10 @@ import threading
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         backend, path = self.server, self.path.partition("?")[0]
+        if path == "/health" and backend.last_health:
+            self.send_head(backend.last_health, 0)
+            backend.health = backend.last_health = None
+            return
         if path == "/health" and backend.health:
             self.send_head(backend.health, 0)
             return
@@ -42,6 +46,7 @@ class StallingBackend(http.server.ThreadingHTTPServer):
     def __init__(self, stack, name):
         super().__init__(("127.0.0.1", 0), Handler)
         self.name, self.port, self.health, self.paths = name, self.server_port, 200, []
+        self.last_health = None  # a status that /health returns once, before `health` becomes None
         self.running = threading.Event()
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
         for action in (self.server_close, self.shutdown, self.running.set):

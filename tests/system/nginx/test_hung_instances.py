@@ -13,10 +13,14 @@ pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest
 
 SERVER = """access_log off;
     upstream moving { hivemind service=$arg_service close=unresponsive; }
+    upstream web { hivemind service=web close=unresponsive; }
     server {
         listen 127.0.0.1:%d;
         location / { proxy_pass http://moving; }
         location /default { proxy_pass http://named; }
+        location /method { proxy_pass http://moving; proxy_method POST; }
+        location /login { auth_request /subrequest; proxy_pass http://web; }
+        location /subrequest { proxy_pass http://web/login; }
         location /errors { proxy_pass http://moving; proxy_next_upstream error; }
         location /tries { proxy_pass http://moving; proxy_next_upstream_tries 1; }
         location /time { proxy_pass http://moving; proxy_next_upstream_timeout 100ms; }
@@ -52,10 +56,12 @@ def site():
 
 
 def test_only_safe_requests_leave_a_hung_instance(site):
-    first = {service: site.add_instance(service, "first") for service in ("web", "graceful", "withdrawn", "drained", "split", "alone", "slow")}
+    services = "web", "graceful", "stopping", "withdrawn", "drained", "split", "alone", "slow"
+    first = {service: site.add_instance(service, "first") for service in services}
     requests = {service: site.send(service, backend) for service, backend in first.items()}
-    requests.update({path: site.send("web", first["web"], path) for path in ("/begun", "/default", "/errors", "/tries", "/time")})
+    requests.update({path: site.send("web", first["web"], path) for path in ("/begun", "/default", "/method", "/errors", "/tries", "/time")})
     requests["post"] = site.send("web", first["web"], "/post", b"")
+    login = site.send("web", first["web"], "/login", b"")
     for service in first.keys() - {"alone", "slow"}:
         site.add_instance(service, "second").running.set()
     second = site.add_instance("slow", "second")
@@ -63,7 +69,10 @@ def test_only_safe_requests_leave_a_hung_instance(site):
     site.cluster.run("withdraw", "withdrawn", first["withdrawn"].port)
     site.cluster.run("drain", "drained", first["drained"].port)
     for service, backend in first.items():
-        backend.health = 503 if service == "graceful" else None
+        if service == "stopping":
+            backend.last_health = 503
+        else:
+            backend.health = 503 if service == "graceful" else None
     assert requests.pop("web").result(30) == "second"
 
     # A later request shows when nginx knows that the second instance hangs too.
@@ -72,10 +81,12 @@ def test_only_safe_requests_leave_a_hung_instance(site):
     second.health = first["graceful"].health = None
     site.add_instance("slow", "third").running.set()
     assert later.result(30) == "third"
+    has_login_moved = login.done()
     for backend in (second, *first.values()):
         backend.running.set()
     assert requests.pop("slow").result(30) == "second"
     assert {name: request.result(30) for name, request in requests.items()} == dict.fromkeys(requests, "first")
+    assert login.result(30) and not has_login_moved, "the subrequest of a POST request must stay"
 
 
 def test_requests_leave_a_removed_host_that_still_acknowledges(site):
