@@ -1,9 +1,10 @@
 #!/bin/sh
-# backup save: the daily backup that hivemind-backup.service runs on control nodes. It writes to /var/backups/hivemind
+# backup save: the daily backup of a control node. It writes to /var/backups/hivemind
 # the control plane (control.backup, and a file for each weekday), the root keys (root.key, previous-root.keys), the rows
 # of all datasets (store/), and the packages for a new machine. It also copies everything to $COPY_TO: a directory, or
 # HOST:DIRECTORY over ssh.
-# backup now: the same for `hivemind backup`. Reads COPY_TO from the service's environment file, and reports success.
+# backup collect, backup copy: the two steps of `save`. hivemind-backup.service runs only the first step in its sandbox.
+# backup now: `save` for `hivemind backup`. Reads COPY_TO from the service's environment file, and reports success.
 # backup rows DIR: the last step of a restore from DIR. Recreates the datasets that have lost all their nodes, and
 # imports their rows. Backups start only after this step, because earlier backups would lack these rows.
 set -eu
@@ -212,12 +213,20 @@ fi
 if [ "$1" = now ] && [ -e /etc/hivemind/backup.conf ]; then
     COPY_TO=$(sed -n 's/^[[:space:]]*COPY_TO[[:space:]]*=//p' /etc/hivemind/backup.conf | tail -n 1 | xargs)
 fi
-rm -rf "$here"/*.new* "$here"/store/*.new # left by an interrupted backup
-save_control
-save_key
 code=0 # a partial backup is copied, too
-(save_packages) || code=1
-(save_rows) || code=1
+if [ "$1" = copy ]; then
+    code=$(cat "$RUNTIME_DIRECTORY/code")
+else
+    rm -rf "$here"/*.new* "$here"/store/*.new # left by an interrupted backup
+    save_control
+    save_key
+    (save_packages) || code=1
+    (save_rows) || code=1
+fi
+if [ "$1" = collect ]; then # systemd would skip the copy after a failure, so the copy reports the failure
+    echo "$code" >"$RUNTIME_DIRECTORY/code"
+    exit
+fi
 if [ -n "${COPY_TO:-}" ]; then copy; else rm -f "$here/copied"; fi
-[ "$1" != now ] || [ $code != 0 ] || echo "Saved the backup to $here${COPY_TO:+ and copied it to $COPY_TO}."
-exit $code
+[ "$1" != now ] || [ "$code" != 0 ] || echo "Saved the backup to $here${COPY_TO:+ and copied it to $COPY_TO}."
+exit "$code"
