@@ -107,12 +107,13 @@ static int run_hold(struct hm_invocation *invocation)
         return EXIT_OK;
     }
     uint32_t minor = hm_feature_minor_release(upgrade.level);
-    printf("the feature level is held at %u, so each machine can return to release 1.%u\n",
-           upgrade.level, minor);
     if (upgrade.level == upgrade.target) {
-        printf("The upgrade to release 1.%u is already final; the hold applies to the next "
-               "upgrade.\n",
-               minor);
+        printf("the feature level is held at %u for the next upgrade; the upgrade to release 1.%u "
+               "is already final\n",
+               upgrade.level, minor);
+    } else {
+        printf("the feature level is held at %u, so each machine can return to release 1.%u\n",
+               upgrade.level, minor);
     }
     printf("To end the hold after the upgrade, run:\n"
            "  hivemind upgrade finalize\n");

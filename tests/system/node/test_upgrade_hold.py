@@ -43,6 +43,7 @@ def test_only_node_is_rolled_back_after_a_restore():
         install(cluster, BUILD, node)
         await_trial(cluster)
         assert "hivemind upgrade finalize" in node.cli("doctor").stdout
+        assert "upgrade finalize" in run_refused(node, "log delete", "Hivemind-Upgrade-Hold")
         run_ok(node, "log create", "trial")
         backup = cluster.dir / "control.backup"
         run_ok(node, "control backup", backup)
@@ -65,6 +66,7 @@ def test_only_node_is_rolled_back_after_a_restore():
         assert cluster.read_feature_levels() == {OLD_LEVEL + 1}
         assert "upgrade_hold" not in node.facts()
         assert "already final" in run_ok(node, "upgrade hold")
+        run_ok(node, "log delete", "hivemind-upgrade-hold")
 
 
 def test_only_control_nodes_and_listed_roles_change_the_hold():
@@ -104,6 +106,8 @@ def test_hold_under_an_old_leader_survives_failures():
         first, second = (node for node in controls if node is not leader)
         install(cluster, BUILD, first)
         assert first.facts()["control.leader"] != first.name
+        run_ok(first, "upgrade hold")
+        run_ok(first, "log delete", "hivemind-upgrade-hold")  # permitted while members run the old release
         for _ in range(2):
             assert first.json("upgrade hold") == {"feature_level": OLD_LEVEL, "held": True}
         assert leader.name in run_refused(first, "upgrade finalize", "--yes")

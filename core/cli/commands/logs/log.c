@@ -1,6 +1,8 @@
 /* `hivemind log`: the group of commands for named logs, and those that create and change a log. */
 #include "core/cli/commands/logs/log.h"
 
+#include "core/state/feature_hold.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -90,6 +92,30 @@ static const struct hm_command create = {
     .run = run_create,
 };
 
+/* Prints an error and fails if only the upgrade hold keeps the upgrade from becoming final. */
+static int check_hold_deletion(struct hm_client *client)
+{
+    struct hm_message reply;
+    int code = hm_client_answer(client, &HM_MSG(members_query, .all = true), 0,
+                                HM_MSG_members_reply, &reply);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    uint32_t reported = UINT32_MAX;
+    uint32_t supported = UINT32_MAX;
+    HM_EACH(reply.members_reply.members, reply.members_reply.members_count, view) {
+        reported = hm_min(reported, (uint32_t)view->member.feature);
+        supported = hm_min(supported, hm_member_supported_level(&view->member));
+    }
+    if (supported > reported) {
+        hm_print_error("cannot delete log " HM_HOLD_LOG ": all members run the new release, so the "
+                       "deletion would make the upgrade final. A rollback needs the hold. To keep "
+                       "the new release, run `hivemind upgrade finalize`");
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
 /* Deletes a log by its id, so that a log that is created with the same name meanwhile is safe. */
 static int run_delete(struct hm_invocation *invocation)
 {
@@ -105,7 +131,11 @@ static int run_delete(struct hm_invocation *invocation)
         HM_FIND(reply.log_listed.logs, reply.log_listed.logs_count, one,
                 hm_name_equal_nocase(&one->name, &request.log_delete.name));
     request.log_delete.log = log ? log->id : 0;
-    return change_and_report(invocation, &request, "is deleted");
+    const struct hm_name hold = hm_name_of(HM_HOLD_LOG);
+    if (hm_name_equal_nocase(&request.log_delete.name, &hold)) {
+        code = check_hold_deletion(&invocation->client);
+    }
+    return code == EXIT_OK ? change_and_report(invocation, &request, "is deleted") : code;
 }
 
 static const struct hm_command delete = {
