@@ -100,7 +100,7 @@ static void revert_files(const struct generated_files *files)
 }
 
 /* Writes the files and tests them with nginx. After a failure, the files are as before. */
-static int put_files(struct hm_setup_steps *steps, struct generated_files *files)
+static int put_files(struct hm_setup_steps *steps, uint32_t level, struct generated_files *files)
 {
     const struct hm_nginx_install *nginx = &steps->plan->nginx;
     HM_LOCAL(hm_buf, text);
@@ -108,7 +108,7 @@ static int put_files(struct hm_setup_steps *steps, struct generated_files *files
     int code = hm_setup_write_file(steps, nginx->files.node, &text, &files->node);
     if (code == EXIT_OK) {
         hm_buf_clear(&text);
-        hm_setup_write_nginx_sites(steps->plan, &text);
+        hm_setup_write_nginx_sites(steps->plan, level, &text);
         code = hm_setup_write_file(steps, nginx->files.sites, &text, &files->sites);
     }
     if (code == EXIT_OK) {
@@ -417,18 +417,18 @@ static int verify_manual_start(const struct hm_setup_plan *plan, bool is_edited,
     return EXIT_OK;
 }
 
+/* Prepares the data directory and the key with which the nginx node joins. */
+static int prepare_node(struct hm_setup_steps *steps)
+{
+    int code = steps->plan->systemd ? leave_old_cluster(steps) : EXIT_OK;
+    return code == EXIT_OK ? hm_setup_give_nginx_key(steps->plan) : code;
+}
+
 /* Makes nginx use the files, and waits until its node has the service catalog. */
 static int activate_files(struct hm_setup_steps *steps, const struct generated_files *files)
 {
     const struct hm_setup_plan *plan = steps->plan;
     bool is_edited = files->sites.previous_state == HM_GENERATED_EDITED;
-    int code = plan->systemd ? leave_old_cluster(steps) : EXIT_OK;
-    if (code == EXIT_OK) {
-        code = hm_setup_give_nginx_key(plan);
-    }
-    if (code != EXIT_OK) {
-        return code;
-    }
     HM_LOCAL(hm_buf, earlier);
     find_last_emergency(&plan->nginx, &earlier);
     if (!plan->systemd) {
@@ -437,7 +437,7 @@ static int activate_files(struct hm_setup_steps *steps, const struct generated_f
         return steps->needs_manual_start ? EXIT_OK : verify_manual_start(plan, is_edited, &earlier);
     }
     int old_node_pid;
-    code = start_nginx(steps, has_changes(files), &old_node_pid);
+    int code = start_nginx(steps, has_changes(files), &old_node_pid);
     /* A reload is asynchronous. The old node reports that it is ready until the reload succeeds. */
     if (code == EXIT_OK &&
         (has_reload_failed(plan, old_node_pid, &earlier) || !hm_setup_await_end(old_node_pid) ||
@@ -448,22 +448,22 @@ static int activate_files(struct hm_setup_steps *steps, const struct generated_f
     return code == EXIT_OK && !is_edited && !has_local_address(plan) ? EXIT_FAILED : code;
 }
 
-int hm_setup_step_nginx(struct hm_setup_steps *steps)
+/* Writes and activates the files for a cluster with the feature level `level`. */
+static int configure_nginx(struct hm_setup_steps *steps, uint32_t level, bool is_node_prepared)
 {
     const struct hm_setup_plan *plan = steps->plan;
     HM_LOCAL(generated_files, files);
-    if (!(plan->roles & HM_SETUP_NGINX)) {
-        return EXIT_OK;
-    }
-    if (!is_port_free(plan) || !has_includes(plan)) {
-        return EXIT_FAILED;
-    }
     bool was_running = hm_nginx_find_master(&plan->nginx) != 0;
-    int code = put_files(steps, &files);
+    int code = put_files(steps, level, &files);
     if (code != EXIT_OK) {
         return code;
     }
-    code = activate_files(steps, &files);
+    if (!is_node_prepared) {
+        code = prepare_node(steps);
+    }
+    if (code == EXIT_OK) {
+        code = activate_files(steps, &files);
+    }
     /* The previous files of a stopped member may be obsolete, as during `join --move`. */
     bool has_previous = was_running || files.node.previous_state == HM_GENERATED_MISSING;
     if (code != EXIT_OK && has_changes(&files) && has_previous) {
@@ -475,4 +475,23 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
         hm_print_error("nginx has its previous configuration again");
     }
     return code;
+}
+
+int hm_setup_step_nginx(struct hm_setup_steps *steps)
+{
+    const struct hm_setup_plan *plan = steps->plan;
+    if (!(plan->roles & HM_SETUP_NGINX)) {
+        return EXIT_OK;
+    }
+    if (!is_port_free(plan) || !has_includes(plan)) {
+        return EXIT_FAILED;
+    }
+    uint32_t assumed_level = hm_setup_query_feature_level(plan);
+    int code = configure_nginx(steps, assumed_level, false);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    /* A machine without a daemon learns the level only after its nginx has joined. */
+    uint32_t level = hm_setup_query_feature_level(plan);
+    return level == assumed_level ? EXIT_OK : configure_nginx(steps, level, true);
 }

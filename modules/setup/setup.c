@@ -9,6 +9,7 @@
 #include "modules/lib/installed_software/nginx_includes.h"
 #include "modules/lib/provisioning/nginx_generator.h"
 #include "modules/lib/provisioning/node_keys.h"
+#include "modules/lib/provisioning/service_readiness.h"
 #include "modules/setup/config_generator.h"
 #include "modules/setup/steps.h"
 
@@ -148,7 +149,7 @@ static void print_files(const struct hm_setup_plan *plan)
     if (plan->roles & HM_SETUP_NGINX) {
         hm_setup_write_nginx_node(plan, &text);
         print_file(plan->nginx.files.node, &text);
-        hm_setup_write_nginx_sites(plan, &text);
+        hm_setup_write_nginx_sites(plan, hm_setup_query_feature_level(plan), &text);
         print_file(plan->nginx.files.sites, &text);
         hm_setup_write_nginx_snippet(plan, &text);
         print_file(plan->nginx.files.snippet, &text);

@@ -17,9 +17,10 @@
 #include <string.h>
 #include <time.h>
 
-#define STEP_MS   20
-#define ANSWER_MS 1000
-#define END_MS    30000
+#define STEP_MS    20
+#define ANSWER_MS  1000
+#define MEMBERS_MS 5000
+#define END_MS     30000
 /* How long a rejection is tolerated: a machine that has just failed or been reinstalled holds
  * its name this long, and a newly authorized node retries within this time. */
 #define REFUSED_MS  5000
@@ -249,6 +250,33 @@ bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, 
         read_log(why);
     }
     return status == HM_OK;
+}
+
+uint32_t hm_setup_query_feature_level(const struct hm_setup_plan *plan)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_buf, error);
+    const struct hm_message query = HM_MSG(members_query, .role = hm_name_of("control"));
+    struct hm_control_client client;
+    struct hm_message reply;
+    uint32_t level = HM_FEATURE_LEVEL;
+    if (hm_setup_has_daemon(plan)) {
+        hm_setup_find_socket(plan, &path);
+    } else {
+        hm_control_path(hm_setup_name_nginx(plan).text, &path);
+    }
+    if (hm_control_connect(hm_buf_text(&path), &client, &error) != HM_OK) {
+        return level;
+    }
+    if (hm_control_request(&client, &query, MEMBERS_MS, HM_MSG_members_reply, &arena, &reply) ==
+        HM_OK) {
+        HM_EACH(reply.members_reply.members, reply.members_reply.members_count, view) {
+            level = hm_min(level, (uint32_t)view->member.feature);
+        }
+    }
+    hm_control_close(&client);
+    return level;
 }
 
 /* ---- DNS ---- */

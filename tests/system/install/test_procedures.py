@@ -21,6 +21,7 @@ pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.
 PACKAGES = machine.BUILD / "deb"
 UPGRADE, RESTORE, ROTATION = "how-to/rolling-upgrade.md", "how-to/backup-and-restore.md", "security/rotate-cluster-key.md"
 ZONE = "home.arpa"
+NGINX_SITES = "/etc/nginx/conf.d/hivemind.conf"
 COMMAND_S = 300
 SETTLE_S = 90
 
@@ -238,6 +239,49 @@ def test_upgrade_and_rollback(boot):
     assert {list_packages(host) for host in hosts} == {installed}
     until("the change after the backup is gone", lambda: not any(resolves(host, "newer") for host in hosts), SETTLE_S)
     run_block(verify, *hosts)
+
+
+def test_generated_nginx_files_permit_a_rollback(boot):
+    """The second machine has no daemon, and joins during the hold."""
+    old_packages = previous_release.build_packages()
+    _, _, hold, upgrade, _, finalize = read_blocks(UPGRADE, "Upgrade the cluster")
+    downgrade, = read_blocks(UPGRADE, "Before the new feature level is committed")
+    control, proxy = hosts = boot(1), boot(2)
+    install(control, old_packages, "/root/old-packages")
+    install(proxy, PACKAGES, "/srv/packages")
+    proxy.put(old_packages, "/root/old-packages")
+    for host in hosts:
+        add_repository(host)
+    run_block(f"hivemind init\n{hold}\n{upgrade}\nhivemind init", control)
+    run_block("hivemind join " + control.run("hivemind token create --roles nginx").stdout, proxy)
+    assert not any("close=unresponsive" in host.read(NGINX_SITES) for host in hosts)
+
+    for block in downgrade, upgrade:
+        run_block(block.replace("hivemind status", "nginx -t"), proxy)
+        read_status(proxy, "-nginx")
+    until("no member is older", lambda: "control.older" not in read_status(control), SETTLE_S)
+    run_block(finalize, control)
+    until("the proxy knows that the hold has ended", lambda: "upgrade_hold" not in read_status(proxy, "-nginx"), SETTLE_S)
+    run_block("hivemind init", control)
+    run_block("hivemind join " + control.run("hivemind token create --roles nginx").stdout, proxy)
+    assert all("close=unresponsive" in host.read(NGINX_SITES) for host in hosts)
+
+
+def test_backup_sandbox_permits_every_destination(boot):
+    host = boot(1)
+    install(host, PACKAGES, "/srv/packages")
+    host.run("hivemind init", timeout=COMMAND_S)
+    host.write("/usr/local/bin/ssh", '#!/bin/sh\nshift $(($# - 1)); exec runuser -u nobody -- sh -c "$1"\n')
+    host.run("chmod +x /usr/local/bin/ssh")
+    for destination in "/etc/backups", "/usr/backups", "nas:/mnt/backups":
+        directory = destination.rpartition(":")[2]
+        host.write("/etc/hivemind/backup.conf", f"COPY_TO={destination}\n")
+        host.run(f"install -d -o nobody {directory} && systemctl start hivemind-backup && rm {directory}/hivemind-*/control.backup")
+
+    # A partial backup is copied, and is reported as a failure.
+    host.write("/usr/local/bin/hivemind", '#!/bin/sh\n[ "$1" != role ] && exec /usr/bin/hivemind "$@"\n')
+    host.run("chmod +x /usr/local/bin/hivemind && ! systemctl start hivemind-backup && ls /mnt/backups/hivemind-*/control.backup")
+    assert "cannot back up datasets" in host.run("hivemind doctor", check=False).stdout
 
 
 # ---- restore and key rotation ----
