@@ -14,7 +14,8 @@ enum hm_site_request {
      * the same control node reflects all earlier changes. */
     HM_SITE_REQUEST_CHANGE,
     /* The body is a message sites_command. Returns a warning in each line, for the declared sites
-     * and routes that no instance would serve. */
+     * and routes that no instance would serve. Without `take_over`, fails with HM_CONFLICT if a name
+     * resolves to the instances of another service. */
     HM_SITE_REQUEST_REVIEW,
 };
 

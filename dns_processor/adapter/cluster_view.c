@@ -2,6 +2,7 @@
 
 #include "core/base/words.h"
 #include "core/conf/networks.h"
+#include "core/service/site_declaration.h"
 #include "core/service/site_settings.h"
 #include "core/wire/message.h"
 #include "dns_processor/adapter/role_records.h"
@@ -319,6 +320,16 @@ static bool collect_vhost(void *context, const char *name, struct hm_name *servi
     return hm_dns_cluster_vhost(context, &view, name, service, out);
 }
 
+bool hm_dns_cluster_is_declared(const struct hm_module_ctx *ctx, const char *name)
+{
+    return hm_role_record(ctx, HM_SCOPE_SITES, hm_bytes_of_text(name)) != NULL;
+}
+
+static bool is_declared(void *context, const char *name)
+{
+    return hm_dns_cluster_is_declared(context, name);
+}
+
 static bool read_static(const struct hm_module_ctx *ctx, struct hm_bytes key,
                         struct hm_arena *arena, struct hm_dns_static_records *out)
 {
@@ -387,8 +398,8 @@ static bool collect_static(void *context, const char *zone, const char *name,
 
 struct hm_dns_view hm_dns_cluster_view(struct hm_module_ctx *ctx)
 {
-    return (struct hm_dns_view){ctx,           collect_service, collect_host,
-                                collect_vhost, collect_static,  shows_host};
+    return (struct hm_dns_view){
+        ctx, collect_service, collect_host, collect_vhost, collect_static, shows_host, is_declared};
 }
 
 static bool has_service(const struct hm_dns_view *view, const struct hm_dns_tag_filter *tag_filter,
@@ -433,10 +444,10 @@ uint32_t hm_dns_cluster_serial(const struct hm_module_ctx *ctx)
 {
     const struct hm_records *records = hm_module_records(ctx);
     static const char *const scopes[] = {
-        HM_SCOPE_HOSTS,        HM_SCOPE_HOST_ADDRESSES,  HM_SCOPE_VHOSTS,
-        HM_SCOPE_CONSUMERS,    HM_DNS_SCOPE_ZONES,       HM_DNS_SCOPE_NAMED,
-        HM_DNS_SCOPE_RECORDS,  HM_DNS_SCOPE_OPTIONS,     HM_DNS_SCOPE_APPROVALS,
-        HM_NGINX_SCOPE_PUBLIC, HM_SCOPE_VHOST_ALLOWLISTS};
+        HM_SCOPE_HOSTS,        HM_SCOPE_HOST_ADDRESSES,   HM_SCOPE_VHOSTS,
+        HM_SCOPE_CONSUMERS,    HM_DNS_SCOPE_ZONES,        HM_DNS_SCOPE_NAMED,
+        HM_DNS_SCOPE_RECORDS,  HM_DNS_SCOPE_OPTIONS,      HM_DNS_SCOPE_APPROVALS,
+        HM_NGINX_SCOPE_PUBLIC, HM_SCOPE_VHOST_ALLOWLISTS, HM_SCOPE_SITES};
     uint64_t sum = hm_dns_role_records_version(records);
     for (size_t i = 0; i < HM_COUNT(scopes); i++) {
         struct hm_name scope = hm_name_of(scopes[i]);

@@ -22,6 +22,9 @@ void hm_dns_collect_host(const struct hm_module_host *host, bool is_reached,
 bool hm_dns_host_matches_filter(const struct hm_module_host *host, struct hm_dns_targets *services,
                                 const struct hm_dns_tag_filter *tag_filter);
 
+/* Implements the `is_declared` callback of a view. */
+bool hm_dns_cluster_is_declared(const struct hm_module_ctx *ctx, const char *name);
+
 /* Implements the `vhost` callback of a view. A virtual host resolves to the nginx members or, if
  * there are none, to the service's instances in `view`. */
 bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *view,

@@ -2,6 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/hash.h"
+#include "core/service/site_declaration.h"
 #include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/adapter/role_records.h"
 #include "dns_processor/role/subsystems.h"
@@ -320,6 +321,8 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *synthesis, const struct hm
         differs = hm_dns_delegations_differ(&synthesis->delegations, &zones, ctx, note->key);
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_NAMED)) {
         return follow_servers(synthesis, &zones, hm_dns_key_zone(note->key));
+    } else if (hm_name_is(&note->scope, HM_SCOPE_SITES)) {
+        add_name(synthesis, note->key); /* a declaration hides a service with the same name */
     } else if (hm_name_is(&note->scope, HM_SCOPE_VHOST_ALLOWLISTS)) {
         add_name(synthesis, note->key); /* the allowlist selects public or private addresses */
     } else if (hm_dns_lists_servers(&note->scope) ||

@@ -200,7 +200,8 @@ static bool collect_vhost(struct hm_dns_build *build, const struct hm_dns_forwar
 
 /* Collects the records of a name that a virtual host may claim. A service with this name takes
  * precedence, through its own virtual host or its instances, so that no other service can remove
- * it from DNS by claiming the name. */
+ * it from DNS by claiming the name. A declaration takes precedence over that service, so that no
+ * announcement can take a declared name. */
 static enum hm_dns_holder gather_claimed(struct hm_dns_build *build,
                                          const struct hm_dns_forward_zone *forward,
                                          const struct hm_name *service,
@@ -208,6 +209,9 @@ static enum hm_dns_holder gather_claimed(struct hm_dns_build *build,
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     hm_dns_name_format(name, text);
+    if (service && build->view.is_declared && build->view.is_declared(build->view.context, text)) {
+        service = NULL;
+    }
     if (service && collect_vhost(build, forward, text, service)) {
         return HM_DNS_HOLDER_VHOST;
     }

@@ -77,6 +77,8 @@ struct hm_dns_view {
     /* Returns true if the host or one of its instances has one of the tags. */
     bool (*shows_host)(void *context, const struct hm_name *name,
                        const struct hm_dns_tag_filter *tag_filter);
+    /* Returns true if the virtual host with this full name is declared. NULL: no name is. */
+    bool (*is_declared)(void *context, const char *name);
 };
 
 /* Removes the instances that the tag filter rejects. Returns false if none remain. */

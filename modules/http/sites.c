@@ -35,9 +35,11 @@ static bool read_change(struct hm_http_call *call, struct hm_site_operation *ope
 {
     operation->is_dry_run = hm_conf_flag(call->values, "dry_run");
     operation->wait_ms = (uint32_t)hm_conf_duration(call->values, "wait");
-    operation->policy = (struct hm_site_policy){.is_forced = hm_conf_flag(call->values, "force"),
-                                                .covers = covers_subject,
-                                                .context = call->grant};
+    operation->policy.is_forced = hm_conf_flag(call->values, "force");
+    if (!hm_http_grant_covers(call->grant, NULL)) {
+        operation->policy.covers = covers_subject;
+        operation->policy.context = call->grant;
+    }
     if (operation->verb == HM_SITE_VERB_DELETE) {
         operation->name = hm_conf_text(call->values, "name");
         return true;

@@ -147,7 +147,8 @@ static void note_instance(void *context, const struct hm_module_instance *)
     *(bool *)context = true;
 }
 
-/* Warns if a service's name is also another service's virtual host. The service name wins. */
+/* Warns if a service's name is also another service's virtual host. The service name wins, unless
+ * the virtual host is declared. */
 static void warn_of_name_conflict(const struct hm_dns *dns, const char *zone,
                                   struct hm_bytes within, struct hm_buf *out)
 {
@@ -161,14 +162,22 @@ static void warn_of_name_conflict(const struct hm_dns *dns, const char *zone,
         hm_module_instances(dns->ctx, &service, note_instance, &is_service);
         hm_module_instances(dns->ctx, &owner, note_instance, &has_owner);
     }
-    if (!is_service || !has_owner) {
+    if (!is_service) {
         return;
     }
     HM_LOCAL(hm_buf, line);
-    hm_buf_printf(&line,
-                  "%.*s is a virtual host of service %s, but the name resolves to the instances of "
-                  "service %s instead of nginx. Announce %s under another name\n",
-                  HM_TEXT(vhost), owner.text, service.text, service.text);
+    if (hm_dns_cluster_is_declared(dns->ctx, hm_buf_text(&vhost))) {
+        hm_buf_printf(&line,
+                      "%.*s is a declared site of service %s, so the name does not resolve to the "
+                      "instances of service %s. Their SRV records are not affected\n",
+                      HM_TEXT(vhost), owner.text, service.text);
+    } else if (has_owner) {
+        hm_buf_printf(
+            &line,
+            "%.*s is a virtual host of service %s, but the name resolves to the instances of "
+            "service %s instead of nginx. Announce %s under another name\n",
+            HM_TEXT(vhost), owner.text, service.text, service.text);
+    }
     /* The service and a virtual host of one announcement can have the same conflict. */
     if (!strstr(hm_buf_text(out), hm_buf_text(&line))) {
         hm_buf_append(out, line.data, line.size);

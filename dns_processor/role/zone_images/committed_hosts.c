@@ -64,6 +64,12 @@ static bool collect_vhost(void *context, const char *name, struct hm_name *servi
            hm_dns_cluster_vhost(hosts->ctx, &view, name, service, out);
 }
 
+static bool is_declared(void *context, const char *name)
+{
+    const struct hm_dns_committed_hosts *hosts = context;
+    return hm_dns_cluster_is_declared(hosts->ctx, name);
+}
+
 static bool collect_static(void *context, const char *zone, const char *name,
                            struct hm_arena *arena, struct hm_dns_static_records *out)
 {
@@ -74,6 +80,6 @@ static bool collect_static(void *context, const char *zone, const char *name,
 
 struct hm_dns_view hm_dns_committed_view(struct hm_dns_committed_hosts *hosts)
 {
-    return (struct hm_dns_view){hosts,         collect_service, collect_host,
-                                collect_vhost, collect_static,  shows_host};
+    return (struct hm_dns_view){hosts,          collect_service, collect_host, collect_vhost,
+                                collect_static, shows_host,      is_declared};
 }

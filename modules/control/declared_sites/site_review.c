@@ -6,13 +6,12 @@
 #include "core/private_api/availability_calls.h"
 #include "core/service/availability.h"
 #include "core/service/traffic_split.h"
+#include "core/state/declared_sites.h"
 #include "core/wire/site_requests.h"
 
 #include <hivemind/records.h>
 
 #define WARNINGS_MAX 64u
-/* No further name is compared with the services after this many bytes of warnings. */
-#define WARNINGS_BYTES_MAX (16u << 10)
 
 /* A site or a route that sends requests to a service. */
 struct use {
@@ -92,53 +91,61 @@ static void review_changes(const struct hm_module_ctx *ctx, const struct hm_requ
     }
 }
 
-/* In DNS, the name SERVICE.ZONE takes precedence over the virtual host of another service. */
-static void review_name(const struct hm_module_ctx *ctx, struct hm_bytes name,
-                        const struct hm_name *owner, struct hm_buf *out)
+/* Returns false, and appends the reason, if declaring `name` for `owner` would take the DNS name
+ * SERVICE.ZONE from the instances of another service. */
+static bool check_name(const struct hm_module_ctx *ctx, struct hm_bytes name,
+                       const struct hm_name *owner, struct hm_buf *why)
 {
+    const struct hm_records *records = hm_module_records(ctx);
     const uint8_t *dot = name.size ? memchr(name.data, '.', name.size) : NULL;
     struct hm_name label;
-    if (!dot || !ctx->node->catalog || out->size > WARNINGS_BYTES_MAX ||
+    if (!dot || !ctx->node->catalog ||
         !hm_name_set(&label, (const char *)name.data, (size_t)(dot - name.data))) {
-        return;
+        return true;
     }
     const struct hm_bytes zone = {dot + 1, name.size - label.size - 1};
-    if (!hm_name_equal_nocase(&label, owner) && hm_role_record(ctx, HM_SCOPE_ZONES, zone) &&
-        hm_service_index_find(hm_catalog_offers(ctx->node->catalog), &label)) {
-        hm_buf_printf(out,
-                      "%.*s is also the DNS name of the service %s. While the zone publishes that "
-                      "service, the name resolves to its hosts instead of nginx. Withdraw %s, or "
-                      "use another name\n",
-                      HM_TEXT(name), label.text, label.text);
+    bool is_service_name = hm_role_record(ctx, HM_SCOPE_ZONES, zone) &&
+                           hm_service_index_find(hm_catalog_offers(ctx->node->catalog), &label);
+    if (!is_service_name || hm_name_equal_nocase(&label, owner)) {
+        return true;
     }
+    if (hm_site_is_declared(records, name) ||
+        hm_catalog_is_granted(ctx->node->catalog, name, &label)) {
+        return true; /* the name already resolves to nginx */
+    }
+    hm_buf_printf(why,
+                  "cannot declare %.*s: the name resolves to the instances of the service %s, "
+                  "whose clients would reach nginx instead. Nothing was changed. Use another name, "
+                  "or run `hivemind site apply` with --take-over",
+                  HM_TEXT(name), label.text);
+    return false;
 }
 
-static void review_names(const struct hm_module_ctx *ctx, const struct hm_request_sites *request,
-                         struct hm_buf *out)
+static bool check_names(const struct hm_module_ctx *ctx, const struct hm_site_declaration *site,
+                        struct hm_buf *why)
 {
-    HM_EACH(request->changes, request->changes_count, change) {
-        const struct hm_site_declaration *site = &change->site;
-        if (change->action != HM_SITE_DECLARE) {
-            continue;
-        }
-        review_name(ctx, site->name, &site->service, out);
-        HM_EACH(site->redirects, site->redirects_count, redirect) {
-            review_name(ctx, redirect->name, &site->service, out);
-        }
-    }
+    return check_name(ctx, site->name, &site->service, why) &&
+           !HM_FIND(site->redirects, site->redirects_count, redirect,
+                    !check_name(ctx, redirect->name, &site->service, why));
 }
 
 void hm_site_review_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_buf, warnings);
+    HM_LOCAL(hm_buf, text);
     struct hm_message message;
-    enum hm_status status = HM_BAD_ARGUMENT;
-    if (hm_message_decode_only(request->body, HM_MSG_sites_command, &arena, &message) == HM_OK) {
-        review_names(ctx, &message.sites_command.request, &warnings);
-        review_changes(ctx, &message.sites_command.request, &warnings);
-        status = HM_OK;
+    const struct hm_request_sites *sites = &message.sites_command.request;
+    struct hm_reply reply = {0};
+    if (hm_message_decode_only(request->body, HM_MSG_sites_command, &arena, &message) != HM_OK) {
+        reply.status = HM_BAD_ARGUMENT;
+    } else if (!sites->take_over && HM_FIND(sites->changes, sites->changes_count, change,
+                                            change->action == HM_SITE_DECLARE &&
+                                                !check_names(ctx, &change->site, &text))) {
+        reply.status = HM_CONFLICT;
+        reply.reason = hm_buf_view(&text);
+    } else {
+        review_changes(ctx, sites, &text);
+        reply.body = hm_buf_view(&text);
     }
-    hm_module_reply(ctx, request->token,
-                    &(struct hm_reply){.status = status, .body = hm_buf_view(&warnings)});
+    hm_module_reply(ctx, request->token, &reply);
 }

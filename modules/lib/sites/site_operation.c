@@ -44,11 +44,20 @@ static bool commits_change(const struct hm_site_operation *operation)
     return hm_site_verb_is_change(operation->verb) && !operation->is_dry_run;
 }
 
+/* The plan does not know whose DNS name a site would take, and so cannot check a token's scopes. */
+static bool may_take_over(const struct hm_site_operation *operation)
+{
+    if (operation->step == HM_SITE_STEP_REVIEW && operation->policy.covers) {
+        return false;
+    }
+    return operation->takes_over;
+}
+
 static void encode_command(struct hm_site_operation *operation)
 {
     const struct hm_request_sites request = {.changes = operation->plan.changes,
                                              .changes_count = (uint32_t)operation->plan.count,
-                                             .take_over = operation->takes_over};
+                                             .take_over = may_take_over(operation)};
     hm_buf_clear(&operation->body);
     hm_message_encode(&operation->body,
                       &HM_MSG(sites_command, .request = request, .timeout_ms = operation->wait_ms,

@@ -21,7 +21,7 @@ enum hm_site_step {
     HM_SITE_STEP_SYNC,   /* an empty commit, so that a lagging node cannot report "unchanged" */
     HM_SITE_STEP_LIST,   /* a page of the names, from a control node */
     HM_SITE_STEP_RULES,  /* the rules of some undeclared sites, from an nginx node */
-    HM_SITE_STEP_REVIEW, /* warnings about missing instances */
+    HM_SITE_STEP_REVIEW, /* missing instances, and conflicts with the DNS names of services */
     HM_SITE_STEP_CHECK,  /* the plan as a dry run, so that no refused plan is shown or confirmed */
     HM_SITE_STEP_COMMIT, /* the only step that changes the cluster */
     HM_SITE_STEP_DONE,

@@ -39,14 +39,14 @@ def route(prefix, service=None, allow="any", **keys):
     return {"prefix": prefix, "allow": allow, **({"service": service} if service else {}), **keys}
 
 
-def try_apply(node, *declarations):
+def try_apply(node, *declarations, options=()):
     file = node.dir / "sites.json"
     file.write_text(json.dumps({"sites": declarations}))
-    return node.cli("site apply", file)
+    return node.cli("site apply", file, *options)
 
 
-def apply(node, *declarations):
-    done = try_apply(node, *declarations)
+def apply(node, *declarations, options=()):
+    done = try_apply(node, *declarations, options=options)
     assert done.returncode == 0, done
     return done.stdout
 
@@ -78,6 +78,24 @@ def test_first_deployment_and_scaling_to_zero(sites):
     assert {"service": "shop", "site": host_of("shop"), "cause": "no_instance"} in losses
     assert responses(sites, "shop", "/admin") == {"403"}
     assert addresses(sites.dns, host_of("shop"))
+
+
+def test_no_service_takes_a_declared_name(sites):
+    def expect_address(address):
+        until(f"the name resolves to {address}", lambda: set(addresses(sites.dns, host_of("mail"))) == {socket.inet_aton(address)})
+
+    def announce_mail(port):
+        return announce(sites.hosts[0], "mail", port, "--address", "192.0.2.9", "--check", "none")
+
+    announce(sites.hosts[1], "webmail", start_application("webmail"), "--vhost", host_of("mail"))
+    announce_mail(25)
+    expect_address("192.0.2.9")
+    apply(sites.control, {**site("mail"), "service": "webmail"}, options=["--take-over"])
+    expect_address("127.0.0.1")
+    assert "is a declared site of service webmail" in announce_mail(26)
+    expect_address("127.0.0.1")
+    run_ok(sites.control, "site delete", host_of("mail"))
+    expect_address("192.0.2.9")
 
 
 def test_allowlists_of_routes_cover_other_spellings(sites):

@@ -19,6 +19,7 @@ from site_proxy import announce
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
 
 SHOP, WWW, WIKI = "shop.corp.internal", "www.shop.corp.internal", "wiki.corp.internal"
+DB = "db.corp.internal"
 EXAMPLE = (ROOT / "conf.examples" / "sites.yaml").read_text()
 VISITOR = {"X_Forwarded_For": "203.0.113.9"}
 ADMIN_TOKEN, TEAM_TOKEN, READ_TOKEN = "a" * 32, "b" * 32, "c" * 32
@@ -93,8 +94,7 @@ def test_apply_and_delete():
         assert f"{SHOP}/admin admits more clients" in opened and "all clients to the service admin" in opened, opened
         assert "warning" not in apply_text(sites, shop.replace("[private]", "[10.0.0.0/8]"), "--dry-run")
 
-        for hidden in shop.replace("service: shop", "service: api"), shop.replace(WWW, "api.corp.internal"):
-            assert "is also the DNS name of the service" in apply_text(sites, hidden, "--dry-run")
+        assert "--take-over" in apply_text(sites, shop.replace(WWW, "api.corp.internal"), code=1)
 
         renamed = shop.replace(f"name: {SHOP}", "name: store.corp.internal").replace(WWW, SHOP)
         assert "with --prune" in apply_text(sites, renamed, code=1)
@@ -226,7 +226,7 @@ def test_export_changes_no_response():
 def test_http_api():
     shop = {"name": SHOP, "service": "shop", "allow": "any"}
     wiki = {"name": WIKI, "service": "wiki", "allow": ["private"], "exclusive": [], "routes": [{"prefix": "/x", "allow": "none"}]}
-    with Sites(tokens={ADMIN_TOKEN: "write", TEAM_TOKEN: f"write shop {SHOP} {WIKI}", READ_TOKEN: "read"}) as sites:
+    with Sites(tokens={ADMIN_TOKEN: "write", TEAM_TOKEN: f"write shop {SHOP} {WIKI} {DB}", READ_TOKEN: "read"}) as sites:
         def post(token, *declared, **options):
             return call_api(sites, token, "POST", "/sites", {"sites": list(declared), **options})
 
@@ -239,6 +239,9 @@ def test_http_api():
                         {"routes": [{"prefix": "/wiki", "service": "wiki", "allow": "any"}]}):
             assert post(TEAM_TOKEN, {**shop, **foreign}, take_over=True)[0] == 403, foreign
         assert call_api(sites, TEAM_TOKEN, "DELETE", f"/sites/{WIKI}?force=true")[0] == 403
+        announce(sites.hosts[0], "db", 5432)
+        assert post(TEAM_TOKEN, {**shop, "name": DB}, take_over=True)[0] == 409
+        assert post(ADMIN_TOKEN, {**shop, "name": DB}, take_over=True, dry_run=True)[0] == 200
         assert post(TEAM_TOKEN, shop, prune=True, force=True)[0] == 200
         assert [site["name"] for site in call_api(sites, READ_TOKEN, "GET", "/sites")[1]] == [SHOP, WIKI]
         assert post(ADMIN_TOKEN, *call_api(sites, READ_TOKEN, "GET", "/sites/export")[1]["sites"])[1]["unchanged"] == 2
