@@ -209,7 +209,7 @@ static ngx_int_t check_restrictions(ngx_http_request_t *r, const struct hm_site 
     struct hm_restriction restriction;
     for (size_t cursor = 0; hm_site_next_restriction(site, &cursor, &restriction);) {
         bool applies = stripped ? hm_stripped_request_is_restricted(stripped, &restriction)
-                                : hm_site_prefix_covers(site, restriction.prefix, path);
+                                : hm_site_restriction_covers(site, &restriction, path);
         if (!applies) {
             continue;
         }

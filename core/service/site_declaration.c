@@ -107,14 +107,31 @@ static const char *find_prefix_error(const struct hm_site_declaration *site, uin
     return hm_path_prefix_error(prefix);
 }
 
-static const char *find_target_error(const struct hm_declared_route *route)
+/* Returns true if the allowlist of `route` does not apply to the paths of `nested`. */
+static bool lifts_allowlist(const struct hm_declared_route *nested,
+                            const struct hm_declared_route *route)
+{
+    if (nested->prefix.size <= route->prefix.size ||
+        !hm_path_has_prefix(nested->prefix, route->prefix)) {
+        return false;
+    }
+    return nested->service.size || (hm_site_route_is_exemption(nested) && route->service.size == 0);
+}
+
+static const char *find_target_error(const struct hm_site_declaration *site,
+                                     const struct hm_declared_route *route)
 {
     if (route->service.size) {
         return find_service_error(&route->service);
     }
-    if (route->strip || hm_site_allow_is_public(route->allow)) {
-        return "a route without a service only restricts its prefix, so it needs an allowlist and "
-               "cannot have `strip`";
+    if (route->strip) {
+        return "a route without a service cannot have `strip`";
+    }
+    if (hm_site_route_is_exemption(route) &&
+        !HM_FIND(site->routes, site->routes_count, shorter,
+                 shorter->prefix.size && lifts_allowlist(route, shorter))) {
+        return "a route without a service needs an allowlist, unless it exempts its prefix from a "
+               "shorter route without a service";
     }
     return NULL;
 }
@@ -169,7 +186,7 @@ bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
     for (uint32_t i = 0; i < site->routes_count && !error->message; i++) {
         const struct hm_declared_route *route = &site->routes[i];
         note_error(error, HM_SITE_FIELD_ROUTE_PREFIX, i, find_prefix_error(site, i));
-        note_error(error, HM_SITE_FIELD_ROUTE_SERVICE, i, find_target_error(route));
+        note_error(error, HM_SITE_FIELD_ROUTE_SERVICE, i, find_target_error(site, route));
         note_error(error, HM_SITE_FIELD_ROUTE_ALLOW, i, find_allow_error(route->allow));
         note_error(error, HM_SITE_FIELD_ROUTES, i, find_size_error(site, i));
     }
@@ -223,6 +240,32 @@ void hm_site_allow_restrict(struct hm_buf *allow, struct hm_bytes other)
     HM_LOCAL(hm_buf, common);
     hm_networks_intersect(hm_buf_view(allow), other, &common);
     hm_buf_set(allow, hm_buf_view(&common));
+}
+
+bool hm_site_allow_includes(struct hm_bytes allow, struct hm_bytes other)
+{
+    if (hm_site_allow_is_public(allow) || hm_bytes_equal(allow, other)) {
+        return true;
+    }
+    return !hm_site_allow_is_public(other) && hm_networks_include(allow, other);
+}
+
+bool hm_site_allow_equal(struct hm_bytes a, struct hm_bytes b)
+{
+    return hm_site_allow_includes(a, b) && hm_site_allow_includes(b, a);
+}
+
+void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_bytes path,
+                          struct hm_buf *allow)
+{
+    hm_buf_set(allow, site->allow);
+    HM_EACH(site->routes, site->routes_count, route) {
+        if (hm_path_has_prefix(path, route->prefix) &&
+            !HM_FIND(site->routes, site->routes_count, nested,
+                     hm_path_has_prefix(path, nested->prefix) && lifts_allowlist(nested, route))) {
+            hm_site_allow_restrict(allow, route->allow);
+        }
+    }
 }
 
 const char *hm_site_source_name(unsigned source)

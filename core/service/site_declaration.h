@@ -2,8 +2,8 @@
  * and its stored form. The state machine applies these rules, so a change of the rules requires a
  * new feature level.
  *
- * A route with an empty service only restricts its prefix: it selects no backend, and exempts no
- * path from the allowlist of a shorter route. */
+ * A route with an empty service selects no backend. With an allowlist, such a route adds a
+ * restriction. Otherwise it is an exemption from the shorter routes that have no service. */
 #pragma once
 
 #include "core/service/tags.h"
@@ -47,6 +47,20 @@ static inline bool hm_site_allow_is_public(struct hm_bytes allow)
     return hm_text_is(allow, HM_ALLOW_ANY);
 }
 
+static inline bool hm_site_route_is_exemption(const struct hm_declared_route *route)
+{
+    return route->service.size == 0 && hm_site_allow_is_public(route->allow);
+}
+
+/* Returns true if `allow` admits every client that `other` admits. The cost is the product of the
+ * lengths of the lists. */
+bool hm_site_allow_includes(struct hm_bytes allow, struct hm_bytes other);
+/* Likewise returns true if both values admit the same clients. */
+bool hm_site_allow_equal(struct hm_bytes a, struct hm_bytes b);
+/* Sets `allow` to the clients that may request the literal `path`. Omits the check of the path that
+ * remains after `strip`. */
+void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_bytes path,
+                          struct hm_buf *allow);
 /* Reduces `allow`, a valid value of that field, to the clients that `other` also admits. */
 void hm_site_allow_restrict(struct hm_buf *allow, struct hm_bytes other);
 /* Returns the name in JSON of a valid enum hm_site_source. */

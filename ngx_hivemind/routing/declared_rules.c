@@ -15,6 +15,9 @@ static void write_route(const struct hm_declared_route *route, struct hm_buf *ou
         hm_buf_printf(out, "\n" HM_PATH_ROUTE_TAG "%.*s=%s", HM_TEXT(route->prefix),
                       route->service.text);
     }
+    if (hm_site_route_is_exemption(route)) {
+        hm_buf_printf(out, HM_RULE_EXEMPTION "%.*s", HM_TEXT(route->prefix));
+    }
     if (route->strip) {
         hm_buf_printf(out, "\n" HM_STRIP_PREFIX_TAG "%.*s", HM_TEXT(route->prefix));
     }

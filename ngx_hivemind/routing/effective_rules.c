@@ -2,6 +2,8 @@
 
 #include "ngx_hivemind/routing/stripped_routes.h"
 
+#include <string.h>
+
 /* Limits the work for one site: the number of paths that are examined below routes with `strip`. */
 #define ALIASES_MAX 256u
 
@@ -125,20 +127,33 @@ static void add_guard(struct conversion *conversion, const struct hm_guard *guar
 
 /* ---- the aliases that `strip` creates ---- */
 
-/* Restricts the path that `route` forwards as `path`, unless the service names alone imply that
- * restriction. */
-static void add_alias(struct conversion *conversion, const struct hm_path_route *route,
-                      struct hm_bytes path)
+/* A path below a route with `strip`, and the clients that pass the check of its remainder. */
+struct alias {
+    struct hm_buf path;
+    struct hm_buf allow;   /* with the tags */
+    struct hm_buf implied; /* in a declaration, where only the names of the services count */
+};
+
+static void alias_fini(struct alias *alias)
+{
+    hm_buf_fini(&alias->path);
+    hm_buf_fini(&alias->allow);
+    hm_buf_fini(&alias->implied);
+}
+
+/* Fills the zeroed `out` for the path that `route` forwards as `path`. Returns false if another
+ * route receives that path, or if the limit of work is reached. */
+static bool examine_alias(struct conversion *conversion, const struct hm_path_route *route,
+                          struct hm_bytes path, struct alias *out)
 {
     struct hm_site *site = &conversion->site;
     if (++conversion->alias_count > ALIASES_MAX) {
         conversion->is_too_large = true;
-        return;
+        return false;
     }
-    HM_LOCAL(hm_buf, alias);
-    hm_buf_printf(&alias, "%.*s%.*s", HM_TEXT(route->prefix), HM_TEXT(path));
-    if (!hm_bytes_equal(hm_site_match_route(site, hm_buf_view(&alias)).prefix, route->prefix)) {
-        return;
+    hm_buf_printf(&out->path, "%.*s%.*s", HM_TEXT(route->prefix), HM_TEXT(path));
+    if (!hm_bytes_equal(hm_site_match_route(site, hm_buf_view(&out->path)).prefix, route->prefix)) {
+        return false;
     }
     HM_AUTO_FREE uint8_t *buffer = hm_alloc(path.size + 2, 1);
     const struct hm_stripped_request request = {
@@ -147,23 +162,31 @@ static void add_alias(struct conversion *conversion, const struct hm_path_route 
         .site = site,
         .route = *route,
         .path = hm_request_path_parse(path.size ? path : hm_bytes_of_text("/"), buffer)};
-    HM_LOCAL(hm_buf, implied);
-    hm_buf_append_text(&implied, HM_ALLOW_ANY);
+    hm_buf_append_text(&out->implied, HM_ALLOW_ANY);
     site->is_declared = true;
-    apply_stripped_routes(conversion, &request, &implied);
+    apply_stripped_routes(conversion, &request, &out->implied);
     site->is_declared = false;
 
-    HM_LOCAL(hm_buf, allow);
-    hm_buf_append_text(&allow, HM_ALLOW_ANY);
-    apply_stripped_routes(conversion, &request, &allow);
+    hm_buf_append_text(&out->allow, HM_ALLOW_ANY);
+    apply_stripped_routes(conversion, &request, &out->allow);
     struct hm_guard guard;
     for (size_t cursor = 0; hm_site_next_guard(site, &cursor, &guard);) {
         if (hm_stripped_request_is_guarded(&request, &guard)) {
-            apply_guard(conversion, &guard, &allow);
+            apply_guard(conversion, &guard, &out->allow);
         }
     }
-    if (!hm_bytes_equal(hm_buf_view(&allow), hm_buf_view(&implied))) {
-        restrict_prefix(conversion, hm_buf_view(&alias), &allow);
+    return true;
+}
+
+/* Restricts the path that `route` forwards as `path`, unless the service names alone imply that
+ * restriction. */
+static void add_alias(struct conversion *conversion, const struct hm_path_route *route,
+                      struct hm_bytes path)
+{
+    HM_LOCAL(alias, alias);
+    if (examine_alias(conversion, route, path, &alias) &&
+        !hm_bytes_equal(hm_buf_view(&alias.allow), hm_buf_view(&alias.implied))) {
+        restrict_prefix(conversion, hm_buf_view(&alias.path), &alias.allow);
     }
 }
 
@@ -185,6 +208,46 @@ static void add_aliases(struct conversion *conversion, struct hm_bytes restricte
     }
 }
 
+/* ---- the exemptions below those aliases ---- */
+
+/* Returns true if the declaration admits the same clients to the alias as the tags. `literal` is
+ * the declaration without any aliases. */
+static bool is_exact(const struct conversion *conversion, const struct hm_site_declaration *literal,
+                     const struct alias *alias)
+{
+    HM_LOCAL(hm_buf, tagged);
+    HM_LOCAL(hm_buf, declared);
+    hm_site_find_clients(literal, hm_buf_view(&alias->path), &tagged);
+    hm_site_allow_restrict(&tagged, hm_buf_view(&alias->allow));
+    hm_site_find_clients(conversion->out, hm_buf_view(&alias->path), &declared);
+    hm_site_allow_restrict(&declared, hm_buf_view(&alias->implied));
+    return hm_site_allow_equal(hm_buf_view(&tagged), hm_buf_view(&declared));
+}
+
+/* A route that sends a path to a service also exempts the aliases of that path in the service. Adds
+ * an exemption where the declaration differs from the tags. Returns true if no alias differs. */
+static bool add_exemptions(struct conversion *conversion, const struct hm_site_declaration *literal)
+{
+    const struct hm_site *site = &conversion->site;
+    struct hm_path_route route, nested;
+    bool is_unchanged = true;
+    for (size_t cursor = 0; hm_site_next_route(site, &cursor, &route);) {
+        if (!hm_site_strips(site, route.prefix)) {
+            continue;
+        }
+        for (size_t inner = 0; hm_site_next_route(site, &inner, &nested);) {
+            HM_LOCAL(alias, alias);
+            if (hm_route_exempts_alias(site, &nested, &route) &&
+                examine_alias(conversion, &route, nested.prefix, &alias) &&
+                !is_exact(conversion, literal, &alias)) {
+                (void)obtain_route(conversion, hm_buf_view(&alias.path));
+                is_unchanged = false;
+            }
+        }
+    }
+    return is_unchanged;
+}
+
 /* ---- the site ---- */
 
 static void add_routes(struct conversion *conversion)
@@ -199,12 +262,23 @@ static void add_routes(struct conversion *conversion)
     for (size_t cursor = 0; hm_site_next_guard(&conversion->site, &cursor, &guard);) {
         add_guard(conversion, &guard);
     }
-    uint32_t count = out->routes_count;
-    for (uint32_t i = 0; i < count && !conversion->is_too_large; i++) {
-        if (!hm_site_allow_is_public(out->routes[i].allow)) {
-            add_aliases(conversion, out->routes[i].prefix);
+}
+
+/* Returns false if no declaration can express the aliases. */
+static bool convert_aliases(struct conversion *conversion)
+{
+    struct hm_declared_route routes[HM_SITE_ROUTES_MAX];
+    struct hm_site_declaration literal = *conversion->out;
+    literal.routes = memcpy(routes, literal.routes, sizeof routes);
+    for (uint32_t i = 0; i < literal.routes_count && !conversion->is_too_large; i++) {
+        if (!hm_site_allow_is_public(conversion->out->routes[i].allow)) {
+            add_aliases(conversion, routes[i].prefix);
         }
     }
+    if (conversion->alias_count == 0 || add_exemptions(conversion, &literal)) {
+        return true;
+    }
+    return add_exemptions(conversion, &literal); /* verifies the result of the first pass */
 }
 
 bool hm_effective_rules_read(const struct hm_table *table, struct hm_bytes name,
@@ -227,6 +301,9 @@ bool hm_effective_rules_read(const struct hm_table *table, struct hm_bytes name,
     out->target = hm_arena_copy(arena, hm_site_target(table, site, &conversion->other));
     if (out->target.size == 0) {
         add_routes(conversion);
+        if (!convert_aliases(conversion)) {
+            return false;
+        }
     }
     struct hm_site_error error;
     return !conversion->is_too_large && hm_site_declaration_is_valid(&out->site, &error);

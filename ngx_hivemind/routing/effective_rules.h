@@ -11,6 +11,6 @@
  * table lacks the allowlists of that target.
  *
  * Returns false, with `out` undefined, if the table has no undeclared site with exactly this name,
- * or if the rules exceed the limits of a declaration. */
+ * or if no declaration can express the rules. */
 HM_MUST_USE bool hm_effective_rules_read(const struct hm_table *table, struct hm_bytes name,
                                          struct hm_arena *arena, struct hm_listed_site *out);

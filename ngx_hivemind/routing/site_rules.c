@@ -402,30 +402,58 @@ struct hm_bytes hm_site_stripped_prefix(const struct hm_site *site, struct hm_by
     return longest.size && hm_site_strips(site, longest) ? longest : (struct hm_bytes){0};
 }
 
-/* Returns true if every backend finds the path in a route that is nested in `prefix`. */
+/* Returns true if `nested` lies below `prefix`, and every backend finds the path in `nested`. */
+static bool is_in_nested_prefix(const struct hm_request_path *path, struct hm_bytes prefix,
+                                struct hm_bytes nested)
+{
+    return nested.size > prefix.size && hm_path_has_prefix(nested, prefix) &&
+           hm_request_path_must_match(path, nested);
+}
+
 static bool is_in_nested_route(const struct hm_site *site, const struct hm_request_path *path,
                                struct hm_bytes prefix)
 {
     struct hm_path_route route;
     for (size_t cursor = 0; hm_site_next_route(site, &cursor, &route);) {
-        if (route.prefix.size > prefix.size && hm_path_has_prefix(route.prefix, prefix) &&
-            hm_request_path_must_match(path, route.prefix)) {
+        if (is_in_nested_prefix(path, prefix, route.prefix)) {
             return true;
         }
     }
     return false;
 }
 
-bool hm_site_prefix_covers(const struct hm_site *site, struct hm_bytes prefix,
-                           const struct hm_request_path *path)
+static bool covers_path(const struct hm_site *site, struct hm_bytes prefix,
+                        const struct hm_request_path *path)
 {
     return hm_request_path_may_match(path, prefix) && !is_in_nested_route(site, path, prefix);
+}
+
+static bool is_in_exemption(const struct hm_site *site, const struct hm_request_path *path,
+                            struct hm_bytes prefix)
+{
+    for (const char *at = site->rules; (at = strstr(at, HM_RULE_EXEMPTION));) {
+        at += strlen(HM_RULE_EXEMPTION);
+        const struct hm_bytes exempt = {(const uint8_t *)at, strcspn(at, "\n")};
+        if (is_in_nested_prefix(path, prefix, exempt)) {
+            bool has_service = hm_site_match_route(site, prefix).prefix.size == prefix.size;
+            return !has_service;
+        }
+    }
+    return false;
+}
+
+bool hm_site_restriction_covers(const struct hm_site *site,
+                                const struct hm_restriction *restriction,
+                                const struct hm_request_path *path)
+{
+    return covers_path(site, restriction->prefix, path) &&
+           !is_in_exemption(site, path, restriction->prefix);
 }
 
 bool hm_site_guard_covers(const struct hm_site *site, const struct hm_guard *guard,
                           const struct hm_request_path *path)
 {
-    return hm_site_prefix_covers(site, guard->route.prefix, path);
+    return covers_path(site, guard->route.prefix, path);
 }
 
 bool hm_site_next_possible_route(const struct hm_site *site, const struct hm_request_path *path,

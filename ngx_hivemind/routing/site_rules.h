@@ -33,6 +33,8 @@
 #define HM_RULE_DECLARED "\ndeclared"
 /* Begins a line "restrict=PREFIX NETWORKS" with the allowlist of a declared route. */
 #define HM_RULE_RESTRICTION "\nrestrict="
+/* Begins a line with the prefix of an exemption (hm_site_route_is_exemption). */
+#define HM_RULE_EXEMPTION "\nexempt="
 
 /* ---- the node ---- */
 
@@ -142,10 +144,11 @@ struct hm_restriction {
 /* Iterates over the restrictions of a site. Start with `*cursor` 0. Returns false at the end. */
 bool hm_site_next_restriction(const struct hm_site *site, size_t *cursor,
                               struct hm_restriction *restriction);
-/* Returns true if the route with this prefix applies its allowlists to `path`, by the rule of
- * hm_site_next_possible_route. */
-bool hm_site_prefix_covers(const struct hm_site *site, struct hm_bytes prefix,
-                           const struct hm_request_path *path);
+/* Returns true if the restriction applies to `path` by the rule of hm_site_next_possible_route, and
+ * no exemption lifts the restriction. */
+bool hm_site_restriction_covers(const struct hm_site *site,
+                                const struct hm_restriction *restriction,
+                                const struct hm_request_path *path);
 /* Makes `out`, initially zeroed, a site with the same name and only the restriction's allowlist. */
 void hm_site_of_restriction(const struct hm_site *site, const struct hm_restriction *restriction,
                             struct hm_site *out);

@@ -85,14 +85,19 @@ static enum hm_application_match compare_applications(const struct hm_stripped_r
 
 /* ---- routes ---- */
 
+bool hm_route_exempts_alias(const struct hm_site *site, const struct hm_path_route *route,
+                            const struct hm_path_route *alias)
+{
+    return hm_bytes_equal(route->service, alias->service) && !hm_site_strips(site, route->prefix);
+}
+
 /* Returns true if a route below `prefix` already forwards the same path to the same service. */
 static bool is_exempt(const struct hm_stripped_request *request, struct hm_bytes prefix)
 {
     struct hm_path_route route;
     for (size_t cursor = 0; hm_site_next_route(request->site, &cursor, &route);) {
         if (route.prefix.size > prefix.size && hm_path_has_prefix(route.prefix, prefix) &&
-            hm_bytes_equal(route.service, request->route.service) &&
-            !hm_site_strips(request->site, route.prefix) &&
+            hm_route_exempts_alias(request->site, &route, &request->route) &&
             hm_request_path_must_match(&request->path, route.prefix)) {
             return true;
         }

@@ -34,6 +34,10 @@ struct hm_stripped_request {
     struct hm_request_path path; /* what the backend receives; must not have a dot segment */
 };
 
+/* Returns true if `route` forwards its paths unchanged to the target of `alias`, a route with
+ * `strip`. Below `alias`, those paths are then exempt from the allowlists of shorter prefixes. */
+bool hm_route_exempts_alias(const struct hm_site *site, const struct hm_path_route *route,
+                            const struct hm_path_route *alias);
 /* Returns true if a retained route may restrict the path in the application that receives the
  * request. */
 bool hm_stripped_request_is_guarded(const struct hm_stripped_request *request,

@@ -1,6 +1,5 @@
 #include "modules/control/declared_sites/announcement_review.h"
 
-#include "core/conf/networks.h"
 #include "core/service/site_settings.h"
 #include "core/state/declared_sites.h"
 
@@ -15,11 +14,7 @@
 
 static bool is_same_access(struct hm_bytes a, struct hm_bytes b)
 {
-    if (hm_site_allow_is_public(a) || hm_site_allow_is_public(b) ||
-        a.size * b.size > COMPARISON_WORK_MAX) {
-        return hm_bytes_equal(a, b);
-    }
-    return hm_networks_include(a, b) && hm_networks_include(b, a);
+    return a.size * b.size > COMPARISON_WORK_MAX ? hm_bytes_equal(a, b) : hm_site_allow_equal(a, b);
 }
 
 /* Returns false for a tag that is not a valid route. The prefix points into `tag`. */

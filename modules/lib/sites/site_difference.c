@@ -1,8 +1,6 @@
 #include "modules/lib/sites/site_difference.h"
 
-#include "core/conf/networks.h"
 #include "core/output/json.h"
-#include "core/service/site_settings.h"
 
 /* ---- rules as lines ---- */
 
@@ -74,41 +72,14 @@ json_t *hm_site_list_differences(const struct hm_site_declaration *before,
 
 /* ---- access ---- */
 
-bool hm_site_allow_includes(struct hm_bytes allow, struct hm_bytes other)
-{
-    if (hm_site_allow_is_public(allow) || hm_bytes_equal(allow, other)) {
-        return true;
-    }
-    return !hm_site_allow_is_public(other) && hm_networks_include(allow, other);
-}
-
-static bool selects_backend(const struct hm_declared_route *route, struct hm_bytes path)
-{
-    return route->service.size && hm_path_has_prefix(path, route->prefix);
-}
-
-/* Sets the empty `allow` to the clients that may request the literal `path`. */
-static void find_clients(const struct hm_site_declaration *site, struct hm_bytes path,
-                         struct hm_buf *allow)
-{
-    hm_buf_set(allow, site->allow);
-    HM_EACH(site->routes, site->routes_count, route) {
-        if (hm_path_has_prefix(path, route->prefix) &&
-            !HM_FIND(site->routes, site->routes_count, nested,
-                     nested->prefix.size > route->prefix.size && selects_backend(nested, path))) {
-            hm_site_allow_restrict(allow, route->allow);
-        }
-    }
-}
-
 static void compare_access(const struct hm_site_declaration *before,
                            const struct hm_site_declaration *after, struct hm_bytes path,
                            json_t *opened)
 {
     HM_LOCAL(hm_buf, old_clients);
     HM_LOCAL(hm_buf, new_clients);
-    find_clients(before, path, &old_clients);
-    find_clients(after, path, &new_clients);
+    hm_site_find_clients(before, path, &old_clients);
+    hm_site_find_clients(after, path, &new_clients);
     if (!hm_site_allow_includes(hm_buf_view(&old_clients), hm_buf_view(&new_clients))) {
         json_array_append_new(opened, hm_json_text(path));
     }

@@ -3,10 +3,6 @@
 
 #include "modules/lib/sites/site_file.h"
 
-/* Returns true if `allow`, the field of a site or a route, admits every client that `other` does.
- */
-bool hm_site_allow_includes(struct hm_bytes allow, struct hm_bytes other);
-
 /* Returns a new array with a line "- RULE" for each rule that only `before` has, and "+ RULE" for
  * each rule that only `after` has. Either site may be NULL. */
 json_t *hm_site_list_differences(const struct hm_site_declaration *before,

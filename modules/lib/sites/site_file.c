@@ -11,7 +11,7 @@
 
 static const struct hm_conf_key route_keys[] = {
     {"prefix", HM_CONF_TEXT, .required = true, .help = "path prefix, such as /api"},
-    {"service", HM_CONF_SERVICE, .absent = "the route only restricts its prefix",
+    {"service", HM_CONF_SERVICE, .absent = "the route only controls access to its prefix",
      .help = "service that receives the requests for the prefix"},
     {"strip", HM_CONF_FLAG, .fallback = "false", .help = "remove the prefix from the path"},
     {"allow", HM_CONF_TEXT, HM_CONF_LIST, .required = true,

@@ -1,7 +1,6 @@
 #include "modules/lib/sites/site_inventory.h"
 
 #include "core/output/json.h"
-#include "modules/lib/sites/site_difference.h"
 
 #define BYTES_MAX (64u << 20)
 
@@ -160,8 +159,7 @@ static bool add_redirect(struct hm_site_file *file, const struct hm_listed_site 
     }
     struct hm_site_declaration *target = &file->sites[found];
     if (target->redirects_count == HM_SITE_REDIRECTS_MAX ||
-        !hm_site_allow_includes(target->allow, redirect->site.allow) ||
-        !hm_site_allow_includes(redirect->site.allow, target->allow)) {
+        !hm_site_allow_equal(target->allow, redirect->site.allow)) {
         return false;
     }
     struct hm_domain *names =
@@ -182,7 +180,7 @@ static void export_undeclared_site(const struct hm_site_entry *entry, struct hm_
     if (!entry->is_complete) {
         json_array_append_new(warnings,
                               json_sprintf("%.*s is not exported, because nginx does not serve the "
-                                           "site, or its rules exceed the limits of a declaration. "
+                                           "site, or no declaration can express its rules. "
                                            "Keep its tags, or declare the site manually",
                                            HM_TEXT(site->name)));
         return;

@@ -133,6 +133,11 @@ class Router:
         return [route for route in self.all_routes(site)
                 if has_prefix(canonical, route.prefix) and (not literal or len(route.prefix) >= len(literal.prefix))]
 
+    def is_exempt(self, site, route, path):
+        """Among the declared routes without a service, a public route lifts the allowlists of the shorter routes."""
+        return not route.target and any(not other.allowlist and len(other.prefix) > len(route.prefix) and has_prefix(path, other.prefix)
+                                        for other in self.denying_routes(site))
+
     def guards_application(self, site, route, service):
         shadowed = longest_route([other for other in self.routes(site) if other.prefix != route.prefix], route.prefix)
         return any(self.is_same_application(site, service, guarded)
@@ -150,7 +155,7 @@ class Router:
         decisions = [self.site_access(request.client, site)]
         if forwarded := self.site_of(request.forwarded_host):
             decisions.append(self.site_access(request.client, forwarded))
-        guards = self.guarding_routes(site, request.path)
+        guards = [guard for guard in self.guarding_routes(site, request.path) if not self.is_exempt(site, guard, request.path)]
         if route and route.strip:
             remainder = request.path.partition(route.prefix)[2]
             guards += [guard for guard in self.guarding_routes(site, remainder)

@@ -160,6 +160,7 @@ def test_warnings_of_bypassed_rules():
 
 def request_all(proxy):
     paths = "/", "/admin", "/ADMIN", "/admin/help", "/v1/x", "/v1/admin", "/v2/admin", "/files/admin", "/old"
+    paths += "/v1/admin/help", "/v1/admin/docs", "/v1/admin/DOCS", "/v1/admin/docs/keys", "/v2/admin/docs"
     clients = "203.0.113.9", "203.0.113.7", "10.1.0.1", "10.2.0.1"
     requests = itertools.product([(SHOP, path) for path in paths] + [(WWW, "/"), (WIKI, "/")], clients)
     return {(*target, client): proxy.get(*target, X_Forwarded_For=client) for target, client in requests}
@@ -179,11 +180,12 @@ def test_list_shows_no_retained_rules_after_forget():
 
 @pytest.mark.namespaces("net")
 def test_export_changes_no_response():
-    """The tags have two allowlists for one site, an alias through a shared port, and the route of a failed host."""
+    """The tags have two allowlists for one site, an alias through a shared port with an exemption, and the route of a failed host."""
     with Sites() as sites:
         (first, second), proxy = sites.hosts, sites.proxies[0]
         shop, admin = start_application("shop"), start_application("admin")
         routes = "/admin=admin", "/admin/help=shop", "/v1=api,strip", "/v2=shop,strip", "/files=files,strip"
+        routes += "/admin/docs=api", "/admin/docs/keys=admin"
         announce(first, "api", shop)
         announce(first, "files", start_application("files"))
         announce(first, "admin", admin, "--vhost", WIKI, "--internal", "--allow-from", "203.0.113.7")
@@ -194,6 +196,7 @@ def test_export_changes_no_response():
         sites.expect("200 shop /old", SHOP, "/old")
         before = request_all(proxy)
         assert {before[SHOP, path, "10.2.0.1"] for path in ("/admin", "/v1/admin", "/old")} == {"403"}, before
+        assert before[SHOP, "/v1/admin/docs", "10.2.0.1"] == "200 shop /admin/docs"
         assert re.search(rf"^{SHOP} +shop +tags, retained rules", run_site(sites, "list"), re.M)
 
         exported = run_site(sites, "export")
@@ -217,6 +220,10 @@ def test_export_changes_no_response():
 
         announce(first, "blog", start_application("blog"), "--vhost", "blog.corp.internal", "--route", "/secret=absent")
         assert "blog.corp.internal/secret is exported with 'allow: none'" in run_site(sites, "export")
+        forum = start_application("forum")
+        announce(first, "staff", forum, "--vhost", "staff.corp.internal", "--internal")
+        announce(first, "forum", forum, "--vhost", "forum.corp.internal", "--route=/staff=staff,strip", "--route=/v1=forum,strip", "--route=/help=forum")
+        assert "forum.corp.internal is not exported" in run_site(sites, "export")
         for client in "192.0.2.1", "192.0.2.2":
             announce(first, "crm", start_application("crm"), "--vhost", "crm.corp.internal", "--allow-from", client)
         assert "crm.corp.internal is exported with 'allow: none'" in run_site(sites, "export")
