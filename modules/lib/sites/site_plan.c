@@ -1,6 +1,7 @@
 #include "modules/lib/sites/site_plan.h"
 
 #include "core/output/json.h"
+#include "core/state/declared_sites.h"
 #include "modules/lib/sites/site_difference.h"
 
 static bool is_declared_site(const struct hm_site_entry *entry)
@@ -227,13 +228,9 @@ static const struct hm_site_entry *find_governing_entry(const struct hm_site_inv
                                                         struct hm_bytes name)
 {
     const struct hm_site_entry *entry = hm_site_inventory_find(inventory, name);
-    for (size_t at = 0; at < name.size && !entry; at++) {
-        if (name.data[at] == '.') {
-            HM_LOCAL(hm_buf, wildcard);
-            hm_put_u8(&wildcard, '*');
-            hm_buf_append(&wildcard, name.data + at, name.size - at);
-            entry = hm_site_inventory_find(inventory, hm_buf_view(&wildcard));
-        }
+    HM_LOCAL(hm_buf, wildcard);
+    for (size_t cursor = 0; !entry && hm_site_next_wildcard(name, &cursor, &wildcard);) {
+        entry = hm_site_inventory_find(inventory, hm_buf_view(&wildcard));
     }
     return entry;
 }
