@@ -208,6 +208,9 @@ static void take_page(struct hm_site_operation *operation, const struct hm_answe
     }
     HM_EACH(operation->file.sites, operation->file.count, site) {
         require_rules(operation, hm_site_inventory_find(inventory, site->name));
+        HM_EACH(site->redirects, site->redirects_count, redirect) {
+            require_rules(operation, hm_site_inventory_find(inventory, redirect->name));
+        }
     }
     advance_inventory(operation);
 }

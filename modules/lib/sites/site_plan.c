@@ -293,21 +293,45 @@ static void warn_of_change(const struct hm_site_change *change, const struct hm_
     }
 }
 
+/* The entry of an undeclared site omits its redirects, because each name has its own tags. */
+static json_t *list_differences(const struct hm_site_change *change,
+                                const struct hm_site_entry *entry,
+                                const struct hm_site_inventory *inventory)
+{
+    const struct hm_site_declaration *after =
+        change->action == HM_SITE_DECLARE ? &change->site : NULL;
+    if (!entry) {
+        return hm_site_list_differences(NULL, after);
+    }
+    struct hm_site_declaration before = entry->listed.site;
+    HM_AUTO_FREE struct hm_domain *redirects = NULL;
+    if (after && entry->listed.source != HM_SITE_SOURCE_DECLARED) {
+        size_t count = 0;
+        HM_EACH(after->redirects, after->redirects_count, redirect) {
+            const struct hm_site_entry *known = hm_site_inventory_find(inventory, redirect->name);
+            if (known && hm_bytes_equal(known->listed.target, before.name) &&
+                hm_site_allow_equal(known->listed.site.allow, before.allow)) {
+                HM_APPEND(redirects, count) = *redirect;
+            }
+        }
+        before.redirects = redirects;
+        before.redirects_count = (uint32_t)count;
+    }
+    return hm_site_list_differences(&before, after);
+}
+
 json_t *hm_site_plan_describe(const struct hm_site_plan *plan,
                               const struct hm_site_inventory *inventory, json_t *warnings)
 {
     json_t *list = json_array();
     HM_EACH(plan->changes, plan->count, change) {
         const struct hm_site_entry *entry = hm_site_inventory_find(inventory, change->site.name);
-        const struct hm_site_declaration *before = entry ? &entry->listed.site : NULL;
-        const struct hm_site_declaration *after =
-            change->action == HM_SITE_DECLARE ? &change->site : NULL;
         json_t *opened = list_opened_paths(change, inventory);
         warn_of_change(change, entry, opened, warnings);
         json_array_append_new(
             list, json_pack("{s:o, s:s, s:o, s:o}", "site", hm_json_text(change->site.name),
                             "action", name_action(change, entry), "difference",
-                            hm_site_list_differences(before, after), "opens", opened));
+                            list_differences(change, entry, inventory), "opens", opened));
     }
     warn_of_published_services(plan, inventory, warnings);
     return list;

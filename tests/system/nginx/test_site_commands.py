@@ -209,7 +209,7 @@ def test_export_changes_no_response():
         with concurrent.futures.ThreadPoolExecutor() as pool:
             clients = pool.submit(compare_responses)
             try:
-                assert not re.search("warning|^  [-+]", apply_text(sites, exported).replace("  + redirect", ""), re.M)
+                assert not re.search("warning|^  [-+]", apply_text(sites, exported), re.M)
                 announce(first, "shop", shop)
             finally:
                 is_migrated.set()
