@@ -117,18 +117,28 @@ static void add_dropped_route(struct option_list *list, const struct hm_announce
     }
 }
 
+static bool is_site_rule(const char *tag)
+{
+    return has_prefix(tag, HM_ALLOW_TAG) || has_prefix(tag, HM_PATH_ROUTE_TAG) ||
+           has_prefix(tag, HM_REDIRECT_TAG);
+}
+
 static void list_dropped_options(const struct hm_announce *previous, const struct hm_announce *next,
-                                 struct option_list *list)
+                                 bool are_sites_declared, struct option_list *list)
 {
     char text[HM_TAG_BYTES_MAX + 1];
+    bool keeps_sites = are_sites_declared && next->vhosts_count == 0;
     HM_EACH(previous->vhosts, previous->vhosts_count, vhost) {
         snprintf(text, sizeof text, "%.*s", HM_TEXT(vhost->name));
-        if (!has_vhost(next, text) &&
+        if (!keeps_sites && !has_vhost(next, text) &&
             !hm_tags_redirect(previous->tags, previous->tags_count, vhost->name)) {
             add_option(list, "--vhost ", text);
         }
     }
     for (uint32_t at = 0; hm_tags_next(previous->tags, previous->tags_count, &at, text);) {
+        if (are_sites_declared && is_site_rule(text)) {
+            continue;
+        }
         /* --public is an action that need not be repeated, and a route lists its own option. */
         bool is_listed = strcmp(text, HM_ALLOW_TAG HM_ALLOW_ANY) != 0 &&
                          !has_prefix(text, HM_STRIP_PREFIX_TAG) && !hm_lost_check_is_marker(text);
@@ -175,15 +185,17 @@ static const char *describe_allowlist(const struct hm_announce *previous,
 }
 
 void hm_dropped_settings_describe(const struct hm_announce *previous,
-                                  const struct hm_announce *next, struct hm_buf *out)
+                                  const struct hm_announce *next, bool are_sites_declared,
+                                  struct hm_buf *out)
 {
     struct option_list list = {0};
-    list_dropped_options(previous, next, &list);
+    list_dropped_options(previous, next, are_sites_declared, &list);
     if (list.text.size) {
         hm_buf_printf(out,
                       "this announcement drops settings of %s on port %u%s. To keep the settings, "
                       "announce again and add:%.*s",
-                      next->service.text, next->port, describe_allowlist(previous, next),
+                      next->service.text, next->port,
+                      are_sites_declared ? "" : describe_allowlist(previous, next),
                       HM_TEXT(list.text));
     }
     if (list.omitted_count) {

@@ -14,9 +14,12 @@ enum hm_site_request {
      * the same control node reflects all earlier changes. */
     HM_SITE_REQUEST_CHANGE,
     /* The body is a message sites_command. Returns a warning in each line, for the declared sites
-     * and routes that no instance would serve. Without `take_over`, fails with HM_CONFLICT if a name
-     * resolves to the instances of another service. */
+     * and routes that no instance would serve. Without `take_over`, fails with HM_CONFLICT if a
+     * name resolves to the instances of another service. */
     HM_SITE_REQUEST_REVIEW,
+    /* The body is "SERVICE NAME..", with at most twice HM_VHOSTS_MAX names. Fails with HM_NOT_FOUND
+     * unless all names are declared for the service. */
+    HM_SITE_REQUEST_CHECK_NAMES,
 };
 
 /* The limits of a sites_command: its encoded size, and its timeout. */

@@ -170,11 +170,12 @@ static struct hm_announce announcement_of(const struct hm_host_service *instance
 /* Appends a warning about the settings of `before` that the announcement omits, if there are any.
  */
 static void describe_dropped_settings(const struct hm_host_service *before,
-                                      const struct hm_announce *requested, struct hm_buf *out)
+                                      const struct hm_announce *requested, bool are_sites_declared,
+                                      struct hm_buf *out)
 {
     HM_LOCAL(hm_buf, settings);
     const struct hm_announce previous = announcement_of(before);
-    hm_dropped_settings_describe(&previous, requested, &settings);
+    hm_dropped_settings_describe(&previous, requested, are_sites_declared, &settings);
     if (hm_service_has_lost_check(&before->service) &&
         !HM_FIND(requested->tags, requested->tags_count, tag,
                  hm_check_tag_has_prefix(tag->name.text))) {
@@ -187,7 +188,7 @@ static void describe_dropped_settings(const struct hm_host_service *before,
 }
 
 static enum hm_status handle_announce(struct hm_host *host, const struct hm_host_request *request,
-                                      const struct hm_announce *requested)
+                                      const struct hm_announce *requested, bool are_sites_declared)
 {
     const struct hm_service service = {
         .name = requested->service,
@@ -203,7 +204,7 @@ static enum hm_status handle_announce(struct hm_host *host, const struct hm_host
     enum hm_status status;
     struct hm_host_service *before = hm_host_services_find(&host->settings.services, &service);
     if (before && !before->config_origin) {
-        describe_dropped_settings(before, requested, &dropped);
+        describe_dropped_settings(before, requested, are_sites_declared, &dropped);
     } else if (before && before->dropped_ttl_s) {
         hm_buf_printf(&dropped,
                       "%s on port %u has lost --ttl %us and no longer expires, because the "
@@ -237,6 +238,19 @@ static enum hm_status handle_announce(struct hm_host *host, const struct hm_host
     hm_host_report_after_checks(host, request, &selector, &addr,
                                 dropped.size ? hm_buf_text(&dropped) : NULL);
     return HM_OK;
+}
+
+static enum hm_status handle_announce_message(struct hm_host *host,
+                                              const struct hm_host_request *request)
+{
+    struct hm_announce announce = request->message->announce;
+    bool are_sites_declared =
+        announce.tags_count &&
+        hm_name_is(&announce.tags[announce.tags_count - 1].name, HM_DECLARED_SITES_TAG);
+    if (are_sites_declared) {
+        announce.tags_count--;
+    }
+    return handle_announce(host, request, &announce, are_sites_declared);
 }
 
 /* Returns the last service that matches the request, or NULL. */
@@ -280,7 +294,7 @@ static enum hm_status set_tags(struct hm_host *host, const struct hm_host_reques
     announce.tags = requested->tags;
     announce.tags_count = requested->tags_count;
     announce.timeout_ms = requested->timeout_ms;
-    return handle_announce(host, request, &announce);
+    return handle_announce(host, request, &announce, false);
 }
 
 /* Returns true if commands must not change the service. A container's service may be changed if
@@ -466,7 +480,7 @@ enum hm_status hm_host_apply_request(struct hm_host *host, const struct hm_host_
     const struct hm_drain *drained = &request->message->drain;
     switch ((int)request->message->kind) {
     case HM_MSG_announce:
-        return handle_announce(host, request, &request->message->announce);
+        return handle_announce_message(host, request);
     case HM_MSG_host_extension_request:
         hm_host_extension_handle(host, request);
         return HM_OK;

@@ -77,3 +77,15 @@ void hm_site_listing_on_request(struct hm_module_ctx *ctx, const struct hm_role_
         &(struct hm_reply){.index = hm_state_view(hm_module_state_machine(ctx))->state_position,
                            .body = hm_buf_view(&body)});
 }
+
+void hm_site_listing_check_names(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    struct hm_bytes words = request->body;
+    struct hm_name service;
+    bool are_declared = hm_text_name(&words, &service);
+    for (size_t count = 0; are_declared && words.size; count++) {
+        are_declared = count < 2 * HM_VHOSTS_MAX &&
+                       hm_site_is_declared_for(hm_module_records(ctx), hm_text_word(&words), &service);
+    }
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.status = are_declared ? HM_OK : HM_NOT_FOUND});
+}

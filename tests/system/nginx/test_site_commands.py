@@ -210,13 +210,17 @@ def test_export_changes_no_response():
             clients = pool.submit(compare_responses)
             try:
                 assert not re.search("warning|^  [-+]", apply_text(sites, exported), re.M)
-                announce(first, "shop", shop)
+                assert "warning" not in announce(first, "shop", shop)
             finally:
                 is_migrated.set()
             clients.result()
         assert request_all(proxy) == before
         assert set(list_sources(sites).values()) == {"declared"} and run_site(sites, "export") == exported
         assert apply_text(sites, run_site(sites, "export", "--format", "json")).startswith("0 changed")
+        announce(first, "shop", shop, "--vhost", SHOP, "--redirect", "old.corp.internal")
+        assert "add: --redirect old.corp.internal\n" in announce(first, "shop", shop, "--vhost", SHOP, "--internal", "--sticky")
+        assert "add: --sticky\n" in announce(first, "shop", shop)
+        assert "hivemind." not in first.cli("services", "shop", "--format", "json").stdout
 
         announce(first, "blog", start_application("blog"), "--vhost", "blog.corp.internal", "--route", "/secret=absent")
         assert "blog.corp.internal/secret is exported with 'allow: none'" in run_site(sites, "export")

@@ -489,7 +489,7 @@ static void warn_reversed_redirect(const struct hm_instance_view *before,
 /* Warns of the settings that a service with a check command has dropped. The node cannot report
  * those settings, because the service is replaced by a reload of the configuration. */
 static void warn_dropped_by_reload(const struct hm_instance_view *before,
-                                   const struct hm_announce *now)
+                                   const struct hm_announce *now, bool are_sites_declared)
 {
     HM_LOCAL(hm_buf, warning);
     const struct hm_announce previous = {.weight = before->weight,
@@ -497,7 +497,7 @@ static void warn_dropped_by_reload(const struct hm_instance_view *before,
                                          .tags_count = before->tags_count,
                                          .vhosts = before->vhosts,
                                          .vhosts_count = before->vhosts_count};
-    hm_dropped_settings_describe(&previous, now, &warning);
+    hm_dropped_settings_describe(&previous, now, are_sites_declared, &warning);
     if (warning.size) {
         hm_print_error("warning: %s", hm_buf_text(&warning));
     }
@@ -698,22 +698,25 @@ static void print_advice(struct hm_invocation *invocation, const struct hm_annou
     }
 }
 
-/* Records the restrictions that the announcement could end. `before` may be NULL. */
+/* Returns true if the announcement repeats the tags and virtual hosts. `before` may be NULL. */
+static bool is_renewal(const struct hm_announce *announce, const struct hm_instance_view *before)
+{
+    if (!before) {
+        return false;
+    }
+    const struct hm_instance_facts listed = hm_instance_facts_of_view(before);
+    const struct hm_instance_facts requested = {listed.condition, announce->tags,
+                                                announce->tags_count, announce->vhosts,
+                                                announce->vhosts_count};
+    return hm_instance_facts_equal(&listed, &requested);
+}
+
+/* Records the restrictions that the announcement could end. */
 static void record_restrictions(struct hm_client *client, const struct hm_announce *announce,
-                                const struct hm_instance_view *before,
                                 struct hm_opened_paths *opened)
 {
     HM_LOCAL(hm_buf, networks);
     HM_LOCAL(hm_buf, paths);
-    if (before) { /* renewing a TTL must stay cheap */
-        const struct hm_instance_facts listed = hm_instance_facts_of_view(before);
-        const struct hm_instance_facts requested = {listed.condition, announce->tags,
-                                                    announce->tags_count, announce->vhosts,
-                                                    announce->vhosts_count};
-        if (hm_instance_facts_equal(&listed, &requested)) {
-            return;
-        }
-    }
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag);) {
         struct hm_retained_route route;
@@ -728,6 +731,19 @@ static void record_restrictions(struct hm_client *client, const struct hm_announ
                           &announce->service, hm_buf_text(&paths));
 }
 
+static int send_announcement(struct hm_invocation *invocation, const struct hm_message *request,
+                             bool are_sites_declared, struct hm_message *reply)
+{
+    struct hm_label tags[HM_TAGS_MAX];
+    struct hm_message marked = *request;
+    struct hm_announce *announce = &marked.announce;
+    if (are_sites_declared && announce->tags_count < HM_TAGS_MAX) {
+        announce->tags = memcpy(tags, announce->tags, announce->tags_count * sizeof *tags);
+        tags[announce->tags_count++].name = hm_name_of(HM_DECLARED_SITES_TAG);
+    }
+    return hm_change_send(invocation, &marked, reply);
+}
+
 static int announce_instance(struct hm_invocation *invocation)
 {
     const struct arguments *own = invocation->own;
@@ -737,7 +753,12 @@ static int announce_instance(struct hm_invocation *invocation)
         HM_FIND(effect.before.instances, effect.before.instances_count, instance,
                 instance->addr.port == own->announce.port);
     HM_LOCAL(hm_opened_paths, opened);
-    record_restrictions(&invocation->client, &own->announce, before, &opened);
+    bool are_sites_declared = false;
+    if (!is_renewal(&own->announce, before)) { /* renewing a TTL must stay cheap */
+        record_restrictions(&invocation->client, &own->announce, &opened);
+        are_sites_declared =
+            before && hm_sites_are_declared(&invocation->client, before, &own->announce);
+    }
     struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
     struct hm_message reply;
     if (own->command_count) {
@@ -746,12 +767,12 @@ static int announce_instance(struct hm_invocation *invocation)
             return code;
         }
         if (before) {
-            warn_dropped_by_reload(before, &own->announce);
+            warn_dropped_by_reload(before, &own->announce, are_sites_declared);
         }
         request.announce.weight = 0; /* the configuration file sets the weight and the tags */
         request.announce.tags_count = 0;
     }
-    int code = hm_change_send(invocation, &request, &reply);
+    int code = send_announcement(invocation, &request, are_sites_declared, &reply);
     if (code != EXIT_OK) {
         return code;
     }

@@ -1,9 +1,11 @@
 #include "core/cli/commands/services/setting_warnings.h"
 
 #include "core/cli/framework/reviews.h"
+#include "core/service/availability.h"
 #include "core/service/site_settings.h"
 #include "core/service/split_protocols.h"
 #include "core/wire/setting_review.h"
+#include "core/wire/site_requests.h"
 
 #include <hivemind/system.h>
 
@@ -196,4 +198,25 @@ bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announc
         warn_open_subdomains(client, &announce->service, index);
     }
     return announce->tags_count && warn_other_versions(client, announce);
+}
+
+bool hm_sites_are_declared(struct hm_client *client, const struct hm_instance_view *before,
+                           const struct hm_announce *announce)
+{
+    if (!HM_FIND(before->sites, before->sites_count, site, hm_site_view_is_declared(site))) {
+        return false;
+    }
+    HM_LOCAL(hm_buf, body);
+    hm_buf_append_text(&body, announce->service.text);
+    HM_EACH(before->vhosts, before->vhosts_count, vhost) {
+        hm_buf_printf(&body, " %.*s", HM_TEXT(vhost->name));
+    }
+    HM_EACH(announce->vhosts, announce->vhosts_count, vhost) {
+        hm_buf_printf(&body, " %.*s", HM_TEXT(vhost->name));
+    }
+    const struct hm_message query =
+        HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SITE_REQUEST_CHECK_NAMES,
+               .timeout_ms = hm_min(client->timeout_ms / 2, QUERY_MS), .body = hm_buf_view(&body));
+    struct hm_message reply;
+    return query_node(client, &query, HM_MSG_answer, &reply) && reply.answer.status == HM_OK;
 }

@@ -11,3 +11,8 @@
  * to disagree on backend-https. */
 bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
                                uint64_t index);
+
+/* Returns true if the instance `before` has a site, and if its virtual hosts and those of
+ * `announce` are all declared for the service. Returns false if no control node responds. */
+bool hm_sites_are_declared(struct hm_client *client, const struct hm_instance_view *before,
+                           const struct hm_announce *announce);
