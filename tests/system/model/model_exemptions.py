@@ -58,7 +58,8 @@ def admitted_by_newer_allowlist(run):
 
 def may_export_deny(run, request):
     """The allowlists of a target without instances are unknown, so its exported route admits nobody. The request got no page."""
-    return run.previous_responses[run.cluster.steady, request].status == 502
+    pool = run.previous_router.expect(request).pool
+    return pool and not run.state.instances(pool.service) and run.previous_responses[run.cluster.steady, request].status == 502
 
 
 # ---- responses ----
@@ -67,7 +68,7 @@ LINGER_S = 12
 
 
 def is_lingering(run, domain):
-    """A running nginx keeps a withdrawn site for 10 seconds, and a new nginx does not. Only the access checks apply."""
+    """A running nginx keeps a withdrawn site for 10 seconds, and a new nginx does not (dns.md). Only the access checks apply."""
     return domain not in run.router.owners and any(site in run.lingering for site in matching_sites(domain))
 
 
@@ -77,8 +78,8 @@ def is_stale(run, proxy):
 
 
 def is_loading(run, proxy, response):
-    """A starting nginx returns status 404 for the names that it has not loaded yet. The settled responses are checked."""
-    return run.step.line in ("nginx: replace", "nginx: restart") and proxy is run.cluster.spare and response.status == 404
+    """Without a saved table, nginx leaves all names to the test's default server until it has synchronized (nginx.md)."""
+    return run.step.line == "nginx: replace" and proxy is run.cluster.spare and response.status == 404
 
 
 def may_be_cached(request):
@@ -130,7 +131,11 @@ def may_open_silently(run, request):
     """The warnings omit other spellings and aliases, and a site whose allowlist the command sets (ip-allowlists.md)."""
     options = run.step.options
     is_explicit = (options.public or run.step.allowlist()) and request.domain in map(domain_of, options.vhost + options.redirect)
-    return is_explicit or request.forwarded_host or request.path not in ("/", "/admin", "/admin/users", "/admin/help")
+    before = run.previous_router
+    site = before.site_of(request.domain)
+    is_routed = any(route.target != before.owners[site] and has_prefix(request.path, route.prefix) for route in before.routes(site))
+    is_literal = request.path in ("/", "/admin", "/admin/users", "/admin/help") or request.path == "/v1/page" and is_routed
+    return is_explicit or request.forwarded_host or not is_literal
 
 
 def has_undetected_fault(run):
