@@ -22,6 +22,9 @@
 /* Returns the replication delay in ms, or -1 if the host has no replica. */
 static double delay_of(struct hm_endpoint_counts *counts, const char *dataset, const char *host)
 {
+    if (*dataset == '\0') {
+        return -1.0;
+    }
     uint64_t reported = *hm_endpoint_counts_delay(counts, dataset, host);
     return reported && counts->round - (reported >> 32) < ROUNDS ? (uint32_t)reported : -1.0;
 }
