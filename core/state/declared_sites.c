@@ -21,19 +21,25 @@ bool hm_site_is_declared_for(const struct hm_records *records, struct hm_bytes n
     return hm_name_equal_nocase(&owner, service);
 }
 
+struct hm_declared_name hm_declared_name_read(const struct hm_record *record,
+                                              struct hm_arena *arena)
+{
+    struct hm_declared_name name;
+    if (hm_declared_name_decode(record->value, arena, &name) &&
+        hm_bytes_equal(name.site.name, record->key)) {
+        return name;
+    }
+    return (struct hm_declared_name){.site = {.name = record->key, .allow = hm_bytes_of_text("")}};
+}
+
 bool hm_declared_name_find(const struct hm_records *records, struct hm_bytes name,
                            struct hm_arena *arena, struct hm_declared_name *out)
 {
     const struct hm_record *record = hm_records_of(records, HM_SCOPE_SITES, name);
-    if (!record) {
-        return false;
+    if (record) {
+        *out = hm_declared_name_read(record, arena);
     }
-    if (!hm_declared_name_decode(record->value, arena, out) ||
-        !hm_bytes_equal(out->site.name, record->key)) {
-        *out =
-            (struct hm_declared_name){.site = {.name = record->key, .allow = hm_bytes_of_text("")}};
-    }
-    return true;
+    return record != NULL;
 }
 
 bool hm_site_next_wildcard(struct hm_bytes name, size_t *cursor, struct hm_buf *wildcard)

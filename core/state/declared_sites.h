@@ -23,6 +23,9 @@ bool hm_site_is_declared_for(const struct hm_records *records, struct hm_bytes n
  * into the record. An invalid record reads as a site without a service that denies all clients. */
 bool hm_declared_name_find(const struct hm_records *records, struct hm_bytes name,
                            struct hm_arena *arena, struct hm_declared_name *out);
+/* Likewise reads a record of HM_SCOPE_SITES. */
+struct hm_declared_name hm_declared_name_read(const struct hm_record *record,
+                                              struct hm_arena *arena);
 /* Iterates over the wildcards that cover `name`, nearest first, except the name itself. Start with
  * `*cursor` 0. Replaces the content of `wildcard`, or returns false at the end. */
 bool hm_site_next_wildcard(struct hm_bytes name, size_t *cursor, struct hm_buf *wildcard);

@@ -7,21 +7,56 @@
 #define PAGE_SITES_MAX 1024u
 #define PAGE_BYTES_MAX (512u << 10)
 
-/* Returns the first name that sorts after `after`, or empty bytes. A declared name has a grant. */
-static struct hm_bytes find_next_name(const struct hm_records *records, struct hm_bytes after)
+enum { DECLARATIONS, GRANTS, RESERVATIONS, ALLOWLISTS, SCOPE_COUNT };
+
+/* Merges the scopes whose keys are the names of sites. */
+struct name_walk {
+    const struct hm_records *records;
+    struct hm_range rest[SCOPE_COUNT];
+    struct hm_bytes name;                         /* empty at the end */
+    const struct hm_record *current[SCOPE_COUNT]; /* the records of `name`, or NULL */
+};
+
+static const struct hm_record *peek_record(const struct name_walk *walk, size_t scope)
 {
-    static const char *const scopes[] = {HM_SCOPE_VHOSTS, HM_SCOPE_RESERVED,
-                                         HM_SCOPE_VHOST_ALLOWLISTS};
-    struct hm_bytes next = {0};
-    HM_EACH(scopes, HM_COUNT(scopes), text) {
-        const struct hm_name scope = hm_name_of(*text);
-        const struct hm_module_record *record =
-            hm_module_record_at(records, &scope, hm_records_after(records, &scope, after));
-        if (record && (next.size == 0 || hm_bytes_compare(record->key, next) < 0)) {
-            next = record->key;
+    struct hm_range rest = walk->rest[scope];
+    return rest.first < rest.end ? walk->records->items[rest.first] : NULL;
+}
+
+static void advance_walk(struct name_walk *walk)
+{
+    walk->name = (struct hm_bytes){0};
+    for (size_t scope = 0; scope < SCOPE_COUNT; scope++) {
+        const struct hm_record *next = peek_record(walk, scope);
+        if (next && (walk->name.size == 0 || hm_bytes_compare(next->key, walk->name) < 0)) {
+            walk->name = next->key;
         }
     }
-    return next;
+    for (size_t scope = 0; scope < SCOPE_COUNT; scope++) {
+        const struct hm_record *next = peek_record(walk, scope);
+        walk->current[scope] = NULL;
+        if (next && hm_bytes_equal(next->key, walk->name)) {
+            walk->current[scope] = next;
+            walk->rest[scope].first++;
+        }
+    }
+}
+
+/* Returns a walk at the first name that sorts after `after`. */
+static struct name_walk begin_walk(const struct hm_records *records, struct hm_bytes after)
+{
+    static const char *const scopes[] = {[DECLARATIONS] = HM_SCOPE_SITES,
+                                         [GRANTS] = HM_SCOPE_VHOSTS,
+                                         [RESERVATIONS] = HM_SCOPE_RESERVED,
+                                         [ALLOWLISTS] = HM_SCOPE_VHOST_ALLOWLISTS};
+    struct name_walk walk = {.records = records};
+    for (size_t scope = 0; scope < SCOPE_COUNT; scope++) {
+        const struct hm_name name = hm_name_of(scopes[scope]);
+        walk.rest[scope].first = hm_records_after(records, &name, after);
+        walk.rest[scope].end = hm_records_range(records, scopes[scope]).end;
+    }
+    advance_walk(&walk);
+    return walk;
 }
 
 /* Any nginx node can write a stored allowlist. As in nginx, an invalid list admits no client. */
@@ -36,20 +71,23 @@ static struct hm_bytes read_stored_allowlist(const struct hm_record *record)
 }
 
 /* Fills a zeroed entry, and returns its approximate size in bytes. */
-static size_t describe_name(const struct hm_records *records, struct hm_bytes name,
-                            struct hm_arena *arena, struct hm_listed_site *out)
+static size_t describe_name(const struct name_walk *walk, struct hm_arena *arena,
+                            struct hm_listed_site *out)
 {
-    const struct hm_record *allowlist = hm_records_of(records, HM_SCOPE_VHOST_ALLOWLISTS, name);
-    struct hm_declared_name declared;
-    out->source = (uint8_t)hm_site_source_of(records, name);
+    const struct hm_records *records = walk->records;
+    const struct hm_record *record = walk->current[DECLARATIONS];
+    const struct hm_record *allowlist = walk->current[ALLOWLISTS];
+    struct hm_bytes name = walk->name;
     out->allowlist_index = allowlist ? allowlist->index : 0;
-    if (hm_declared_name_find(records, name, arena, &declared)) {
-        const struct hm_record *record = hm_records_of(records, HM_SCOPE_SITES, name);
+    if (record) {
+        const struct hm_declared_name declared = hm_declared_name_read(record, arena);
+        out->source = HM_SITE_SOURCE_DECLARED;
         out->site = declared.site;
         out->target = declared.target;
         out->index = record->index;
         return name.size + record->value.size;
     }
+    out->source = (uint8_t)hm_site_source_of(records, name);
     out->site = (struct hm_site_declaration){.name = name,
                                              .service = hm_site_owner_of(records, name),
                                              .allow = read_stored_allowlist(allowlist)};
@@ -63,14 +101,14 @@ void hm_site_listing_on_request(struct hm_module_ctx *ctx, const struct hm_role_
     const struct hm_records *records = hm_module_records(ctx);
     struct hm_message message = HM_MSG(sites_page);
     struct hm_sites_page *page = &message.sites_page;
-    struct hm_bytes name = find_next_name(records, request->body);
+    struct name_walk walk = begin_walk(records, request->body);
     size_t bytes = 0;
     page->sites = hm_arena_alloc(&arena, PAGE_SITES_MAX, sizeof *page->sites);
-    while (name.size && page->sites_count < PAGE_SITES_MAX && bytes < PAGE_BYTES_MAX) {
-        bytes += describe_name(records, name, &arena, &page->sites[page->sites_count++]);
-        name = find_next_name(records, name);
+    while (walk.name.size && page->sites_count < PAGE_SITES_MAX && bytes < PAGE_BYTES_MAX) {
+        bytes += describe_name(&walk, &arena, &page->sites[page->sites_count++]);
+        advance_walk(&walk);
     }
-    page->last = name.size == 0;
+    page->last = walk.name.size == 0;
     hm_message_encode(&body, &message);
     hm_module_reply(
         ctx, request->token,
@@ -84,8 +122,10 @@ void hm_site_listing_check_names(struct hm_module_ctx *ctx, const struct hm_role
     struct hm_name service;
     bool are_declared = hm_text_name(&words, &service);
     for (size_t count = 0; are_declared && words.size; count++) {
-        are_declared = count < 2 * HM_VHOSTS_MAX &&
-                       hm_site_is_declared_for(hm_module_records(ctx), hm_text_word(&words), &service);
+        are_declared =
+            count < 2 * HM_VHOSTS_MAX &&
+            hm_site_is_declared_for(hm_module_records(ctx), hm_text_word(&words), &service);
     }
-    hm_module_reply(ctx, request->token, &(struct hm_reply){.status = are_declared ? HM_OK : HM_NOT_FOUND});
+    hm_module_reply(ctx, request->token,
+                    &(struct hm_reply){.status = are_declared ? HM_OK : HM_NOT_FOUND});
 }
