@@ -6,10 +6,16 @@
 
 #include <string.h>
 
+/* A node in a map shares the name of its row, and most other keys differ in the first letter. */
+static bool is_same_key(const char *a, const char *b)
+{
+    return a == b || (*a == *b && strcmp(a, b) == 0);
+}
+
 struct hm_conf_node *hm_conf_child(const struct hm_conf_node *map, const char *name)
 {
     struct hm_conf_node *node = map ? map->first : NULL;
-    while (node && strcmp(node->name, name) != 0) {
+    while (node && !is_same_key(node->name, name)) {
         node = node->next;
     }
     return node;
@@ -17,7 +23,7 @@ struct hm_conf_node *hm_conf_child(const struct hm_conf_node *map, const char *n
 
 const struct hm_conf_key *hm_conf_row(const struct hm_conf_schema *schema, const char *name)
 {
-    return HM_FIND(schema->keys, schema->count, key, strcmp(key->name, name) == 0);
+    return HM_FIND(schema->keys, schema->count, key, is_same_key(key->name, name));
 }
 
 /* Like HM_ASSERT, but names the key, because the caller may be a plugin, whose author does not have

@@ -93,7 +93,8 @@ static struct hm_bytes read_allow(struct hm_arena *arena, const struct hm_conf_n
                           HM_QUOTED(item->text));
             continue;
         }
-        hm_buf_printf(&list, "%s%s", list.size ? "," : "", item->text);
+        hm_buf_append_text(&list, list.size ? "," : "");
+        hm_buf_append_text(&list, item->text);
     }
     return hm_arena_copy(arena, hm_bytes_of_text(hm_buf_text(&list)));
 }
