@@ -268,6 +268,18 @@ void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_byte
     }
 }
 
+bool hm_site_next_wildcard(struct hm_bytes name, size_t *cursor, struct hm_buf *wildcard)
+{
+    while (++*cursor < name.size) {
+        if (name.data[*cursor] == '.' && name.data[*cursor - 1] != '*') {
+            hm_buf_set(wildcard, hm_bytes_of_text("*"));
+            hm_buf_append(wildcard, name.data + *cursor, name.size - *cursor);
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *hm_site_source_name(unsigned source)
 {
     static const char *const names[] = {

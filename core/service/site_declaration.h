@@ -63,6 +63,9 @@ void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_byte
                           struct hm_buf *allow);
 /* Reduces `allow`, a valid value of that field, to the clients that `other` also admits. */
 void hm_site_allow_restrict(struct hm_buf *allow, struct hm_bytes other);
+/* Iterates over the wildcards that cover `name`, nearest first, except the name itself. Start with
+ * `*cursor` 0. Replaces the content of `wildcard`, or returns false at the end. */
+bool hm_site_next_wildcard(struct hm_bytes name, size_t *cursor, struct hm_buf *wildcard);
 /* Returns the name in JSON of a valid enum hm_site_source. */
 const char *hm_site_source_name(unsigned source);
 

@@ -42,18 +42,6 @@ bool hm_declared_name_find(const struct hm_records *records, struct hm_bytes nam
     return record != NULL;
 }
 
-bool hm_site_next_wildcard(struct hm_bytes name, size_t *cursor, struct hm_buf *wildcard)
-{
-    while (++*cursor < name.size) {
-        if (name.data[*cursor] == '.' && name.data[*cursor - 1] != '*') {
-            hm_buf_set(wildcard, hm_bytes_of_text("*"));
-            hm_buf_append(wildcard, name.data + *cursor, name.size - *cursor);
-            return true;
-        }
-    }
-    return false;
-}
-
 struct hm_bytes hm_declared_wildcard_allow(const struct hm_records *records, struct hm_bytes name)
 {
     HM_LOCAL(hm_arena, arena);

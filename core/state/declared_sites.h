@@ -26,9 +26,6 @@ bool hm_declared_name_find(const struct hm_records *records, struct hm_bytes nam
 /* Likewise reads a record of HM_SCOPE_SITES. */
 struct hm_declared_name hm_declared_name_read(const struct hm_record *record,
                                               struct hm_arena *arena);
-/* Iterates over the wildcards that cover `name`, nearest first, except the name itself. Start with
- * `*cursor` 0. Replaces the content of `wildcard`, or returns false at the end. */
-bool hm_site_next_wildcard(struct hm_bytes name, size_t *cursor, struct hm_buf *wildcard);
 /* Returns the field `allow` of the nearest declared wildcard above `name`, which points into its
  * record, or HM_ALLOW_ANY if there is no such wildcard. */
 struct hm_bytes hm_declared_wildcard_allow(const struct hm_records *records, struct hm_bytes name);

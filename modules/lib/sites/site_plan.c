@@ -1,7 +1,6 @@
 #include "modules/lib/sites/site_plan.h"
 
 #include "core/output/json.h"
-#include "core/state/declared_sites.h"
 #include "modules/lib/sites/site_difference.h"
 
 static bool is_declared_site(const struct hm_site_entry *entry)
