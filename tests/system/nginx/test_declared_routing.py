@@ -98,6 +98,17 @@ def test_no_service_takes_a_declared_name(sites):
     expect_address("192.0.2.9")
 
 
+def test_exemption_lifts_only_routes_without_a_service(sites):
+    run_service(sites.hosts[0], "desk")
+    routes = route("/v1", "desk", [OFFICE, PARTNER], strip=True), route("/v1/admin/help")
+    assert "needs an allowlist" in try_apply(sites.control, site("desk", *routes)).stderr
+    apply(sites.control, site("desk", *routes, route("/v1/admin", allow=[OFFICE])))
+    assert responses(sites, "desk", "/v1/admin/help/x", PARTNER) == {"200 desk /admin/help/x"}
+    assert responses(sites, "desk", "/v1/admin/help/x") == {"403"}
+    for path in "/v1/admin", "/v1/admin/helper", "/v1/admin//help", "/v1/admin;x/help":
+        assert responses(sites, "desk", path, PARTNER) == {"403"}, path
+
+
 def test_allowlists_of_routes_cover_other_spellings(sites):
     for service in "cms", "files":
         run_service(sites.hosts[0], service)
