@@ -1,7 +1,5 @@
 #include "ngx_hivemind/routing/page_times.h"
 
-#include "core/base/hash.h"
-
 #define PATH_BYTES_MAX 128u
 /* How long a slow response is remembered while the page responds faster. */
 #define MEMORY_MS 600000u
@@ -9,27 +7,33 @@
 #define OVERDUE_MS_MIN 900u
 #define OVERDUE_FACTOR 2u
 
+/* One step of FNV-1a. Most responses need a key, and a collision only loses a history. */
+static uint64_t mix_value(uint64_t hash, uint64_t value)
+{
+    return (hash ^ value) * 0x100000001b3u;
+}
+
 uint64_t hm_page_key(uint64_t service, uint64_t method, struct hm_bytes path)
 {
-    uint8_t pattern[PATH_BYTES_MAX] = {0};
-    size_t size = 0;
-    size_t segment_start = 0;
-    bool is_id = false;
-    for (size_t i = 0; i < path.size && i < sizeof pattern; i++) {
+    size_t size = hm_min(path.size, (size_t)PATH_BYTES_MAX);
+    uint64_t hash = mix_value(service, method);
+    uint64_t before_segment = hash;
+    for (size_t i = 0; i < size; i++) {
         uint8_t byte = path.data[i];
+        hash = mix_value(hash, byte);
+        if (byte > '9') {
+            continue;
+        }
         if (byte == '/') {
-            pattern[size++] = byte;
-            segment_start = size;
-            is_id = false;
-        } else if (byte >= '0' && byte <= '9') {
-            size = segment_start;
-            pattern[size++] = '0';
-            is_id = true;
-        } else if (!is_id) {
-            pattern[size++] = byte;
+            before_segment = hash;
+        } else if (byte >= '0') {
+            hash = mix_value(before_segment, '0');
+            while (i + 1 < size && path.data[i + 1] != '/') {
+                i++;
+            }
         }
     }
-    return hm_hash(service ^ method, (struct hm_bytes){pattern, size});
+    return hash ^ hash >> 32; /* the low bits select the slot */
 }
 
 void hm_page_times_add(struct hm_page_times *times, uint64_t page, hm_ms response_ms, hm_ms now)
