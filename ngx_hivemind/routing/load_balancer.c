@@ -202,6 +202,20 @@ static bool is_less_busy(const struct choice *choice, const struct hm_table_endp
     return halves_second * first->weight < halves_first * second->weight;
 }
 
+/* Returns true if its address alone shows that the candidate after `at` is an alternative to the
+ * chosen endpoint. A site or a tag would require the whole endpoint. */
+static bool has_usable_neighbor(const struct choice *choice, const struct candidates *candidates,
+                                uint32_t at)
+{
+    uint32_t number = number_of(candidates, (at + 1) % candidates->count);
+    if (choice->site || choice->target->tag || number >= choice->service.endpoint_count) {
+        return false;
+    }
+    const struct hm_addr addr = hm_route_address(&choice->service, number);
+    return !hm_addr_equal(&addr, &choice->endpoint.addr) && !is_tried(choice, &addr) &&
+           !is_dead(choice, &addr);
+}
+
 static bool choose_by_draws(struct choice *choice, const struct candidates *candidates)
 {
     uint32_t count = candidates->count;
@@ -225,6 +239,10 @@ static bool choose_by_draws(struct choice *choice, const struct candidates *cand
         choice->endpoint = picked;
         first = at;
         busy = *busy_at(choice->balance, &picked.addr);
+        if (busy == 0 && count > 1 && has_usable_neighbor(choice, candidates, at)) {
+            choice->has_alternative = true;
+            return true; /* no second pick can beat an idle endpoint */
+        }
     }
     return first < count;
 }
