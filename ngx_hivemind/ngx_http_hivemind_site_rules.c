@@ -389,7 +389,7 @@ static bool may_follow_route(ngx_http_request_t *r, const struct ngx_hivemind_pe
 
 bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct ngx_hivemind_peer *peer)
 {
-    if (!hm_table_details(&ngx_hivemind_table).has_rules) {
+    if (!hm_table_has_rules(&ngx_hivemind_table)) {
         return true;
     }
     if (peer->has_path_route) {
@@ -518,7 +518,7 @@ static ngx_int_t redirect_to_site(ngx_http_request_t *r, struct hm_bytes target)
 
 static ngx_int_t apply_rules(ngx_http_request_t *r)
 {
-    if (!hm_table_details(&ngx_hivemind_table).has_rules) {
+    if (!hm_table_has_rules(&ngx_hivemind_table)) {
         return NGX_DECLINED;
     }
     const struct hm_site *site = ngx_hivemind_find_site(r->headers_in.server);

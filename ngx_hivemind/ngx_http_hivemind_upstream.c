@@ -243,7 +243,7 @@ static ngx_int_t apply_service_settings(struct request *request, bool *is_sticky
     struct ngx_hivemind_peer *peer = &request->peer;
     ngx_http_request_t *r = request->r;
     struct hm_bytes sticky = request->conf->sticky;
-    request->has_rules |= hm_table_details(&ngx_hivemind_table).has_rules;
+    request->has_rules |= hm_table_has_rules(&ngx_hivemind_table);
     if (!request->has_rules && sticky.size == 0) {
         return NGX_OK;
     }
@@ -559,7 +559,7 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
     peer->kind = kind_of_connection(request);
 
     bool may_exist = read_target(r, upstream, &peer->target, &peer->value);
-    if (may_exist && upstream->common.by_vhost && hm_table_details(&ngx_hivemind_table).has_rules) {
+    if (may_exist && upstream->common.by_vhost && hm_table_has_rules(&ngx_hivemind_table)) {
         follow_path_route(request);
     }
 

@@ -162,6 +162,12 @@ bool hm_table_next(const struct hm_table_reader *reading, uint64_t *cursor, stru
     return false;
 }
 
+bool hm_table_has_rules(const struct hm_table *table)
+{
+    return table->map &&
+           __atomic_load_n(&header_of(table)->routes_with_rules, __ATOMIC_ACQUIRE) != 0;
+}
+
 struct hm_table_details hm_table_details(const struct hm_table *table)
 {
     struct hm_table_details details = {0};
@@ -171,7 +177,7 @@ struct hm_table_details hm_table_details(const struct hm_table *table)
         details.bytes = __atomic_load_n(&header->size, __ATOMIC_RELAXED);
         details.is_complete = __atomic_load_n(&header->is_complete, __ATOMIC_RELAXED);
         details.current = __atomic_load_n(&header->current, __ATOMIC_ACQUIRE);
-        details.has_rules = __atomic_load_n(&header->routes_with_rules, __ATOMIC_ACQUIRE) != 0;
+        details.has_rules = hm_table_has_rules(table);
     }
     return details;
 }

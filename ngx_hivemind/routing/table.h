@@ -66,3 +66,5 @@ struct hm_table_details {
 
 /* All zero when there is no table. */
 struct hm_table_details hm_table_details(const struct hm_table *table);
+/* Returns only the field `has_rules`, which every request needs several times. */
+bool hm_table_has_rules(const struct hm_table *table);
