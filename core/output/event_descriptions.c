@@ -251,6 +251,8 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
         hm_buf_printf(out, " belongs to service %.*s", HM_TEXT(change->value));
     } else if (hm_name_is(&change->scope, HM_SCOPE_LOST_SERVICES)) {
         put_lost_service(out, change->value);
+    } else if (hm_name_is(&change->scope, HM_SCOPE_DEPLOYED_SERVICES)) {
+        hm_buf_append_text(out, " serves a declared site");
     } else if (hm_name_is(&change->scope, HM_SCOPE_RESERVED)) {
         put_reserved(out, change->value);
     } else if (hm_name_is(&change->scope, HM_SCOPE_RETAINED_RULES) ||

@@ -1,5 +1,5 @@
-/* The committed outages, from feature level 10: the services whose last host has failed, and the
- * lost sites that `hivemind forget` has dismissed. outage_rules.c writes these records. */
+/* The records from which all nodes derive the same outages, from feature level 10. outage_rules.c
+ * writes these records. */
 #pragma once
 
 #include "core/state/records.h"
@@ -8,6 +8,9 @@
 #define HM_SCOPE_LOST_SERVICES "services_lost"
 /* The key is the virtual host. The record applies only to a reservation that is older. */
 #define HM_SCOPE_DISMISSED_SITES "vhosts_dismissed"
+/* The services of declared sites that have had an instance. Such a service is down whenever it has
+ * no instance. The key is the service in lower case, and the value is empty. */
+#define HM_SCOPE_DEPLOYED_SERVICES "services_deployed"
 
 #define HM_LOST_SERVICES_MAX 32768u
 #define HM_LOST_SERVICE_MS   86400000u /* one day: how long a lost service is reported */

@@ -1,7 +1,10 @@
 #include "core/state/outage_rules.h"
 
+#include "core/base/hash.h"
+#include "core/base/hash_index.h"
 #include "core/base/memory.h"
 #include "core/base/search.h"
+#include "core/state/declared_sites.h"
 #include "core/state/outage_records.h"
 #include "core/state/retained_rules.h"
 #include "core/state/state_internal.h"
@@ -16,29 +19,46 @@
 struct change_batch {
     struct hm_change *items;
     size_t count;
+    struct hm_index by_key;
     struct hm_arena arena;
 };
 
 static void change_batch_fini(struct change_batch *batch)
 {
     hm_free(batch->items);
+    hm_index_fini(&batch->by_key);
     hm_arena_fini(&batch->arena);
+}
+
+/* Only the first change of a record counts: a service can have several ports and sites. */
+static void add_change(struct change_batch *batch, struct hm_change change)
+{
+    uint64_t hash = hm_hash(0, change.key);
+    uint32_t earlier = HM_INDEX_FIND(&batch->by_key, hash, slot,
+                                     hm_name_equal(&batch->items[slot].scope, &change.scope) &&
+                                         hm_bytes_equal(batch->items[slot].key, change.key));
+    if (earlier == HM_INDEX_END) {
+        change.key = hm_arena_copy(&batch->arena, change.key);
+        hm_index_add(&batch->by_key, hash, (uint32_t)batch->count);
+        HM_APPEND(batch->items, batch->count) = change;
+    }
 }
 
 static void put_record(struct change_batch *batch, const char *scope, struct hm_bytes key,
                        struct hm_bytes value)
 {
-    HM_APPEND(batch->items, batch->count) =
-        (struct hm_change){.scope = hm_name_of(scope),
-                           .key = hm_arena_copy(&batch->arena, key),
-                           .value = hm_arena_copy(&batch->arena, value),
-                           .present = true};
+    add_change(batch, (struct hm_change){.scope = hm_name_of(scope),
+                                         .key = key,
+                                         .value = hm_arena_copy(&batch->arena, value),
+                                         .present = true});
 }
 
+/* Does nothing if `record` is NULL. */
 static void delete_record(struct change_batch *batch, const struct hm_record *record)
 {
-    HM_APPEND(batch->items, batch->count) = (struct hm_change){
-        .scope = record->scope, .key = hm_arena_copy(&batch->arena, record->key)};
+    if (record) {
+        add_change(batch, (struct hm_change){.scope = record->scope, .key = record->key});
+    }
 }
 
 static void put_lost_service(struct change_batch *batch, struct hm_bytes key,
@@ -59,6 +79,46 @@ static void emit_batch(struct hm_state *state, struct change_batch *batch, struc
     out->index = index;
 }
 
+/* ---- declared sites ---- */
+
+static const struct hm_record *find_service(const struct hm_state *state, const char *scope,
+                                            const struct hm_name *service)
+{
+    const struct hm_name key = hm_name_lower(service);
+    return hm_records_of(&state->view.records, scope, hm_name_bytes(&key));
+}
+
+static void update_deployed(const struct hm_state *state, const struct hm_name *service,
+                            struct change_batch *batch)
+{
+    const struct hm_records *records = &state->view.records;
+    const struct hm_record *deployed = find_service(state, HM_SCOPE_DEPLOYED_SERVICES, service);
+    struct hm_range sites = hm_site_uses_of(records, service, HM_SITE_USE_SITE);
+    if (sites.first == sites.end) {
+        delete_record(batch, deployed);
+        return;
+    }
+    bool has_had_instance =
+        hm_shares_count_providers(state, service) > 0 || hm_lost_service_find(records, service);
+    if (has_had_instance && !deployed) {
+        const struct hm_name key = hm_name_lower(service);
+        put_record(batch, HM_SCOPE_DEPLOYED_SERVICES, hm_name_bytes(&key), hm_bytes_of_text(""));
+    }
+}
+
+void hm_outage_rules_apply_sites(struct hm_state *state, const struct hm_change *changes,
+                                 size_t count, struct hm_outcome *out)
+{
+    HM_LOCAL(change_batch, batch);
+    HM_EACH(changes, count, change) {
+        if (hm_name_is(&change->scope, HM_SCOPE_SITE_USES)) {
+            const struct hm_name service = hm_site_use_service(change->key);
+            update_deployed(state, &service, &batch);
+        }
+    }
+    emit_batch(state, &batch, out);
+}
+
 /* ---- hosts ---- */
 
 static bool is_enabled(const struct hm_state *state)
@@ -66,9 +126,9 @@ static bool is_enabled(const struct hm_state *state)
     return hm_state_feature(state) >= HM_FEATURE_1_3;
 }
 
-static size_t count_lost_services(const struct hm_state *state)
+static size_t count_records(const struct hm_state *state, const char *scope)
 {
-    struct hm_range all = hm_records_range(&state->view.records, HM_SCOPE_LOST_SERVICES);
+    struct hm_range all = hm_records_range(&state->view.records, scope);
     return all.end - all.first;
 }
 
@@ -84,12 +144,6 @@ static struct hm_host_config read_config(const struct hm_state *state, const str
     return config;
 }
 
-/* A host can have the same service on several ports. */
-static bool has_key(const struct change_batch *batch, struct hm_bytes key)
-{
-    return HM_FIND(batch->items, batch->count, change, hm_bytes_equal(change->key, key)) != NULL;
-}
-
 void hm_outage_rules_fail_host(struct hm_state *state, const struct hm_id *host,
                                const struct hm_name *name, struct hm_outcome *out)
 {
@@ -101,11 +155,11 @@ void hm_outage_rules_fail_host(struct hm_state *state, const struct hm_id *host,
     /* A recovery has the log time of the backup, which can be more than a day old. */
     bool is_recovery = state->survivor_feature != 0;
     uint64_t until_ms = is_recovery ? 0 : state->time_ms + HM_LOST_SERVICE_MS;
-    size_t known_count = count_lost_services(state);
+    size_t known_count = count_records(state, HM_SCOPE_LOST_SERVICES);
     HM_EACH(config.services, config.services_count, service) {
         const struct hm_name key = hm_name_lower(&service->name);
         if (known_count + batch.count < HM_LOST_SERVICES_MAX &&
-            hm_shares_count_providers(state, &key) == 1 && !has_key(&batch, hm_name_bytes(&key))) {
+            hm_shares_count_providers(state, &key) == 1) {
             put_lost_service(&batch, hm_name_bytes(&key),
                              &(struct hm_lost_service){service->name, *name, until_ms});
         }
@@ -113,19 +167,24 @@ void hm_outage_rules_fail_host(struct hm_state *state, const struct hm_id *host,
     emit_batch(state, &batch, out);
 }
 
+/* In a cluster without these records, a config need not be decoded. */
+static bool may_config_change_records(const struct hm_state *state)
+{
+    static const char *const scopes[] = {HM_SCOPE_LOST_SERVICES, HM_SCOPE_SITE_USES};
+    return HM_FIND(scopes, HM_COUNT(scopes), scope, count_records(state, *scope) > 0) != NULL;
+}
+
 void hm_outage_rules_apply_config(struct hm_state *state, const struct hm_id *host,
                                   struct hm_outcome *out)
 {
-    if (!is_enabled(state) || count_lost_services(state) == 0) {
+    if (!is_enabled(state) || !may_config_change_records(state)) {
         return;
     }
     HM_LOCAL(change_batch, batch);
     struct hm_host_config config = read_config(state, host, &batch.arena);
     HM_EACH(config.services, config.services_count, service) {
-        const struct hm_record *record = hm_lost_service_find(&state->view.records, &service->name);
-        if (record && !has_key(&batch, record->key)) {
-            delete_record(&batch, record);
-        }
+        update_deployed(state, &service->name, &batch);
+        delete_record(&batch, find_service(state, HM_SCOPE_LOST_SERVICES, &service->name));
     }
     emit_batch(state, &batch, out);
 }
@@ -200,6 +259,21 @@ static void dismiss_sites(const struct hm_state *state, const struct hm_name *na
     }
 }
 
+static void dismiss_services(const struct hm_state *state, const char *scope,
+                             const struct hm_name *name, struct change_batch *batch)
+{
+    const struct hm_records *records = &state->view.records;
+    struct hm_range all = hm_records_range(records, scope);
+    for (size_t i = all.first; i < all.end; i++) {
+        struct hm_lost_service lost;
+        if (hm_lost_service_read(records->items[i]->value, &lost) &&
+            (hm_name_equal_nocase(&lost.name, name) || hm_name_equal_nocase(&lost.host, name))) {
+            delete_record(batch, find_service(state, HM_SCOPE_DEPLOYED_SERVICES, &lost.name));
+            delete_record(batch, records->items[i]);
+        }
+    }
+}
+
 void hm_outage_rules_forget(struct hm_state *state, const struct hm_name *name,
                             struct hm_outcome *out)
 {
@@ -212,13 +286,9 @@ void hm_outage_rules_forget(struct hm_state *state, const struct hm_name *name,
     if (batch.count > 0) {
         delete_unused_dismissals(records, &batch); /* bounds the number of dismissals */
     }
-    struct hm_range all = hm_records_range(records, HM_SCOPE_LOST_SERVICES);
-    for (size_t i = all.first; i < all.end; i++) {
-        struct hm_lost_service lost;
-        if (hm_lost_service_read(records->items[i]->value, &lost) &&
-            (hm_name_equal_nocase(&lost.name, name) || hm_name_equal_nocase(&lost.host, name))) {
-            delete_record(&batch, records->items[i]);
-        }
+    dismiss_services(state, HM_SCOPE_LOST_SERVICES, name, &batch);
+    if (hm_shares_count_providers(state, name) == 0) {
+        delete_record(&batch, find_service(state, HM_SCOPE_DEPLOYED_SERVICES, name));
     }
     emit_batch(state, &batch, out);
 }

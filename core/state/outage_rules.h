@@ -11,10 +11,13 @@
 /* Records the services that only this failed host has. Call this before its config is removed. */
 void hm_outage_rules_fail_host(struct hm_state *state, const struct hm_id *host,
                                const struct hm_name *name, struct hm_outcome *out);
-/* Deletes the records of the services in the host's committed config. */
+/* Ends the outages of the host's committed config, and marks its services as deployed. */
 void hm_outage_rules_apply_config(struct hm_state *state, const struct hm_id *host,
                                   struct hm_outcome *out);
-/* Dismisses the lost services and sites of the service or host `name`. */
+/* Follows the committed changes of a site command, which must not point into the state. */
+void hm_outage_rules_apply_sites(struct hm_state *state, const struct hm_change *changes,
+                                 size_t count, struct hm_outcome *out);
+/* Dismisses the outages of the service or host `name`. */
 void hm_outage_rules_forget(struct hm_state *state, const struct hm_name *name,
                             struct hm_outcome *out);
 /* Deletes the lost services that expire at or before the log time `until_ms`, and the dismissals

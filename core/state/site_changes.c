@@ -1,6 +1,7 @@
 #include "core/state/site_changes.h"
 
 #include "core/state/allowlist_order.h"
+#include "core/state/outage_rules.h"
 #include "core/state/retained_rules.h"
 #include "core/state/state_internal.h"
 
@@ -287,6 +288,7 @@ void hm_decide_sites(struct hm_state *state, const struct hm_request_sites *requ
         return;
     }
     emit_events(state, &changes, out);
+    hm_outage_rules_apply_sites(state, changes.items, changes.count, out);
     if (batch.adds_exclusive) {
         end_exclusive_reservations(state, &batch, out);
     }

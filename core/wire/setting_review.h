@@ -27,9 +27,6 @@
  * public route skips. */
 #define HM_DECLARED_ROUTE_UNAVAILABLE "(unavailable)"
 #define HM_DECLARED_ROUTE_INTERNAL    "(internal)"
-/* The reply ends with the line "SITE SERVICE (absent)" for each service that has a declared site,
- * but no instance. */
-#define HM_DECLARED_SERVICE_ABSENT "(absent)"
 
 /* Release 1.2 refuses the following requests. */
 

@@ -73,8 +73,9 @@ static int examine_name(struct hm_client *client, struct dismissal *dismissal)
         return code;
     }
     HM_EACH(reply.instances_reply.outages, reply.instances_reply.outages_count, outage) {
-        bool is_lost =
-            outage->cause == HM_CAUSE_HOST_FAILED && outage->alerts && outage->vhost.size == 0;
+        bool has_no_instance =
+            outage->cause == HM_CAUSE_HOST_FAILED || outage->cause == HM_CAUSE_NO_INSTANCE;
+        bool is_lost = has_no_instance && outage->alerts && outage->vhost.size == 0;
         if (is_lost && hm_name_equal_nocase(&outage->service, &dismissal->name)) {
             dismissal->is_lost_service = true;
         }
@@ -266,7 +267,8 @@ const struct hm_command hm_command_forget = {
     .doc =
         "Stop reporting the failed machine NAME, its services and its sites as down, on all nodes. "
         "Otherwise, they are reported for a day. NAME can also be a "
-        "service that lost its last host. The command also ends the IP allowlists and routes that "
+        "service that is down and has no instance. "
+        "The command also ends the IP allowlists and routes that "
         "the cluster has retained for the machine, or for all failed instances of the service.\v"
         "On a control node, the command also removes the machine's nginx from the traffic "
         "figures. The machine can rejoin; to prevent that, use `hivemind revoke`.",

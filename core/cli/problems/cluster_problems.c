@@ -338,6 +338,23 @@ static void check_lost_services(struct report *report, json_t *seen)
     }
 }
 
+static void check_absent_service(struct report *report, json_t *seen, const struct hm_name *service)
+{
+    if (!mark_missing_service(report, seen, service)) {
+        return;
+    }
+    hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, service->text, "service %s is down",
+                        service->text);
+    set_cause(report, HM_CAUSE_NO_INSTANCE);
+    track_service(report, service->text);
+    hm_problem_set_detail(&report->list,
+                          "no instance is left, so its declared sites return status 502. Register "
+                          "the service again. If it was retired, delete its sites, or run "
+                          "`hivemind forget %s`",
+                          service->text);
+    hm_problem_set_command(&report->list, NULL, "hivemind events --service %s", service->text);
+}
+
 static void report_drained_route(struct report *report, const struct hm_route_summary *route)
 {
     hm_problem_list_add(&report->list, HM_PROBLEM_ROUTE_DRAINED, route->service.text,
@@ -424,6 +441,9 @@ static void check_services(struct report *report)
         return;
     }
     json_auto_t *missing = json_object();
+    HM_EACH(all->absent_services, all->absent_service_count, service) {
+        check_absent_service(report, missing, service);
+    }
     check_lost_services(report, missing);
     HM_EACH(all->routes, all->route_count, route) {
         check_route(report, missing, route);

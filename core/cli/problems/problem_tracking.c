@@ -1,7 +1,5 @@
 #include "core/cli/problems/problem_tracking.h"
 
-#include "core/service/availability_text.h"
-
 #include <hivemind/json.h>
 
 #include <string.h>
@@ -22,20 +20,6 @@ static bool is_unavailable(const struct hm_cluster_survey *survey, const char *s
     struct hm_name name;
     return hm_name_set(&name, service, strlen(service)) &&
            hm_service_survey_has_outage(&survey->services, &name);
-}
-
-/* Returns true if the problem is gone only because a declared site has lost its last instance. The
- * failure of a host is excluded, because its dismissal or expiry must end the alert. */
-static bool is_declared_site_empty(const json_t *problem, const struct hm_cluster_survey *survey)
-{
-    if (strcmp(hm_json_text_at(problem, "cause"), hm_cause_name(HM_CAUSE_HOST_FAILED)) == 0) {
-        return false;
-    }
-    const char *parent = hm_problem_tracking_text(problem, "parent");
-    const char *owner = *parent ? parent : hm_problem_tracking_text(problem, "service");
-    struct hm_name name;
-    return hm_name_set(&name, owner, strlen(owner)) &&
-           hm_service_survey_is_absent_owner(&survey->services, &name);
 }
 
 /* Returns true if a role is still missing, but the events of its last node are no longer retained.
@@ -79,7 +63,7 @@ bool hm_problem_has_ended(const json_t *problem, const struct hm_cluster_survey 
         return true;
     }
     if (!has_cluster_state(survey) || is_module_unknown(survey, source, listed) ||
-        is_role_unaccounted(problem, survey) || is_declared_site_empty(problem, survey)) {
+        is_role_unaccounted(problem, survey)) {
         return false;
     }
     return !is_unavailable(survey, hm_problem_tracking_text(problem, "service")) &&

@@ -127,9 +127,7 @@ void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, str
         if (!hm_text_name(&line, &instance.service) || !hm_text_name(&line, &instance.host)) {
             continue;
         }
-        if (hm_name_is(&instance.host, HM_DECLARED_SERVICE_ABSENT)) {
-            (void)add_name(&survey->absent_owners, &instance.service);
-        } else if (hm_text_copy(hm_text_word(&line), tag, sizeof tag)) {
+        if (hm_text_copy(hm_text_word(&line), tag, sizeof tag)) {
             add_route(survey, &instance, site, tag);
         }
     }
@@ -151,6 +149,8 @@ void hm_service_survey_add_outages(struct hm_service_survey *survey,
         (void)add_name(&survey->unavailable_names, &outage->service);
         if (outage->cause == HM_CAUSE_HOST_FAILED) {
             HM_APPEND(survey->lost_services, survey->lost_service_count) = outage->service;
+        } else if (outage->cause == HM_CAUSE_NO_INSTANCE) {
+            HM_APPEND(survey->absent_services, survey->absent_service_count) = outage->service;
         }
     }
 }
@@ -170,12 +170,6 @@ bool hm_service_survey_has_outage(const struct hm_service_survey *survey,
     return has_name(survey->unavailable_names, service);
 }
 
-bool hm_service_survey_is_absent_owner(const struct hm_service_survey *survey,
-                                       const struct hm_name *service)
-{
-    return has_name(survey->absent_owners, service);
-}
-
 bool hm_service_survey_has_host(const struct hm_service_survey *survey, const struct hm_name *host)
 {
     return has_name(survey->host_names, host);
@@ -191,8 +185,8 @@ void hm_service_survey_fini(struct hm_service_survey *survey)
     hm_free(survey->routes);
     hm_free(survey->site_outages);
     hm_free(survey->lost_services);
+    hm_free(survey->absent_services);
     json_decref(survey->unavailable_names);
-    json_decref(survey->absent_owners);
     json_decref(survey->service_names);
     json_decref(survey->host_names);
     json_decref(survey->route_targets);

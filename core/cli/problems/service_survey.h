@@ -43,12 +43,13 @@ struct hm_service_survey {
     size_t site_outage_count;
     struct hm_name *lost_services; /* unavailable with the cause HM_CAUSE_HOST_FAILED */
     size_t lost_service_count;
+    struct hm_name *absent_services; /* unavailable with the cause HM_CAUSE_NO_INSTANCE */
+    size_t absent_service_count;
     /* Objects with lower-case names as keys, or NULL before the first page. */
     json_t *service_names; /* the values are indexes in `services` */
     json_t *host_names;
     json_t *route_targets;
     json_t *unavailable_names; /* the services in the list of outages */
-    json_t *absent_owners;     /* the services with a declared site, but without an instance */
     struct hm_arena arena;
 };
 
@@ -66,9 +67,6 @@ enum hm_cause hm_service_survey_cause(const struct hm_service_survey *survey,
 /* Returns true if the list of outages has the service, with any cause. */
 bool hm_service_survey_has_outage(const struct hm_service_survey *survey,
                                   const struct hm_name *service);
-/* Returns true if the service has a declared site, but no instance. */
-bool hm_service_survey_is_absent_owner(const struct hm_service_survey *survey,
-                                       const struct hm_name *service);
 /* Returns true if the host has an instance. */
 bool hm_service_survey_has_host(const struct hm_service_survey *survey, const struct hm_name *host);
 /* Frees the survey, and leaves it empty. */

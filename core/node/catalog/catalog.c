@@ -800,6 +800,24 @@ bool hm_catalog_next_lost_service(const struct hm_catalog *catalog, uint64_t uni
     return false;
 }
 
+bool hm_catalog_next_absent_service(const struct hm_catalog *catalog, size_t *cursor,
+                                    struct hm_name *out)
+{
+    const struct hm_records *records = &catalog->view->records;
+    const struct hm_range deployed = hm_records_range(records, HM_SCOPE_DEPLOYED_SERVICES);
+    while (deployed.first + *cursor < deployed.end) {
+        struct hm_bytes key = records->items[deployed.first + (*cursor)++]->key;
+        struct hm_name name;
+        if (hm_text_name(&key, &name) && hm_name_is_service(&name) &&
+            !hm_service_index_find(hm_catalog_offers(catalog), &name) &&
+            !hm_lost_service_find(records, &name)) {
+            *out = name;
+            return true;
+        }
+    }
+    return false;
+}
+
 void hm_catalog_instances(const struct hm_catalog *catalog, const struct hm_name *service,
                           hm_catalog_visit_instance *each, void *context)
 {

@@ -129,6 +129,10 @@ struct hm_lost_site_list hm_catalog_lost_sites(const struct hm_catalog *catalog,
  * with `*cursor` 0. Returns false at the end. */
 bool hm_catalog_next_lost_service(const struct hm_catalog *catalog, uint64_t unix_ms,
                                   size_t *cursor, struct hm_name *out);
+/* Iterates in the same way over the absent services: the deployed services of declared sites that
+ * have no instance, and are not lost. */
+bool hm_catalog_next_absent_service(const struct hm_catalog *catalog, size_t *cursor,
+                                    struct hm_name *out);
 /* Dismiss the lost services, or the lost sites, of a host or service in this node's memory. */
 void hm_catalog_forget_lost_sites(struct hm_catalog *catalog, const struct hm_name *host);
 void hm_catalog_forget_lost(struct hm_catalog *catalog, const struct hm_name *host);

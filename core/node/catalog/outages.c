@@ -59,6 +59,11 @@ void hm_outages_collect(const struct hm_catalog *catalog, uint64_t unix_ms, stru
         HM_APPEND(out->items, out->count) =
             (struct hm_outage){.service = lost, .cause = HM_CAUSE_HOST_FAILED, .alerts = true};
     }
+    struct hm_name absent;
+    for (size_t cursor = 0; hm_catalog_next_absent_service(catalog, &cursor, &absent);) {
+        HM_APPEND(out->items, out->count) =
+            (struct hm_outage){.service = absent, .cause = HM_CAUSE_NO_INSTANCE, .alerts = true};
+    }
 }
 
 void hm_outages_fini(struct hm_outages *outages)

@@ -25,4 +25,9 @@ void hm_service_counts_tally(const struct hm_catalog *catalog, uint64_t unix_ms,
         out->services++;
         out->services_down++;
     }
+    struct hm_name absent;
+    for (size_t cursor = 0; hm_catalog_next_absent_service(catalog, &cursor, &absent);) {
+        out->services++;
+        out->services_down++;
+    }
 }

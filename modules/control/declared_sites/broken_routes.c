@@ -71,28 +71,9 @@ static void check_target(const struct hm_module_ctx *ctx, const struct hm_name *
     }
 }
 
-static void check_owner(const struct hm_module_ctx *ctx, const struct hm_name *service,
-                        struct hm_buf *out)
+void hm_list_broken_declared_routes(const struct hm_module_ctx *ctx, struct hm_buf *out)
 {
-    if (hm_service_index_find(hm_catalog_offers(ctx->node->catalog), service)) {
-        return;
-    }
-    const struct hm_records *records = hm_module_records(ctx);
-    struct hm_range sites = hm_site_uses_of(records, service, HM_SITE_USE_SITE);
-    if (sites.first < sites.end) {
-        struct hm_bytes site = hm_site_use_name(records->items[sites.first]->key);
-        hm_buf_printf(out, "%.*s %s " HM_DECLARED_SERVICE_ABSENT "\n", HM_TEXT(site),
-                      service->text);
-    }
-}
-
-typedef void service_check(const struct hm_module_ctx *ctx, const struct hm_name *service,
-                           struct hm_buf *out);
-
-/* Checks each service that a declaration names, until `out` has `end` bytes. */
-static void check_services(const struct hm_module_ctx *ctx, service_check *check, size_t end,
-                           struct hm_buf *out)
-{
+    size_t end = out->size + LINES_BYTES_MAX;
     const struct hm_records *records = hm_module_records(ctx);
     struct hm_range uses = hm_records_range(records, HM_SCOPE_SITE_USES);
     struct hm_name checked = {0};
@@ -100,14 +81,7 @@ static void check_services(const struct hm_module_ctx *ctx, service_check *check
         const struct hm_name service = hm_site_use_service(records->items[i]->key);
         if (!hm_name_equal(&service, &checked)) {
             checked = service;
-            check(ctx, &service, out);
+            check_target(ctx, &service, out);
         }
     }
-}
-
-void hm_list_broken_declared_routes(const struct hm_module_ctx *ctx, struct hm_buf *out)
-{
-    size_t end = out->size + LINES_BYTES_MAX;
-    check_services(ctx, check_target, end, out);
-    check_services(ctx, check_owner, end, out);
 }

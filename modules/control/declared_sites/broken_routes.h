@@ -4,5 +4,5 @@
 #include <hivemind/module.h>
 
 /* Appends their lines to a reply to HM_RETAINED_ROUTES_REQUEST (core/wire/setting_review.h). A site
- * whose own service has no instance is not deployed, so only that service is listed. */
+ * whose own service has no instance is omitted. */
 void hm_list_broken_declared_routes(const struct hm_module_ctx *ctx, struct hm_buf *out);

@@ -22,6 +22,7 @@ class Committed:
     demoted: set = dataclasses.field(default_factory=set)  # the retained routes that only deny
     former: set = dataclasses.field(default_factory=set)  # rules that are not new if their host announces them again
     lost: dict = dataclasses.field(default_factory=dict)  # service or site: its failed last host, until it is forgotten
+    deployed: set = dataclasses.field(default_factory=set)  # the services of declared sites that have had an instance
     last_hosts: dict = dataclasses.field(default_factory=dict)  # site: the host that last made it reserved
 
     def all_instances(self):
@@ -41,6 +42,9 @@ class Committed:
 
     def is_exclusive(self, service):
         return any(service in declaration.exclusive for declaration in self.declared.values())
+
+    def absent_services(self):
+        return self.deployed - {instance.service for instance in self.all_instances()}
 
     # ---- events ----
 
@@ -85,6 +89,7 @@ class Committed:
     def forget(self, name):
         """`name` is a host or a service."""
         self.end_rules(lambda rule: name in (rule.host, rule.service))
+        self.deployed -= {service for service in self.absent_services() if name in (service, self.lost.get(service))}
         self.lost = {lost: host for lost, host in self.lost.items() if name not in (lost, host, self.owners.get(lost))}
 
     def take_over(self, site, service):
@@ -118,6 +123,8 @@ class Committed:
         self.former = {rule for rule in self.former if rule.site != site}
 
     def settle(self):
+        self.deployed |= {instance.service for instance in self.all_instances()} | self.lost.keys()
+        self.deployed &= {declaration.service for declaration in self.declared.values()}
         for site in self.undeclared(self.owners):
             if allowlists := {instance.allowlist for instance in self.announcers(site)} - {PUBLIC}:
                 self.stored[site] = allowlists

@@ -270,7 +270,7 @@ def open_problem_alerts(events):
 
 
 def check_problem_alerts(run):
-    """An alert stays open while its problem is a warning, while its service is unavailable, and without a quorum."""
+    """An alert stays open while its problem is a warning, while its service or the service of its site is down, and without a quorum."""
     state = run.state
     run.alerted_problems &= reports.critical_problems(state)
     if exemptions.may_delay_problem_alerts(run):
@@ -282,9 +282,7 @@ def check_problem_alerts(run):
             continue
         permitted = {(kind, subject) for kind, subject, _ in reports.problems(state)}
         permitted |= {problem for problem, service in alerts.items() if service in reports.down_services(state)}
-        absent_owners = {site.service for site in state.committed.declared.values() if not state.instances(site.service)}
-        permitted |= {(kind, subject) for (kind, subject), service in alerts.items()
-                      if (subject if kind == "route_broken" else service) in absent_owners}
+        permitted |= {("route_broken", service) for service in reports.down_services(state)}
         compare_open_alerts(run, f"{node}: problem_started without problem_ended", set(alerts), reports.critical_problems(state), permitted)
         run.alerted_problems = reports.critical_problems(state)
 

@@ -65,7 +65,7 @@ def is_served(state, instance):
 
 
 def down_services(state):
-    return {service for service in SERVICES if cause_of(state, service) not in ("none", "no_instance")}
+    return {service for service in SERVICES if cause_of(state, service) not in ("none", "no_instance")} | state.committed.absent_services()
 
 
 def unavailable_sites(state):
@@ -99,14 +99,15 @@ def problems(state):
               if state.instances(site.service) and has_route_without_public_instance(state, site)}
     for service in SERVICES:
         cause = cause_of(state, service)
-        if cause not in ("none", "no_instance", "drained"):
+        is_down = service in down_services(state) and cause != "drained"
+        if is_down:
             found.add(("service_down", service, "critical"))
         if working_instances(state, service) and set(map(state.condition, state.instances(service))) & {"failing", "closed"}:
             found.add(("service_degraded", service, "warning"))
         if cause != "split_excludes" and (Pool(state, service).empty_shares() or excluded_sites(state, service)):
             found.add(("split_degraded", service, "warning"))
         sources = route_sources(state, service)
-        if sources and cause in ("no_instance", "drained"):
+        if sources and cause != "none" and not is_down:
             found.add(("route_broken", sources[0], "warning" if cause == "drained" else "critical"))
     return found
 

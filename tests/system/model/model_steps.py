@@ -248,7 +248,8 @@ def apply_control_step(state, step):
         apply_announcement(state, step)
     elif step.verb == "forget":
         name, = step.words
-        require(state.hosts.get(name) == "down" or any(name == rule.service and rule.value for rule in committed.retained), "nothing has failed")
+        has_retained_rules = any(name == rule.service and rule.value for rule in committed.retained)
+        require(state.hosts.get(name) == "down" or has_retained_rules or name in committed.absent_services(), "nothing has failed")
         committed.forget(name)
     elif step.verb == "backup":
         state.save_backup()

@@ -7,6 +7,7 @@ import re
 import shlex
 import shutil
 import signal
+import socket
 import subprocess
 import textwrap
 import threading
@@ -16,6 +17,7 @@ import pytest
 from api_node import Observer
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from paths import ROOT
+from secure import run_ok
 from web_servers import Webhook
 
 GUIDE = (ROOT / "docs/how-to/alerts.md").read_text()
@@ -232,6 +234,38 @@ def test_a_broken_route_sends_one_alert():
         with watch_problems(host) as expect:
             assert host.cli("announce", "api", free_ports(1)[0]).returncode == 0
             expect("-route_broken:api")
+
+
+def test_a_crash_alerts_but_a_deployment_without_downtime_does_not():
+    """`service_down` and `site_unavailable` have no delay, so these kinds also show an outage that is too short for a problem."""
+    with Cluster() as cluster, socket.create_server(("", 0)) as blue, socket.create_server(("", 0), backlog=4096) as green:
+        observer = Observer(cluster)
+        control, first, second = observer.node, observer.add("h1", "host"), observer.add("h2", "host")
+        old_port, new_port = blue.getsockname()[1], green.getsockname()[1]
+        file = cluster.dir / "sites.yaml"
+        file.write_text("sites: [{name: shop.test, service: shop, allow: any}, {name: later.test, service: later, allow: any}]\n")
+        run_ok(control, "site apply", file)
+        run_ok(first, "announce", "shop", old_port, "--tag", "v1")
+        checked = "--tag", "v2", "--check", "tcp"
+        deployment = ((control, "split", "shop", "v1=100"), (first, "announce", "shop", new_port, *checked),
+                      (control, "split", "shop", "v1=0", "v2=100"), (first, "drain", "shop", old_port), (first, "withdraw", "shop", old_port),
+                      (second, "announce", "shop", new_port, *checked), (first, "withdraw", "shop"))
+        kinds = "user_event,service_down,service_up,site_unavailable,problem_started,problem_ended"
+        with run_events(control, "events", "--follow", "--from", "1", "--kind", kinds, "--exec", "cat") as read_output:
+            for count, step in enumerate(deployment, 1):
+                run_ok(*step)
+                until("all checks have passed", lambda: all(one["condition"] != "waiting" for one in control.json("services")))
+                emit(control, "step")
+                until("the command has seen the step", lambda: len(list_delivered(read_output())) >= count)
+                assert not [problem for problem in observer.problems() if problem["severity"] == "critical"], step
+            assert list_delivered(read_output()) == ["step"] * len(deployment)
+
+            run_ok(second, "announce", "shop", new_port, "--tag", "v2", "--ttl", "1s")
+            until("the expiry alerts", lambda: "problem_started" in read_output(), 60)
+            assert list_delivered(read_output())[len(deployment):] == ["service shop is down"] * 2
+        assert [problem["cause"] for problem in observer.problems() if problem["kind"] == "service_down"] == ["no_instance"]
+        assert "no longer reported as down" in run_ok(control, "forget", "shop")
+        assert "hivemind_service_down{" not in run_ok(control, "metrics")
 
 
 @pytest.mark.full

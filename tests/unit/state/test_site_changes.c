@@ -1,4 +1,5 @@
 /* Tests the rules of the state machine for declared sites. */
+#include "core/state/outage_records.h"
 #include "core/state/retained_rules.h"
 #include "tests/unit/state/site_world.h"
 
@@ -236,4 +237,26 @@ TEST(redirects_count_toward_the_limit_of_a_request)
                      HM_SITE_REFUSAL_LIMIT);
     assert_int_equal(change_sites(&world, changes, HM_SITE_CHANGES_MAX - 1, false), 0);
     assert_int_equal(count_records(&world, HM_SCOPE_VHOSTS), HM_SITE_CHANGES_MAX);
+}
+
+static bool is_deployed(struct world *world, const char *service)
+{
+    return record_of(world, HM_SCOPE_DEPLOYED_SERVICES, service) != NULL;
+}
+
+TEST(test_a_service_is_deployed_from_its_first_instance_until_its_last_site_ends)
+{
+    HM_LOCAL(world, world);
+    begin_with_hosts(&world);
+    declare(&world, SHOP, "shop", HM_ALLOW_ANY);
+    declare(&world, PREVIEW, "shop", HM_ALLOW_ANY);
+    assert_false(is_deployed(&world, "shop"));
+    assert_true(announce(&world, FIRST, "Shop", "", ""));
+    assert_true(announce(&world, FIRST, "blog", "", ""));
+    assert_true(is_deployed(&world, "shop") && !is_deployed(&world, "blog"));
+    assert_int_equal(delete_site(&world, PREVIEW, HM_SITE_DELETE), 0);
+    declare(&world, WWW, "blog", HM_ALLOW_ANY);
+    assert_true(is_deployed(&world, "shop") && is_deployed(&world, "blog"));
+    assert_int_equal(delete_site(&world, SHOP, HM_SITE_DELETE), 0);
+    assert_false(is_deployed(&world, "shop"));
 }
