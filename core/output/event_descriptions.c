@@ -253,6 +253,9 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
         put_lost_service(out, change->value);
     } else if (hm_name_is(&change->scope, HM_SCOPE_DEPLOYED_SERVICES)) {
         hm_buf_append_text(out, " serves a declared site");
+    } else if (hm_name_is(&change->scope, HM_SCOPE_EXPIRED_SERVICES) ||
+               hm_name_is(&change->scope, HM_SCOPE_EXPIRED_SITES)) {
+        hm_buf_append_text(out, " still has no host");
     } else if (hm_name_is(&change->scope, HM_SCOPE_RESERVED)) {
         put_reserved(out, change->value);
     } else if (hm_name_is(&change->scope, HM_SCOPE_RETAINED_RULES) ||

@@ -11,6 +11,13 @@
 /* The services of declared sites that have had an instance. Such a service is down whenever it has
  * no instance. The key is the service in lower case, and the value is empty. */
 #define HM_SCOPE_DEPLOYED_SERVICES "services_deployed"
+/* Copies of the records of lost services, and of the reservations of lost sites, that have expired.
+ * These outages are no longer reported, but their problem alerts stay open. */
+#define HM_SCOPE_EXPIRED_SERVICES "services_expired"
+#define HM_SCOPE_EXPIRED_SITES    "vhosts_expired"
+
+/* The limit for each of those two scopes. The oldest records are evicted. */
+#define HM_EXPIRED_OUTAGES_MAX 1024u
 
 #define HM_LOST_SERVICES_MAX 32768u
 #define HM_LOST_SERVICE_MS   86400000u /* one day: how long a lost service is reported */

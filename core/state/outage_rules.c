@@ -10,8 +10,8 @@
 #include "core/state/state_internal.h"
 
 #define EVENT_CHANGES_MAX 256u /* capacity of the message records_changed */
-/* The lost services that one request expires. The leader repeats the request for the others. */
-#define EXPIRED_MAX 2048u
+/* Limits the changes of lost services in one request. The leader repeats the request. */
+#define EXPIRY_CHANGES_MAX 4096u
 
 /* ---- batches of changes ---- */
 
@@ -114,6 +114,9 @@ void hm_outage_rules_apply_sites(struct hm_state *state, const struct hm_change 
         if (hm_name_is(&change->scope, HM_SCOPE_SITE_USES)) {
             const struct hm_name service = hm_site_use_service(change->key);
             update_deployed(state, &service, &batch);
+        } else if (hm_name_is(&change->scope, HM_SCOPE_SITES)) {
+            delete_record(&batch,
+                          hm_records_of(&state->view.records, HM_SCOPE_EXPIRED_SITES, change->key));
         }
     }
     emit_batch(state, &batch, out);
@@ -170,7 +173,8 @@ void hm_outage_rules_fail_host(struct hm_state *state, const struct hm_id *host,
 /* In a cluster without these records, a config need not be decoded. */
 static bool may_config_change_records(const struct hm_state *state)
 {
-    static const char *const scopes[] = {HM_SCOPE_LOST_SERVICES, HM_SCOPE_SITE_USES};
+    static const char *const scopes[] = {HM_SCOPE_LOST_SERVICES, HM_SCOPE_SITE_USES,
+                                         HM_SCOPE_EXPIRED_SERVICES, HM_SCOPE_EXPIRED_SITES};
     return HM_FIND(scopes, HM_COUNT(scopes), scope, count_records(state, *scope) > 0) != NULL;
 }
 
@@ -185,11 +189,18 @@ void hm_outage_rules_apply_config(struct hm_state *state, const struct hm_id *ho
     HM_EACH(config.services, config.services_count, service) {
         update_deployed(state, &service->name, &batch);
         delete_record(&batch, find_service(state, HM_SCOPE_LOST_SERVICES, &service->name));
+        delete_record(&batch, find_service(state, HM_SCOPE_EXPIRED_SERVICES, &service->name));
+    }
+    uint32_t claim_count;
+    const struct hm_claim *claims = hm_claims_of(&state->claims, host, &claim_count);
+    HM_EACH(claims, claim_count, claim) {
+        delete_record(&batch,
+                      hm_records_of(&state->view.records, HM_SCOPE_EXPIRED_SITES, claim->key));
     }
     emit_batch(state, &batch, out);
 }
 
-/* ---- dismissal and expiry ---- */
+/* ---- dismissal ---- */
 
 static void delete_unused_dismissals(const struct hm_records *records, struct change_batch *batch)
 {
@@ -239,6 +250,20 @@ static bool has_identity(const struct host_identities *identities, const struct 
     return HM_FIND(identities->failed, identities->failed_count, id, hm_id_equal(id, host)) != NULL;
 }
 
+/* Returns true if a reservation belongs to the service `name`, or to the host. */
+static bool is_reserved_for(const struct hm_record *record, const struct hm_name *name,
+                            const struct host_identities *host)
+{
+    struct hm_vacant_vhost reserved;
+    return hm_view_read_reserved(record->value, &reserved) &&
+           (hm_name_equal_nocase(&reserved.service, name) || has_identity(host, &reserved.host));
+}
+
+static bool is_site_reported(const struct hm_records *records, struct hm_bytes vhost)
+{
+    return hm_retained_site_is_lost(records, vhost) && !hm_lost_site_is_dismissed(records, vhost);
+}
+
 static void dismiss_sites(const struct hm_state *state, const struct hm_name *name,
                           struct change_batch *batch)
 {
@@ -248,13 +273,14 @@ static void dismiss_sites(const struct hm_state *state, const struct hm_name *na
     struct hm_range all = hm_records_range(records, HM_SCOPE_RESERVED);
     for (size_t i = all.first; i < all.end; i++) {
         const struct hm_record *record = records->items[i];
-        struct hm_vacant_vhost reserved;
-        bool is_named = hm_view_read_reserved(record->value, &reserved) &&
-                        (hm_name_equal_nocase(&reserved.service, name) ||
-                         has_identity(&identities, &reserved.host));
-        if (is_named && hm_retained_site_is_lost(records, record->key) &&
-            !hm_lost_site_is_dismissed(records, record->key)) {
+        if (is_reserved_for(record, name, &identities) && is_site_reported(records, record->key)) {
             put_record(batch, HM_SCOPE_DISMISSED_SITES, record->key, hm_bytes_of_text(""));
+        }
+    }
+    struct hm_range expired = hm_records_range(records, HM_SCOPE_EXPIRED_SITES);
+    for (size_t i = expired.first; i < expired.end; i++) {
+        if (is_reserved_for(records->items[i], name, &identities)) {
+            delete_record(batch, records->items[i]);
         }
     }
 }
@@ -287,8 +313,59 @@ void hm_outage_rules_forget(struct hm_state *state, const struct hm_name *name,
         delete_unused_dismissals(records, &batch); /* bounds the number of dismissals */
     }
     dismiss_services(state, HM_SCOPE_LOST_SERVICES, name, &batch);
+    dismiss_services(state, HM_SCOPE_EXPIRED_SERVICES, name, &batch);
     if (hm_shares_count_providers(state, name) == 0) {
         delete_record(&batch, find_service(state, HM_SCOPE_DEPLOYED_SERVICES, name));
+    }
+    emit_batch(state, &batch, out);
+}
+
+/* ---- expiry ---- */
+
+static void expire_sites(const struct hm_state *state, uint64_t until_ms,
+                         struct change_batch *batch)
+{
+    const struct hm_records *records = &state->view.records;
+    struct hm_range all = hm_records_range(records, HM_SCOPE_RESERVED);
+    size_t count_max = batch->count + HM_EXPIRED_OUTAGES_MAX;
+    for (size_t i = all.first; i < all.end && batch->count < count_max; i++) {
+        const struct hm_record *record = records->items[i];
+        struct hm_vacant_vhost reserved;
+        struct hm_name successor;
+        bool is_due =
+            hm_view_read_reserved(record->value, &reserved) && reserved.until_ms <= until_ms;
+        if (is_due && is_site_reported(records, record->key) &&
+            !hm_claims_next_owner(&state->claims, record->key, &successor)) {
+            put_record(batch, HM_SCOPE_EXPIRED_SITES, record->key, record->value);
+        }
+    }
+}
+
+static int compare_ages(const void *left, const void *right)
+{
+    const struct hm_record *a = *(const struct hm_record *const *)left;
+    const struct hm_record *b = *(const struct hm_record *const *)right;
+    if (a->index == b->index) {
+        return hm_bytes_compare(a->key, b->key);
+    }
+    return a->index < b->index ? -1 : 1;
+}
+
+static void evict_oldest(struct hm_state *state, const char *scope, struct hm_outcome *out)
+{
+    struct hm_range all = hm_records_range(&state->view.records, scope);
+    size_t count = all.end - all.first;
+    if (count <= HM_EXPIRED_OUTAGES_MAX) {
+        return;
+    }
+    HM_LOCAL(change_batch, batch);
+    const struct hm_record **sorted = hm_arena_alloc(&batch.arena, count, sizeof *sorted);
+    for (size_t i = 0; i < count; i++) {
+        sorted[i] = state->view.records.items[all.first + i];
+    }
+    HM_SORT(sorted, count, compare_ages);
+    for (size_t i = 0; i < count - HM_EXPIRED_OUTAGES_MAX; i++) {
+        delete_record(&batch, sorted[i]);
     }
     emit_batch(state, &batch, out);
 }
@@ -301,17 +378,22 @@ void hm_outage_rules_expire(struct hm_state *state, uint64_t until_ms, struct hm
     const struct hm_records *records = &state->view.records;
     HM_LOCAL(change_batch, batch);
     struct hm_range all = hm_records_range(records, HM_SCOPE_LOST_SERVICES);
-    for (size_t i = all.first; i < all.end && batch.count < EXPIRED_MAX; i++) {
+    for (size_t i = all.first; i < all.end && batch.count < EXPIRY_CHANGES_MAX; i++) {
         const struct hm_record *record = records->items[i];
         struct hm_lost_service lost;
-        bool is_valid = hm_lost_service_read(record->value, &lost);
-        if (is_valid && lost.until_ms == 0) {
+        if (!hm_lost_service_read(record->value, &lost)) {
+            delete_record(&batch, record);
+        } else if (lost.until_ms == 0) {
             lost.until_ms = state->time_ms + HM_LOST_SERVICE_MS;
             put_lost_service(&batch, record->key, &lost);
-        } else if (!is_valid || lost.until_ms <= until_ms) {
+        } else if (lost.until_ms <= until_ms) {
+            put_record(&batch, HM_SCOPE_EXPIRED_SERVICES, record->key, record->value);
             delete_record(&batch, record);
         }
     }
+    expire_sites(state, until_ms, &batch);
     delete_unused_dismissals(records, &batch);
     emit_batch(state, &batch, out);
+    evict_oldest(state, HM_SCOPE_EXPIRED_SERVICES, out);
+    evict_oldest(state, HM_SCOPE_EXPIRED_SITES, out);
 }

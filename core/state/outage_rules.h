@@ -20,6 +20,7 @@ void hm_outage_rules_apply_sites(struct hm_state *state, const struct hm_change 
 /* Dismisses the outages of the service or host `name`. */
 void hm_outage_rules_forget(struct hm_state *state, const struct hm_name *name,
                             struct hm_outcome *out);
-/* Deletes the lost services that expire at or before the log time `until_ms`, and the dismissals
- * whose reservations have ended. Sets the expiry of the services that a recovery has lost. */
+/* Expires the lost services and sites that are due at or before the log time `until_ms`, and
+ * deletes the dismissals whose reservations have ended. Sets the expiry of the services that a
+ * recovery has lost. Call this before the due reservations end. */
 void hm_outage_rules_expire(struct hm_state *state, uint64_t until_ms, struct hm_outcome *out);

@@ -136,9 +136,10 @@ static bool conditions_hold(const struct hm_state *state, const struct hm_reques
 
 static bool is_core_scope(const struct hm_state *state, const struct hm_name *scope)
 {
-    static const char *const since_1_3[] = {HM_SCOPE_ALLOWLIST_ORDER, HM_SCOPE_LOST_SERVICES,
-                                            HM_SCOPE_DISMISSED_SITES, HM_SCOPE_SITES,
-                                            HM_SCOPE_SITE_USES,       HM_SCOPE_DEPLOYED_SERVICES};
+    static const char *const since_1_3[] = {HM_SCOPE_ALLOWLIST_ORDER,  HM_SCOPE_LOST_SERVICES,
+                                            HM_SCOPE_DISMISSED_SITES,  HM_SCOPE_SITES,
+                                            HM_SCOPE_SITE_USES,        HM_SCOPE_DEPLOYED_SERVICES,
+                                            HM_SCOPE_EXPIRED_SERVICES, HM_SCOPE_EXPIRED_SITES};
     if (HM_FIND(since_1_3, HM_COUNT(since_1_3), name, hm_name_is(scope, *name))) {
         return hm_state_feature(state) >= HM_FEATURE_1_3;
     }

@@ -369,8 +369,8 @@ void hm_decide_release(struct hm_state *state, const struct hm_request_release *
         }
         release_host(state, &host, &braked.name, out);
     }
-    hm_state_end_reserved(state, until_ms, out);
     hm_outage_rules_expire(state, until_ms, out);
+    hm_state_end_reserved(state, until_ms, out);
 }
 
 void hm_state_release_revoked(struct hm_state *state, struct hm_outcome *out)

@@ -27,6 +27,8 @@
  * public route skips. */
 #define HM_DECLARED_ROUTE_UNAVAILABLE "(unavailable)"
 #define HM_DECLARED_ROUTE_INTERNAL    "(internal)"
+/* The reply ends with the line "SCOPE KEY" for each expired outage (core/state/outage_records.h).
+ */
 
 /* Release 1.2 refuses the following requests. */
 

@@ -1,5 +1,6 @@
 #include "modules/control/retained_review.h"
 
+#include "core/state/outage_records.h"
 #include "core/state/rule_sets.h"
 #include "modules/control/declared_sites/announcement_review.h"
 #include "modules/control/declared_sites/broken_routes.h"
@@ -111,6 +112,14 @@ static void list_routes(const struct hm_module_record *record, struct hm_buf *ou
     }
 }
 
+static void list_expired_outages(struct hm_module_ctx *ctx, const char *scope, struct hm_buf *out)
+{
+    const struct hm_module_record *record;
+    for (size_t cursor = 0; (record = hm_role_next_record(ctx, scope, &cursor));) {
+        hm_buf_printf(out, "%s %.*s\n", scope, HM_TEXT(record->key));
+    }
+}
+
 void hm_retained_routes_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_buf, routes);
@@ -128,5 +137,7 @@ void hm_retained_routes_on_request(struct hm_module_ctx *ctx, const struct hm_ro
         }
     }
     hm_list_broken_declared_routes(ctx, &routes);
+    list_expired_outages(ctx, HM_SCOPE_EXPIRED_SERVICES, &routes);
+    list_expired_outages(ctx, HM_SCOPE_EXPIRED_SITES, &routes);
     hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&routes)});
 }

@@ -87,12 +87,13 @@ static int examine_name(struct hm_client *client, struct dismissal *dismissal)
 
 static void note_change(struct dismissal *dismissal, const struct hm_change *change)
 {
+    static const char *const outages[] = {HM_SCOPE_LOST_SERVICES, HM_SCOPE_DISMISSED_SITES,
+                                          HM_SCOPE_EXPIRED_SERVICES, HM_SCOPE_EXPIRED_SITES};
     if (hm_name_is(&change->scope, HM_SCOPE_RETAINED_RULES)) {
         dismissal->ends_rules = true;
     } else if (hm_name_is(&change->scope, HM_SCOPE_CONSUMERS)) {
         dismissal->removes_nginx = true;
-    } else if (hm_name_is(&change->scope, HM_SCOPE_LOST_SERVICES) ||
-               hm_name_is(&change->scope, HM_SCOPE_DISMISSED_SITES)) {
+    } else if (HM_FIND(outages, HM_COUNT(outages), scope, hm_name_is(&change->scope, *scope))) {
         dismissal->ends_outages = true;
     }
 }

@@ -242,11 +242,13 @@ bool hm_node_history_is_service_updated(const struct hm_node_history *history,
     return (uint64_t)json_integer_value(index) > node->index;
 }
 
-bool hm_node_history_knows_fate(const struct hm_node_history *history, const struct hm_name *name)
+bool hm_node_history_is_resolved(const struct hm_node_history *history, const struct hm_name *name)
 {
     const struct hm_failed_node *node = find_node(history, name);
-    return (node && node->has_member_event) ||
-           json_object_get(history->dismissed, hm_name_lower(name).text);
+    if (node && node->has_member_event) {
+        return node->index == 0;
+    }
+    return json_object_get(history->dismissed, hm_name_lower(name).text) != NULL;
 }
 
 void hm_node_history_fini(struct hm_node_history *history)

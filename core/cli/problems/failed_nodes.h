@@ -41,8 +41,8 @@ void hm_node_history_apply(struct hm_node_history *history, const struct hm_even
 /* Returns the node with this name, ignoring case, or NULL if no event mentions the name. */
 const struct hm_failed_node *hm_node_history_find(const struct hm_node_history *history,
                                                   const struct hm_name *name);
-/* Returns true if the history has a membership event or a dismissal of this node. */
-bool hm_node_history_knows_fate(const struct hm_node_history *history, const struct hm_name *name);
+/* Returns true if the history shows that this node has returned, left or been dismissed. */
+bool hm_node_history_is_resolved(const struct hm_node_history *history, const struct hm_name *name);
 /* Stores in `out`, which has space for all items of the history, the nodes that failed during the
  * 24 hours before `now_ms` (Unix milliseconds), and returns their number. A node is omitted if it
  * is a member again, still has instances, was dismissed with `hivemind forget`, or was replaced by

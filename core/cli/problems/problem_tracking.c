@@ -22,8 +22,21 @@ static bool is_unavailable(const struct hm_cluster_survey *survey, const char *s
            hm_service_survey_has_outage(&survey->services, &name);
 }
 
-/* Returns true if a role is still missing, but the events of its last node are no longer retained.
- */
+/* Returns true if the problem is gone only because its host failed more than a day ago. */
+static bool has_expired(const json_t *problem, const struct hm_service_survey *services)
+{
+    const char *subject = hm_json_text_at(problem, "subject");
+    if (strcmp(hm_json_text_at(problem, "kind"), "site_unavailable") == 0) {
+        return json_object_get(services->expired_sites, subject) != NULL;
+    }
+    /* The subject of a broken route is the service of its site. */
+    struct hm_name service;
+    return *hm_problem_tracking_text(problem, "service") &&
+           hm_name_set(&service, subject, strlen(subject)) &&
+           json_object_get(services->expired_services, hm_name_lower(&service).text);
+}
+
+/* Returns true if a role is still missing, and its last node is not known to be retired. */
 static bool is_role_unaccounted(const json_t *problem, const struct hm_cluster_survey *survey)
 {
     const char *role = hm_problem_tracking_text(problem, "role");
@@ -33,12 +46,12 @@ static bool is_role_unaccounted(const json_t *problem, const struct hm_cluster_s
         !hm_name_set(&name, node, strlen(node))) {
         return false;
     }
-    return !hm_node_history_knows_fate(&survey->history, &name);
+    return !hm_node_history_is_resolved(&survey->history, &name);
 }
 
 /* Returns true if the module with this role could not report its problems. */
 static bool is_module_unknown(const struct hm_cluster_survey *survey, const char *role,
-                              const json_t *listed)
+                              const json_t *listed, const json_t *reported)
 {
     for (size_t i = 0; i < survey->modules->count; i++) {
         const char *own_role = survey->modules->items[i].hooks->role;
@@ -48,11 +61,11 @@ static bool is_module_unknown(const struct hm_cluster_survey *survey, const char
     }
     HM_LOCAL(hm_buf, id);
     hm_buf_printf(&id, "role_down:%s", role);
-    return json_object_get(listed, hm_buf_text(&id)) != NULL;
+    return json_object_get(listed, hm_buf_text(&id)) || json_object_get(reported, hm_buf_text(&id));
 }
 
 bool hm_problem_has_ended(const json_t *problem, const struct hm_cluster_survey *survey,
-                          const json_t *listed)
+                          const json_t *listed, const json_t *reported)
 {
     const char *source = hm_problem_tracking_text(problem, "source");
     if (json_object_get(listed, hm_problem_tracking_text(problem, "id")) ||
@@ -62,8 +75,8 @@ bool hm_problem_has_ended(const json_t *problem, const struct hm_cluster_survey 
     if (strcmp(source, HM_PROBLEM_SOURCE_NODE) == 0) {
         return true;
     }
-    if (!has_cluster_state(survey) || is_module_unknown(survey, source, listed) ||
-        is_role_unaccounted(problem, survey)) {
+    if (!has_cluster_state(survey) || is_module_unknown(survey, source, listed, reported) ||
+        is_role_unaccounted(problem, survey) || has_expired(problem, &survey->services)) {
         return false;
     }
     return !is_unavailable(survey, hm_problem_tracking_text(problem, "service")) &&

@@ -3,11 +3,11 @@
  *
  * In the list of a survey with `is_for_alerts`, each problem has an object `tracking`:
  *
- *   id       identifies the problem while its kind, text or cause changes; "KIND:SUBJECT" by
- * default source   the part of the survey that shows the problem: a constant below, or the role of
- * a module service  optional: the problem lasts while this service is unavailable parent optional:
- * like `service`, for the service whose instances carry a route role     optional: the problem is
- * that no member has this role
+ * - `id` identifies the problem while its kind, text or cause changes; "KIND:SUBJECT" by default.
+ * - `source` is the part of the survey that shows the problem: a constant below, or a role.
+ * - `service` is optional: the problem lasts while this service is unavailable.
+ * - `parent` is optional: like `service`, for the service whose instances carry a route.
+ * - `role` is optional: the problem is that no member has this role.
  *
  * `hivemind events --state` stores these objects, so their format is stable. */
 #pragma once
@@ -25,6 +25,7 @@
 /* Returns a tracking key of a problem; empty if the key is missing. */
 const char *hm_problem_tracking_text(const json_t *problem, const char *key);
 /* Returns true if a complete survey proves that an earlier problem has ended. `listed` has the IDs
- * of the survey's problems, of any severity, as its keys. */
+ * of the survey's problems, of any severity, as its keys, and `reported` has the IDs of the open
+ * alerts. */
 bool hm_problem_has_ended(const json_t *problem, const struct hm_cluster_survey *survey,
-                          const json_t *listed);
+                          const json_t *listed, const json_t *reported);

@@ -1,7 +1,9 @@
 #include "core/cli/problems/service_survey.h"
 
 #include "core/base/memory.h"
+#include "core/base/words.h"
 #include "core/service/site_settings.h"
+#include "core/state/outage_records.h"
 #include "core/wire/setting_review.h"
 
 #include <string.h>
@@ -117,10 +119,29 @@ void hm_service_survey_add_page(struct hm_service_survey *survey,
     }
 }
 
+/* Returns false if the line does not name a record of this scope. */
+static bool add_expired_outage(json_t **set, const char *scope, struct hm_bytes line)
+{
+    char key[HM_DOMAIN_MAX + 1];
+    if (!hm_text_is(hm_text_word(&line), scope) ||
+        !hm_text_copy(hm_text_word(&line), key, sizeof key) || hm_text_word(&line).size > 0) {
+        return false;
+    }
+    if (!*set) {
+        *set = json_object();
+    }
+    json_object_set_new_nocheck(*set, key, json_true());
+    return true;
+}
+
 void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, struct hm_bytes lines)
 {
     size_t first = survey->route_count;
     for (struct hm_bytes line; hm_text_line(&lines, &line);) {
+        if (add_expired_outage(&survey->expired_services, HM_SCOPE_EXPIRED_SERVICES, line) ||
+            add_expired_outage(&survey->expired_sites, HM_SCOPE_EXPIRED_SITES, line)) {
+            continue;
+        }
         struct hm_bytes site = hm_text_word(&line);
         struct hm_instance_view instance = {0};
         char tag[2 * HM_TAG_BYTES_MAX]; /* a declared prefix alone can be as long as a tag */
@@ -187,6 +208,8 @@ void hm_service_survey_fini(struct hm_service_survey *survey)
     hm_free(survey->lost_services);
     hm_free(survey->absent_services);
     json_decref(survey->unavailable_names);
+    json_decref(survey->expired_services);
+    json_decref(survey->expired_sites);
     json_decref(survey->service_names);
     json_decref(survey->host_names);
     json_decref(survey->route_targets);

@@ -50,13 +50,15 @@ struct hm_service_survey {
     json_t *host_names;
     json_t *route_targets;
     json_t *unavailable_names; /* the services in the list of outages */
+    json_t *expired_services;
+    json_t *expired_sites;
     struct hm_arena arena;
 };
 
 /* Adds a page, and copies what it needs. The instances of a service must be consecutive. */
 void hm_service_survey_add_page(struct hm_service_survey *survey,
                                 const struct hm_instances_reply *page);
-/* Adds the retained and the declared routes from the reply to HM_RETAINED_ROUTES_REQUEST. */
+/* Adds the routes and the expired outages from the reply to HM_RETAINED_ROUTES_REQUEST. */
 void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, struct hm_bytes lines);
 /* Copies the outages from the response to an outages_query. */
 void hm_service_survey_add_outages(struct hm_service_survey *survey,

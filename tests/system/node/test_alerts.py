@@ -16,7 +16,7 @@ import pytest
 
 from api_node import Observer
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
-from paths import ROOT
+from paths import CLOCK_LIBRARY, ROOT
 from secure import run_ok
 from web_servers import Webhook
 
@@ -24,11 +24,11 @@ GUIDE = (ROOT / "docs/how-to/alerts.md").read_text()
 
 
 @contextlib.contextmanager
-def run_events(node, *arguments):
+def run_events(node, *arguments, env=ENVIRONMENT):
     """Runs `hivemind ARGUMENTS` in the background, and yields a function that returns its output so far."""
     output = node.dir / "events.out"
     with output.open("w") as file:
-        process = subprocess.Popen([HIVEMIND, *arguments, "--socket", node.socket], stdout=file, stderr=file, env=ENVIRONMENT)
+        process = subprocess.Popen([HIVEMIND, *arguments, "--socket", node.socket], stdout=file, stderr=file, env=env)
 
     def read_output():
         assert process.poll() is None, output.read_text()
@@ -208,11 +208,11 @@ def test_outages_and_dismissals_reach_a_node_that_starts_later():
 
 
 @contextlib.contextmanager
-def watch_problems(node):
+def watch_problems(node, env=ENVIRONMENT):
     """Yields a function that waits for exactly these further alerts: "+ID" for a start, and "-ID" for an end."""
     expected = []
     with run_events(node, "events", "--follow", "--state", node.dir / "alerts.state", "--kind", "problem_started,problem_ended",
-                    "--exec", "cat") as read_output:
+                    "--exec", "cat", env=env) as read_output:
         def list_alerts():
             events = map(json.loads, re.findall(r"^\{.*\n", read_output(), re.M))
             return [("+" if event["kind"] == "problem_started" else "-") + event["id"] for event in events]
@@ -288,6 +288,36 @@ def test_a_declared_site_without_instances_has_not_recovered():
             expect("-service_down:blog")
             assert control.cli("site delete", "shop.test").returncode == 0
             expect("-route_broken:api", "-service_down:shop")
+
+
+@pytest.mark.full
+def test_time_ends_no_problem_alert():
+    with Cluster() as cluster:
+        ports, offset = free_ports(3), cluster.dir / "clock"
+        offset.write_text("0")
+        clock = {"LD_PRELOAD": str(CLOCK_LIBRARY), "HIVEMIND_CLOCK": str(offset), "ASAN_OPTIONS": "verify_asan_link_order=0"}
+        control = cluster.add("c1", ports[0], "control, host", "control: {bootstrap: true}\nservices: [{name: web, port: 1, vhosts: [a.test]}]\n")
+        until("c1 is healthy", control.start(clock).is_healthy)
+        host = cluster.add("h1", ports[1], "host, dns", f"join: [127.0.0.1:{ports[0]}]\n"
+                           f"dns: {{listen: ['127.0.0.1:{ports[2]}'], zones: [{{name: test}}]}}\n"
+                           "services: [{name: db, port: 1}, {name: web, port: 2, vhosts: [b.test]}]\n").start()
+        until("all instances are registered", lambda: len(control.json("services")) == 3 and "b.test" in run_ok(control, "site list"))
+        host.kill()
+        until("h1 is removed", lambda: "h1" not in control.members())
+        with watch_problems(control, {**ENVIRONMENT, **clock}) as expect:
+            expect("+service_down:db", "+site_unavailable:b.test", "+role_down:dns")
+            assert control.stop() == 0
+            offset.write_text(str(25 * 3600))
+            until("c1 has restarted", control.start(clock).is_healthy)
+            until("the outages expire", lambda: not re.search(r"(service_down|site_unavailable)\{", run_ok(control, "metrics")), 60)
+            run_ok(control, "announce", "probe", "9", "--check", "tcp")
+            expect("+service_down:probe")  # a false recovery would arrive earlier
+            run_ok(control, "announce", "db", "1")
+            expect("-service_down:db")
+            run_ok(control, "forget", "web")
+            expect("-site_unavailable:b.test")
+            run_ok(control, "forget", "h1")
+            expect("-role_down:dns")
 
 
 @pytest.mark.full

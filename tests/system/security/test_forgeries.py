@@ -138,7 +138,7 @@ dns:
             until(f"scope {scope} has a record", lambda: self.records(scope))
         with pytest.raises(Refused):
             self.attacker.do(WRITE, "vhosts_retained", "shop.example web n2", "allow=192.0.2.1")
-        for scope in "services_lost", "services_deployed", "vhosts_dismissed", "vhosts_order", "control.sites", "control.site_uses":
+        for scope in "services_lost", "services_deployed", "services_expired", "vhosts_expired", "vhosts_dismissed", "vhosts_order", "control.sites", "control.site_uses":
             with pytest.raises(Refused):
                 self.attacker.do(WRITE, scope, "web", "web n2 1")
 

@@ -752,3 +752,37 @@ TEST(test_a_service_that_an_old_backup_loses_is_reported_for_a_day)
     assert_false(is_lost(&world, "api"));
     close_state(&world);
 }
+
+static bool has_expired(const struct world *world, const char *scope, const char *key)
+{
+    return hm_records_of(&hm_state_view(world->state)->records, scope, hm_bytes_of_text(key));
+}
+
+TEST(test_an_expired_outage_lasts_until_a_return_or_a_dismissal)
+{
+    struct world world;
+    found(&world, 2);
+    serve_at(&world, 11, "web", 2, VHOSTS_MAX);
+    serve_at(&world, 12, "api", 2, VHOSTS_MAX);
+    for (uint8_t host = 11; host <= 12; host++) {
+        fail_hosts(&world, host, 1);
+        world.now_ms += DAY_MS;
+        release(&world);
+    }
+    struct hm_range sites =
+        hm_records_range(&hm_state_view(world.state)->records, HM_SCOPE_EXPIRED_SITES);
+    assert_int_equal(sites.end - sites.first, HM_EXPIRED_OUTAGES_MAX);
+    assert_true(has_expired(&world, HM_SCOPE_EXPIRED_SITES, "web.example"));
+    const struct hm_member failed = member_of(11, "h11"); /* a failed machine keeps its key */
+    assert_true(lend_authorization(world.state, &failed));
+    dismiss_name(&world, "h11");
+    assert_false(has_expired(&world, HM_SCOPE_EXPIRED_SERVICES, "web"));
+    assert_false(has_expired(&world, HM_SCOPE_EXPIRED_SITES, "web.example"));
+    assert_true(has_expired(&world, HM_SCOPE_EXPIRED_SERVICES, "api"));
+    assert_true(has_expired(&world, HM_SCOPE_EXPIRED_SITES, "api.example"));
+    join(&world, 13, "h13");
+    serve(&world, 13, "api");
+    assert_false(has_expired(&world, HM_SCOPE_EXPIRED_SERVICES, "api"));
+    assert_false(has_expired(&world, HM_SCOPE_EXPIRED_SITES, "api.example"));
+    close_state(&world);
+}

@@ -2,6 +2,7 @@
  * snapshots are complete. */
 #include "core/base/memory.h"
 #include "core/log/replica.h"
+#include "core/state/outage_records.h"
 #include "core/state/state.h"
 #include "tests/unit/state/state_fixture.h"
 #include "tests/unit/test.h"
@@ -393,8 +394,8 @@ TEST(test_no_request_emits_more_than_is_held)
         assert_all_held(state, &failed);
     }
     assert_int_equal(hm_state_view(state)->members.count, 1);
-    while (hm_state_view(state)->records.count >
-           FOUNDED_RECORDS) { /* the virtual hosts that stay reserved */
+    /* The reservations end, and only the copies of the latest expired sites remain. */
+    while (hm_state_view(state)->records.count != FOUNDED_RECORDS + HM_EXPIRED_OUTAGES_MAX) {
         struct hm_outcome released = release_at(state, 2 * RESERVED_MS);
         assert_true(released.events > 0);
         assert_all_held(state, &released);

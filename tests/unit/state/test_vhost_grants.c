@@ -58,7 +58,8 @@ TEST(test_a_service_keeps_its_vhost_while_offline)
     fail_host(state, 4);
     release_at(state, 3 * RESERVED_MS);
     assert_string_equal(owner_of(state, "shop.test"), "nobody");
-    assert_int_equal(hm_state_view(state)->records.count, FOUNDED_RECORDS);
+    /* Only the record of the expired outage remains. */
+    assert_int_equal(hm_state_view(state)->records.count, FOUNDED_RECORDS + 1);
     free_state(state);
 }
 

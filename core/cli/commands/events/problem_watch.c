@@ -97,7 +97,8 @@ static void report_ends(const struct survey_round *round, const struct hm_cluste
     const char *id;
     json_t *problem;
     json_object_foreach(reported, id, problem) {
-        if (hm_problem_has_ended(problem, survey, listed) && confirm_change(round, id, END_MS)) {
+        if (hm_problem_has_ended(problem, survey, listed, reported) &&
+            confirm_change(round, id, END_MS)) {
             json_object_del(round->watch->reported, id);
             round->report(round->context, problem, false);
         }
