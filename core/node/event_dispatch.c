@@ -18,6 +18,7 @@
 #include "core/node/metrics.h"
 #include "core/node/modules.h"
 #include "core/node/runtime/trusted_nodes.h"
+#include "core/state/unrecorded_losses.h"
 
 static void refresh_host(struct hm_node *node, const struct hm_id *host)
 {
@@ -191,6 +192,19 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
     }
 }
 
+/* The failures that a snapshot covers are not dispatched as events. */
+static void load_unrecorded_losses(struct hm_node *node)
+{
+    if (!node->catalog || !node->control.state || hm_feature_level(node) >= HM_FEATURE_1_3) {
+        return;
+    }
+    HM_LOCAL(hm_unrecorded_losses, losses);
+    hm_unrecorded_losses_find(node->control.state, &losses);
+    HM_EACH(losses.items, losses.count, lost) {
+        hm_catalog_add_lost(node->catalog, lost);
+    }
+}
+
 void hm_event_dispatch_on_replaced(struct hm_node *node)
 {
     hm_trust_mark_outdated(node);
@@ -199,6 +213,7 @@ void hm_event_dispatch_on_replaced(struct hm_node *node)
     hm_member_removal_on_state_replaced(node);
     hm_lite_hosts_reload(node);
     hm_initial_sync_reload_catalog(node);
+    load_unrecorded_losses(node);
 }
 
 void hm_event_dispatch_on_fenced(struct hm_node *node)

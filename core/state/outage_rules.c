@@ -8,6 +8,7 @@
 #include "core/state/outage_records.h"
 #include "core/state/retained_rules.h"
 #include "core/state/state_internal.h"
+#include "core/state/unrecorded_losses.h"
 
 #define EVENT_CHANGES_MAX 256u /* capacity of the message records_changed */
 /* Limits the changes of lost services in one request. The leader repeats the request. */
@@ -145,6 +146,24 @@ static struct hm_host_config read_config(const struct hm_state *state, const str
         (void)hm_shares_read_config(committed.config, arena, &config);
     }
     return config;
+}
+
+void hm_outage_rules_adopt_losses(struct hm_state *state, struct hm_outcome *out)
+{
+    if (!is_enabled(state)) {
+        return;
+    }
+    HM_LOCAL(change_batch, batch);
+    HM_LOCAL(hm_unrecorded_losses, losses);
+    hm_unrecorded_losses_find(state, &losses);
+    size_t known_count = count_records(state, HM_SCOPE_LOST_SERVICES);
+    HM_EACH(losses.items, losses.count, lost) {
+        if (lost->until_ms > state->time_ms && known_count + batch.count < HM_LOST_SERVICES_MAX) {
+            const struct hm_name key = hm_name_lower(&lost->name);
+            put_lost_service(&batch, hm_name_bytes(&key), lost);
+        }
+    }
+    emit_batch(state, &batch, out);
 }
 
 void hm_outage_rules_fail_host(struct hm_state *state, const struct hm_id *host,

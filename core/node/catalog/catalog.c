@@ -764,6 +764,11 @@ struct hm_lost_site_list hm_catalog_lost_sites(const struct hm_catalog *catalog,
     return hm_lost_sites_find(catalog->lost_sites, catalog->view, service);
 }
 
+void hm_catalog_add_lost(struct hm_catalog *catalog, const struct hm_lost_service *service)
+{
+    hm_lost_services_put(&catalog->lost, service, hm_catalog_offers(catalog));
+}
+
 void hm_catalog_forget_lost(struct hm_catalog *catalog, const struct hm_name *host)
 {
     hm_lost_services_forget(&catalog->lost, host);

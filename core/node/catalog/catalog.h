@@ -133,6 +133,9 @@ bool hm_catalog_next_lost_service(const struct hm_catalog *catalog, uint64_t uni
  * have no instance, and are not lost. */
 bool hm_catalog_next_absent_service(const struct hm_catalog *catalog, size_t *cursor,
                                     struct hm_name *out);
+/* Adds a service that was lost below feature level 10 to this node's memory. */
+struct hm_lost_service;
+void hm_catalog_add_lost(struct hm_catalog *catalog, const struct hm_lost_service *service);
 /* Dismiss the lost services, or the lost sites, of a host or service in this node's memory. */
 void hm_catalog_forget_lost_sites(struct hm_catalog *catalog, const struct hm_name *host);
 void hm_catalog_forget_lost(struct hm_catalog *catalog, const struct hm_name *host);

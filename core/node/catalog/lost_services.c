@@ -39,19 +39,25 @@ static void remove_expired(struct hm_lost_services *lost, uint64_t unix_ms)
     }
 }
 
+void hm_lost_services_put(struct hm_lost_services *lost, const struct hm_lost_service *service,
+                          const struct hm_service_index *offers)
+{
+    remove_service(lost, &service->name);
+    if (!hm_service_index_find(offers, &service->name) && lost->count < HM_LOST_SERVICES_MAX) {
+        hm_index_add(&lost->by_name, hm_hash_name_nocase(&service->name), (uint32_t)lost->count);
+        HM_APPEND(lost->items, lost->count) = *service;
+    }
+}
+
 void hm_lost_services_add(struct hm_lost_services *lost, const struct hm_name *host,
                           const struct hm_host_config *config,
                           const struct hm_service_index *offers, uint64_t failed_at)
 {
     remove_expired(lost, failed_at);
     for (uint32_t i = 0; i < config->services_count; i++) {
-        const struct hm_name *name = &config->services[i].name;
-        remove_service(lost, name); /* a host can have the same service on several ports */
-        if (!hm_service_index_find(offers, name) && lost->count < HM_LOST_SERVICES_MAX) {
-            hm_index_add(&lost->by_name, hm_hash_name_nocase(name), (uint32_t)lost->count);
-            HM_APPEND(lost->items, lost->count) =
-                (struct hm_lost_service){*name, *host, failed_at + HM_LOST_SERVICE_MS};
-        }
+        const struct hm_lost_service service = {config->services[i].name, *host,
+                                                failed_at + HM_LOST_SERVICE_MS};
+        hm_lost_services_put(lost, &service, offers);
     }
 }
 

@@ -13,6 +13,9 @@ struct hm_lost_services {
     uint64_t next_sweep_ms; /* Unix time from which expired items are removed again */
 };
 
+/* Adds or replaces one service, unless the service is in `offers` or the list is full. */
+void hm_lost_services_put(struct hm_lost_services *lost, const struct hm_lost_service *service,
+                          const struct hm_service_index *offers);
 /* Records that the host with this config was removed as failed at `failed_at` (Unix time in ms).
  * Adds each of its services that is not in `offers`, until the list is full. */
 void hm_lost_services_add(struct hm_lost_services *lost, const struct hm_name *host,

@@ -1,5 +1,6 @@
 """The hold of the feature level, with the programs of the previous release (docs/how-to/rolling-upgrade.md)."""
 
+import re
 import shutil
 
 import pytest
@@ -94,6 +95,40 @@ def test_only_control_nodes_and_listed_roles_change_the_hold():
         install(cluster, BUILD, control)
         until("the host ends the hold", lambda: host.cli("upgrade finalize", "--yes").returncode == 0)
         run_ok(host, "upgrade hold")
+
+
+@pytest.mark.full
+def test_an_outage_survives_a_snapshot_and_the_new_level():
+    def list_down(node):
+        return re.findall(r'^hivemind_service_down\{.*"(.+)"\} 1', run_ok(node, "metrics"), re.M)
+
+    with UpgradeCluster() as cluster:
+        control, = start_controls(cluster, 1)
+        run_ok(control, "log create", "hivemind-upgrade-hold")
+        run_ok(control, "announce", "withdrawn", "1")
+        host = cluster.add_machine("h1", "host", "services: [{name: lost, port: 1}, {name: dismissed, port: 2}, {name: withdrawn, port: 3}]")
+        host.start()
+        until("the services are committed", lambda: "dismissed" in run_ok(control, "events"))
+        host.kill()
+        until("two services are lost", lambda: len(list_down(control)) == 2)
+        run_ok(control, "withdraw", "withdrawn")
+        install(cluster, BUILD, control)
+        run_ok(control, "forget", "dismissed")
+
+        backup = cluster.dir / "control.backup"  # a restored node starts from a snapshot
+        run_ok(control, "control backup", backup)
+        control.kill()
+        shutil.rmtree(control.data)
+        control.file.write_text(control.text.replace(BOOTSTRAP, ""))
+        assert hivemind("control", "restore", backup, "-c", control.file, "--yes").returncode == 0
+        cluster.start_build(control, BUILD)
+        await_trial(cluster)
+        assert list_down(control) == ["lost"]
+
+        run_ok(control, "upgrade finalize", "--yes")
+        server = cluster.add_machine("d1", "dns", f"dns: {{listen: ['ADDRESS:{cluster.dns_port}'], zones: [{{name: test}}]}}")
+        cluster.start_build(server, BUILD)
+        assert list_down(server) == list_down(control) == ["lost"]
 
 
 @pytest.mark.full
