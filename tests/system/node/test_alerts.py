@@ -442,3 +442,42 @@ def test_graceful_stop_is_not_a_failure():
         host.kill()
         until("h1 is removed", lambda: "h1" not in observer.node.members(), 60)
         assert list_kinds(observer.node, "h1")[-1] == "member_failed"
+
+
+@pytest.mark.long
+@pytest.mark.plain
+def test_200_observations_of_host_failures():
+    """Ten nodes watch 20 failures. During each outage, one of these nodes restarts: at first gracefully, and then after a crash."""
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        observer = Observer(cluster)
+        nodes = [observer.node, observer.add("c2", "control"), observer.add("c3", "control"), observer.add("h1", "host")]
+        nodes += [observer.add(f"d{number}", "dns", f"dns: {{listen: ['127.0.0.1:{free_ports(1)[0]}'], zones: [{{name: test}}]}}\n")
+                  for number in range(6)]
+        host = observer.add("h2", "host", "services: [{name: web, port: 1}]\n")
+        until("there are three voters", lambda: observer.node.cli("members").stdout.count("voter") == 3)
+        until("web is committed", lambda: "web" in run_ok(observer.node, "events", "--host", "h2"))
+        outputs = [stack.enter_context(run_events(node, "events", "--follow", "--kind", "service_down,service_up", "--exec", "cat"))
+                   for node in nodes]
+        expected = []
+
+        def expect_everywhere(summary):
+            expected.append(summary)
+            until(f"all nodes report: {summary}", lambda: all(len(list_delivered(read())) >= len(expected) for read in outputs), 60)
+            assert [list_delivered(read()) for read in outputs] == [expected] * len(nodes)
+
+        for number, node in enumerate(nodes * 2):
+            host.kill()
+            expect_everywhere("service web is down")
+            if number < len(nodes):
+                assert node.stop() == 0
+            else:
+                node.kill()
+            until("the node has restarted", node.start().is_healthy, 60)
+            # A false recovery of web would arrive before the recovery of this service.
+            run_ok(nodes[3], "announce", "probe", "9", "--check", "tcp")
+            expect_everywhere("service probe is down")
+            run_ok(nodes[3], "withdraw", "probe")
+            expect_everywhere("service probe is no longer down")
+            host.start()
+            expect_everywhere("service web is no longer down")
+        print(sum(list_delivered(read()).count("service web is down") for read in outputs), "observations")
