@@ -1,10 +1,11 @@
-"""Counts false removals: machines stall repeatedly, but no machine fails.
+"""Counts the false removals of machines that stall, and measures the time to detect a machine that fails.
 
-Each scenario gets a new cluster of three servers and 40 hosts, whose services change five times per second. A stall
-is SIGSTOP followed by SIGCONT. Both systems get the same schedule of stalls.
+Each scenario gets a new cluster of three servers and 40 hosts. Hivemind runs with defaults, and with `unresponsive_grace: 4s`.
+A stall is SIGSTOP followed by SIGCONT. All systems get the same schedule of stalls, while services change five times per second.
 
   slow-hosts  four hosts stall independently for 1 to 3 s, and then run for 2 to 6 s
   hypervisor  one server and a third of the hosts stall together for 2 to 4 s, and then run for 5 to 8 s
+  power       five hosts that have never stalled lose power, one after the other
 
 The exit code is 1 if a measurement failed, and 3 if Hivemind removed a node twice."""
 
@@ -16,21 +17,31 @@ import functools
 import operator
 import random
 import signal
+import statistics
 import subprocess
 import sys
 import threading
 
-from demo import Failed
+from demo import Failed, until
 from figures import EXIT_FAULT, Figures
-from fleet_processes import Measurement, paced
+from fleet_processes import TIMEOUT_S, Measurement, paced
 from fleet_systems import PROBES, SERVICES, Catalog, Consul, Hivemind
 
 HOSTS = 40
 CHANGES_PER_S = 5
 POLLS_PER_S = 10
+FAILED_HOSTS = 5
+WITNESS = 2  # this server never stalls
 
 # Processes that stall together. The durations are ranges.
 StallGroup = collections.namedtuple("StallGroup", "processes stalled_s running_s")
+
+
+class HivemindWithGrace(Hivemind):
+    name = "hivemind, grace 4s"
+
+    def start_server(self, number, roles="control, dns", settings=", unresponsive_grace: 4s"):
+        super().start_server(number, roles, settings)
 
 
 def group_slow_hosts(system):
@@ -42,10 +53,11 @@ def group_hypervisor(system):
     return [StallGroup(guests, (2, 4), (5, 8))]
 
 
-SCENARIOS = {"slow-hosts": group_slow_hosts, "hypervisor": group_hypervisor}
 ROWS = {"removals": ("false removals", "", None),
         "repeats": ("most removals of one node", "", 1),
-        "missing": ("polls in which DNS lacks a running service", "%", None)}
+        "missing": ("polls in which DNS lacks a running service", "%", None),
+        "median": ("removal from DNS, median", "s", None),
+        "max": ("removal from DNS, max", "s", None)}
 
 
 def stall_repeatedly(group, choices, stop):
@@ -67,37 +79,55 @@ def poll_dns(resolver, stop):
     return 100 * polls.count(False) / len(polls)
 
 
+def measure_stalls(list_groups, measurement, options):
+    system = measurement.system
+    earlier = system.removed_at(WITNESS)
+    groups, stop = list_groups(system), threading.Event()
+    with concurrent.futures.ThreadPoolExecutor(len(groups) + 2) as pool:
+        try:
+            tasks = [pool.submit(stall_repeatedly, group, random.Random(f"{options.seed} {number}"), stop)
+                     for number, group in enumerate(groups)]
+            tasks.append(pool.submit(change_services, measurement, random.Random(options.seed), stop))
+            polling = pool.submit(poll_dns, measurement.resolvers[WITNESS], stop)
+            concurrent.futures.wait([*tasks, polling], options.seconds, concurrent.futures.FIRST_EXCEPTION)
+        finally:
+            stop.set()
+    for task in tasks:
+        task.result()
+    measurement.wait_until_served(measurement.healthy_hosts())
+    counts = (system.removed_at(WITNESS) - earlier).values()
+    return {"removals": sum(counts), "repeats": max(counts, default=0), "missing": polling.result()}
+
+
+def measure_detection(measurement, _options):
+    resolver, times_s = measurement.resolvers[WITNESS], []
+    for host in range(FAILED_HOSTS):
+        measurement.system.hosts[host].send_signal(signal.SIGSTOP)
+        _, took_s = until(f"the removal of host{host}", lambda host=host: not resolver.ports(f"probe-{host}"), TIMEOUT_S)
+        times_s.append(took_s)
+    return {"median": statistics.median(times_s), "max": max(times_s)}
+
+
+SCENARIOS = {"slow-hosts": functools.partial(measure_stalls, group_slow_hosts),
+             "hypervisor": functools.partial(measure_stalls, group_hypervisor),
+             "power": measure_detection}
+
+
 def measure_scenario(create_system, scenario, options):
-    """Returns a value for each key of ROWS."""
+    """Returns values for some keys of ROWS."""
     with contextlib.ExitStack() as stack:
         system = create_system(stack, Catalog(HOSTS))
         print(f"bench stalls: {scenario}, {system.name}", file=sys.stderr, flush=True)
         system.start_servers()
         measurement = Measurement(stack, system, CHANGES_PER_S)
         measurement.run_start()
-        witness = len(system.servers) - 1  # this server never stalls
-        earlier = system.removed_at(witness)
-        groups, stop = SCENARIOS[scenario](system), threading.Event()
-        with concurrent.futures.ThreadPoolExecutor(len(groups) + 2) as pool:
-            try:
-                tasks = [pool.submit(stall_repeatedly, group, random.Random(f"{options.seed} {number}"), stop)
-                         for number, group in enumerate(groups)]
-                tasks.append(pool.submit(change_services, measurement, random.Random(options.seed), stop))
-                polling = pool.submit(poll_dns, measurement.resolvers[witness], stop)
-                concurrent.futures.wait([*tasks, polling], options.seconds, concurrent.futures.FIRST_EXCEPTION)
-            finally:
-                stop.set()
-        for task in tasks:
-            task.result()
-        measurement.wait_until_served(measurement.healthy_hosts())
-        counts = (system.removed_at(witness) - earlier).values()
-        return {"removals": sum(counts), "repeats": max(counts, default=0), "missing": polling.result()}
+        return SCENARIOS[scenario](measurement, options)
 
 
 def parse_options():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--scenarios", type=operator.methodcaller("split", ","), default=list(SCENARIOS), metavar="S,..")
-    parser.add_argument("--seconds", type=int, default=120, help="duration of each scenario (default: 120)")
+    parser.add_argument("--seconds", type=int, default=120, help="duration of the stalls (default: 120)")
     parser.add_argument("--seed", type=int, default=1, help="selects the schedule of stalls (default: 1)")
     parser.add_argument("--consul", metavar="PROGRAM", help="also measure Consul")
     parser.add_argument("--json", metavar="FILE", help="write the figures")
@@ -117,10 +147,11 @@ def main():
     create_consul = functools.partial(Consul, program=options.consul)
     try:
         for scenario in options.scenarios:
-            own = measure_scenario(Hivemind, scenario, options)
             consul = measure_scenario(create_consul, scenario, options) if options.consul else {}
-            for key, (name, unit, goal) in ROWS.items():
-                figures.add(f"{scenario}: {name}", own[key], unit, goal, "consul" if consul else None, consul.get(key))
+            for setting, system in ("defaults", Hivemind), ("grace 4s", HivemindWithGrace):
+                for key, value in measure_scenario(system, scenario, options).items():
+                    name, unit, goal = ROWS[key]
+                    figures.add(f"{scenario}, {setting}: {name}", value, unit, goal, "consul" if consul else None, consul.get(key))
     except (Failed, OSError, subprocess.SubprocessError) as failure:
         print(f"bench stalls: measurement failed: {failure}", file=sys.stderr)
         return 1
