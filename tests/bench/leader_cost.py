@@ -1,7 +1,8 @@
 """Measures the leader's CPU time per change of a service, in the real cluster of `bench fleet`, less its idle CPU time.
 
 Hivemind runs twice: with DNS on the control nodes, and with a separate DNS server. Consul's servers always provide DNS.
-A change is cold if its host has made no change for over a minute, so that idle connections have closed."""
+A change is cold if its host has made no change for over a minute, so that idle connections have closed. Each host
+makes one cold change."""
 
 import argparse
 import contextlib
@@ -33,7 +34,7 @@ class SeparateDns(Hivemind):
 
 
 def measure_changes(measurement, count, per_s, positions):
-    """Changes the hosts in turn, and returns the leader's total CPU milliseconds. `positions` selects the services."""
+    """Changes the hosts in turn, and returns the leader's CPU milliseconds per change. `positions` selects the services."""
     def make_changes(_):
         began = time.monotonic()
         for number, _ in zip(range(count), paced(per_s, threading.Event())):
@@ -43,7 +44,7 @@ def measure_changes(measurement, count, per_s, positions):
     idle_ms, idle_s = measurement.measure_usage(lambda _: None, 1, IDLE_S)["leader"]
     busy_ms, busy_s = measurement.measure_usage(make_changes, 1, SETTLE_S)["leader"]
     measurement.wait_until_served(measurement.healthy_hosts())
-    return busy_ms - busy_s * idle_ms / idle_s
+    return (busy_ms - busy_s * idle_ms / idle_s) / count
 
 
 def measure_system(create_system, options):
@@ -57,24 +58,21 @@ def measure_system(create_system, options):
         if isinstance(system, SeparateDns):
             measurement.resolvers = [stack.enter_context(contextlib.closing(Resolver(system, DNS_ADDRESS)))]
         measurement.run_start()
-        term, cold_ms = system.term(), 0
-        for first in range(0, count, options.hosts):
-            time.sleep(COLD_S - IDLE_S)
-            cold_ms += measure_changes(measurement, min(options.hosts, count - first), 20, small)
-        totals = {"a service of 20, cold, 20 changes per second": cold_ms,
-                  "a service of 20, 20 changes per second": measure_changes(measurement, count, 20, small),
-                  "a service of 20, 200 changes per second": measure_changes(measurement, count, 200, small),
-                  "the service on every host, 4 changes per second": measure_changes(measurement, count, 4, [0])}
+        term = system.term()
+        time.sleep(COLD_S - IDLE_S)
+        costs = {"a service of 20, cold, 20 changes per second": measure_changes(measurement, options.hosts, 20, small),
+                 "a service of 20, 20 changes per second": measure_changes(measurement, count, 20, small),
+                 "a service of 20, 200 changes per second": measure_changes(measurement, count, 200, small),
+                 "the service on every host, 20 changes per second": measure_changes(measurement, count, 20, [0])}
         if system.term() != term:
             raise Failed("the leader has changed; repeat the run on an idle machine")
-        return {kind: total / count for kind, total in totals.items()}
+        return costs
 
 
 def main():
     parser = argparse.ArgumentParser(prog="bench leader_cost", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    # With more hosts, the connections would close between two changes of one host.
     parser.add_argument("--hosts", type=int, default=100, choices=range(SMALL_INSTANCES, 161, SMALL_INSTANCES), help="default: %(default)s")
-    parser.add_argument("--changes", type=int, default=500, help="for each figure; default: %(default)s")
+    parser.add_argument("--changes", type=int, default=500, help="for each figure that is not cold; default: %(default)s")
     parser.add_argument("--consul", metavar="PROGRAM", help="also measure Consul")
     parser.add_argument("--json", metavar="FILE", help="write the figures")
     options = parser.parse_args()
