@@ -422,16 +422,16 @@ def test_fault_scenarios_with_files(nginx, ports):
     state, table = nginx.dir / "state", nginx.dir / "state" / "table"
 
     def replaced(make):
-        def accident():
+        def fault():
             if table.is_dir():
                 table.rmdir()
             table.unlink(missing_ok=True)
             make()
-        return accident
+        return fault
 
-    def happens(accident):
+    def happens(fault):
         try:
-            accident()
+            fault()
         except OSError as error:  # the node writes just then
             assert error.errno in (errno.EEXIST, errno.ENOENT, errno.ENOTEMPTY), error
             return False
@@ -439,11 +439,11 @@ def test_fault_scenarios_with_files(nginx, ports):
 
     nginx.feed(endpoint(ports[0]), "vhost shop.example web")
     with Load(nginx, "/", "shop.example") as load:
-        for accident in [lambda: os.truncate(table, 0), lambda: table.write_bytes(b"x" * 10000),
+        for fault in [lambda: os.truncate(table, 0), lambda: table.write_bytes(b"x" * 10000),
                          replaced(table.mkdir), replaced(lambda: os.mkfifo(table)),
                          replaced(lambda: table.symlink_to("/etc/passwd")),
                          lambda: shutil.rmtree(state)]:
-            until("it happens", lambda accident=accident: happens(accident))
+            until("it happens", lambda fault=fault: happens(fault))
             load.more()
             nginx.feed(endpoint(ports[1]), "vhost shop.example web")
             reload(nginx)

@@ -24,12 +24,12 @@ pytestmark = [
     pytest.mark.needs("nginx_module"),
 ]
 
-ACCIDENTS_MAX = 5  # at a time
+FAULTS_MAX = 5  # at a time
 CALM_S = 120  # until all is well after a storm
 SLOW_S = 15  # from then on it is told what is not well
 
 
-# ---- accidents: each begins one, and returns what ends it; all are over after Machine.heal(), too ----
+# ---- faults: each begins one, and returns what ends it; all are over after Machine.heal(), too ----
 
 def crash(machine, _):
     machine.node.kill()
@@ -122,13 +122,13 @@ def restore_copy(machine, _):
     return machine.start
 
 
-ACCIDENTS = [crash, crash, stop, leave, pause, pause, isolate, deafen, silence, lose_packets, slow_down, fill_disk,
+FAULTS = [crash, crash, stop, leave, pause, pause, isolate, deafen, silence, lose_packets, slow_down, fill_disk,
              jump, move]
 LOSSES = [lose_data, restore_copy]
 
 
 def plan(rng):
-    """Accidents that overlap, as (begin, end, machine, accident) in seconds. Of the control nodes only one loses its
+    """Faults that overlap, as (begin, end, machine, fault) in seconds. Of the control nodes only one loses its
     data in a storm, and then nothing else happens to any of them: what two of three have forgotten is gone, and
     nobody promises otherwise."""
     length = rng.uniform(10, 40)
@@ -144,32 +144,32 @@ def plan(rng):
     now = 0.0
     while (now := now + rng.expovariate(1.2)) < length:
         free = [name for name in NAMES if busy[name] <= now]
-        if len(found) - sum(end <= now for _, end, *_ in found) < ACCIDENTS_MAX and free:
+        if len(found) - sum(end <= now for _, end, *_ in found) < FAULTS_MAX and free:
             name = rng.choice(free)
             busy[name] = now + (rng.uniform(0, 3) if rng.random() < 0.5 else rng.uniform(3, 40))
-            found.append((now, busy[name], name, rng.choice(ACCIDENTS + ([] if name in CONTROLS else LOSSES))))
+            found.append((now, busy[name], name, rng.choice(FAULTS + ([] if name in CONTROLS else LOSSES))))
     return found
 
 
-def storm(site, accidents):
+def storm(site, faults):
     start = time.monotonic()
-    steps = sorted([(begin, at, False) for at, (begin, *_) in enumerate(accidents)] +
-                   [(end, at, True) for at, (_, end, *_) in enumerate(accidents)])
-    last = max(begin for begin, *_ in accidents) if accidents else 0
+    steps = sorted([(begin, at, False) for at, (begin, *_) in enumerate(faults)] +
+                   [(end, at, True) for at, (_, end, *_) in enumerate(faults)])
+    last = max(begin for begin, *_ in faults) if faults else 0
     undo = {}
     for when, at, is_end in steps:
         if when > last + 5:
             break  # the rest ends together
         site.changes.ended.wait(max(0.0, start + when - time.monotonic()))
-        _, end, name, accident = accidents[at]
+        _, end, name, fault = faults[at]
         if is_end:
             if undo[at]:
                 undo[at]()
             continue
-        log_progress(f"{name}: {accident.__name__} for {end - when:.1f} s")
-        if accident in LOSSES:
+        log_progress(f"{name}: {fault.__name__} for {end - when:.1f} s")
+        if fault in LOSSES:
             site.changes.forget(name)
-        undo[at] = accident(site.machines[name], site)
+        undo[at] = fault(site.machines[name], site)
     if site.proxy:
         site.proxy.reload()
     for machine in site.all():
