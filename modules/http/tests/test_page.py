@@ -1,16 +1,12 @@
 """Tests the web UI of role http in Debian's Chromium, against a mock node (mock_node.py).
 
-test_accessibility fetches axe-core (MPL 2.0) from npm. To regenerate the picture of the README, run:
-
-    tests/python.sh modules/http/tests/test_page.py picture FILE
-"""
+test_accessibility fetches axe-core (MPL 2.0) from npm."""
 
 import atexit
 import functools
 import gzip
 import json
 import pathlib
-import random
 import re
 import shlex
 import signal
@@ -109,16 +105,15 @@ def make_figures(requests, errors, mean_ms, **identity):
             "error_ratio": errors / requests if requests else None, "mean_response_ms": mean_ms if requests else None}
 
 
-def list_traffic(progress=1.0, vary=lambda value: value):
-    """The services of GET /traffic, when the canary has run for the fraction `progress` of the last minute."""
-    requests = int(vary(14400))
-    canary = int(requests * progress / 10)
-    errors, old_ms, new_ms = int(vary(canary * 0.48)), vary(38), vary(112)
+def list_traffic():
+    """The services of GET /traffic, while a canary with a share of 10% fails."""
+    requests, canary, errors = 14400, 1440, 691
+    old_ms, new_ms = 38, 112
     versions = [make_figures(requests - canary, 0, old_ms, tag="v1", share=90), make_figures(canary, errors, new_ms, tag="v2", share=10)]
     web = make_figures(requests, errors, old_ms + (new_ms - old_ms) * canary / requests, service="web", unserved=0, versions=versions)
-    return [{**web, "failing": errors > 0},
-            make_figures(int(vary(31000)), 12, vary(17), service="api", unserved=0, versions=[]),
-            make_figures(int(vary(2600)), 0, vary(64), service="search", unserved=0, versions=[])]
+    return [{**web, "failing": True},
+            make_figures(31000, 12, 17, service="api", unserved=0, versions=[]),
+            make_figures(2600, 0, 64, service="search", unserved=0, versions=[])]
 
 
 def failing_canary(node):
@@ -628,26 +623,3 @@ def test_accessibility(node, browser):
         browser.run(axe + ";0")
         found = browser.run("axe.run().then(done => done.violations)")
         assert not found, json.dumps(found, indent=1)
-
-
-def fill_charts(node, browser):
-    """Gives the page ten minutes of history. The canary runs during the last four minutes."""
-    generator = random.Random(1)
-    reports = [{**node.traffic, "services": list_traffic(min(max((i - 36) / 6, 0), 1), lambda value: value * generator.uniform(0.95, 1.05))}
-               for i in range(60)]
-    browser.until("$('link').innerText == 'live' && !$('traffic').hidden && !$('sites').hidden")
-    browser.run(f"traffic.samples = []; {json.dumps(reports)}.forEach((one, i) => recordTraffic(one, Date.now() - (59 - i) * CHECK_MS)); show()")
-
-
-def take_picture(file):
-    with Mock() as node:
-        failing_canary(node)
-        browser = the_browser()
-        browser.resize(1360, 1130)
-        browser.open(node.url)
-        fill_charts(node, browser)
-        browser.screenshot(file)
-
-
-if __name__ == "__main__":
-    take_picture(sys.argv[2])
