@@ -91,7 +91,8 @@ struct crowd_node {
     struct crowd *crowd;
     uint32_t slot;
     bool runs;
-    bool silent; /* while the node is down, its machine does not respond either */
+    bool silent;       /* while the node is down, its machine does not respond either */
+    bool has_firewall; /* incoming connections and datagrams are dropped */
     bool is_timed;
     bool is_ready;   /* this process has reported that it is ready */
     bool is_due;     /* the timer has fired */

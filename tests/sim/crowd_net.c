@@ -256,13 +256,13 @@ static void receive_syn(void *context, uint64_t generation, struct hm_bytes)
     if (!is_current(link, generation)) {
         return;
     }
-    if (link->to->runs) { /* the receiver has work to do when the preamble arrives */
+    if (link->to->has_firewall || (!link->to->runs && link->to->silent)) {
+        set_timer(link, SYN_AGAIN_US, receive_syn);
+    } else if (link->to->runs) { /* the receiver has work to do when the preamble arrives */
         struct crowd_input *input = crowd_input_new(CROWD_ACCEPT, link->from, (struct hm_bytes){0});
         input->link = link;
         input->number = generation;
         crowd_deliver(link->to, input, 2 * latency_of(link));
-    } else if (link->to->silent) {
-        set_timer(link, SYN_AGAIN_US, receive_syn);
     } else {
         set_timer(link, latency_of(link), close_unreachable);
     }
@@ -404,7 +404,7 @@ static void send_datagram(struct crowd_link *link, struct crowd_input *input)
     crowd_charge(node, crowd->costs.datagram_ns);
     bool can_open = !input->is_brief || !link->to->runs ||
                     (link->full_starts == starts && link->full_mark == input->number);
-    if (sim_chance(&crowd->world, crowd->loss_permille) || !can_open) {
+    if (sim_chance(&crowd->world, crowd->loss_permille) || link->to->has_firewall || !can_open) {
         hm_free(input);
         return;
     }

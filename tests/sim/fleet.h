@@ -24,6 +24,8 @@ struct fleet_options {
     uint32_t hosts;
     uint32_t dns_servers;
     uint32_t nginx_nodes;
+    uint32_t unauthorized_hosts;
+    uint32_t unreachable_hosts;
     uint32_t changes_per_s;
     uint32_t slowdown;
     bool control_has_dns;
@@ -67,13 +69,14 @@ struct fleet_faults {
 };
 
 /* Slots: the control nodes, the DNS servers, the nginx nodes, one spare of each of these two, the
- * hosts, and the spare hosts. */
+ * hosts, the spare hosts, and the outsiders: hosts that keep trying to join, but cannot. */
 struct fleet {
     struct crowd crowd;
     struct fleet_options options;
     uint32_t spare_dns; /* slot; the spare nginx node follows */
     uint32_t first_host;
     uint32_t host_count; /* with the spare hosts */
+    uint32_t first_outsider;
     uint32_t instance_count;
 
     struct fleet_service *services; /* `web` comes first */
@@ -103,6 +106,7 @@ struct fleet {
     struct hm_control_sides control_sides;
     struct hm_conf *dns_settings;
     struct hm_token token; /* shared by all hosts */
+    struct hm_token expired_token;
 };
 
 /* There is one fleet per process, because the hooks of roles get no pointer to it. */
@@ -113,7 +117,7 @@ extern struct fleet fleet;
 void fleet_init(const struct fleet_options *options, const struct crowd_costs *costs);
 void fleet_fini(void);
 struct crowd_node *fleet_host(uint32_t host);
-/* Returns true if the node is running, and was not revoked. */
+/* Returns true if the node is running, was not revoked, and is not an outsider. */
 bool fleet_is_healthy(const struct crowd_node *node);
 /* Returns the leader of the highest term, or NULL. */
 struct crowd_node *fleet_leader(void);

@@ -41,7 +41,8 @@ struct crowd_node *fleet_host(uint32_t host)
 
 bool fleet_is_healthy(const struct crowd_node *node)
 {
-    return node->runs && (!fleet.revoked || node->slot != fleet.revoked);
+    bool is_revoked = fleet.revoked && node->slot == fleet.revoked;
+    return node->runs && !is_revoked && node->slot < fleet.first_outsider;
 }
 
 /* ---- the control nodes ---- */
@@ -105,7 +106,10 @@ static void publish_instances(struct crowd_node *node)
 
 static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *)
 {
-    publish_instances(&fleet.crowd.nodes[crowd_slot(hm_module_address(ctx))]);
+    uint32_t slot = crowd_slot(hm_module_address(ctx));
+    if (slot < fleet.first_outsider) {
+        publish_instances(&fleet.crowd.nodes[slot]);
+    }
     return HM_OK;
 }
 
@@ -205,6 +209,9 @@ static void prepare_roles(void)
     struct hm_label role = {hm_name_of("host")};
     struct hm_token_terms terms = {.until_ms = INT64_MAX, .roles = &role, .roles_count = 1};
     hm_token_issue(test_root(), &terms, (const uint8_t[HM_TOKEN_SEED_BYTES]){'f'}, &fleet.token);
+    terms.until_ms = 1;
+    hm_token_issue(test_root(), &terms, (const uint8_t[HM_TOKEN_SEED_BYTES]){'e'},
+                   &fleet.expired_token);
 }
 
 static void configure_node(struct crowd_node *node)
@@ -225,6 +232,10 @@ static void configure_node(struct crowd_node *node)
         crowd_add_role(node, &hm_module, hm_conf_root(fleet.dns_settings));
         fleet_views_add(node, FLEET_SRV);
         fleet_views_add(node, FLEET_A);
+    } else if (slot >= fleet.first_outsider) {
+        crowd_add_role(node, &fleet.host_role, NULL);
+        node->has_firewall = slot < fleet.first_outsider + fleet.options.unreachable_hosts;
+        node->token = node->has_firewall ? &fleet.token : &fleet.expired_token;
     } else if (slot >= fleet.first_host) {
         crowd_add_role(node, &fleet.host_role, NULL);
         node->token = &fleet.token;
@@ -264,12 +275,14 @@ void fleet_init(const struct fleet_options *options, const struct crowd_costs *c
     fleet.spare_dns = FLEET_CONTROLS + options->dns_servers + options->nginx_nodes;
     fleet.first_host = fleet.spare_dns + 2;
     fleet.host_count = options->hosts + FLEET_SPARE_HOSTS;
+    fleet.first_outsider = fleet.first_host + fleet.host_count;
     fleet.instance_count = fleet.host_count * FLEET_SERVICES;
     fleet.service_of = hm_alloc(fleet.instance_count, sizeof *fleet.service_of);
     fleet.versions = hm_alloc(fleet.instance_count, sizeof *fleet.versions);
     fleet.last_change = hm_alloc(fleet.instance_count, sizeof *fleet.last_change);
     fleet.tags = hm_alloc(fleet.host_count, sizeof *fleet.tags);
-    crowd_init(&fleet.crowd, options->seed, false, fleet.first_host + fleet.host_count,
+    crowd_init(&fleet.crowd, options->seed, false,
+               fleet.first_outsider + options->unreachable_hosts + options->unauthorized_hosts,
                FLEET_CONTROLS);
     fleet.crowd.costs = *costs;
     fleet.crowd.slowdown = options->slowdown;

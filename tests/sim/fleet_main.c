@@ -16,6 +16,8 @@ static const char usage[] =
     "  --hosts N        a multiple of 20 (1000)\n"
     "  --dns N          DNS servers (10)\n"
     "  --nginx N        nginx nodes (10)\n"
+    "  --unauthorized N further hosts, whose token has expired (0)\n"
+    "  --unreachable N  further hosts, whose firewall is closed (0)\n"
     "  --control-dns    the control nodes are DNS servers too\n"
     "  --rate N         changes per second (200)\n"
     "  --slowdown N     simulate CPUs that are N times slower (1)\n"
@@ -61,6 +63,8 @@ static struct fleet_options parse_options(int argc, char **argv, const char **ex
     static const struct option known[] = {{"hosts", required_argument, NULL, 'h'},
                                           {"dns", required_argument, NULL, 'd'},
                                           {"nginx", required_argument, NULL, 'n'},
+                                          {"unauthorized", required_argument, NULL, 'a'},
+                                          {"unreachable", required_argument, NULL, 'u'},
                                           {"control-dns", no_argument, NULL, 'c'},
                                           {"rate", required_argument, NULL, 'r'},
                                           {"seed", required_argument, NULL, 's'},
@@ -85,6 +89,12 @@ static struct fleet_options parse_options(int argc, char **argv, const char **ex
             break;
         case 'n':
             options.nginx_nodes = parse_number(0, SERVERS_MAX);
+            break;
+        case 'a':
+            options.unauthorized_hosts = parse_number(0, HOSTS_MAX);
+            break;
+        case 'u':
+            options.unreachable_hosts = parse_number(0, HOSTS_MAX);
             break;
         case 'c':
             options.control_has_dns = true;

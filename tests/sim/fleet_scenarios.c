@@ -251,8 +251,9 @@ static bool is_start_served(void)
 static void run_start(void)
 {
     struct crowd *crowd = &fleet.crowd;
-    for (uint32_t slot = 0; slot < fleet.first_host + fleet.options.hosts; slot++) {
-        if (slot < fleet.spare_dns || slot >= fleet.first_host) {
+    for (uint32_t slot = 0; slot < crowd->count; slot++) {
+        bool is_host = slot >= fleet.first_host && slot < fleet.first_host + fleet.options.hosts;
+        if (slot < fleet.spare_dns || is_host || slot >= fleet.first_outsider) {
             crowd_boot_after(&crowd->nodes[slot],
                              sim_between(&crowd->world, 0, START_MS * CROWD_MS - 1));
         }
