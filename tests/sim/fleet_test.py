@@ -36,6 +36,12 @@ class Fleet(unittest.TestCase):
         self.assertLess(large["start"]["served_s"], 2.5 * small["start"]["served_s"])
         self.assertLess(large["start"]["servers_joined_s"], large["start"]["served_s"] / 2)
 
+    def test_hosts_that_cannot_join_do_not_stop_an_overloaded_start(self):
+        for option in "--unauthorized", "--unreachable":
+            code, results = simulate(40, "--slowdown", "128", option, "400", "start")
+            self.assertEqual(code, 0, (option, results))
+            self.assertLess(results["start"]["served_s"], 150, option)
+
     def test_the_oracles_notice_slow_servers(self):
         runs = [simulate(40, "--slowdown", str(slowdown), "start") for slowdown in (400, 600, 1000)]
         for fault in "removals", "timeouts":

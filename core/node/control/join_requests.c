@@ -651,6 +651,8 @@ static void authorize_join_by_key(struct hm_node *node, const struct hm_sender *
         if (status == HM_EXISTS) {
             /* The joiner's token may replace the member with the same name. */
             end_former_self(node, &join->member);
+        } else if (status != HM_BUSY) {
+            hm_join_shedding_note_refusal(&node->join_requests->shedding, join);
         }
         hm_join_reply_send(node, join, status, hm_buf_text(&why));
     } else if (!is_answered) {
@@ -778,7 +780,7 @@ bool hm_node_is_priority_address(const struct hm_node *node, const struct hm_add
 
 bool hm_join_requests_is_overloaded(const struct hm_node *node)
 {
-    return hm_join_shedding_is_overloaded(&node->join_requests->shedding, node->now);
+    return hm_join_shedding_is_overloaded(node, &node->join_requests->shedding);
 }
 
 struct hm_former_address *hm_join_requests_former_address(struct hm_node *node)

@@ -29,7 +29,7 @@ void hm_join_requests_decided(struct hm_node *node, uint64_t batch,
 void hm_join_requests_on_leader_change(struct hm_node *node);
 /* Responds to a waiting join of member `id` that was committed outside this node's batches. */
 void hm_join_requests_committed(struct hm_node *node, const struct hm_id *id);
-/* Returns true if this node has recently ignored many joins; see join_shedding.h. */
+/* Returns true if this node cannot keep up with the joins; see join_shedding.h. */
 bool hm_join_requests_is_overloaded(const struct hm_node *node);
 
 /* ---- join_reply.c ---- */

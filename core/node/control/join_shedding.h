@@ -20,9 +20,16 @@ void hm_join_shedding_fini(struct hm_join_shedding *shedding);
 /* Returns false if the join must be ignored, without a response. */
 bool hm_join_shedding_accepts(struct hm_node *node, struct hm_join_shedding *shedding,
                               const struct hm_join *join);
+/* Records that the join that was accepted last is unauthorized. While this node is overloaded, it
+ * then accepts only one join of that node in 30 seconds. */
+void hm_join_shedding_note_refusal(struct hm_join_shedding *shedding, const struct hm_join *join);
 /* Returns true if a node with this IP address is joining as a control node, DNS server or nginx
  * node. The claim is not verified. */
 bool hm_join_shedding_awaits_server(const struct hm_join_shedding *shedding, hm_ms now,
                                     const struct hm_addr *addr);
-/* Returns true if many joins were ignored within the last seconds. */
-bool hm_join_shedding_is_overloaded(const struct hm_join_shedding *shedding, hm_ms now);
+/* Returns true if many joins were ignored within the last seconds, or if the node has recently
+ * stalled while many nodes wait to join. A node whose streams to the joiners are open has no
+ * backlog, but can still lack CPU time.
+ */
+bool hm_join_shedding_is_overloaded(const struct hm_node *node,
+                                    const struct hm_join_shedding *shedding);

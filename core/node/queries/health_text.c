@@ -157,6 +157,18 @@ static bool describe_claim(const struct hm_node *node, const char *begin, char *
     return true;
 }
 
+static void describe_lost_quorum(struct hm_node *node, char *text, size_t size)
+{
+    static const char overload[] =
+        ". This node is overloaded. If this lasts, give the control nodes more CPU time";
+    if (!describe_claim(node, "degraded:", text, size)) {
+        snprintf(text, size,
+                 "degraded: the control plane has no quorum; nodes cannot join or be removed, "
+                 "and the last known state is still served%s",
+                 hm_join_requests_is_overloaded(node) ? overload : "");
+    }
+}
+
 /* Returns true if host is the only role that awaits authorization. Any member can announce
  * services, so such a node is serving. */
 static bool lacks_only_host_role(const struct hm_node *node)
@@ -293,11 +305,7 @@ enum hm_status hm_health_describe(struct hm_node *node, char *text, size_t size,
         return HM_NOT_READY;
     }
     if (node->control.raft && !hm_raft_has_quorum(node->control.raft, node->now)) {
-        if (!describe_claim(node, "degraded:", text, size)) {
-            snprintf(text, size,
-                     "degraded: the control plane has no quorum; nodes cannot join or be removed, "
-                     "and the last known state is still served");
-        }
+        describe_lost_quorum(node, text, size);
         return HM_NO_QUORUM;
     }
     if (waits) {

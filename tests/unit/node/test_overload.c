@@ -80,6 +80,56 @@ TEST(test_unreachable_joiners_displace_no_host)
     finish(&cluster);
 }
 
+static void run_overloaded(struct cluster *cluster, size_t seconds)
+{
+    for (size_t i = 0; i < seconds; i++) {
+        cluster->nodes[leader_of(cluster)]->swim.stalled_until = cluster->now + 2000;
+        flood_with_joins(cluster, 30);
+        run_for(cluster, 1000);
+    }
+}
+
+TEST(test_an_unauthorized_host_retries_slowly_only_during_an_overload)
+{
+    struct cluster cluster = {0};
+    start_with_backlog(&cluster, 0);
+    cluster.door = leader_of(&cluster);
+    cluster.without_token = true;
+    size_t number = start(&cluster, "refused", &host_module, false);
+    struct hm_node *host = cluster.nodes[number];
+    run_overloaded(&cluster, 150);
+    uint64_t call = hm_joining_last_call(host);
+    run_overloaded(&cluster, 60);
+    uint64_t slow_joins = hm_joining_last_call(host) - call;
+    run_for(&cluster, 70000);
+    call = hm_joining_last_call(host);
+    run_for(&cluster, 60000);
+    assert_in_range(hm_joining_last_call(host) - call, 3 * slow_joins, 6 * slow_joins);
+    finish(&cluster);
+}
+
+TEST(test_a_stall_is_an_overload_only_while_many_nodes_wait)
+{
+    struct cluster cluster = {0};
+    struct hm_node *leader = start_with_backlog(&cluster, 0);
+    leader->swim.stalled_until = cluster.now + 10000;
+    flood_with_joins(&cluster, 10);
+    assert_false(reports_overload(leader));
+    flood_with_joins(&cluster, 30);
+    assert_true(reports_overload(leader));
+
+    char text[512];
+    size_t number = leader_of(&cluster);
+    cluster.dead[(number + 1) % 3] = true;
+    cluster.dead[(number + 2) % 3] = true;
+    run_for(&cluster, 8000);
+    assert_int_equal(hm_node_health_summary(leader, text, sizeof text), HM_NO_QUORUM);
+    assert_non_null(strstr(text, "is overloaded"));
+    run_for(&cluster, 3000);
+    assert_false(hm_join_requests_is_overloaded(leader));
+    finish(&cluster);
+}
+
 TEST(test_an_overloaded_leader_postpones_a_removal)
 {
     struct cluster cluster = {0};

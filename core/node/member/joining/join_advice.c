@@ -1,7 +1,9 @@
 #include "core/node/member/joining/join_advice.h"
 
+#include "core/base/words.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
+#include "core/wire/legacy_phrases.h"
 #include "core/wire/node_conditions.h"
 
 unsigned hm_join_advice_append_token(const struct hm_node *node, bool needs_new_key,
@@ -48,5 +50,15 @@ const char *hm_join_advice_for_status(enum hm_status status)
         return ": upgrade it";
     default:
         return "";
+    }
+}
+
+void hm_join_advice_quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *out)
+{
+    size_t end = is_proved ? reason.size : hm_text_before_commands(reason).size;
+    hm_buf_printf(out, "%s%s", end && out->size ? "; " : "",
+                  end && !is_proved ? HM_PHRASE_UNVERIFIED : "");
+    HM_EACH(reason.data, end, character) {
+        hm_put_u8(out, *character == ';' && !is_proved ? ',' : *character);
     }
 }

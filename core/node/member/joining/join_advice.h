@@ -9,3 +9,7 @@ unsigned hm_join_advice_append_token(const struct hm_node *node, bool needs_new_
                                      struct hm_buf *out);
 /* Returns the advice for a rejected join that depends only on the status, or an empty string. */
 const char *hm_join_advice_for_status(enum hm_status status);
+/* Appends the reason that another node has sent. Operators run the commands that they read, and
+ * anyone with the cluster key can respond. Unless a trusted control node has signed the reason,
+ * it is therefore marked as unverified and its commands are removed. */
+void hm_join_advice_quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *out);

@@ -71,6 +71,7 @@ struct hm_joining {
     bool connects;      /* this node has connected to a node with the same cluster key */
     /* Since when this node has been connected without a response; 0: a node was unreachable. */
     hm_ms ignored_since;
+    hm_ms answered_at;    /* the last response to a join */
     struct hm_buf why;    /* reason for the last rejection; empty: no response yet */
     const char *obstacle; /* the reason as a keyword; NULL: there is no keyword */
     bool is_revoked;      /* the reason is a revocation that a trusted control node has reported */
@@ -708,19 +709,6 @@ const char *hm_joining_obstacle_of(uint16_t status)
     }
 }
 
-/* Appends the reason that another node has sent. Operators run the commands that they read, and
- * anyone with the cluster key can respond. Unless a trusted control node has signed the reason,
- * it is therefore marked as unverified and its commands are removed. */
-static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *out)
-{
-    size_t end = is_proved ? reason.size : hm_text_before_commands(reason).size;
-    hm_buf_printf(out, "%s%s", end && out->size ? "; " : "",
-                  end && !is_proved ? HM_PHRASE_UNVERIFIED : "");
-    HM_EACH(reason.data, end, character) {
-        hm_put_u8(out, *character == ';' && !is_proved ? ',' : *character);
-    }
-}
-
 /* Stores the reason why another node did not admit this node. The suggested commands are
  * generated locally, based on the status. See hm_key_commands_admit(). `is_rejection`: the reason
  * is the decision about a join, and is logged. */
@@ -746,7 +734,7 @@ static void record_refusal_reason(struct hm_node *node, const struct hm_sender *
         hm_buf_append_text(&why, "the cluster has revoked the key of this node");
         reason.size = 0;
     }
-    quote_reason(reason, is_proved, &why);
+    hm_join_advice_quote_reason(reason, is_proved, &why);
     hm_buf_append_text(&why, why.size || status == HM_OK ? "" : hm_status_text(status));
     unsigned conditions = status == HM_REMOVED ? HM_NODE_IS_UNAUTHORIZED : 0;
     if (status == HM_REMOVED || status == HM_CONFLICT) {
@@ -794,6 +782,22 @@ static void check_membership(struct hm_node *node, const struct hm_sender *sende
     }
 }
 
+/* A response ends a long backoff. However, an overloaded leader responds to an unauthorized node
+ * only rarely (join_shedding.h), so a refusal after a long silence means that the overload lasts.
+ */
+static void update_backoff(struct hm_node *node, const struct hm_joined *digest)
+{
+    struct hm_joining *joining = node->joining;
+    hm_ms silence_ms = node->now - hm_max(joining->answered_at, joining->began_at);
+    joining->answered_at = node->now;
+    if (digest->status == HM_REMOVED && silence_ms > QUEUED_MAX_MS) {
+        joining->is_queued = false;
+        return;
+    }
+    joining->ignored_since = node->now;
+    end_queued_backoff(node);
+}
+
 void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_message *message)
 {
@@ -809,8 +813,7 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
     node->joining->by_datagram = false;
     node->joining->by_stream = false;
     node->joining->connects = false;
-    node->joining->ignored_since = node->now;
-    end_queued_backoff(node);
+    update_backoff(node, digest);
     bool is_admission = digest->status == HM_OK && digest->cluster == node->cluster;
     if (digest->status == HM_NOT_READY || is_of_before(node, digest) ||
         (is_admission &&
@@ -846,7 +849,7 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_sender *sender,
     if (hm_recovery_may_claim(node, sender) ||
         hm_generation_may_notify(node, &node->id, HM_MSG_refusal)) {
         HM_LOCAL(hm_buf, reason);
-        quote_reason(refusal->reason, hm_recovery_may_claim(node, sender), &reason);
+        hm_join_advice_quote_reason(refusal->reason, hm_recovery_may_claim(node, sender), &reason);
         hm_io_queue_log(node, HM_LOG_WARN, "refused by another node",
                         "by=%s status=%s their_cluster=%016llx our_cluster=%016llx reason=\"%.*s\"",
                         HM_ADDR_TEXT(&sender->peer.addr),
