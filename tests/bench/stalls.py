@@ -21,6 +21,7 @@ import statistics
 import subprocess
 import sys
 import threading
+import time
 
 from demo import Failed, until
 from figures import EXIT_FAULT, Figures
@@ -31,6 +32,7 @@ HOSTS = 40
 CHANGES_PER_S = 5
 POLLS_PER_S = 10
 FAILED_HOSTS = 5
+FAILURE_GAP_S = 6  # three failures within 10 s would engage the removal brake
 WITNESS = 2  # this server never stalls
 
 # Processes that stall together. The durations are ranges.
@@ -105,6 +107,7 @@ def measure_detection(measurement, _options):
         measurement.system.hosts[host].send_signal(signal.SIGSTOP)
         _, took_s = until(f"the removal of host{host}", lambda host=host: not resolver.ports(f"probe-{host}"), TIMEOUT_S)
         times_s.append(took_s)
+        time.sleep(FAILURE_GAP_S)
     return {"median": statistics.median(times_s), "max": max(times_s)}
 
 
