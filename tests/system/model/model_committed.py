@@ -56,7 +56,7 @@ class Committed:
         self.instances[host] = instances
         self.apply_changes({**self.find_changes(instances, rules_before), **{(site, ALLOWLIST): {PUBLIC} for site in public_sites}})
         self.end_own_rules(host, previous, public_sites)
-        self.remember_rules(rules_before - self.live_rules())
+        self.remember_rules(rules_before)
         self.release_sites(host, previous)
         self.grant_sites(instances)
         for site in public_sites:
@@ -213,7 +213,15 @@ class Committed:
         self.end_rules(lambda rule: (rule.host, rule.service, rule.site) in sites
                        and (previous is not None or rule.setting == REDIRECT or rule.value == STORED))
 
-    def remember_rules(self, dropped):
-        """A former rule matters while it could end a retained rule, or overtake the allowlist of another instance."""
-        sites = {rule.site for rule in self.retained} | {rule.site for rule in self.live_rules() if rule.setting == ALLOWLIST}
-        self.former = {rule for rule in self.former | dropped if rule.site in sites} - self.live_rules()
+    def remember_rules(self, rules_before):
+        """A former rule matters while it could end a retained rule, or overtake the allowlist of another instance. A host that
+        announces another allowlist is not restarting, so its return to the former list is a change."""
+        live = self.live_rules()
+        retained_sites = {rule.site for rule in self.retained}
+        restricted_sites = {rule.site for rule in live if rule.setting == ALLOWLIST}
+        replaced = {(rule.host, rule.site) for rule in live - rules_before if rule.setting == ALLOWLIST}
+
+        def matters(rule):
+            return rule.site in retained_sites or (rule.site in restricted_sites and (rule.host, rule.site) not in replaced)
+
+        self.former = set(filter(matters, (self.former | rules_before) - live))
