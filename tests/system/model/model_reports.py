@@ -68,10 +68,15 @@ def down_services(state):
     return {service for service in SERVICES if cause_of(state, service) not in ("none", "no_instance")} | state.committed.absent_services()
 
 
+def is_dismissed(state, site):
+    """Whether `forget` has ended the reports about a site whose last host has failed."""
+    return not (site in state.committed.declared or site in state.committed.lost or state.announcers(site))
+
+
 def unavailable_sites(state):
     """Returns {site: cause} for the services that are not down themselves."""
     return {site: cause for service in SERVICES if cause_of(state, service) == "none" for site in sites_of(state, service)
-            if (cause := cause_of(state, service, site)) != "none" and (cause != "no_instance" or site in state.committed.declared)}
+            if (cause := cause_of(state, service, site)) != "none" and not is_dismissed(state, site)}
 
 
 def alerted_sites(state):
