@@ -6,6 +6,7 @@ import time
 
 from model_names import CACHED_PAGE, domain_of, matching_sites
 from model_routing import Router, has_prefix
+from model_rules import ALLOWLIST
 
 # ---- "no failure turns a 403 into a 200" ----
 
@@ -135,7 +136,17 @@ def may_open_silently(run, request):
     site = before.site_of(request.domain)
     is_routed = any(route.target != before.owners[site] and has_prefix(request.path, route.prefix) for route in before.routes(site))
     is_literal = request.path in ("/", "/admin", "/admin/users", "/admin/help") or request.path == "/v1/page" and is_routed
-    return is_explicit or request.forwarded_host or not is_literal
+    return is_explicit or request.forwarded_host or not is_literal or is_readmitted(run, request)
+
+
+def is_readmitted(run, request):
+    """A restricted target without instances denies all clients. Its return opens nothing to a client that its retained allowlists
+    admit (ip-allowlists.md)."""
+    before = run.previous_router
+    retained = {rule.service for rule in before.state.committed.retained if rule.setting == ALLOWLIST}
+    targets = {route.target for route in before.guarding_routes(before.site_of(request.domain), request.path)}
+    returned = [target for target in targets & retained if run.state.instances(target) and not before.state.instances(target)]
+    return returned and all(True in decision for target in returned for decision in before.service_access(request.client, target))
 
 
 def has_undetected_fault(run):
