@@ -74,12 +74,12 @@ static struct hm_bytes find_routed_site(const struct hm_instance_view *instance)
     if (instance->vhosts_count == 0) {
         return (struct hm_bytes){0};
     }
-    if (!hm_instance_view_has_declared(instance, instance->vhosts->name)) {
+    if (instance->verdict == HM_VERDICT_UNKNOWN) { /* release 1.1 does not list granted sites */
         return instance->vhosts->name;
     }
-    const struct hm_site_view *other =
+    const struct hm_site_view *granted =
         HM_FIND(instance->sites, instance->sites_count, site, !hm_site_view_is_declared(site));
-    return other ? other->vhost : (struct hm_bytes){0};
+    return granted ? granted->vhost : (struct hm_bytes){0};
 }
 
 static void add_routes(struct hm_service_survey *survey, const struct hm_instance_view *instance)
