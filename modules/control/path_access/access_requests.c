@@ -304,8 +304,11 @@ static void report_opened_path(struct access_report *report, const struct hm_acc
     HM_LOCAL(hm_buf, url);
     struct hm_access_map *map = &report->map;
     if (!hm_access_map_path(map, site, path, &routed) ||
-        is_still_restricted(map, &routed, networks) ||
-        is_still_restricted(map, &site->lists, networks)) {
+        is_still_restricted(map, &routed, networks)) {
+        return;
+    }
+    /* The list of the whole site does not continue the unknown list of a route's target. */
+    if (networks.size && is_still_restricted(map, &site->lists, networks)) {
         return;
     }
     hm_buf_printf(&url, "%.*s%.*s", HM_TEXT(site->name), HM_TEXT(path));
@@ -314,7 +317,11 @@ static void report_opened_path(struct access_report *report, const struct hm_acc
         return;
     }
     report->paths[report->count++] = hm_arena_copy(&map->arena, hm_buf_view(&url));
-    if (routed.count || site->lists.count) {
+    if (networks.size == 0 && site->lists.count) {
+        hm_buf_printf(&report->text,
+                      "%s had its own IP allowlist, and is now open to all clients of the site\n",
+                      hm_buf_text(&url));
+    } else if (routed.count || site->lists.count) {
         hm_buf_printf(&report->text,
                       "%s is now open to more clients: the IP allowlist %.*s no longer applies\n",
                       hm_buf_text(&url), HM_TEXT(networks));
