@@ -5,7 +5,7 @@ A set of permitted answers is not an exemption: the model returns such a set whe
 import time
 
 from model_names import CACHED_PAGE, domain_of, matching_sites
-from model_routing import Router, has_prefix
+from model_routing import Router, has_prefix, longest_route
 from model_rules import ALLOWLIST
 
 # ---- "no failure turns a 403 into a 200" ----
@@ -42,6 +42,21 @@ def former_aliases(run):
     ended = [(domain_of(site), route.prefix) for site, owner in before.owners.items() for route in before.routes(site)
              if route.strip and route.target == owner and route not in run.router.routes(site)]
     return {request for request in run.denied for domain, prefix in ended if request.domain == domain and has_prefix(request.path, prefix)}
+
+
+def separated_applications(run):
+    """A route with `strip` applies the allowlist of another such route only while their targets share a port (known-issues.md).
+    Returns the requests that lose such an allowlist with the last shared instance."""
+    def has_lost_guard(request):
+        site = run.previous_router.site_of(request.domain)
+        alias = longest_route(run.previous_router.routes(site), request.path)
+        if not alias or not alias.strip:
+            return False
+        guards = run.previous_router.stripping_guards(site, alias.target, request.path[len(alias.prefix):])
+        return any(run.state.instances(guard.target) and not run.router.is_same_application(site, alias.target, guard.target)
+                   for guard in guards)
+
+    return {request for request in run.denied if has_lost_guard(request) and not run.expect(request).is_denied}
 
 
 def admitted_by_newer_allowlist(run):
@@ -140,13 +155,15 @@ def may_open_silently(run, request):
 
 
 def is_readmitted(run, request):
-    """A restricted target without instances denies all clients. Its return opens nothing to a client that its retained allowlists
-    admit (ip-allowlists.md)."""
+    """A restricted target without instances denies all clients. If the target returns with an allowlist, only a client outside its
+    retained allowlists needs a warning (ip-allowlists.md)."""
     before = run.previous_router
-    retained = {rule.service for rule in before.state.committed.retained if rule.setting == ALLOWLIST}
     targets = {route.target for route in before.guarding_routes(before.site_of(request.domain), request.path)}
-    returned = [target for target in targets & retained if run.state.instances(target) and not before.state.instances(target)]
-    return returned and all(True in decision for target in returned for decision in before.service_access(request.client, target))
+    returned = [target for target in targets if run.state.instances(target) and not before.state.instances(target)]
+    restricted = {rule.service for rule in run.state.committed.retained if rule.setting == ALLOWLIST}
+    restricted |= {run.router.owners.get(site) for site in run.state.committed.stored}
+    was_listed = all(True in decision for target in returned for decision in before.service_access(request.client, target))
+    return returned and restricted.issuperset(returned) and was_listed
 
 
 def has_undetected_fault(run):

@@ -159,7 +159,8 @@ class Run:
             self.denied_before_outage[self.step.actor] = set(self.denied)
         if self.step.verb in exemptions.STEPS_THAT_MAY_OPEN:
             self.denied.clear()
-        self.denied -= exemptions.denied_only_during_outage(self) | exemptions.former_aliases(self) | exemptions.admitted_by_newer_allowlist(self)
+        self.denied -= exemptions.denied_only_during_outage(self) | exemptions.admitted_by_newer_allowlist(self)
+        self.denied -= exemptions.former_aliases(self) | exemptions.separated_applications(self)
 
     def note_denied_requests(self):
         self.denied |= {request for (_, request), response in self.settled_responses().items()
