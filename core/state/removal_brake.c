@@ -400,6 +400,24 @@ static bool find_held_host(const struct hm_state *state, struct hm_bytes text, s
            hm_view_braked(&state->view, host, braked);
 }
 
+/* Prevents the brake from restoring a host that has just failed, together with its rules. */
+static void dismiss_recent_failure(struct hm_state *state, const struct hm_name *name)
+{
+    for (size_t i = state->recent_failures_count; i > 0; i--) {
+        HM_LOCAL(hm_arena, arena);
+        const struct hm_recent_failure failure = state->recent_failures[i - 1];
+        struct hm_failed_host host;
+        if (failure.time_ms + WINDOW_MS <= state->time_ms) {
+            return;
+        }
+        if (hm_shares_read_recent_failure(&failure, &arena, &host) &&
+            hm_name_equal_nocase(&host.name, name) && is_gone(state, &failure.id)) {
+            hm_state_forget_recent_failure(state, &failure.id);
+            return;
+        }
+    }
+}
+
 static void dismiss_reports(struct hm_state *state, const struct hm_member *origin,
                             struct hm_bytes text, struct hm_outcome *out)
 {
@@ -409,9 +427,11 @@ static void dismiss_reports(struct hm_state *state, const struct hm_member *orig
         return;
     }
     hm_outage_rules_forget(state, &name, out);
-    /* The record also shows that a holder of the role's secret may return. */
+    /* Other members must not weaken the brake. The record of an nginx also shows that a holder of
+     * the role's secret may return. */
     if (hm_member_has_role(origin, "control")) {
         hm_state_forget_nginx(state, &name, out);
+        dismiss_recent_failure(state, &name);
     }
 }
 
