@@ -95,6 +95,8 @@ class State:
     def withdraw(self, instances):
         for instance in instances:
             self.delete(instance)
+            if instance.origin != "container":
+                self.drained.discard(instance.key)
         self.publish(instances[0].host)
 
     def lose(self, instance):
@@ -113,11 +115,14 @@ class State:
             self.lose(instance)
 
     def delete(self, instance):
+        """A drain outlasts its instance, and applies to the next instance on the same port."""
         del self.registrations[instance.key]
         self.reloaded.discard(instance.key)
         self.passed.discard(instance.key)
-        self.drained.discard(instance.key)
         self.undraining.discard(instance.key)
+
+    def end_instance_drains(self, host):
+        self.drained = {key for key in self.drained if key[0] != host}
 
     def drain(self, host, service=None, port=None):
         if service:
@@ -133,6 +138,7 @@ class State:
             self.drained.discard(instance.key)
         if not service:
             self.drained_hosts.discard(host)
+            self.end_instance_drains(host)
 
     # ---- hosts and the control plane ----
 
@@ -151,6 +157,7 @@ class State:
             self.delete(instance)
         self.hosts[host] = "left"
         self.drained_hosts.discard(host)
+        self.end_instance_drains(host)
         self.committed.remove_host(host)
 
     def start(self, host):
