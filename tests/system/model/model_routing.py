@@ -168,6 +168,8 @@ class Router:
                 continue
             if self.state.instances(guard.target):
                 decisions += self.service_access(request.client, guard.target)
+            elif route and guard.target == route.target and guard not in self.guarding_routes(site, request.path):
+                continue  # an alias of an absent service gets status 502, like any route to that service
             elif guard in self.denying_routes(site):
                 decisions.append({not self.is_absent_target_restricted(guard.target)})
             elif not route or guard.target != route.target:
