@@ -513,9 +513,11 @@ static size_t count_access_tags(struct hm_bytes set, struct hm_bytes except)
 static bool needs_order(const struct hm_state *state, const struct hm_record *set)
 {
     struct hm_bytes site = hm_retained_key_parse(set->key).site;
+    /* A record whose rules have ended counts too, because its host can return with those rules. */
+    struct hm_range retained = hm_retained_records_of(&state->view.records, site);
     bool has_other_lists = count_holders(state, set->key) > 1 ||
                            count_access_tags(set->value, (struct hm_bytes){0}) > 1 ||
-                           has_other_host_rules(&state->view.records, set->key);
+                           retained.first < retained.end;
     return hm_state_feature(state) >= HM_FEATURE_1_3 &&
            (has_other_lists || hm_allowlist_order_newest(state, site));
 }
