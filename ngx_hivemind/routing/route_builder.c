@@ -634,6 +634,19 @@ static bool publish_declared_site(struct batch *batch, uint32_t position)
     return true;
 }
 
+/* Marks the services whose failed instances have announced a site. Their routes have the site's
+ * allowlists, even if no service owns the site. */
+static void add_former_services(struct hm_route_builder *builder, struct hm_bytes site)
+{
+    HM_EACH(builder->retained.sources, HM_COUNT(builder->retained.sources), source) {
+        struct hm_range retained = hm_retained_records_of(source->records, site);
+        for (size_t i = retained.first; i < retained.end; i++) {
+            struct hm_name service = hm_retained_key_parse(source->records->items[i]->key).service;
+            add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&service));
+        }
+    }
+}
+
 /* Assigns an outdated site to the job of its service, whose route has the rules of its sites.
  * Publishes a site without a service immediately. */
 static void assign_site(struct batch *batch, uint32_t position)
@@ -642,6 +655,7 @@ static void assign_site(struct batch *batch, uint32_t position)
     struct hm_name owner = {0};
     (void)hm_catalog_vhost(batch->catalog, (struct hm_bytes){key.name, key.size}, &owner);
     uint32_t service = add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&owner));
+    add_former_services(batch->builder, (struct hm_bytes){key.name, key.size});
     add_jobs(batch);
     if (service == HM_INDEX_END) {
         struct hm_rules_draft rules = begin_rules(batch, position);
