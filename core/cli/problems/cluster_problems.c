@@ -292,6 +292,15 @@ static bool mark_missing_service(const struct report *report, json_t *seen,
     return true;
 }
 
+static void add_missing_service(struct report *report, const struct hm_name *service,
+                                enum hm_cause cause)
+{
+    hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, service->text, "service %s is down",
+                        service->text);
+    set_cause(report, cause);
+    track_service(report, service->text);
+}
+
 /* Reports a service without instances, once. `host` is its last host; NULL: not known. */
 static void check_lost_service(struct report *report, json_t *seen, const struct hm_name *service,
                                const struct hm_failed_node *host)
@@ -299,10 +308,7 @@ static void check_lost_service(struct report *report, json_t *seen, const struct
     if (!mark_missing_service(report, seen, service)) {
         return;
     }
-    hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, service->text, "service %s is down",
-                        service->text);
-    set_cause(report, HM_CAUSE_HOST_FAILED);
-    track_service(report, service->text);
+    add_missing_service(report, service, HM_CAUSE_HOST_FAILED);
     if (host) {
         hm_problem_set_detail(&report->list, "its host %s %s at %s, and no instance is left",
                               host->name.text, describe_outage(host), HM_TIME_TEXT(host->time_ms));
@@ -343,10 +349,7 @@ static void check_absent_service(struct report *report, json_t *seen, const stru
     if (!mark_missing_service(report, seen, service)) {
         return;
     }
-    hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, service->text, "service %s is down",
-                        service->text);
-    set_cause(report, HM_CAUSE_NO_INSTANCE);
-    track_service(report, service->text);
+    add_missing_service(report, service, HM_CAUSE_NO_INSTANCE);
     hm_problem_set_detail(&report->list,
                           "no instance is left, so its declared sites return status 502. Register "
                           "the service again. If it was retired, delete its sites, or run "
