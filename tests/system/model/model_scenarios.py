@@ -414,8 +414,8 @@ class Operator(stateful.RuleBasedStateMachine):
     @rule()
     def repair(self):
         self.add(self.choose(self.repairs()))
-        while len(self.repairs()) > 2:
-            self.add(self.repairs()[0])
+        for line in self.repairs()[:-2]:
+            self.add(line)
 
     @rule(verb=strategies.sampled_from(("replace", "restart", "reload")))
     def restart_nginx(self, verb):
