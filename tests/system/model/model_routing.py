@@ -189,11 +189,17 @@ class Router:
             pool.instances = [instance for instance in pool.instances if not self.is_internal(instance)]
         return pool
 
+    def effective_redirect(self, site):
+        """nginx serves an alias directly unless the alias's service serves the canonical name (redirects.md)."""
+        target = redirect_target(self.state, site)
+        is_served = target and self.owners.get(target) == self.owners[site] and not redirect_target(self.state, target)
+        return target if is_served else None
+
     def expect(self, request):
         site = self.site_of(request.domain)
         if not site:
             return Expectation({404})
-        target = redirect_target(self.state, site)
+        target = self.effective_redirect(site)
         routes = [] if target else self.routes(site)
         path = "/" + request.path.lstrip("/")
         route = longest_route(routes, path)
