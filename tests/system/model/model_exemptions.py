@@ -108,6 +108,12 @@ def may_pass_while_settling(request):
     return bool(request.forwarded_host)
 
 
+def is_admitted_by_backup(run, request):
+    """A restore brings back the sites of the backup until their hosts withdraw them again, and a site's stored allowlist can be
+    that of the backup (known-issues.md)."""
+    return run.step.verb == "restore" and not run.expect(request).is_denied
+
+
 def is_new_cluster(run):
     """A second cluster costs time, and has nothing to show until an instance is lost, or a declaration has ended."""
     return not run.verbs & {"crash", "shut-down", "expire", "container-stop", "container-crash", "restore", "site-delete"}
