@@ -8,6 +8,11 @@ from model_names import SUBDOMAIN, WILDCARD
 from model_rules import ALLOWLIST, PUBLIC, REDIRECT, STORED, Route, Rule
 
 
+def sites_of(rules):
+    """Returns the sites for which the rules have an allowlist, a route or a redirect."""
+    return {rule.site for rule in rules if rule.value is not None}
+
+
 @dataclasses.dataclass
 class Committed:
     instances: dict = dataclasses.field(default_factory=dict)  # host: its registrations, while the host is a member
@@ -21,6 +26,7 @@ class Committed:
     retained: set = dataclasses.field(default_factory=set)  # the rules of failed hosts and lost instances
     demoted: set = dataclasses.field(default_factory=set)  # the retained routes that only deny
     former: set = dataclasses.field(default_factory=set)  # rules that are not new if their host announces them again
+    contested: set = dataclasses.field(default_factory=set)  # the sites whose allowlist has changed beside other instances
     lost: dict = dataclasses.field(default_factory=dict)  # service or site: its failed last host, until it is forgotten
     deployed: set = dataclasses.field(default_factory=set)  # the services of declared sites that have had an instance
     last_hosts: dict = dataclasses.field(default_factory=dict)  # site: the host that last made it reserved
@@ -54,19 +60,24 @@ class Committed:
         public_sites = self.undeclared(public_sites)
         rules_before = self.live_rules()
         self.instances[host] = instances
-        self.apply_changes({**self.find_changes(instances, rules_before), **{(site, ALLOWLIST): {PUBLIC} for site in public_sites}})
+        changes = {**self.find_changes(instances, rules_before), **{(site, ALLOWLIST): {PUBLIC} for site in public_sites}}
+        self.contested |= {site for site, setting in changes if setting == ALLOWLIST and self.has_rivals(site, site in public_sites)}
+        self.apply_changes(changes)
         self.end_own_rules(host, previous, public_sites)
-        self.remember_rules(rules_before)
         self.release_sites(host, previous)
         self.grant_sites(instances)
         for site in public_sites:
             self.stored.pop(site, None)
         self.settle()
+        self.remember_rules(host, rules_before, public_sites)
 
     def lose_instance(self, instance):
+        rules_before, former = self.live_rules(), set(self.former)
         self.update_host(instance.host, [other for other in self.instances[instance.host] if other.key != instance.key])
+        self.former = former
         self.retain_rules([instance])
         self.settle()
+        self.remember_rules(instance.host, rules_before)
 
     def fail_host(self, host):
         instances = self.instances.pop(host)
@@ -121,8 +132,10 @@ class Committed:
             records.pop(site, None)
         self.end_rules(lambda rule: rule.site == site)
         self.former = {rule for rule in self.former if rule.site != site}
+        self.contested.discard(site)
 
     def settle(self):
+        self.contested &= {*self.owners, *self.reserved}
         self.deployed |= {instance.service for instance in self.all_instances()} | self.lost.keys()
         self.deployed &= {declaration.service for declaration in self.declared.values()}
         for site in self.undeclared(self.owners):
@@ -213,15 +226,22 @@ class Committed:
         self.end_rules(lambda rule: (rule.host, rule.service, rule.site) in sites
                        and (previous is not None or rule.setting == REDIRECT or rule.value == STORED))
 
-    def remember_rules(self, rules_before):
-        """A former rule matters while it could end a retained rule, or overtake the allowlist of another instance. A host that
-        announces another allowlist is not restarting, so its return to the former list is a change."""
+    def has_rivals(self, site, is_made_public):
+        """Whether a changed allowlist may have to be compared with the list of another instance."""
+        announcers = self.announcers(site)
+        allowlists = {instance.allowlist for instance in announcers if instance.allowlist or is_made_public}
+        return len({instance.host for instance in announcers}) > 1 or len(allowlists) > 1 or site in sites_of(self.retained | self.former)
+
+    def remember_rules(self, host, rules_before, public_sites=()):
+        """Updates the former rules of a host that has announced its instances ("Restarts and changes" in ip-allowlists.md)."""
         live = self.live_rules()
-        retained_sites = {rule.site for rule in self.retained}
-        restricted_sites = {rule.site for rule in live if rule.setting == ALLOWLIST}
-        replaced = {(rule.host, rule.site) for rule in live - rules_before if rule.setting == ALLOWLIST}
+        services = {instance.service for instance in self.instances[host]}
+        previous_sites = {rule.site for rule in rules_before if rule.host == host}
+        replaced = {*public_sites, *(rule.site for rule in live - rules_before if rule.setting == ALLOWLIST)}
+        remembering = sites_of(self.retained) | (self.contested - replaced)
 
-        def matters(rule):
-            return rule.site in retained_sites or (rule.site in restricted_sites and (rule.host, rule.site) not in replaced)
+        def is_kept(rule):
+            is_updated = rule.host == host and (rule.service in services or rule.site in previous_sites)
+            return rule.site in remembering or not is_updated
 
-        self.former = set(filter(matters, (self.former | rules_before) - live))
+        self.former = set(filter(is_kept, (self.former | rules_before) - live))
