@@ -129,6 +129,12 @@ def list_full_checks():
         # The tests with the marker `privileged` have all capabilities of the caller, so they are repeated without.
         Check("nginx without CAP_SYS_ADMIN", ["tests/drop_capabilities.sh", *PYTEST, "-m", "privileged and not long"], Load.SYSTEM,
               environment={"HIVEMIND_BUILD": PLAIN}, after=BUILDS, may_retry=True),
+        Check("lint", [sys.executable, "-B", "tests/lint.py"], after=BUILDS),
+        prepare("build with LTO", "./build.sh build lto", after=BUILDS,
+                list_followers=lambda: [Check("demo with LTO", ["tests/lto.sh"], Load.SYSTEM, may_retry=True)]),
+        # A data race is found by chance, so this check is never retried.
+        prepare("build with ThreadSanitizer", "./build.sh build tsan", after=BUILDS,
+                list_followers=lambda: [Check("ThreadSanitizer", ["tests/tsan.sh"])]),
         build_fuzzers(FULL_FUZZ_S, optimization=0),  # optimization doubles the compile time
         *list_arm64_checks("unit", may_retry=True),
     ]
