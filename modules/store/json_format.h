@@ -35,10 +35,10 @@ static inline bool hm_store_json_change(const json_t *json, struct hm_arena *are
 {
     static const char *const names[] = {"", "put", "patch", "delete", "append"};
     const json_t *row = json_object_get(json, "row");
-    for (uint8_t what = HM_STORE_PUT; what <= HM_STORE_APPEND; what++) {
+    for (int what = HM_STORE_PUT; what <= HM_STORE_APPEND; what++) {
         const char *key = json_string_value(json_object_get(json, names[what]));
         if (key) {
-            *out = (struct hm_store_change){.what = what,
+            *out = (struct hm_store_change){.what = (uint8_t)what,
                                             .key = hm_arena_copy(arena, hm_bytes_of_text(key))};
             out->row = row ? hm_store_json_text(row, arena) : out->row;
             return json_object_size(json) == (row ? 2 : 1) && (what == HM_STORE_DELETE) == !row;
