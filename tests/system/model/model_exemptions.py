@@ -114,6 +114,16 @@ def is_admitted_by_backup(run, request):
     return run.step.verb == "restore" and not run.expect(request).is_denied
 
 
+def is_admitted_after_leave(run, request):
+    """`leave` can withdraw a site, and also end an allowlist of a route's target. The site lingers without that allowlist."""
+    if run.step.verb != "leave" or run.expect(request).is_denied:
+        return False
+    lingering = Router(run.previous_router.state)
+    site = lingering.site_of(request.domain)
+    lingering.rules = {rule for rule in lingering.rules if rule.site == site or rule.host != run.step.actor}
+    return not lingering.expect(request).is_denied
+
+
 def is_new_cluster(run):
     """A second cluster costs time, and has nothing to show until an instance is lost, or a declaration has ended."""
     return not run.verbs & {"crash", "shut-down", "expire", "container-stop", "container-crash", "restore", "site-delete"}
