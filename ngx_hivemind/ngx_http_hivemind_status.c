@@ -21,7 +21,8 @@ ngx_int_t ngx_http_hivemind_send_status(ngx_http_request_t *r,
     if (metrics) {
         hm_table_metrics(&ngx_hivemind_table, ngx_hivemind_counts, &text);
     }
-    if (metrics || hm_table_json(&ngx_hivemind_table, &text) == HM_OK) {
+    bool is_complete = false;
+    if (metrics || hm_table_json(&ngx_hivemind_table, &text, &is_complete) == HM_OK) {
         if (!metrics && !add_scores(r, &text)) {
             return NGX_HTTP_BAD_REQUEST;
         }
@@ -35,9 +36,7 @@ ngx_int_t ngx_http_hivemind_send_status(ngx_http_request_t *r,
     }
     /* An external load balancer can use the status as a health check: 200 once the table is
      * complete. */
-    r->headers_out.status = metrics || hm_table_details(&ngx_hivemind_table).is_complete
-                                ? NGX_HTTP_OK
-                                : NGX_HTTP_SERVICE_UNAVAILABLE;
+    r->headers_out.status = metrics || is_complete ? NGX_HTTP_OK : NGX_HTTP_SERVICE_UNAVAILABLE;
     r->headers_out.content_length_n = b->last - b->pos;
     if (metrics) {
         ngx_str_set(&r->headers_out.content_type, HM_METRICS_TEXT_TYPE);

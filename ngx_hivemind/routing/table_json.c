@@ -93,10 +93,11 @@ static enum hm_status put_kind(struct hm_buf *out, const struct hm_table *table,
     return HM_BUSY;
 }
 
-enum hm_status hm_table_json(const struct hm_table *table, struct hm_buf *out)
+enum hm_status hm_table_json(const struct hm_table *table, struct hm_buf *out, bool *is_complete)
 {
     size_t size = out->size;
     struct hm_table_details details = hm_table_details(table);
+    *is_complete = details.is_complete;
     hm_buf_printf(out,
                   "{\"generation\":%" PRIu64 ",\"complete\":%s,\"bytes\":%" PRIu64
                   ",\"bytes_max\":%zu,\"services\":[",

@@ -345,7 +345,7 @@ static void use(const struct hm_table *table, struct hm_balance *balance)
     target.hash_key = 1;
     target.cookie_count = 1;
     (void)!hm_balance_choose(balance, table, &target, &(struct hm_balance_tries){0}, 0, &endpoint);
-    (void)!hm_table_json(table, &out);
+    (void)!hm_table_json(table, &out, &(bool){false});
     hm_buf_fini(&out);
 }
 
@@ -403,7 +403,9 @@ TEST(reports_as_json, set_up, tear_down)
     draft_endpoint(&draft, "10.0.0.1:80", 2, HM_TABLE_SUSPECT);
     assert_int_equal(put_service(&fixture->writer, "w\"b\n", &draft), HM_OK);
     put_vhost(&fixture->writer, "shop.example", "web");
-    assert_int_equal(hm_table_json(&fixture->table, &out), HM_OK);
+    bool is_complete;
+    assert_int_equal(hm_table_json(&fixture->table, &out, &is_complete), HM_OK);
+    assert_int_equal(is_complete, hm_table_details(&fixture->table).is_complete);
     hm_buf_append(&out, "", 1);
     assert_non_null(strstr((char *)out.data, "{\"generation\":2,\"complete\":false,"));
     assert_non_null(strstr((char *)out.data,
