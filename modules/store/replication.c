@@ -149,6 +149,17 @@ static void end_tick(struct hm_module_ctx *ctx, struct hm_store_job *job)
 static void send_push(struct hm_module_ctx *ctx, struct hm_store_job *job);
 static void record_commit(struct hm_module_ctx *ctx, struct hm_store_job *job);
 
+/* Creates a job on the worker's thread, which must not read the dataset. */
+static struct hm_store_job *create_follow_up(const struct hm_store_job *cause,
+                                             void (*done)(struct hm_module_ctx *,
+                                                          struct hm_store_job *))
+{
+    struct hm_store_job *job = hm_store_job_new(NULL, NULL, done);
+    job->dataset = cause->dataset;
+    job->files = cause->files;
+    return job;
+}
+
 /* Pushes this batch's client writes to the other replicas, and commits them locally in parallel. */
 static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
                          struct hm_store_files *files)
@@ -156,7 +167,7 @@ static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
     if (files->replica.peer_count) { /* before any timestamp of this batch reaches a peer */
         hm_store_save_clock(files->path, files->replica.last);
     }
-    struct hm_store_job *push = hm_store_job_new(first->dataset, NULL, send_push);
+    struct hm_store_job *push = create_follow_up(first, send_push);
     uint64_t time = push->time = hm_store_replica_push(&files->replica, &push->body);
     if (time) {
         hm_worker_post(worker, push);
@@ -172,9 +183,8 @@ static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
             job->status = status == HM_OK || !files->replica.peer_count ? status : HM_NOT_READY;
         }
     }
-    struct hm_store_job *commit = hm_store_job_new(first->dataset, NULL, record_commit);
+    struct hm_store_job *commit = create_follow_up(first, record_commit);
     hm_vector_copy(&commit->vector, &files->replica.vector);
-    commit->files = files;
     commit->has_failed = status != HM_OK || files->lacks_changes;
     files->lacks_changes = false;
     commit->backup_error = files->replica.must_copy ? files->replica.backup_error : 0;
