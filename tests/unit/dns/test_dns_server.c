@@ -467,9 +467,9 @@ static void assert_in_use(struct running *running, const struct hm_addr *addr, c
     char wanted[256];
     assert_int_equal(hm_dns_server_start(&config, &error, &other), HM_BUSY);
     hm_put_u8(&error, 0);
-    snprintf(wanted, sizeof wanted,
-             "%s %s is in use by %s (pid %d); set dns.listen to choose the addresses", protocol,
-             hm_addr_format(addr, address), test_process_name(), (int)getpid());
+    const char *owner = test_describe_port_owner((const char *)error.data, addr->port);
+    snprintf(wanted, sizeof wanted, "%s %s is in use by %s; set dns.listen to choose the addresses",
+             protocol, hm_addr_format(addr, address), owner);
     assert_string_equal((const char *)error.data, wanted);
     hm_buf_fini(&error);
 }

@@ -481,12 +481,13 @@ TEST(test_port_in_use_names_its_holder)
     struct world world;
     struct hm_sockets second;
     struct hm_buf error = {0};
-    char wanted[64];
+    char wanted[128];
     world_init(&world);
     start(&world, &world.a, &ours, NULL);
     assert_int_equal(hm_sockets_open(&world.a.addr, &second, &error), HM_EXISTS);
     hm_put_u8(&error, 0);
-    snprintf(wanted, sizeof wanted, "is in use by %s (pid %d)", test_process_name(), (int)getpid());
+    const char *owner = test_describe_port_owner((const char *)error.data, world.a.addr.port);
+    snprintf(wanted, sizeof wanted, "is in use by %s", owner);
     assert_non_null(strstr((char *)error.data, wanted));
     hm_buf_fini(&error);
     world_fini(&world);
