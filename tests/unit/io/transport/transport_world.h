@@ -15,7 +15,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define GUARD_MS 20000
+/* The deadline of a test. Under emulation, a flood of handshakes can take more than 20 seconds. */
+#define GUARD_MS 60000
 
 /* One transport, and the events that it has reported. */
 struct end {
