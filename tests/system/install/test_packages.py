@@ -48,7 +48,7 @@ class Questions(threading.Thread):
     QUERY = b"\x03web" + b"".join(bytes([len(part)]) + part.encode() for part in ZONE.split(".")) + b"\0\0\1\0\1"
 
     def __init__(self, address):
-        super().__init__()
+        super().__init__(daemon=True)  # a failed test does not call end()
         self.sockets = [socket.socket(type=socket.SOCK_DGRAM) for _ in range(64)]
         for sock in self.sockets:
             sock.connect((address, 53))
@@ -313,7 +313,9 @@ def test_new_release():
             host.run("hivemind join " + hosts[0].run("hivemind token create").stdout)
         hosts[1].run("hivemind announce web 8080")
         until("three vote", lambda: votes(hosts[0]) == 3)
-        recipe.run(hosts[0])
+        recipe.run(hosts[0])  # the backup
+        recipe.run(hosts[0])  # the hold
+        recipe.next("sh")  # the equivalent command of release 1.2
 
         make_repository(hosts[0].root / "srv/packages", "+1")
         with urllib.request.urlopen(f"http://{hosts[0].address}:8081/hivemind.sources", timeout=20) as sources:
@@ -327,7 +329,10 @@ def test_new_release():
             assert "+1" in host.run("dpkg-query -W hivemind").stdout
         output = questions.end()
         assert not questions.waiting and not questions.wrong, (output, questions.wrong[:3])
-        recipe.run(hosts[0])
+        recipe.run(hosts[0])  # doctor
+        assert "upgrade_hold" in hosts[0].run("hivemind status").stdout
+        recipe.run(hosts[0])  # the end of the hold
+        until("the hold has ended", lambda: "upgrade_hold" not in hosts[0].run("hivemind status").stdout)
 
 
 def test_tarball():
