@@ -367,10 +367,11 @@ def test_alerts():
         sender.run("chmod +x /usr/local/bin/hivemind-alert")
         sender.write("/etc/systemd/system/hivemind-alerts.service", recipe.next("ini"))
         recipe.run(sender)
-        steps = list(zip(recipe.next("sh").splitlines(), map(json.loads, recipe.next("json").splitlines()), strict=True))
+        steps = list(zip(recipe.next("sh").splitlines(), recipe.next("json").splitlines(), strict=True))
 
         def check_alerts(host):
-            for command, example in steps:
+            for command, line in steps:
+                example = json.loads(line.replace("h1", host.name))
                 webhook.received.clear()
                 host.run(command)
                 until(f"the webhook receives {example['kind']}", lambda: webhook.received)
