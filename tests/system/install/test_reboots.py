@@ -78,7 +78,9 @@ def test_shutdown_is_not_a_failure():
             with expect_removal(observer, host, "member_stopped"):
                 host.stop(command)
             browser.until(f"$('timeline').innerText.includes('{host.name} was shut down') && $('legend').innerText.includes('1 stopped')")
-            assert "failed" not in browser.text("main").lower(), browser.text("main")
+            # The traffic report has one state for every missing nginx.
+            text = browser.text("main").replace("-nginx has failed or was stopped", "")
+            assert "failed" not in text.lower(), text
             assert browser.run("document.querySelectorAll('main .bad').length") == 0, browser.text("main")
             host.start()
             until(f"{host.name} is back", lambda host=host: is_healthy(host))
