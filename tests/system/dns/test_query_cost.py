@@ -16,6 +16,8 @@ pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.needs("valgrind",
 
 BASELINE = "7cbde16f1a4a89d0c7ccb7b677d8ed5b6490b038"  # release 1.0.0
 PROGRAM = "tests/bench/dns_hotpath"
+# Release 1.0.0 has no exploit mitigations. The manual lists their cost separately.
+CFLAGS = "-fno-stack-protector -fno-stack-clash-protection -fcf-protection=none -U_FORTIFY_SOURCE"
 ROUNDS, QUERIES_PER_ROUND = 5, 10000
 WORKLOADS = {
     "plain": [],
@@ -28,7 +30,7 @@ WORKLOADS = {
 
 
 def build_benchmark(source, build):
-    for command in ["meson", "setup", build, source], ["ninja", "-C", build, PROGRAM]:
+    for command in ["meson", "setup", f"-Dc_args={CFLAGS}", build, source], ["ninja", "-C", build, PROGRAM]:
         result = subprocess.run(command, capture_output=True, text=True, check=False)
         assert result.returncode == 0, result.stdout[-4000:] + result.stderr[-4000:]
     return build / PROGRAM
