@@ -2,6 +2,7 @@
 
 A set of permitted answers is not an exemption: the model returns such a set where the manual leaves a choice open."""
 
+import copy
 import time
 
 from model_names import CACHED_PAGE, domain_of, matching_sites
@@ -111,7 +112,12 @@ def may_pass_while_settling(request):
 def is_admitted_by_backup(run, request):
     """A restore brings back the sites of the backup until their hosts withdraw them again, and a site's stored allowlist can be
     that of the backup (known-issues.md)."""
-    return run.step.verb == "restore" and not run.expect(request).is_denied
+    if run.step.verb != "restore" or run.expect(request).is_denied:
+        return False
+    state = copy.copy(run.state)
+    state.committed = run.state.backup
+    expected = Router(state).expect(request)
+    return not expected.is_denied and 404 not in expected.statuses
 
 
 def is_admitted_after_leave(run, request):
