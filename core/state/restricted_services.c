@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/base/search.h"
+#include "core/state/declared_sites.h"
 #include "core/state/retained_rules.h"
 #include "core/state/view.h"
 
@@ -29,6 +30,21 @@ static void add_owner(struct hm_restricted_services *set, const struct hm_record
     }
 }
 
+static void add_exclusive_services(struct hm_restricted_services *set,
+                                   const struct hm_records *records)
+{
+    struct hm_range uses = hm_records_range(records, HM_SCOPE_SITE_USES);
+    struct hm_name previous = {0};
+    for (size_t i = uses.first; i < uses.end; i++) {
+        /* The records of a service are adjacent. */
+        const struct hm_name service = hm_site_use_service(records->items[i]->key);
+        if (!hm_name_equal(&service, &previous) && hm_service_is_exclusive(records, &service)) {
+            add_service(set, &service);
+        }
+        previous = service;
+    }
+}
+
 void hm_restricted_services_add(struct hm_restricted_services *set,
                                 const struct hm_records *records)
 {
@@ -43,6 +59,7 @@ void hm_restricted_services_add(struct hm_restricted_services *set,
             add_service(set, &key.service);
         }
     }
+    add_exclusive_services(set, records);
     set->count = hm_bytes_sort_unique(set->names, set->count);
 }
 

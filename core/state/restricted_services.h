@@ -1,6 +1,6 @@
 /* The services that count as restricted while they have no instance: a guard (retained_rules.h)
- * with such a target denies all clients. A service is restricted if it has a retained allowlist, or
- * owns or has reserved a name with a stored allowlist. */
+ * with such a target denies all clients. A service is restricted if it is exclusive, has a retained
+ * allowlist, or owns or has reserved a name with a stored allowlist. */
 #pragma once
 
 #include "core/state/records.h"
@@ -12,7 +12,8 @@ struct hm_restricted_services {
     struct hm_arena arena;
 };
 
-/* Adds the services that these records restrict. Visits every stored and retained allowlist. */
+/* Adds the services that these records restrict. Visits every stored and retained allowlist, and
+ * every use of a service by a declared site. */
 void hm_restricted_services_add(struct hm_restricted_services *set,
                                 const struct hm_records *records);
 /* Ignores the letter case of `service`. */

@@ -43,6 +43,7 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
     } else if (hm_name_is(&note->scope, HM_SCOPE_SITE_USES)) {
         struct hm_name service = hm_site_use_service(note->key);
         add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&service));
+        builder->retained.knows_restricted = false;
     } else if (hm_name_is(&note->scope, HM_SCOPE_SPLITS)) {
         add_name(builder, HM_ROUTE_SERVICE, note->key);
     } else if (hm_name_is(&note->scope, HM_SCOPE_RETAINED_RULES)) {

@@ -117,6 +117,8 @@ class Router:
 
     def is_absent_target_restricted(self, service):
         committed = self.state.committed
+        if committed.is_exclusive(service):
+            return True
         names = {site for site, owner in {**committed.owners, **committed.reserved}.items() if owner == service}
         return bool(names & committed.stored.keys()) or any((rule.service, rule.setting) == (service, ALLOWLIST) for rule in committed.retained)
 
