@@ -199,6 +199,7 @@ class Nginx:
         (self.dir / name).write_text(text % self.values)
 
     def command(self, *args):
+        (self.dir / "logs").mkdir(exist_ok=True)  # before 1.19.5, nginx always opens its default log, which can be in the prefix
         return nginx_command(self.dir / "error.log", "-p", self.dir, "-c", self.dir / "conf", *args)
 
     def start(self):

@@ -9,7 +9,7 @@ import tempfile
 import pytest
 
 from cluster import BUILD, Cluster, free_ports, until
-from nginx_program import load_stream_directive, nginx_command
+from nginx_program import load_stream_directive, nginx_command, nginx_version
 from paths import ROOT
 from site_proxy import Proxy, start_application
 
@@ -44,7 +44,10 @@ def test_modules_serve_a_site():
         configured = configure(tree, "--with-stream")
         assert configured.returncode == 0, configured.stderr
         made = subprocess.run(["make", "-j2", "modules"], cwd=tree, capture_output=True, text=True, check=False)
-        assert made.returncode == 0 and "warning" not in made.stderr, made.stderr
+        warnings = [line for line in made.stderr.splitlines() if "warning" in line]
+        if nginx_version() < (1, 19, 5):  # writes the rule for a source file of both modules twice
+            warnings = [line for line in warnings if "recipe for target" not in line]
+        assert made.returncode == 0 and not warnings, made.stderr
         http, stream = sorted((tree / "objs").glob("*.so"))
         assert (http.name, stream.name) == ("ngx_hivemind.so", "ngx_stream_hivemind.so")
         assert b"SSL_CTX_set_cert_cb" in http.read_bytes(), "TLS support does not depend on --with-http_ssl_module"
