@@ -1,5 +1,6 @@
 #include "core/node/catalog/lost_sites.h"
 
+#include "core/state/declared_sites.h"
 #include "core/state/outage_records.h"
 #include "core/state/retained_rules.h"
 
@@ -25,6 +26,18 @@ static uint32_t slot_of(uint64_t log_index)
     return (uint32_t)(log_index % INT32_MAX);
 }
 
+/* nginx serves an alias directly unless the canonical name is granted to the same service. */
+static bool is_redirected(const struct hm_records *records, struct hm_bytes site,
+                          const struct hm_name *service)
+{
+    struct hm_bytes target = hm_retained_redirect_of(records, site, service);
+    if (target.size == 0 || !hm_records_of(records, HM_SCOPE_VHOSTS, target)) {
+        return false;
+    }
+    const struct hm_name owner = hm_site_owner_of(records, target);
+    return hm_name_equal_nocase(&owner, service);
+}
+
 static void build_index(struct hm_lost_sites *lost, const struct hm_records *records)
 {
     struct hm_range range = hm_records_range(records, HM_SCOPE_RESERVED);
@@ -39,8 +52,7 @@ static void build_index(struct hm_lost_sites *lost, const struct hm_records *rec
                 .vhost = hm_arena_copy(&lost->arena, record->key),
                 .host = reserved.host,
                 .index = record->index,
-                .is_redirect =
-                    hm_retained_redirect_of(records, record->key, &reserved.service).size > 0,
+                .is_redirect = is_redirected(records, record->key, &reserved.service),
                 .is_forgotten = hm_lost_site_is_dismissed(records, record->key) ||
                                 HM_INDEX_FIND(&lost->forgotten, hash, slot,
                                               slot == slot_of(record->index)) != HM_INDEX_END};

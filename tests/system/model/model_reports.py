@@ -10,8 +10,14 @@ INTENDED_CAUSES = ("site_unlisted", "drained")  # a site that is unavailable for
 PROBLEM_KINDS = ("service_down", "service_degraded", "site_unavailable", "split_degraded", "route_broken")
 
 
+def is_redirect(state, site):
+    """A redirect needs no instance. A retained redirect applies only while its service owns the canonical name (redirects.md)."""
+    target, owners = redirect_target(state, site), state.committed.owners
+    return bool(target and (state.announcers(site) or owners.get(target) == owners.get(site)))
+
+
 def sites_of(state, service):
-    return [site for site, owner in sorted(state.committed.owners.items()) if owner == service and not redirect_target(state, site)]
+    return [site for site, owner in sorted(state.committed.owners.items()) if owner == service and not is_redirect(state, site)]
 
 
 def listed_sites(state, instance):
@@ -131,7 +137,7 @@ def losses(before, after, services):
             if site and not is_gone and cause == "no_instance" and site not in after.committed.declared:
                 cause = "host_failed"  # even if the host is forgotten
             loses_last_resort = Pool(before, service, site).best_rank() != "none" and (is_gone or Pool(after, service, site).best_rank() == "none")
-            if (cause_of(before, service, site) == "none" or loses_last_resort) and cause != "none" and not redirect_target(after, site):
+            if (cause_of(before, service, site) == "none" or loses_last_resort) and cause != "none" and not is_redirect(after, site):
                 found.add((service, site, cause))
         if SUBDOMAIN in sites_of(after, service) and after.announcers(SUBDOMAIN) and not before.announcers(SUBDOMAIN):
             cause, wildcard_owner = cause_of(after, service, SUBDOMAIN), after.committed.owners.get(WILDCARD)
