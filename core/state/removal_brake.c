@@ -352,23 +352,52 @@ void hm_state_unbrake_lite(struct hm_state *state, const struct hm_id *id, struc
     }
 }
 
+/* Releases a host if the brake holds the host until `until_ms` at the latest. Returns false if the
+ * request has reached its limit; the leader then repeats the request. */
+static bool release_if_due(struct hm_state *state, struct hm_id host, uint64_t until_ms,
+                           struct hm_removal_batch *batch, struct hm_outcome *out)
+{
+    struct hm_braked braked;
+    if (out->events >= FAIL_EVENTS_MAX) {
+        return false;
+    }
+    if (!hm_view_braked(&state->view, &host, &braked) || braked.until_ms > until_ms) {
+        return true;
+    }
+    if (hm_state_feature(state) >= HM_FEATURE_1_1 &&
+        !hm_view_add_removal(&state->view, &host, batch)) {
+        return false;
+    }
+    release_host(state, &host, &braked.name, out);
+    return true;
+}
+
+/* From HM_FEATURE_1_3, hosts are released in the order of their failures, because a site keeps the
+ * routes of its last host. Hosts that are no longer among the recent failures follow by ID. */
+static void release_due_hosts(struct hm_state *state, uint64_t until_ms, struct hm_outcome *out)
+{
+    struct hm_removal_batch batch = {0};
+    if (hm_state_feature(state) >= HM_FEATURE_1_3) {
+        HM_EACH(state->recent_failures, state->recent_failures_count, failure) {
+            if (failure->held && !release_if_due(state, failure->id, until_ms, &batch, out)) {
+                return;
+            }
+        }
+    }
+    struct hm_id host = {{0}};
+    struct hm_braked braked;
+    while (hm_view_next_braked(&state->view, &host, &braked)) {
+        if (!release_if_due(state, host, until_ms, &batch, out)) {
+            return;
+        }
+    }
+}
+
 void hm_decide_release(struct hm_state *state, const struct hm_request_release *request,
                        struct hm_outcome *out)
 {
-    struct hm_id host = {{0}};
-    struct hm_braked braked;
-    struct hm_removal_batch batch = {0};
     uint64_t until_ms = hm_min(request->until_ms, state->time_ms);
-    while (out->events < FAIL_EVENTS_MAX && hm_view_next_braked(&state->view, &host, &braked)) {
-        if (braked.until_ms > until_ms) {
-            continue;
-        }
-        if (hm_state_feature(state) >= HM_FEATURE_1_1 &&
-            !hm_view_add_removal(&state->view, &host, &batch)) {
-            break; /* the leader repeats the request */
-        }
-        release_host(state, &host, &braked.name, out);
-    }
+    release_due_hosts(state, until_ms, out);
     hm_outage_rules_expire(state, until_ms, out);
     hm_state_end_reserved(state, until_ms, out);
 }

@@ -395,6 +395,27 @@ TEST(rules_outlast_the_removal_brake)
     ASSERT_RULES(NARROW " " WIDE " " WIDE);
 }
 
+TEST(after_the_removal_brake_only_the_last_failed_host_routes)
+{
+    for (uint16_t last = FIRST; last <= THIRD; last++) {
+        HM_LOCAL(world, world);
+        begin_with_hosts(&world);
+        for (uint16_t key = FIRST; key <= THIRD; key++) {
+            announce(&world, key, key == FIRST ? ROUTE : "");
+        }
+        for (uint16_t key = FIRST; key <= THIRD; key++) {
+            if (key != last) {
+                fail_host(&world, key, 60000);
+            }
+        }
+        fail_host(&world, last, 60000);
+        world.now_ms += 120000;
+        assert_int_equal(apply(&world, &HM_MSG(request_release, .until_ms = UINT64_MAX)), HM_OK);
+        expect_record(&world, "wiki.example wiki h1",
+                      last == FIRST ? ROUTE "\n" : "guard " ROUTE "\n");
+    }
+}
+
 TEST(a_lite_client_retains_its_rules_when_it_stops_or_lapses)
 {
     HM_LOCAL(world, world);
