@@ -80,12 +80,13 @@ def test_list():
             node.signal(signal.SIGCONT)
         until("they see that", lambda: ber.rows().get("sto") == dc1.rows().get("sto") == "elsewhere")
         # It blocks changes without --lost. Their refusals say what to do, and change nothing there.
+        # A refusal can overtake the promise of another data center, which then lasts 30 seconds (federation.md).
         for dc, *words in (ber, "add", site("new", sto)), (ber, "remove", "sto"), (dc1, "leave"):
             output = until("no other change is under way", lambda dc=dc, words=words: next(
-                (text for text in [dc.dc(*words).stderr] if "change by" not in text), None))
+                (text for text in [dc.dc(*words).stderr] if "change by" not in text), None), 40)
             assert "`hivemind dc remove sto --lost`" in output, output
         assert sto.rows() == {"sto": "standalone"}
-        until("it is off the list", lambda: "(list version 2006): ber, dc-1" in ber.dc("remove", "sto", "--lost").stdout)
+        until("it is off the list", lambda: "(list version 2006): ber, dc-1" in ber.dc("remove", "sto", "--lost").stdout, 40)
         until("it can come in again", lambda: "ber, dc-1, sto" in ber.dc("add", site("sto", sto)).stdout)
         until("sto has the list", lambda: len(sto.rows()) == 3)
 
