@@ -309,6 +309,7 @@ def test_fault_scenarios():
 def test_bad_answers():
     """Each costs one container alone, and is told."""
     ports = free_ports(4)
+    deadline_s = 60  # with sanitizers on a busy machine, each list of 9 MB takes about ten seconds
     with machine() as (_, node, engine):
         engine.run("foreign", ports[1], {"about": "x" * (9 << 20)}, listens=False)  # it is in each list
         engine.run("good", ports[0], {"hivemind": ""}, Health={"Status": ""})
@@ -317,7 +318,7 @@ def test_bad_answers():
                 "gone", (404, "{}")), ("large", (200, "[" + "1," * (5 << 20))):
             engine.answers[path.format(name.ljust(64, "_"))] = answer
             engine.run(name, ports[1], {"hivemind": "bad"}, listens=False)
-        until("the good one is served", lambda: services(node, "good") == {ports[0]: "served"})
+        until("the good one is served", lambda: services(node, "good") == {ports[0]: "served"}, deadline_s)
         output = until("what cannot be read", lambda: (lambda facts: len(facts) == 3 and facts)(
             [key for key in node.facts() if key.startswith("failing container")]))
         assert {key.split()[2].rstrip("_") for key in output} == {"cut", "broken", "large"}, output
@@ -325,13 +326,13 @@ def test_bad_answers():
         pod = "pod".ljust(64, "_")
         engine.run("pod", ports[2], {})
         engine.run("inner", 80, {"hivemind": ""}, listens=False, network=f"container:{pod}")
-        until("it has the port of the pod", lambda: services(node, "inner") == {ports[2]: "served"})
+        until("it has the port of the pod", lambda: services(node, "inner") == {ports[2]: "served"}, deadline_s)
         engine.answers[path.format(pod)] = (200, "{")
         engine.requests.clear()
         engine.change("inner", "update")
-        until("the pod was asked for", lambda: path.format(pod) in engine.requests)
+        until("the pod was asked for", lambda: path.format(pod) in engine.requests, deadline_s)
         engine.run("last", ports[3], {"hivemind": ""})
-        until("the next list has come", lambda: services(node, "last") == {ports[3]: "served"})
+        until("the next list has come", lambda: services(node, "last") == {ports[3]: "served"}, deadline_s)
         assert services(node, "inner") == {ports[2]: "served"}
 
 
