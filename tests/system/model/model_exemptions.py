@@ -130,6 +130,13 @@ def is_admitted_after_leave(run, request):
     return not lingering.expect(request).is_denied
 
 
+def is_admitted_by_last_rules(run, request):
+    """A lingering site keeps its last rules, which can admit more clients than its stored allowlist (dns.md)."""
+    site = run.previous_router.site_of(request.domain)
+    last_router = run.last_routers.get(site)
+    return site in run.lingering and last_router and not last_router.expect(request).is_denied
+
+
 def is_new_cluster(run):
     """A second cluster costs time, and has nothing to show until an instance is lost, or a declaration has ended."""
     return not run.verbs & {"crash", "shut-down", "expire", "container-stop", "container-crash", "restore", "site-delete"}

@@ -170,7 +170,8 @@ def check_allowlists(run):
     """A request that is denied before and after a step must not succeed while the cluster settles either."""
     for (proxy, request), response in run.responses.items():
         if response.status == 200 and run.previous_router.expect(request).is_denied:
-            is_admitted = exemptions.is_admitted_by_backup(run, request) or exemptions.is_admitted_after_leave(run, request)
+            is_admitted = (exemptions.is_admitted_by_backup(run, request) or exemptions.is_admitted_after_leave(run, request)
+                           or exemptions.is_admitted_by_last_rules(run, request))
             ensure(run.expect(request).pool or is_admitted or exemptions.may_pass_while_settling(request),
                    f"nginx {proxy.name}: {request} passed an allowlist: {response}")
 

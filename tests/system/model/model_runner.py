@@ -91,6 +91,7 @@ class Run:
         self.denied = set()  # the requests that have got status 403 since the last step that may open them
         self.denied_before_outage = {}  # host: the requests that were denied when the host failed, and after each such step
         self.lingering = {}  # site: the time until which nginx may still know the withdrawn site
+        self.last_routers = {}  # site: the router of the last earlier step in which the site had an owner
         self.cookies = collections.defaultdict(dict)  # service: {endpoint: the value of its cookie}
         self.sampled = set()  # the situations whose shares have been measured
         self.failed_attempts = collections.Counter()  # of each invariant, in this step
@@ -171,6 +172,7 @@ class Run:
     def note_withdrawn_sites(self):
         now = time.monotonic()
         known = {**self.previous_router.owners, **(self.state.backup.owners if self.step.verb == "restore" else {})}
+        self.last_routers.update(dict.fromkeys(self.previous_router.owners, self.previous_router))
         self.lingering.update(dict.fromkeys(known, now + exemptions.LINGER_S))
         self.lingering = {site: end for site, end in self.lingering.items() if end > now and site not in self.router.owners}
 
