@@ -198,6 +198,14 @@ static bool may_have_more(const struct hm_node *node)
                &allowed, hm_members_find(&node->view->members, &node->id), &more);
 }
 
+/* Returns true if the trusted list comes from a recovery or restore that this node's log is not
+ * part of. Only fencing (recovery.c) and the operator decide what happens to such a log. */
+static bool is_list_of_later_generation(const struct hm_node *node)
+{
+    uint64_t log_epoch = hm_max(node->generation >> 32, (uint64_t)HM_EPOCH_FIRST);
+    return hm_recovery_has_log(node) && node->trust->date.epoch > log_epoch;
+}
+
 /* A node can join or leave the control plane only at startup. Restarts the node and returns true
  * if its authorization for role control has changed. */
 static bool follow_control(struct hm_node *node)
@@ -206,6 +214,9 @@ static bool follow_control(struct hm_node *node)
     bool may = hm_trust_is_control(node, &trust->key.id);
     if (node->provenance.trusted != HM_STATE_FROM_CONTROL || !node->config.durable ||
         node->gives_up_control || !(may ? trust->withholds_control : node->is_control)) {
+        return false;
+    }
+    if (is_list_of_later_generation(node)) {
         return false;
     }
     hm_io_queue_log(node, HM_LOG_INFO, may ? "role control allowed" : "role control not allowed",

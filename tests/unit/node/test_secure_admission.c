@@ -447,3 +447,48 @@ TEST(test_a_joining_control_node_does_not_block_the_removal_of_a_revoked_voter)
         finish(&cluster);
     }
 }
+
+/* Answers a join of the control node `to` with a list of this epoch that contains only the sender.
+ */
+static void withdraw_control_role(struct cluster *cluster, size_t to, struct voice from,
+                                  uint64_t epoch)
+{
+    struct hm_node *node = cluster->nodes[to];
+    struct hm_node_with_key own = {from.id, from.key, from.addr, true};
+    uint8_t certificate[HM_SIGNATURE_BYTES];
+    hm_certificate_issue(test_root(), node->cluster, &from.key, certificate);
+    node->config.durable = true; /* a node without a data directory never restarts */
+    uint64_t call = hm_joining_send(node, &(struct hm_peer){from.id, from.addr});
+    say(cluster, to, from,
+        &HM_MSG(trusted_nodes, .call = call, .cluster = node->cluster,
+                .date = {epoch, FORGED_INDEX}, .nodes = &own, .nodes_count = 1,
+                .certificate = {certificate, sizeof certificate}));
+    run_for(cluster, 2000);
+}
+
+TEST(test_a_list_of_the_same_generation_ends_the_control_role)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t last = lose_quorum(&cluster);
+    withdraw_control_role(&cluster, last, unknown_peer(1), HM_EPOCH_FIRST);
+    assert_true(cluster.stopped[last]);
+    assert_int_equal(cluster.ends[last], HM_STALE);
+    finish(&cluster);
+}
+
+/* The backup predates the node, so the restored control plane does not list the node. */
+TEST(test_a_control_node_keeps_its_log_after_a_restore_without_it)
+{
+    const uint64_t epoch = HM_EPOCH_FIRST + HM_EPOCH_RECOVERY;
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice restored = unknown_peer(1);
+    size_t last = lose_quorum(&cluster);
+    struct hm_node *node = cluster.nodes[last];
+    withdraw_control_role(&cluster, last, restored, epoch);
+    assert_false(cluster.stopped[last]);
+    say(&cluster, last, restored, &HM_MSG(generation, node->cluster, epoch << 32));
+    assert_true(hm_node_is_fenced(node));
+    finish(&cluster);
+}
