@@ -415,6 +415,8 @@ def test_too_much_at_once():
             assert b" 201 " in change.recv(100)
 
 
+# The search for the owner of a port has a budget of CPU time, which the processes of other tests can exhaust.
+@pytest.mark.namespaces("pid", optional=True)
 def test_configuration():
     """What cannot work is said where it is written."""
     with Cluster() as cluster:

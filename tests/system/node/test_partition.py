@@ -199,6 +199,8 @@ def hold(address):
     return held
 
 
+# The search for the owner of a port has a budget of CPU time, which the processes of other tests can exhaust.
+@pytest.mark.namespaces("net", "pid")
 def test_dns_at_every_address():
     """One that cannot be used costs the others nothing, and is used when it can be."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
