@@ -145,12 +145,19 @@ def test_bootstrap_node_without_data():
         for host in hosts[1:]:
             host.run(f"hivemind join {new_token(hosts[0])}")
         until("all three vote", lambda: read(hosts[1], "status")["details"].get("control.voters") == "3")
-        hosts[0].run("systemctl stop hivemind; rm -r /var/lib/hivemind/*; systemctl start hivemind")
+        # The node would rejoin without a token as soon as the next leader contacts the addresses under its `join`.
+        block = "to 10.9.0.1 dport 9610 unreachable"
+        hosts[0].run("systemctl stop hivemind")
+        for host in hosts[1:]:
+            host.run(f"ip rule add {block}")
+        hosts[0].run("rm -r /var/lib/hivemind/*; systemctl start hivemind")
         assert "`hivemind join TOKEN` here" in hosts[0].run("hivemind status", check=False).stdout
         token = new_token(hosts[1], "--name m1")
         assert "conf.d/join.yaml <==" in hosts[0].run(f"hivemind join --dry-run {token}").stdout
         hosts[0].run("mkdir /etc/hivemind/hivemind.d")  # the node reads that instead
         assert "hivemind.d/join.yaml <==" in hosts[0].run(f"hivemind join --dry-run {token}").stdout
+        for host in hosts[1:]:
+            host.run(f"ip rule del {block}")
         print(hosts[0].run(f"hivemind join {token}").stdout)
         assert len(read(hosts[0], "members --all")["members"]) == 3
         for command in (f"hivemind join {token}", "hivemind init"):
