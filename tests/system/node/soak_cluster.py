@@ -97,6 +97,9 @@ class Machine:
         shutil.rmtree(self.node.data, ignore_errors=True)
         if is_restored and self.copy.exists():
             shutil.copytree(self.copy, self.node.data)
+        else:
+            # The node rejoins with a new key, which revokes the key in the copy (add-and-remove-nodes.md).
+            shutil.rmtree(self.copy, ignore_errors=True)
 
     def heal(self):
         self.disk.free()
