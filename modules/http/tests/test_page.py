@@ -265,7 +265,8 @@ def test_headline_names_what_is_unavailable(node, browser):
     node.problems.clear()
     node.causes["web"] = "drained"
     node.change("web", "web-1", False, "draining", "passing", 0)
-    browser.until("$('verdict').textContent === 'web is drained'", 20)
+    # After a slow response, the page waits for up to 30 seconds before it reads the problems again.
+    browser.until("$('verdict').textContent === 'web is drained'", 40)
 
 
 def company_with_split(node):
