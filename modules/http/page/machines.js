@@ -51,6 +51,38 @@ function groupMembers() {
     return [...bySize.slice(0, GROUPS_MAX - 1), [`${rest.length.toLocaleString("en")} other groups:`, rest.flatMap(([, members]) => members)]];
 }
 
+/* Returns a canvas with `columns` copies of a shape in a row. `radius` and `slotWidth` are in device pixels.
+ *
+ * The map copies adjacent cells of the same appearance from such a strip in one call. With 10,000 machines, one call for
+ * each cell takes 0.1 s, and one path of all shapes takes seconds to fill. */
+function makeStrip(shape, colour, radius, slotWidth, columns) {
+    const edgeOf = slot => Math.round(slot * slotWidth);
+    const canvas = make("canvas", {width: edgeOf(columns), height: Math.ceil(radius + 1) * 2});
+    const centre = Math.floor(slotWidth) / 2;
+    const pen = canvas.getContext("2d");
+    pen.fillStyle = colour;
+    for (let slot = 0; slot < columns; slot++) {
+        pen.beginPath();
+        for (const ring of shape) {
+            ring.forEach(([x, y], i) => pen[i ? "lineTo" : "moveTo"](edgeOf(slot) + centre + x * radius, canvas.height / 2 + y * radius));
+            pen.closePath();
+        }
+        pen.fill("evenodd");
+    }
+    return {canvas, slotWidth, edgeOf};
+}
+
+/* Copies `length` shapes of a strip, starting at `slot`. The first shape is centered at (x, y), in CSS pixels. The copy is
+ * aligned with device pixels, and the position of a cell does not depend on where its run starts. */
+function drawRun(pen, {canvas, slotWidth, edgeOf}, {opacity, x, y, slot, length}, scale) {
+    const stripLeft = Math.round(x * scale - (slot + .5) * slotWidth);
+    const top = Math.round(y * scale - canvas.height / 2);
+    const start = edgeOf(slot);
+    const width = edgeOf(slot + length) - start;
+    pen.globalAlpha = opacity;
+    pen.drawImage(canvas, start, 0, width, canvas.height, (stripLeft + start) / scale, top / scale, width / scale, canvas.height / scale);
+}
+
 let drawn = {};
 
 /* Draws the map only if something that it shows has changed. */
@@ -86,36 +118,24 @@ function showMap() {
     pen.textBaseline = "middle";
     cellSize = named ? 14 : pitch;
     cells = [];
+    const listed = matching(view.members, memberText);
+    const found = new Set(asked.length ? listed : []);
     /* Among thousands the few that are not well are larger, and drawn last; the others are pale. */
-    const radiusOf = state => named ? 6 : /bad|doubt/.test(state) ? Math.max(5.5, pitch * .5) : pitch * .5 - (pitch > 9 ? .8 : .35);
-    const later = [];
-    /* Each shape is drawn once, and copied to its cells: one path of 10,000 shapes takes seconds to fill. */
-    const stamps = Object.fromEntries(WORST.map(state => {
-        const radius = radiusOf(state);
-        const side = Math.ceil(radius * scale + 1) * 2;
-        const stamp = make("canvas", {width: side, height: side});
-        const ink = stamp.getContext("2d");
-        ink.fillStyle = colour(state);
-        for (const ring of SHAPES[state]) {
-            ring.forEach(([x, y], i) => ink[i ? "lineTo" : "moveTo"](side / 2 + x * radius * scale, side / 2 + y * radius * scale));
-            ink.closePath();
-        }
-        ink.fill("evenodd");
-        return [state, stamp];
+    const isProminent = state => state === "bad" || state === "doubt";
+    const radiusOf = state => named ? 6 : isProminent(state) ? Math.max(5.5, pitch * .5) : pitch * .5 - (pitch > 9 ? .8 : .35);
+    const opacityOf = member => {
+        if (asked.length) return found.has(member) ? 1 : .15;
+        return named || member.mark !== "ok" ? 1 : .6;
+    };
+    const sharesStrip = state => !named && !isProminent(state);
+    const strips = Object.fromEntries(WORST.map(state => {
+        const columns = sharesStrip(state) ? Math.max(1, ...plan.blocks.map(block => block.columns)) : 1;
+        const slotWidth = sharesStrip(state) ? pitch : 2 * radiusOf(state) + 2;
+        return [state, makeStrip(SHAPES[state], colour(state), radiusOf(state) * scale, slotWidth * scale, columns)];
     }));
     const [ink, soft] = [colour("ink"), colour("soft")];
-    const draw = ({member, x, y}) => {
-        const stamp = stamps[member.mark];
-        const size = stamp.width;
-        pen.globalAlpha = asked.length && !matches(memberText(member)) ? .15 : named || member.mark !== "ok" || asked.length ? 1 : .6;
-        pen.drawImage(stamp, Math.round(x * scale - size / 2) / scale, Math.round(y * scale - size / 2) / scale, size / scale, size / scale);
-        if (named) {
-            pen.fillStyle = member.mark === "ok" ? ink : colour(member.mark);
-            pen.fillText(title(member), x + 13, y + 1, named - 20);
-        }
-    };
+    const runs = [];
     for (const block of plan.blocks) {
-        pen.globalAlpha = 1;
         pen.fillStyle = soft;
         pen.fillText(`${block.label} ${named ? "" : block.members.length.toLocaleString("en")}`.trim(), block.x, block.y + 8, width);
         block.members.forEach((member, i) => {
@@ -123,15 +143,22 @@ function showMap() {
             const row = Math.floor(i / block.columns);
             const x = block.x + column * block.cellWidth + (named ? 7 : pitch / 2 + (row % 2) * pitch / 2);
             const y = block.y + block.head + (row + .5) * block.row + (named ? 0 : pitch * .065);
-            const cell = {member, x, y};
-            cells.push(cell);
-            if (/bad|doubt/.test(member.mark)) later.push(cell);
-            else draw(cell);
+            cells.push({member, x, y});
+            const state = member.mark;
+            const opacity = opacityOf(member);
+            const slot = sharesStrip(state) ? column : 0;
+            const run = runs.at(-1);
+            if (slot > 0 && run.state === state && run.opacity === opacity) run.length++;
+            else runs.push({state, opacity, x, y, slot, length: 1});
         });
     }
-    later.forEach(draw);
-    pen.globalAlpha = 1;
-    const listed = matching(view.members, memberText);
+    for (const run of runs.filter(one => !isProminent(one.state))) drawRun(pen, strips[run.state], run, scale);
+    for (const run of runs.filter(one => isProminent(one.state))) drawRun(pen, strips[run.state], run, scale);
+    for (const {member, x, y} of named ? cells : []) {
+        pen.globalAlpha = opacityOf(member);
+        pen.fillStyle = member.mark === "ok" ? ink : colour(member.mark);
+        pen.fillText(title(member), x + 13, y + 1, named - 20);
+    }
     $("members-count").textContent = told(listed, view.members);
     const names = {ok: "alive", rest: "stopped or restarting", doubt: "degraded", bad: "failed"};
     fill($("legend"), ["ok", "rest", "doubt", "bad"].map(state => ({state, n: view.members.filter(one => one.mark === state).length})).filter(one => one.n || one.state === "ok"),
@@ -205,9 +232,9 @@ matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => show
 
 function showMember() {
     const called = place().get("member");
-    const member = view.members.find(one => one.nodes.some(node => node.name === called));
     $("member").hidden = !called || !loaded;
     if (!called || !loaded) return;
+    const member = view.members.find(one => one.nodes.some(node => node.name === called));
     const facts = member ? {Address: member.addr, Roles: member.roles.join(", "), State: member.words.join(", "), Services: member.gone && member.serves.join(", "),
         [member.gone?.wasStopped ? "Shut down" : "Failed"]: member.gone && `${clock(member.gone.time)}, ${ago(member.gone.time)} ago`, Uptime: member.boot && ago(member.boot * 1000)} : {};
     const instances = sorted(instancesOn(member?.name), one => `${rank(one.state)} ${one.service}`);

@@ -547,6 +547,30 @@ def test_ten_thousand_members(node, browser):
         assert wide <= width, f"{wide} px wide on a screen of {width}"
 
 
+def hundreds(node):
+    """Too many machines for names on the map, and few enough that no two marks overlap."""
+    thousands(node, count=600)
+
+
+@with_page(hundreds)
+@pytest.mark.parametrize("scale", [1, 1.5])
+def test_the_map_highlights_the_machines_that_match(node, browser, scale):
+    browser.call("Emulation.setDeviceMetricsOverride", width=1270, height=900, deviceScaleFactor=scale, mobile=False)
+    browser.until("$('members-count').innerText == '600'")
+    read_opacities = """(() => {
+        const canvas = $('map').firstElementChild;
+        const {data, width} = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
+        const opacityAt = (x, y) => data[4 * (Math.floor(y * devicePixelRatio) * width + Math.floor(x * devicePixelRatio)) + 3] / 255;
+        return cells.map(({member, x, y}) => [member.name, opacityAt(x, y)]);
+    })()"""
+    for text in ("service-", "service-9", "3-"):
+        browser.run(f"$('find').value = '{text}'; $('find').dispatchEvent(new Event('input'))")
+        opacities = browser.run(read_opacities)
+        assert len(opacities) == 600
+        for name, opacity in opacities:
+            assert opacity == pytest.approx(1 if text in name else 0.15, abs=0.01), (text, name)
+
+
 @with_page(company)
 def test_a_burst_of_events_reloads_only_the_affected_lists(node, browser):
     browser.until("$('link').innerText == 'live'")
