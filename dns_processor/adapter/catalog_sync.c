@@ -256,9 +256,11 @@ static void handle_record_change(struct hm_dns *dns, const struct hm_name *scope
     if (hm_name_is(scope, HM_DNS_SCOPE_RECORDS)) {
         (void)hm_dns_static_tail(key, &file);
     }
-    /* The committed settings may now match the configuration. */
-    if (file && hm_dns_zones_reload_settings(&dns->zones, hm_module_records(dns->ctx),
-                                             hm_dns_key_zone(key))) {
+    /* The committed settings may now match the configuration. If a batch will reload the zone,
+     * a reload here would find the batch's changes, and rebuild the map once for every write. */
+    if (file && !dns->will_reload_all_zones &&
+        hm_dns_zones_reload_settings(&dns->zones, hm_module_records(dns->ctx),
+                                     hm_dns_key_zone(key))) {
         hm_dns_catalog_sync_zones(dns, true);
     }
     if (hm_name_is(scope, HM_SCOPE_CONSUMERS) || hm_name_is(scope, HM_NGINX_SCOPE_PUBLIC)) {
@@ -319,7 +321,9 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
         dns->zones.write_at = 0;
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_ZONES) ||
                hm_name_is(&note->scope, HM_DNS_SCOPE_OPTIONS)) {
-        bool changed = hm_dns_zones_reload_settings(&dns->zones, hm_module_records(ctx), zone);
+        /* Without a zone, the reload of all zones below is sufficient. */
+        bool changed = zone.size > 0 &&
+                       hm_dns_zones_reload_settings(&dns->zones, hm_module_records(ctx), zone);
         if (changed || !is_alone) {
             hm_dns_catalog_sync_zones(dns, changed);
         }

@@ -64,6 +64,7 @@ static bool batch_change(struct hm_dns *dns, const struct hm_change_note *note)
                   (!dns->changes_wait || hm_bytes_equal(zone, hm_bytes_of_text(gathered->zone)));
     snprintf(gathered->zone, sizeof gathered->zone, "%.*s", is_one ? (int)zone.size : 0, zone.data);
     dns->changes_wait = true;
+    dns->will_reload_all_zones = gathered->zone[0] == '\0';
     struct hm_bytes option = hm_dns_key_tail(note->key);
     gathered->affects_dnssec = gathered->affects_dnssec ||
                                hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_DNSSEC)) ||
@@ -87,6 +88,7 @@ static void dispatch_batch(struct hm_dns *dns, hm_ms now)
         *gathered = (struct hm_dns_settings_batch){.until = now + pause,
                                                    .until_max = now + BATCH_DELAYS_MAX * pause};
         dns->changes_wait = false;
+        dns->will_reload_all_zones = false;
         HM_DNS_CALL_SUBSYSTEMS(changed, dns, &note)
     }
 }

@@ -46,6 +46,8 @@ struct hm_dns {
     /* Changes of settings are batched (dns_role.c), so `zones` lags behind the committed records.
      */
     bool changes_wait;
+    /* The waiting batch will reload the settings of all zones. Implies `changes_wait`. */
+    bool will_reload_all_zones;
     /* The module's `change` hook is running, so further changes of the same event may follow. */
     bool is_in_event;
 

@@ -88,6 +88,8 @@ def test_many_zones():
         node = cluster.add("n1", port, "control, dns", "control: {bootstrap: true}\n"
                            f"dns:\n  listen: ['127.0.0.1:{dns}']\n  threads: 1\n  zones:\n{zones}").start()
         until("all are committed", lambda: node.facts().get("dns.zones") == "1500 more, all matching the configuration", WAIT_S)
+        for zone in ("z0.example", "z750.example", "z1499.example"):
+            until(f"{zone} has its record", lambda zone=zone: (lookup(("127.0.0.1", dns), f"www.{zone}", A) or (None, []))[1], WAIT_S)
         check(node, "first start")
         cluster.add("n2", port_2, "dns", f"join: ['127.0.0.1:{port}']\n"
                     f"dns:\n  listen: ['127.0.0.1:{dns_2}']\n  threads: 1\n  zones:\n{zones}").start()
