@@ -213,6 +213,10 @@ static void rebuild_map(struct hm_dns *dns)
         queue_all_names(dns);
     }
     follow->filling = (struct map_rebuild){.map = map, .complete = has_answers(dns)};
+    /* Setting up a zone costs at least as much as a name, so it uses this iteration's budget. */
+    if (hm_dns_slice_is_open(&follow->slice, hm_module_now(dns->ctx))) {
+        follow->slice.done += dns->zones.count * HM_DNS_NAME_WORK;
+    }
     build_queued_names(dns);
 }
 

@@ -110,6 +110,13 @@ static void queue_static_names(struct hm_dns_synthesis *synthesis, const char *z
     }
 }
 
+/* Queues the work of queue_static_names as one item, since there may be thousands of zones. */
+static void add_static_names_of(struct hm_dns_synthesis *synthesis, const char *zone)
+{
+    struct hm_dns_rebuild_item item = {HM_DNS_SUBJECT_STATIC, false, hm_bytes_of_text(zone)};
+    hm_dns_rebuild_queue_add(&synthesis->queue, &item);
+}
+
 /* Queues names with static records in reverse zones: the name of the record with this key, or
  * all names if `key` is empty. */
 static void add_reverse(struct hm_dns_synthesis *synthesis, struct hm_bytes key)
@@ -216,7 +223,7 @@ void hm_dns_synthesis_add_others(struct hm_dns_synthesis *synthesis)
     add_vhosts(synthesis);
     for (size_t i = 0; i < zones.count; i++) {
         if (is_composed(synthesis->build, &synthesis->build->forward[i])) {
-            queue_static_names(synthesis, zones.items[i].name);
+            add_static_names_of(synthesis, zones.items[i].name);
         }
     }
     add_reverse(synthesis, (struct hm_bytes){0});
@@ -355,6 +362,10 @@ static void compose_item(struct hm_dns_synthesis *synthesis, const struct hm_dns
     const char *text = (const char *)item->text.data;
     if (item->subject == HM_DNS_SUBJECT_ZONE) {
         set_servers_of(synthesis, item->text);
+        return;
+    }
+    if (item->subject == HM_DNS_SUBJECT_STATIC) {
+        queue_static_names(synthesis, text);
         return;
     }
     if (item->subject == HM_DNS_SUBJECT_VHOSTS) {

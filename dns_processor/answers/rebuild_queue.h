@@ -35,6 +35,7 @@ enum hm_dns_subject {
     HM_DNS_SUBJECT_NAME,   /* a domain name */
     HM_DNS_SUBJECT_ZONE,   /* the name servers of a zone */
     HM_DNS_SUBJECT_VHOSTS, /* the virtual hosts of a service; without a name, of all services */
+    HM_DNS_SUBJECT_STATIC, /* the names of a zone that do not come from the service catalog */
 };
 
 struct hm_dns_rebuild_item {
