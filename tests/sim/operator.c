@@ -1,6 +1,7 @@
 #include "tests/sim/operator.h"
 
 #include "core/node/control/recovery.h"
+#include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/node/runtime/trusted_nodes_internal.h"
@@ -203,6 +204,45 @@ static size_t first_revocable_slot(const struct cluster *cluster)
     return cluster->workload_node_count < 3 ? cluster->workload_node_count : 0;
 }
 
+/* Returns true if a majority of the replica's voters are members other than `name`. */
+static bool has_quorum_without(const struct hm_named_log *replica, const struct hm_members *members,
+                               const struct hm_name *name)
+{
+    size_t count;
+    const struct hm_voter *voters =
+        hm_raft_voters(hm_participant_raft(replica->participant), &count);
+    size_t remaining = 0;
+    HM_EACH(voters, count, voter) {
+        const struct hm_member *member = hm_members_find(members, &voter->id);
+        if (member && !hm_name_equal(&member->name, name)) {
+            remaining++;
+        }
+    }
+    return count == 0 || 2 * remaining > count;
+}
+
+/* Returns true if a writer's log may need the vote of `target`. `hivemind revoke` first moves such
+ * a vote, or refuses (log_votes.h). The operator sends its request directly to the node, as with
+ * --force, so the operator must spare the target itself. */
+static bool is_vote_needed(const struct cluster_node *leader, const struct cluster_node *target)
+{
+    const struct cluster *cluster = leader->cluster;
+    const struct hm_members *members = &hm_node_view(leader->node)->members;
+    if (target->slot >= cluster->control_count) {
+        return false;
+    }
+    HM_EACH(cluster->nodes, cluster->control_count, control) {
+        for (size_t i = 0; i < WRITERS && control->runs; i++) {
+            const struct hm_named_log *replica =
+                hm_named_logs_find(control->node, &cluster->writers[i].log);
+            if (replica && !has_quorum_without(replica, members, &target->config.name)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Now and then revokes a machine, and reinstalls it some time later. */
 static void revoke_or_reinstall(struct cluster *cluster, struct cluster_node *leader)
 {
@@ -215,6 +255,10 @@ static void revoke_or_reinstall(struct cluster *cluster, struct cluster_node *le
     } else if (!revoked && world->now < cluster->until && sim_chance(world, 50)) {
         size_t slot = (size_t)sim_between(world, first_revocable_slot(cluster), cluster->count - 1);
         const struct hm_name *name = &cluster->nodes[slot].config.name;
+        if (is_vote_needed(leader, &cluster->nodes[slot])) {
+            sim_trace(world, "%s: not revoked, because a log needs its vote", name->text);
+            return;
+        }
         cluster->nodes[slot].may_be_revoked = true;
         sim_trace(world, "%s: revoke", name->text);
         cluster_send_request(leader, CONNECTION,
