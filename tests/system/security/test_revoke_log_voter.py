@@ -69,3 +69,15 @@ def test_revoke_checks_a_voter_that_the_event_log_has_removed():
         until("the voter is replaced", lambda: "c4" in voters(first) and f"\n{target.name} " not in run_ok(first, "control status"), 90)
         assert "without its vote: audit." in run_refused(first, "revoke", target.name)
         run_ok(first, "revoke", host.name)
+
+
+def test_a_voter_that_was_just_revoked_does_not_count():
+    """The logs keep a revoked voter for some milliseconds, and its last response is still recent."""
+    with Secure() as cluster:
+        first, target, third = start_control_nodes(cluster)
+        create_log(first, "audit", target, [])
+        until("the first node is revoked", lambda: first.cli("revoke", third.name, "--yes").returncode == 0)
+        until("the second node is revoked", lambda: first.cli("revoke", target.name, "--yes").returncode == 0)
+        target.kill()
+        third.kill()
+        until("the log accepts writes", lambda: first.cli("log append", "audit", "after").returncode == 0)

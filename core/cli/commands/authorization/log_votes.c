@@ -17,6 +17,7 @@ struct vote_survey {
     hm_ms timeout_ms;
     struct hm_arena arena;
     struct hm_control_node target;   /* the node to revoke */
+    struct hm_members_reply members; /* the control nodes that are members of the cluster */
     struct hm_control_reply control; /* the leader's view of the control nodes */
 };
 
@@ -59,8 +60,11 @@ static bool find_target(struct vote_survey *survey, const struct hm_name *name)
     struct hm_message reply;
     if (!send_request(survey, &HM_MSG(members_query, .role = hm_name_of("control")),
                       HM_MSG_members_reply, &reply) ||
-        !hm_client_find_self(&reply.members_reply) ||
-        !send_request(survey, &HM_MSG(control_query, .local = true), HM_MSG_control_reply,
+        !hm_client_find_self(&reply.members_reply)) {
+        return false;
+    }
+    survey->members = reply.members_reply;
+    if (!send_request(survey, &HM_MSG(control_query, .local = true), HM_MSG_control_reply,
                       &reply) ||
         reply.control_reply.status == HM_NO_QUORUM) {
         return false;
@@ -75,8 +79,13 @@ static bool find_target(struct vote_survey *survey, const struct hm_name *name)
     return !target->leads;
 }
 
+/* A node that was just revoked is still a voter with a recent response, but no longer a member. */
 static bool is_responsive(const struct vote_survey *survey, const struct hm_id *id)
 {
+    if (!HM_FIND(survey->members.members, survey->members.members_count, view,
+                 hm_id_equal(&view->member.id, id))) {
+        return false;
+    }
     return HM_FIND(survey->control.nodes, survey->control.nodes_count, node,
                    hm_id_equal(&node->id, id) && (node->leads || node->responsive)) != NULL;
 }
