@@ -3,11 +3,6 @@
 #include "core/base/memory.h"
 #include "core/state/feature_hold.h"
 
-uint32_t hm_feature_minor_release(uint32_t level)
-{
-    return level - HM_FEATURE_1_0; /* each release of 1.x adds one feature level */
-}
-
 void hm_outdated_members_add(struct hm_outdated_members *list, const struct hm_name *name)
 {
     list->total++;
@@ -52,15 +47,14 @@ void hm_outdated_members_explain(const struct hm_outdated_members *list, uint32_
                                  const char *what, struct hm_buf *why)
 {
     if (list->is_held && list->names_count == 0) {
-        hm_buf_printf(
-            why,
-            "%s requires feature level %u, but the upgrade to release 1.%u is on hold; to "
-            "end the hold, run `hivemind upgrade finalize`",
-            what, level, hm_feature_minor_release(level));
+        hm_buf_printf(why,
+                      "%s requires feature level %u, but the upgrade to release %s is on hold; to "
+                      "end the hold, run `hivemind upgrade finalize`",
+                      what, level, hm_feature_release(level));
         return;
     }
-    hm_buf_printf(why, "%s requires release 1.%u on all members, but ", what,
-                  hm_feature_minor_release(level));
+    hm_buf_printf(why, "%s requires release %s on all members, but ", what,
+                  hm_feature_release(level));
     if (list->names_count == 0) {
         hm_buf_append_text(why, "the control plane has not confirmed the upgrade yet; try again in "
                                 "a few seconds");

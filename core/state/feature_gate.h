@@ -3,9 +3,6 @@
 
 #include "core/state/state.h"
 
-/* Returns the N of the release 1.N that introduced `level`. */
-uint32_t hm_feature_minor_release(uint32_t level);
-
 /* The members that lack a feature level. A zeroed struct is an empty list. */
 struct hm_outdated_members {
     uint32_t total;       /* number of such members; >= names_count */

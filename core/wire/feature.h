@@ -7,14 +7,21 @@
  *   of lower levels. */
 #pragma once
 
+#include <stdint.h>
+
 /* The level of each release. A rule or message tests the level of the release that added it. */
 #define HM_FEATURE_1_0 7u
 #define HM_FEATURE_1_1 8u
 #define HM_FEATURE_1_2 9u
 #define HM_FEATURE_1_3 10u
+#define HM_FEATURE_2_0 11u
 
 /* The highest level that this release supports. */
-#define HM_FEATURE_LEVEL HM_FEATURE_1_3
+#define HM_FEATURE_LEVEL HM_FEATURE_2_0
 /* The lowest level that this release accepts; lower levels belong to releases 0.x. A data directory
  * below this level is refused, and no cluster is bootstrapped below it. */
 #define HM_FEATURE_OLDEST HM_FEATURE_1_0
+
+/* Returns the name of the release that introduced `level`, such as "1.3", as a static string. A
+ * level below the first release gives "0.x", and a level above this release gives "after 2.0". */
+const char *hm_feature_release(uint32_t level);

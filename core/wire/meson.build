@@ -1,6 +1,7 @@
 sodium = dependency('libsodium', version: '>=1.0.18')
 wire_sources = files(
   'consumer_record.c',
+  'feature.c',
   'fields.c',
   'legacy_phrases.c',
   'message.c',

@@ -106,14 +106,14 @@ static int run_hold(struct hm_invocation *invocation)
         print_json(&upgrade, true);
         return EXIT_OK;
     }
-    uint32_t minor = hm_feature_minor_release(upgrade.level);
+    const char *release = hm_feature_release(upgrade.level);
     if (upgrade.level == upgrade.target) {
-        printf("the feature level is held at %u for the next upgrade; the upgrade to release 1.%u "
+        printf("the feature level is held at %u for the next upgrade; the upgrade to release %s "
                "is already final\n",
-               upgrade.level, minor);
+               upgrade.level, release);
     } else {
-        printf("the feature level is held at %u, so each machine can return to release 1.%u\n",
-               upgrade.level, minor);
+        printf("the feature level is held at %u, so each machine can return to release %s\n",
+               upgrade.level, release);
     }
     printf("To end the hold after the upgrade, run:\n"
            "  hivemind upgrade finalize\n");
@@ -135,9 +135,9 @@ static bool confirm_finalization(const struct hm_invocation *invocation,
         return true;
     }
     fprintf(invocation->options.json ? stderr : stdout,
-            "The cluster will commit feature level %u. After that, a rollback to release 1.%u "
+            "The cluster will commit feature level %u. After that, a rollback to release %s "
             "requires the restore of a backup.\n",
-            upgrade->target, hm_feature_minor_release(upgrade->level));
+            upgrade->target, hm_feature_release(upgrade->level));
     return hm_prompt_confirm(invocation);
 }
 
@@ -162,8 +162,8 @@ static int run_finalize(struct hm_invocation *invocation)
     if (invocation->options.json) {
         print_json(&upgrade, false);
     } else {
-        printf("the upgrade to release 1.%u is final: feature level %u is committed\n",
-               hm_feature_minor_release(upgrade.level), upgrade.level);
+        printf("the upgrade to release %s is final: feature level %u is committed\n",
+               hm_feature_release(upgrade.level), upgrade.level);
     }
     return EXIT_OK;
 }

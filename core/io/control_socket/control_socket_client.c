@@ -203,7 +203,7 @@ static uint32_t read_level(const struct hm_message *status_reply)
 {
     for (uint32_t level = HM_FEATURE_1_0; level < HM_FEATURE_LEVEL; level++) {
         char prefix[16];
-        snprintf(prefix, sizeof prefix, "1.%u.", level - HM_FEATURE_1_0);
+        snprintf(prefix, sizeof prefix, "%s.", hm_feature_release(level));
         if (runs_release(status_reply, prefix)) {
             return level;
         }

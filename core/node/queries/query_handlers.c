@@ -67,8 +67,8 @@ static void add_hold_field(struct hm_node *node)
     bool is_held = state ? hm_feature_hold_is_set(state) : holder != NULL;
     if (is_held) {
         uint32_t level = state ? hm_state_feature(state) : holder->feature;
-        add_field(node, HM_HOLD_STATUS_FIELD, "the feature level is held at %u (release 1.%u)",
-                  level, hm_feature_minor_release(level));
+        add_field(node, HM_HOLD_STATUS_FIELD, "the feature level is held at %u (release %s)", level,
+                  hm_feature_release(level));
     }
 }
 
