@@ -44,13 +44,10 @@ nav:
           - Canary and blue-green deployments: how-to/canary-and-blue-green.md
           - Live traffic: how-to/live-traffic.md
           - Sticky sessions: how-to/sticky-sessions.md
-          - Declared sites: how-to/declared-sites.md
-          - Path routing: how-to/path-routing.md
+          - Routes, allowlists and redirects: how-to/declared-sites.md
           - HTTPS backends: how-to/https-backends.md
           - gRPC: how-to/grpc.md
           - Headers, limits and logins: how-to/customize-nginx.md
-          - IP allowlists: how-to/ip-allowlists.md
-          - Redirects: how-to/redirects.md
           - TCP and UDP proxying: how-to/tcp-udp-proxying.md
           - HTTPS: how-to/https.md
           - Your own certificates: how-to/own-certificates.md
@@ -98,6 +95,7 @@ nav:
       - Command line: reference/cli.md
       - Configuration: reference/configuration.md
       - nginx directives: reference/nginx.md
+      - Site file and site rules: reference/sites.md
       - Site settings: reference/site-settings.md
       - DNS: reference/dns.md
       - HTTP API: reference/http-api.md

@@ -1,4 +1,4 @@
-/* The format of a site file (docs/how-to/declared-sites.md), in YAML and in JSON. */
+/* The format of a site file (docs/reference/sites.md), in YAML and in JSON. */
 #pragma once
 
 #include "core/conf/tree.h"

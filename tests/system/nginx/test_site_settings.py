@@ -431,15 +431,15 @@ def test_allowlists_after_prefix_removal():
 
 @pytest.mark.namespaces("net")
 def test_file_server_below_prefix(tmp_path):
-    """Follows docs/how-to/path-routing.md."""
-    server = re.search(r"```nginx\n(.*?) *```", (ROOT / "docs/how-to/path-routing.md").read_text(), re.S)[1]
+    """Follows docs/how-to/declared-sites.md."""
+    server = re.search(r"```nginx\n(.*?) *```", (ROOT / "docs/how-to/declared-sites.md").read_text(), re.S)[1]
     (tmp_path / "docs").mkdir()
     with Sites() as sites:
         host, proxy = sites.hosts[0], sites.proxies[0]
         announce(host, "files", start_application("files", handler=functools.partial(http.server.SimpleHTTPRequestHandler, directory=tmp_path)))
         announce(host, "shop", start_application("shop"), "--vhost", SHOP, "--route", "/files=files,strip")
         assert proxy.get(SHOP, "/files/docs") == "301 /docs/"
-        proxy.reload_with({"conf.d/shop.conf": server.replace("shop.example", SHOP)})
+        proxy.reload_with({"conf.d/shop.conf": server.replace("shop.home.arpa", SHOP)})
         for path, location in ("/files?a", "/files/?a"), ("/files/docs", "/files/docs/"):
             assert proxy.get(SHOP, path).startswith("30") and proxy.headers["Location"] == location
             assert proxy.get(SHOP, location).startswith("200")
