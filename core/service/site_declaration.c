@@ -107,11 +107,10 @@ static const char *find_prefix_error(const struct hm_site_declaration *site, uin
     return hm_path_prefix_error(prefix);
 }
 
-/* Returns true if the allowlist of `route` does not apply to the paths of `nested`. */
-static bool lifts_allowlist(const struct hm_declared_route *nested,
-                            const struct hm_declared_route *route)
+bool hm_site_route_lifts_allowlist(const struct hm_declared_route *nested,
+                                   const struct hm_declared_route *route)
 {
-    if (nested->prefix.size <= route->prefix.size ||
+    if (nested->omits_allow || nested->prefix.size <= route->prefix.size ||
         !hm_path_has_prefix(nested->prefix, route->prefix)) {
         return false;
     }
@@ -127,13 +126,24 @@ static const char *find_target_error(const struct hm_site_declaration *site,
     if (route->strip) {
         return "a route without a service cannot have `strip`";
     }
+    if (route->omits_allow) {
+        return "a route needs `service` or `allow`";
+    }
     if (hm_site_route_is_exemption(route) &&
         !HM_FIND(site->routes, site->routes_count, shorter,
-                 shorter->prefix.size && lifts_allowlist(route, shorter))) {
+                 shorter->prefix.size && hm_site_route_lifts_allowlist(route, shorter))) {
         return "a route without a service needs an allowlist, unless it exempts its prefix from a "
                "shorter route without a service";
     }
     return NULL;
+}
+
+static const char *find_route_allow_error(const struct hm_declared_route *route)
+{
+    if (route->omits_allow && route->allow.size) {
+        return "a route that omits `allow` cannot have an allowlist";
+    }
+    return find_allow_error(route->allow);
 }
 
 static size_t measure_route(const struct hm_declared_route *route)
@@ -187,7 +197,7 @@ bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
         const struct hm_declared_route *route = &site->routes[i];
         note_error(error, HM_SITE_FIELD_ROUTE_PREFIX, i, find_prefix_error(site, i));
         note_error(error, HM_SITE_FIELD_ROUTE_SERVICE, i, find_target_error(site, route));
-        note_error(error, HM_SITE_FIELD_ROUTE_ALLOW, i, find_allow_error(route->allow));
+        note_error(error, HM_SITE_FIELD_ROUTE_ALLOW, i, find_route_allow_error(route));
         note_error(error, HM_SITE_FIELD_ROUTES, i, find_size_error(site, i));
     }
     return error->message == NULL;
@@ -255,19 +265,6 @@ bool hm_site_allow_equal(struct hm_bytes a, struct hm_bytes b)
     return hm_site_allow_includes(a, b) && hm_site_allow_includes(b, a);
 }
 
-void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_bytes path,
-                          struct hm_buf *allow)
-{
-    hm_buf_set(allow, site->allow);
-    HM_EACH(site->routes, site->routes_count, route) {
-        if (hm_path_has_prefix(path, route->prefix) &&
-            !HM_FIND(site->routes, site->routes_count, nested,
-                     hm_path_has_prefix(path, nested->prefix) && lifts_allowlist(nested, route))) {
-            hm_site_allow_restrict(allow, route->allow);
-        }
-    }
-}
-
 bool hm_site_next_wildcard(struct hm_bytes name, size_t *cursor, struct hm_buf *wildcard)
 {
     while (++*cursor < name.size) {
@@ -293,9 +290,57 @@ const char *hm_site_source_name(unsigned source)
 
 /* ---- records ---- */
 
+static bool fits_release_1_3(const struct hm_site_declaration *site)
+{
+    return !HM_FIND(site->routes, site->routes_count, route, route->omits_allow);
+}
+
 void hm_declared_name_encode(const struct hm_declared_name *name, struct hm_buf *out)
 {
-    hm_message_encode(out, &HM_MSG(declared_name, .site = name->site, .target = name->target));
+    const struct hm_site_declaration *site = &name->site;
+    if (!fits_release_1_3(site)) {
+        hm_message_encode(out, &HM_MSG(declared_name, .site = *site, .target = name->target));
+        return;
+    }
+    struct hm_declared_route_1_3 routes[HM_SITE_ROUTES_MAX];
+    HM_ASSERT(site->routes_count <= HM_COUNT(routes));
+    for (uint32_t i = 0; i < site->routes_count; i++) {
+        const struct hm_declared_route *route = &site->routes[i];
+        routes[i] = (struct hm_declared_route_1_3){route->prefix, route->service, route->strip,
+                                                   route->allow};
+    }
+    const struct hm_site_declaration_1_3 old = {.name = site->name,
+                                                .service = site->service,
+                                                .allow = site->allow,
+                                                .exclusive = site->exclusive,
+                                                .exclusive_count = site->exclusive_count,
+                                                .redirects = site->redirects,
+                                                .redirects_count = site->redirects_count,
+                                                .routes = routes,
+                                                .routes_count = site->routes_count};
+    hm_message_encode(out, &HM_MSG(declared_name_1_3, .site = old, .target = name->target));
+}
+
+static struct hm_declared_name convert_from_1_3(const struct hm_declared_name_1_3 *old,
+                                                struct hm_arena *arena)
+{
+    struct hm_site_declaration site = {.name = old->site.name,
+                                       .service = old->site.service,
+                                       .allow = old->site.allow,
+                                       .exclusive = old->site.exclusive,
+                                       .exclusive_count = old->site.exclusive_count,
+                                       .redirects = old->site.redirects,
+                                       .redirects_count = old->site.redirects_count};
+    if (old->site.routes_count) {
+        site.routes = hm_arena_alloc(arena, old->site.routes_count, sizeof *site.routes);
+    }
+    HM_EACH(old->site.routes, old->site.routes_count, route) {
+        site.routes[site.routes_count++] = (struct hm_declared_route){.prefix = route->prefix,
+                                                                      .service = route->service,
+                                                                      .strip = route->strip,
+                                                                      .allow = route->allow};
+    }
+    return (struct hm_declared_name){site, old->target};
 }
 
 static bool is_valid_redirect(const struct hm_declared_name *name)
@@ -309,13 +354,19 @@ bool hm_declared_name_decode(struct hm_bytes value, struct hm_arena *arena,
                              struct hm_declared_name *out)
 {
     struct hm_message message;
-    struct hm_site_error error;
-    const struct hm_declared_name *name = &message.declared_name;
-    if (hm_message_decode_only(value, HM_MSG_declared_name, arena, &message) != HM_OK ||
-        !hm_site_declaration_is_valid(&name->site, &error) ||
-        (name->target.size && !is_valid_redirect(name))) {
+    struct hm_declared_name name;
+    if (hm_message_decode_only(value, HM_MSG_declared_name_1_3, arena, &message) == HM_OK) {
+        name = convert_from_1_3(&message.declared_name_1_3, arena);
+    } else if (hm_message_decode_only(value, HM_MSG_declared_name, arena, &message) == HM_OK) {
+        name = message.declared_name;
+    } else {
         return false;
     }
-    *out = *name;
+    struct hm_site_error error;
+    if (!hm_site_declaration_is_valid(&name.site, &error) ||
+        (name.target.size && !is_valid_redirect(&name))) {
+        return false;
+    }
+    *out = name;
     return true;
 }

@@ -52,15 +52,20 @@ static inline bool hm_site_route_is_exemption(const struct hm_declared_route *ro
     return route->service.size == 0 && hm_site_allow_is_public(route->allow);
 }
 
+static inline bool hm_site_route_has_allowlist(const struct hm_declared_route *route)
+{
+    return !route->omits_allow && !hm_site_allow_is_public(route->allow);
+}
+
+/* Returns true if the allowlist of `route` does not apply to the paths of `nested`. */
+bool hm_site_route_lifts_allowlist(const struct hm_declared_route *nested,
+                                   const struct hm_declared_route *route);
+
 /* Returns true if `allow` admits every client that `other` admits. The cost is the product of the
  * lengths of the lists. */
 bool hm_site_allow_includes(struct hm_bytes allow, struct hm_bytes other);
 /* Likewise returns true if both values admit the same clients. */
 bool hm_site_allow_equal(struct hm_bytes a, struct hm_bytes b);
-/* Sets `allow` to the clients that may request the literal `path`. Omits the check of the path that
- * remains after `strip`. */
-void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_bytes path,
-                          struct hm_buf *allow);
 /* Reduces `allow`, a valid value of that field, to the clients that `other` also admits. */
 void hm_site_allow_restrict(struct hm_buf *allow, struct hm_bytes other);
 /* Iterates over the wildcards that cover `name`, nearest first, except the name itself. Start with

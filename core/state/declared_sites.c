@@ -42,6 +42,24 @@ bool hm_declared_name_find(const struct hm_records *records, struct hm_bytes nam
     return record != NULL;
 }
 
+static bool find_declaration(const void *records, struct hm_bytes name, struct hm_arena *arena,
+                             struct hm_declared_name *out)
+{
+    return hm_declared_name_find(records, name, arena, out);
+}
+
+struct hm_name_rules hm_site_rules_of(const struct hm_records *records, struct hm_bytes name,
+                                      const struct hm_name *service, struct hm_arena *arena)
+{
+    return hm_name_rules_find(find_declaration, records, name, service, arena);
+}
+
+unsigned hm_site_traits_of(const struct hm_records *records, struct hm_bytes name)
+{
+    HM_LOCAL(hm_arena, arena);
+    return hm_site_rules_of(records, name, &(struct hm_name){0}, &arena).traits;
+}
+
 struct hm_bytes hm_declared_wildcard_allow(const struct hm_records *records, struct hm_bytes name)
 {
     HM_LOCAL(hm_arena, arena);
@@ -113,6 +131,15 @@ struct hm_range hm_site_uses_of(const struct hm_records *records, const struct h
     size_t first = hm_records_after(records, &scope, hm_buf_view(&bound));
     hm_put_u8(&bound, UINT8_MAX); /* sorts after every name */
     return (struct hm_range){first, hm_records_after(records, &scope, hm_buf_view(&bound))};
+}
+
+bool hm_service_is_declared(const struct hm_records *records, const struct hm_name *service)
+{
+    struct hm_range uses = hm_site_uses_of(records, service, HM_SITE_USE_SITE);
+    if (uses.first == uses.end) {
+        uses = hm_site_uses_of(records, service, HM_SITE_USE_ROUTE);
+    }
+    return uses.first < uses.end;
 }
 
 struct hm_name hm_site_use_service(struct hm_bytes key)

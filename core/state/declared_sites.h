@@ -9,7 +9,7 @@
  * value. Names must be in lower case, but services need not. No I/O. */
 #pragma once
 
-#include "core/service/site_declaration.h"
+#include "core/service/site_access.h"
 #include "core/state/records.h"
 #include "core/wire/site_requests.h"
 
@@ -26,6 +26,11 @@ bool hm_declared_name_find(const struct hm_records *records, struct hm_bytes nam
 /* Likewise reads a record of HM_SCOPE_SITES. */
 struct hm_declared_name hm_declared_name_read(const struct hm_record *record,
                                               struct hm_arena *arena);
+/* Like hm_name_rules_find, for the declarations in the records. */
+struct hm_name_rules hm_site_rules_of(const struct hm_records *records, struct hm_bytes name,
+                                      const struct hm_name *service, struct hm_arena *arena);
+/* Returns only the traits (enum hm_site_trait) of those rules. */
+unsigned hm_site_traits_of(const struct hm_records *records, struct hm_bytes name);
 /* Returns the field `allow` of the nearest declared wildcard above `name`, which points into its
  * record, or HM_ALLOW_ANY if there is no such wildcard. */
 struct hm_bytes hm_declared_wildcard_allow(const struct hm_records *records, struct hm_bytes name);
@@ -51,6 +56,8 @@ void hm_site_use_write_key(const struct hm_name *service, enum hm_site_use use,
 /* Returns the records of the declared names that use a service in this way, ordered by name. */
 struct hm_range hm_site_uses_of(const struct hm_records *records, const struct hm_name *service,
                                 enum hm_site_use use);
+/* Returns true if a declared site or route names the service. */
+bool hm_service_is_declared(const struct hm_records *records, const struct hm_name *service);
 /* Return the parts of a key of HM_SCOPE_SITE_USES. An invalid part is empty. */
 struct hm_name hm_site_use_service(struct hm_bytes key);
 struct hm_bytes hm_site_use_name(struct hm_bytes key);

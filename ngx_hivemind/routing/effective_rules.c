@@ -1,5 +1,6 @@
 #include "ngx_hivemind/routing/effective_rules.h"
 
+#include "core/service/site_access.h"
 #include "ngx_hivemind/routing/stripped_routes.h"
 
 #include <string.h>

@@ -12,9 +12,9 @@
  * lines of routes, so that release 1.2 still enforces their allowlists in a saved table. */
 #pragma once
 
+#include "core/service/request_path.h"
 #include "core/service/site_settings.h"
 #include "core/service/traffic_split.h"
-#include "ngx_hivemind/routing/request_path.h"
 #include "ngx_hivemind/routing/table.h"
 
 /* Begins a line with an allowlist. This is part of the saved table's format, and so differs from

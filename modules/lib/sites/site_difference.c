@@ -1,6 +1,7 @@
 #include "modules/lib/sites/site_difference.h"
 
 #include "core/output/json.h"
+#include "core/service/site_access.h"
 
 /* ---- rules as lines ---- */
 

@@ -1,4 +1,4 @@
-#include "ngx_hivemind/routing/request_path.h"
+#include "core/service/request_path.h"
 
 #include "core/service/tags.h"
 

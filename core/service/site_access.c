@@ -1,0 +1,257 @@
+#include "core/service/site_access.h"
+
+#include "core/base/memory.h"
+#include "core/service/site_settings.h"
+
+_Static_assert(HM_SITE_ROUTES_MAX <= 8 * sizeof(hm_route_set), "a set has a bit for each route");
+
+/* ---- names ---- */
+
+/* Gives an undeclared name the rules of a wildcard. A wildcard that redirects passes on only its
+ * allowlist, because the name has instances of its own. */
+static void inherit_rules(struct hm_name_rules *rules, const struct hm_site_declaration *wildcard,
+                          struct hm_arena *arena)
+{
+    struct hm_site_declaration *site = &rules->site;
+    rules->source = hm_arena_copy(arena, wildcard->name);
+    site->allow = wildcard->allow;
+    if (wildcard->routes_count == 0) {
+        return;
+    }
+    site->routes = hm_arena_alloc(arena, wildcard->routes_count, sizeof *site->routes);
+    HM_EACH(wildcard->routes, wildcard->routes_count, route) {
+        struct hm_declared_route *copy = &site->routes[site->routes_count++];
+        *copy = *route;
+        if (site->service.size && hm_name_equal(&route->service, &wildcard->service)) {
+            copy->service = site->service;
+        }
+    }
+}
+
+struct hm_name_rules hm_name_rules_find(hm_declaration_finder *find, const void *context,
+                                        struct hm_bytes name, const struct hm_name *service,
+                                        struct hm_arena *arena)
+{
+    struct hm_name_rules rules = {.site = {.name = name,
+                                           .service = hm_name_lower(service),
+                                           .allow = hm_bytes_of_text(HM_ALLOW_ANY)}};
+    struct hm_declared_name declared;
+    if (find(context, name, arena, &declared)) {
+        rules = (struct hm_name_rules){declared.site, declared.target, name, HM_SITE_DECLARED};
+    }
+    HM_LOCAL(hm_buf, wildcard);
+    for (size_t cursor = 0;
+         !rules.source.size && hm_site_next_wildcard(name, &cursor, &wildcard);) {
+        if (find(context, hm_buf_view(&wildcard), arena, &declared)) {
+            inherit_rules(&rules, &declared.site, arena);
+        }
+    }
+    if (!hm_site_allow_is_public(rules.site.allow)) {
+        rules.traits |= HM_SITE_RESTRICTED;
+    }
+    return rules;
+}
+
+struct hm_destination hm_name_rules_destination(const struct hm_name_rules *rules,
+                                                const struct hm_name *service)
+{
+    if (hm_name_equal_nocase(service, &rules->site.service)) {
+        return (struct hm_destination){rules->site.name, rules->traits};
+    }
+    return hm_destination_of_route(rules->traits);
+}
+
+/* ---- routes ---- */
+
+const struct hm_declared_route *hm_site_find_route(const struct hm_site_declaration *site,
+                                                   struct hm_bytes path)
+{
+    const struct hm_declared_route *longest = NULL;
+    HM_EACH(site->routes, site->routes_count, route) {
+        bool is_longer = !longest || route->prefix.size > longest->prefix.size;
+        if (route->service.size && is_longer && hm_path_has_prefix(path, route->prefix)) {
+            longest = route;
+        }
+    }
+    return longest;
+}
+
+/* `route` may be NULL, and otherwise matches `path`. The result may be empty. */
+static struct hm_bytes strip_prefix(const struct hm_declared_route *route, struct hm_bytes path)
+{
+    size_t removed = route && route->strip ? route->prefix.size : 0;
+    return (struct hm_bytes){path.data + removed, path.size - removed};
+}
+
+struct hm_bytes hm_site_backend_path(const struct hm_site_declaration *site, struct hm_bytes path)
+{
+    struct hm_bytes rest = strip_prefix(hm_site_find_route(site, path), path);
+    return rest.size ? rest : hm_bytes_of_text("/");
+}
+
+/* ---- allowlists ---- */
+
+static hm_route_set set_of_route(const struct hm_site_declaration *site,
+                                 const struct hm_declared_route *route)
+{
+    return (hm_route_set)1 << (route - site->routes);
+}
+
+hm_route_set hm_site_find_restrictions(const struct hm_site_declaration *site,
+                                       const struct hm_request_path *path)
+{
+    hm_route_set restrictions = 0;
+    HM_EACH(site->routes, site->routes_count, route) {
+        if (hm_site_route_has_allowlist(route) && hm_request_path_may_match(path, route->prefix) &&
+            !HM_FIND(site->routes, site->routes_count, nested,
+                     hm_site_route_lifts_allowlist(nested, route) &&
+                         hm_request_path_must_match(path, nested->prefix))) {
+            restrictions |= set_of_route(site, route);
+        }
+    }
+    return restrictions;
+}
+
+/* A request from which a route has removed its prefix. */
+struct aliased_request {
+    const struct hm_site_declaration *site;
+    const struct hm_declared_route *alias;
+    const struct hm_request_path *path;
+};
+
+/* Returns true if a route below `prefix` states its own clients for the same path of the same
+ * service. */
+static bool is_exempt(const struct aliased_request *request, struct hm_bytes prefix)
+{
+    HM_EACH(request->site->routes, request->site->routes_count, route) {
+        bool is_nested =
+            route->prefix.size > prefix.size && hm_path_has_prefix(route->prefix, prefix);
+        bool forwards_same_path =
+            !route->strip && hm_name_equal(&route->service, &request->alias->service);
+        if (is_nested && forwards_same_path && !route->omits_allow &&
+            hm_request_path_must_match(request->path, route->prefix)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true if the request may reach the pages that `route` serves at the site's path `prefix`.
+ * NULL stands for the site's own service. */
+static bool may_reach(const struct aliased_request *request, const struct hm_declared_route *route,
+                      struct hm_bytes prefix)
+{
+    if (route == request->alias || /* its longer routes are matched before the prefix is removed */
+        !hm_name_equal(hm_site_service_of(request->site, route), &request->alias->service)) {
+        return false;
+    }
+    struct hm_bytes backend_prefix = strip_prefix(route, prefix);
+    return hm_request_path_may_match(request->path, backend_prefix) &&
+           !is_exempt(request, backend_prefix);
+}
+
+/* Returns true if `nested` has no `allow`, and so has the allowlist of `route`. */
+static bool inherits_allowlist(const struct hm_site_declaration *site,
+                               const struct hm_declared_route *nested,
+                               const struct hm_declared_route *route)
+{
+    return nested->omits_allow && hm_path_has_prefix(nested->prefix, route->prefix) &&
+           !HM_FIND(site->routes, site->routes_count, between,
+                    hm_site_route_lifts_allowlist(between, route) &&
+                        hm_path_has_prefix(nested->prefix, between->prefix));
+}
+
+/* A route restricts its prefix in its own service, in the service that would receive the prefix
+ * without the route, and in the services of the routes that inherit its allowlist. */
+static bool restricts_alias(const struct aliased_request *request,
+                            const struct hm_declared_route *route)
+{
+    const struct hm_site_declaration *site = request->site;
+    struct hm_bytes parent = route->prefix;
+    do {
+        parent.size--;
+    } while (parent.size && parent.data[parent.size] != '/');
+    return may_reach(request, route, route->prefix) ||
+           may_reach(request, hm_site_find_route(site, parent), route->prefix) ||
+           HM_FIND(site->routes, site->routes_count, nested,
+                   inherits_allowlist(site, nested, route) &&
+                       may_reach(request, nested, nested->prefix));
+}
+
+hm_route_set hm_site_find_alias_restrictions(const struct hm_site_declaration *site,
+                                             const struct hm_declared_route *alias,
+                                             const struct hm_request_path *backend_path)
+{
+    const struct aliased_request request = {site, alias, backend_path};
+    hm_route_set restrictions = 0;
+    HM_EACH(site->routes, site->routes_count, route) {
+        if (route != alias && hm_site_route_has_allowlist(route) &&
+            restricts_alias(&request, route)) {
+            restrictions |= set_of_route(site, route);
+        }
+    }
+    return restrictions;
+}
+
+/* Reduces `allow` to the clients that the routes admit to `text`. With `alias`, `text` is the path
+ * that remains of a request for that route. */
+static void apply_restrictions(const struct hm_site_declaration *site,
+                               const struct hm_declared_route *alias, struct hm_bytes text,
+                               struct hm_buf *allow)
+{
+    HM_AUTO_FREE uint8_t *buffer = hm_alloc(text.size + 1, 1);
+    const struct hm_request_path path = hm_request_path_parse(text, buffer);
+    if (path.has_dot_segment) { /* nginx refuses such a path */
+        hm_buf_clear(allow);
+        return;
+    }
+    hm_route_set restrictions = alias ? hm_site_find_alias_restrictions(site, alias, &path)
+                                      : hm_site_find_restrictions(site, &path);
+    HM_EACH(site->routes, site->routes_count, route) {
+        if (restrictions & set_of_route(site, route)) {
+            hm_site_allow_restrict(allow, route->allow);
+        }
+    }
+}
+
+void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_bytes path,
+                          struct hm_buf *allow)
+{
+    hm_buf_set(allow, site->allow);
+    if (site->routes_count == 0) {
+        return;
+    }
+    apply_restrictions(site, NULL, path.size ? path : hm_bytes_of_text("/"), allow);
+    const struct hm_declared_route *route = hm_site_find_route(site, path);
+    if (route && route->strip) {
+        apply_restrictions(site, route, hm_site_backend_path(site, path), allow);
+    }
+}
+
+static bool have_same_clients(const struct hm_site_declaration *site,
+                              const struct hm_declared_route *a, const struct hm_declared_route *b)
+{
+    HM_LOCAL(hm_buf, first);
+    HM_LOCAL(hm_buf, second);
+    hm_buf_append_text(&first, HM_ALLOW_ANY);
+    hm_buf_append_text(&second, HM_ALLOW_ANY);
+    apply_restrictions(site, NULL, a->prefix, &first);
+    apply_restrictions(site, NULL, b->prefix, &second);
+    return hm_site_allow_equal(hm_buf_view(&first), hm_buf_view(&second));
+}
+
+const struct hm_declared_route *
+hm_site_find_conflicting_alias(const struct hm_site_declaration *site,
+                               const struct hm_declared_route **earlier)
+{
+    HM_EACH(site->routes, site->routes_count, route) {
+        const struct hm_declared_route *first =
+            HM_FIND(site->routes, (size_t)(route - site->routes), other,
+                    other->strip && hm_name_equal(&other->service, &route->service));
+        if (route->strip && first && !have_same_clients(site, first, route)) {
+            *earlier = first;
+            return route;
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,76 @@
+/* The rules of a name, and what they decide for a path: rules 3, 4 and 5 of
+ * docs/reference/sites.md. No I/O. */
+#pragma once
+
+#include "core/service/request_path.h"
+#include "core/service/site_declaration.h"
+#include "core/service/site_selection.h"
+
+/* ---- names ---- */
+
+/* Looks up the declaration of exactly this name. Returns false, with `out` unchanged, if there is
+ * none. The result may point into `arena`. */
+typedef bool hm_declaration_finder(const void *context, struct hm_bytes name,
+                                   struct hm_arena *arena, struct hm_declared_name *out);
+
+/* The rules in effect for a name. */
+struct hm_name_rules {
+    /* `name` and `service` are those of the name itself. A name without rules is public, and has no
+     * routes. A name that inherits its rules has no redirects. */
+    struct hm_site_declaration site;
+    struct hm_bytes target; /* the site to which the name redirects, or empty */
+    struct hm_bytes source; /* the declared name that has the rules, or empty */
+    unsigned traits;        /* enum hm_site_trait */
+};
+
+/* Returns the rules of a lowercase name: those of its own declaration, or else of the nearest
+ * declared wildcard, or else none. `service` owns the name unless the name is declared, and may be
+ * empty. The result points into `name`, `arena` and the declaration. */
+struct hm_name_rules hm_name_rules_find(hm_declaration_finder *find, const void *context,
+                                        struct hm_bytes name, const struct hm_name *service,
+                                        struct hm_arena *arena);
+
+/* Returns the destination for the instances of `service`, which is the name's own service or the
+ * service of one of its routes. */
+struct hm_destination hm_name_rules_destination(const struct hm_name_rules *rules,
+                                                const struct hm_name *service);
+
+/* ---- paths ---- */
+
+/* Returns the route that selects the service for `path`, a normalized URI: the longest match that
+ * has a service. Returns NULL if the site's own service receives the path unchanged. */
+const struct hm_declared_route *hm_site_find_route(const struct hm_site_declaration *site,
+                                                   struct hm_bytes path);
+/* Returns the service of a result of hm_site_find_route. */
+static inline const struct hm_name *hm_site_service_of(const struct hm_site_declaration *site,
+                                                       const struct hm_declared_route *route)
+{
+    return route ? &route->service : &site->service;
+}
+/* Returns the path that the backend receives for `path`, as a view of `path` or of a constant. */
+struct hm_bytes hm_site_backend_path(const struct hm_site_declaration *site, struct hm_bytes path);
+
+/* A set of a site's routes: bit i stands for routes[i]. */
+typedef uint32_t hm_route_set;
+
+/* Returns the routes whose allowlists apply to some interpretation of `path`, which must not have a
+ * dot segment. The site's allowlist applies in addition. */
+hm_route_set hm_site_find_restrictions(const struct hm_site_declaration *site,
+                                       const struct hm_request_path *path);
+/* A route with `strip` is an alias for every path of its service, including the paths that other
+ * routes restrict. Returns those routes for `backend_path`, which remains after `alias` has removed
+ * its prefix, and must not have a dot segment. */
+hm_route_set hm_site_find_alias_restrictions(const struct hm_site_declaration *site,
+                                             const struct hm_declared_route *alias,
+                                             const struct hm_request_path *backend_path);
+/* Sets `allow` to the clients that nginx admits to `path`, a normalized URI, in the format of a
+ * site's field `allow`. */
+void hm_site_find_clients(const struct hm_site_declaration *site, struct hm_bytes path,
+                          struct hm_buf *allow);
+
+/* Checks rule 5 for a valid declaration. If two routes with `strip` lead to the same service for
+ * different clients, returns the later route, and sets `earlier`. Otherwise returns NULL. Stored
+ * declarations may violate the rule. */
+const struct hm_declared_route *
+hm_site_find_conflicting_alias(const struct hm_site_declaration *site,
+                               const struct hm_declared_route **earlier);
