@@ -32,7 +32,6 @@ static const struct {
     [HM_PROBLEM_SERVICE_ERRORS] = {"service_errors", WARNING},
     [HM_PROBLEM_SITE_INACTIVE] = {"site_unavailable", WARNING},
     [HM_PROBLEM_ROUTE_DRAINED] = {"route_broken", WARNING},
-    [HM_PROBLEM_RETAINED_RULE] = {"retained_rule_denies", WARNING},
     [HM_PROBLEM_SERVICE_DEGRADED] = {"service_degraded", WARNING},
     [HM_PROBLEM_SPLIT_DEGRADED] = {"split_degraded", WARNING},
     [HM_PROBLEM_TOKEN_EXPIRING] = {"token_expiring", WARNING},

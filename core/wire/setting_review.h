@@ -30,29 +30,7 @@
 /* The reply ends with the line "SCOPE KEY" for each expired outage (core/state/outage_records.h).
  */
 
-/* Release 1.2 refuses the following requests. */
-
-/* A request to the role `control`, without a body. Returns the line "SITE SERVICE HOST PATH" for
- * each site on which only a retained rule of SERVICE and HOST denies some clients, up to a limit.
- */
-#define HM_RETAINED_DENIALS_REQUEST 20u
-
-/* A request to the role `control`. Returns an opaque description of the restrictions that a command
- * could end, which is empty if there are none. The body is "SCOPE NAME", followed by any further
- * paths to examine on each site. */
-#define HM_RESTRICTIONS_REQUEST    21u
-#define HM_RESTRICTIONS_OF_SERVICE "service"
-#define HM_RESTRICTIONS_OF_ROUTES                                                             \
-    "routes"                           /* of a service, without the allowlists of whole sites \
-                                        */
-#define HM_RESTRICTIONS_OF_HOST "host" /* of its services, and of a service with the same name */
-/* Of all undeclared sites. NAME has no effect. */
-#define HM_RESTRICTIONS_OF_CLUSTER "cluster"
-
-/* Like HM_SETTING_REVIEW_REQUEST, for the paths that admit more clients than before. The body is
- * the line "INDEX", or "INDEX HOST" to predict the departure of a host, followed by the reply to
- * HM_RESTRICTIONS_REQUEST. */
-#define HM_OPENED_PATHS_REQUEST 22u
+/* The numbers 20 to 22 were requests of release 1.3, and must not be reused. */
 
 /* A request to the role `nginx`. Returns one warning on each line for the virtual hosts and routes
  * that bypass a login of that nginx. A service in the body selects the warnings that concern the

@@ -12,7 +12,6 @@
 #include "modules/control/declared_sites/site_listing.h"
 #include "modules/control/declared_sites/site_requests.h"
 #include "modules/control/declared_sites/site_review.h"
-#include "modules/control/path_access/access_requests.h"
 #include "modules/control/retained_review.h"
 #include "modules/control/route_listing.h"
 #include "modules/control/setting_review.h"
@@ -41,9 +40,6 @@ static const struct hm_request_type request_types[] = {
     {HM_ROUTES_TO_SERVICES_REQUEST, "list routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SHARED_PORTS_REQUEST, "review ports", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_RETAINED_REVIEW_REQUEST, "review retained rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_RETAINED_DENIALS_REQUEST, "list retained denials", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_RESTRICTIONS_REQUEST, "list restrictions", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_OPENED_PATHS_REQUEST, "list opened paths", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_RETAINED_ROUTES_REQUEST, "list retained routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SETTING_REVIEW_REQUEST, "review settings", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     /* The handler applies HM_ACCESS_COMMAND, and also admits the role http. */
@@ -125,15 +121,6 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
         break;
     case HM_RETAINED_REVIEW_REQUEST:
         handle_with_state(ctx, request, hm_retained_review_on_request);
-        break;
-    case HM_RETAINED_DENIALS_REQUEST:
-        handle_with_state(ctx, request, hm_retained_denials_on_request);
-        break;
-    case HM_RESTRICTIONS_REQUEST:
-        handle_with_state(ctx, request, hm_restrictions_on_request);
-        break;
-    case HM_OPENED_PATHS_REQUEST:
-        handle_with_state(ctx, request, hm_opened_paths_on_request);
         break;
     case HM_RETAINED_ROUTES_REQUEST:
         handle_with_state(ctx, request, hm_retained_routes_on_request);

@@ -15,8 +15,6 @@ module = {
     'declared_sites/site_review.c',
     'nginx_fanout.c',
     'nginx_report.c',
-    'path_access/access_map.c',
-    'path_access/access_requests.c',
     'retained_review.c',
     'route_listing.c',
     'setting_review.c',

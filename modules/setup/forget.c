@@ -1,7 +1,6 @@
 /* `hivemind forget`: commits the event that dismisses a machine or a service, and reports what the
  * event has changed. The control plane decides the effects (hm_decide_forget). */
 #include "core/cli/framework/cli.h"
-#include "core/cli/framework/reviews.h"
 #include "core/cli/problems/failed_nodes.h"
 #include "core/state/authorization.h"
 #include "core/state/members.h"
@@ -242,22 +241,16 @@ static void check_forget(struct hm_invocation *invocation, struct argp_state *st
 static int run_forget(struct hm_invocation *invocation)
 {
     HM_LOCAL(dismissal, dismissal);
-    HM_LOCAL(hm_opened_paths, opened);
     dismissal.name = *(const struct hm_name *)invocation->own;
     int code = examine_name(&invocation->client, &dismissal);
     /* Records outlast the events of their machine, so even an unknown name can have an effect. */
     if (code == EXIT_OK) {
-        hm_opened_paths_begin(&opened, &invocation->client, HM_RESTRICTIONS_OF_HOST,
-                              &dismissal.name, "");
         code = commit_event(&invocation->client, &dismissal);
     }
     if (code != EXIT_OK) {
         return code;
     }
-    code = print_result(invocation, &dismissal);
-    hm_opened_paths_find(&opened, &invocation->client, dismissal.index, "");
-    hm_opened_paths_warn(&opened);
-    return code;
+    return print_result(invocation, &dismissal);
 }
 
 const struct hm_command hm_command_forget = {

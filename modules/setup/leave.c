@@ -3,7 +3,6 @@
 #include "core/base/memory.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/plugin_loading/admin_hooks.h"
-#include "core/cli/framework/reviews.h"
 #include "core/local_system/program.h"
 #include "core/local_system/systemd.h"
 #include "modules/lib/provisioning/service_readiness.h"
@@ -123,22 +122,6 @@ static int run_hook(struct hm_client *client, const struct hm_admin_module *modu
     return code;
 }
 
-/* The node stops after it has left, so the effect must be predicted. */
-static void predict_opened_paths(struct hm_client *client, struct hm_opened_paths *opened)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_message reply;
-    if (hm_control_request(&client->control, &HM_MSG(members_query), client->timeout_ms,
-                           HM_MSG_members_reply, &arena, &reply) != HM_OK) {
-        return;
-    }
-    const struct hm_member_view *self = hm_client_find_self(&reply.members_reply);
-    if (self) {
-        hm_opened_paths_begin(opened, client, HM_RESTRICTIONS_OF_HOST, &self->member.name, "");
-        hm_opened_paths_find(opened, client, 0, self->member.name.text);
-    }
-}
-
 int hm_client_leave(struct hm_client *client, struct hm_message *reply)
 {
     int code;
@@ -152,13 +135,7 @@ int hm_client_leave(struct hm_client *client, struct hm_message *reply)
     if (code != EXIT_OK) {
         return code;
     }
-    HM_LOCAL(hm_opened_paths, opened);
-    predict_opened_paths(client, &opened);
-    code = hm_client_answer(client, &HM_MSG(leave), COMMIT_MS, HM_MSG_answer, reply);
-    if (code == EXIT_OK) {
-        hm_opened_paths_warn(&opened);
-    }
-    return code;
+    return hm_client_answer(client, &HM_MSG(leave), COMMIT_MS, HM_MSG_answer, reply);
 }
 
 static int run_leave(struct hm_invocation *invocation)

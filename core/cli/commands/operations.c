@@ -4,7 +4,6 @@
 #include "core/cli/commands/services/declared_services.h"
 #include "core/cli/commands/services/health_wait.h"
 #include "core/cli/commands/services/propagation_output.h"
-#include "core/cli/framework/reviews.h"
 #include "core/output/request_builder.h"
 
 #include <stdio.h>
@@ -97,7 +96,7 @@ static int run_drain(struct hm_invocation *invocation)
     HM_LOCAL(hm_change_effect, effect);
     hm_change_effect_begin(&effect, &invocation->client, &requested->service);
     return hm_change_request(invocation, request, &effect, describe_selection(requested),
-                             " drained,", &(uint64_t){0});
+                             " drained,");
 }
 
 static int run_undrain(struct hm_invocation *invocation)
@@ -115,7 +114,7 @@ static int run_undrain(struct hm_invocation *invocation)
                                     describe_selection(&request->change_instance), " undrained,");
 }
 
-static int withdraw_instances(struct hm_invocation *invocation, uint64_t *index)
+static int run_withdraw(struct hm_invocation *invocation)
 {
     struct hm_message *request = invocation->own;
     struct hm_change_instance *requested = &request->change_instance;
@@ -126,12 +125,12 @@ static int withdraw_instances(struct hm_invocation *invocation, uint64_t *index)
     if (requested->address.family ||
         !hm_undeclare_service(invocation, &requested->service, requested->port, &code)) {
         return hm_change_request(invocation, request, &effect, requested->service.text,
-                                 " withdrawn,", index);
+                                 " withdrawn,");
     }
     invocation->client.silent_status = HM_NOT_FOUND; /* the service may have no other instance */
     if (code == EXIT_OK) {
-        code = hm_change_request(invocation, request, &effect, requested->service.text,
-                                 " withdrawn,", index);
+        code =
+            hm_change_request(invocation, request, &effect, requested->service.text, " withdrawn,");
     }
     if (code != EXIT_NOT_FOUND) {
         return code;
@@ -145,19 +144,6 @@ static int withdraw_instances(struct hm_invocation *invocation, uint64_t *index)
     }
     hm_change_effect_warn(&effect);
     return EXIT_OK;
-}
-
-static int run_withdraw(struct hm_invocation *invocation)
-{
-    const struct hm_message *request = invocation->own;
-    HM_LOCAL(hm_opened_paths, opened);
-    uint64_t index = 0;
-    hm_opened_paths_begin(&opened, &invocation->client, HM_RESTRICTIONS_OF_SERVICE,
-                          &request->change_instance.service, "");
-    int code = withdraw_instances(invocation, &index);
-    hm_opened_paths_find(&opened, &invocation->client, index, "");
-    hm_opened_paths_warn(&opened);
-    return code;
 }
 
 static void print_summary(const struct hm_control_reply *reply)

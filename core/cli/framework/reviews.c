@@ -44,36 +44,3 @@ void hm_review_print(struct hm_client *client, const char *role, uint32_t number
     request_review(client, role, number, body, &warnings);
     print_warnings(hm_buf_view(&warnings));
 }
-
-void hm_opened_paths_begin(struct hm_opened_paths *opened, struct hm_client *client,
-                           const char *scope, const struct hm_name *name, const char *paths)
-{
-    HM_LOCAL(hm_buf, body);
-    hm_buf_printf(&body, "%s %s %s", scope, name->text, paths);
-    request_review(client, "control", HM_RESTRICTIONS_REQUEST, hm_buf_view(&body),
-                   &opened->restrictions);
-}
-
-void hm_opened_paths_find(struct hm_opened_paths *opened, struct hm_client *client, uint64_t index,
-                          const char *leaving_host)
-{
-    HM_LOCAL(hm_buf, body);
-    if (opened->restrictions.size == 0) {
-        return;
-    }
-    hm_buf_printf(&body, "%llu %s\n%.*s", (unsigned long long)index, leaving_host,
-                  HM_TEXT(opened->restrictions));
-    request_review(client, "control", HM_OPENED_PATHS_REQUEST, hm_buf_view(&body),
-                   &opened->warnings);
-}
-
-void hm_opened_paths_warn(const struct hm_opened_paths *opened)
-{
-    print_warnings(hm_buf_view(&opened->warnings));
-}
-
-void hm_opened_paths_fini(struct hm_opened_paths *opened)
-{
-    hm_buf_fini(&opened->restrictions);
-    hm_buf_fini(&opened->warnings);
-}

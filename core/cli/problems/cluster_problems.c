@@ -125,7 +125,6 @@ static void check_queries(struct report *report)
         [HM_SURVEY_EVENTS] = "event log",
         [HM_SURVEY_TOKENS] = "join tokens",
         [HM_SURVEY_RETAINED_ROUTES] = "routes of failed hosts",
-        [HM_SURVEY_RETAINED_DENIALS] = "rules of failed hosts",
         [HM_SURVEY_TOKEN_LIFETIMES] = "lifetimes of the join tokens",
         [HM_SURVEY_SPLITS] = "traffic splits",
         [HM_SURVEY_TRAFFIC] = "traffic figures",
@@ -459,33 +458,6 @@ static void check_services(struct report *report)
     }
 }
 
-static void check_retained_rules(struct report *report)
-{
-    for (struct hm_bytes rest = report->survey->retained_denials, line;
-         hm_text_line(&rest, &line);) {
-        HM_LOCAL(hm_buf, site);
-        struct hm_name service, host;
-        hm_buf_set(&site, hm_text_word(&line));
-        if (!hm_text_name(&line, &service) || !hm_text_name(&line, &host) ||
-            !hm_name_is_label(&host)) {
-            continue;
-        }
-        struct hm_bytes path = hm_text_word(&line);
-        const char *name = hm_buf_text(&site);
-        hm_problem_list_add(&report->list, HM_PROBLEM_RETAINED_RULE, name,
-                            "a retained rule of %s denies clients of %s%.*s", host.text, name,
-                            HM_TEXT(path));
-        hm_problem_set_detail(&report->list,
-                              "an instance of %s on %s is gone, and its rule causes status 403 for "
-                              "clients that the running "
-                              "instances admit. If the restriction is obsolete, run `hivemind "
-                              "forget %s`. To keep the "
-                              "restriction, declare the site: see `hivemind help declared-sites`",
-                              service.text, host.text, host.text);
-        hm_problem_set_command(&report->list, NULL, "hivemind forget %s", host.text);
-    }
-}
-
 static void check_splits(struct report *report)
 {
     struct hm_bytes text = report->survey->splits;
@@ -601,7 +573,6 @@ json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_
     check_roles(&report);
     report.list.source = HM_PROBLEM_SOURCE_CATALOG;
     check_services(&report);
-    check_retained_rules(&report);
     check_splits(&report);
     check_tokens(&report);
     check_modules(&report);

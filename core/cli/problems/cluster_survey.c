@@ -71,8 +71,7 @@ static void advance_step(struct hm_cluster_survey *survey)
 
 static bool reveals_only_warnings(enum hm_survey_step step)
 {
-    return step == HM_SURVEY_RETAINED_DENIALS || step == HM_SURVEY_TOKENS ||
-           step == HM_SURVEY_SPLITS || step == HM_SURVEY_TRAFFIC;
+    return step == HM_SURVEY_TOKENS || step == HM_SURVEY_SPLITS || step == HM_SURVEY_TRAFFIC;
 }
 
 /* Returns false if the current step is to be skipped because its query could only time out. */
@@ -112,11 +111,6 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
         *query = HM_MSG(role_call, .role = hm_name_of("control"),
                         .number = HM_RETAINED_ROUTES_REQUEST, .timeout_ms = ROLE_TIMEOUT_MS);
         return reaches_control && !hm_cluster_survey_lacks_quorum(survey);
-    case HM_SURVEY_RETAINED_DENIALS:
-        *query = HM_MSG(role_call, .role = hm_name_of("control"),
-                        .number = HM_RETAINED_DENIALS_REQUEST, .timeout_ms = ROLE_TIMEOUT_MS);
-        return reaches_control && !hm_cluster_survey_lacks_quorum(survey) &&
-               hm_cluster_survey_has_role(survey, HM_NGINX_ROLE);
     case HM_SURVEY_SPLITS:
         *query = HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SPLIT_REQUEST_LIST,
                         .timeout_ms = ROLE_TIMEOUT_MS);
@@ -185,19 +179,12 @@ static bool record_events(struct hm_cluster_survey *survey, const struct hm_even
 }
 
 static const enum hm_message_kind reply_kinds[HM_SURVEY_DONE] = {
-    [HM_SURVEY_STATUS] = HM_MSG_status_reply,
-    [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
-    [HM_SURVEY_MEMBERS] = HM_MSG_members_reply,
-    [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
-    [HM_SURVEY_EVENTS] = HM_MSG_events_reply,
-    [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
-    [HM_SURVEY_RETAINED_ROUTES] = HM_MSG_answer,
-    [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer,
-    [HM_SURVEY_SPLITS] = HM_MSG_answer,
-    [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
-    [HM_SURVEY_ROLES] = HM_MSG_answer,
-    [HM_SURVEY_SITES] = HM_MSG_instances_reply,
-    [HM_SURVEY_RETAINED_DENIALS] = HM_MSG_answer,
+    [HM_SURVEY_STATUS] = HM_MSG_status_reply,    [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
+    [HM_SURVEY_MEMBERS] = HM_MSG_members_reply,  [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
+    [HM_SURVEY_EVENTS] = HM_MSG_events_reply,    [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
+    [HM_SURVEY_RETAINED_ROUTES] = HM_MSG_answer, [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer,
+    [HM_SURVEY_SPLITS] = HM_MSG_answer,          [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
+    [HM_SURVEY_ROLES] = HM_MSG_answer,           [HM_SURVEY_SITES] = HM_MSG_instances_reply,
 };
 
 void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
@@ -249,9 +236,6 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
         if (check_status(survey, reply->answer.status, reply->answer.reason)) {
             hm_service_survey_add_retained_routes(&survey->services, reply->answer.data);
         }
-        break;
-    case HM_SURVEY_RETAINED_DENIALS: /* release 1.2 refuses the request */
-        survey->retained_denials = hm_arena_copy(&survey->arena, reply->answer.data);
         break;
     case HM_SURVEY_TOKEN_LIFETIMES: /* after a failure, all tokens count as long-lived */
         survey->short_lived_tokens = hm_arena_copy(&survey->arena, reply->answer.data);

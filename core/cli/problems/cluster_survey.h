@@ -23,7 +23,6 @@ enum hm_survey_step {
     HM_SURVEY_TOKENS,
     HM_SURVEY_TOKEN_LIFETIMES,
     HM_SURVEY_RETAINED_ROUTES,
-    HM_SURVEY_RETAINED_DENIALS,
     HM_SURVEY_SPLITS,
     HM_SURVEY_TRAFFIC,
     HM_SURVEY_ROLES, /* one query for each module that reports problems */
@@ -50,7 +49,6 @@ struct hm_cluster_survey {
     struct hm_node_history history;
     struct hm_tokens_reply tokens;
     struct hm_bytes short_lived_tokens; /* the JSON of HM_SHORT_LIVED_TOKENS_REQUEST */
-    struct hm_bytes retained_denials;   /* the reply to HM_RETAINED_DENIALS_REQUEST */
     struct hm_bytes splits;             /* the JSON of HM_SPLIT_REQUEST_LIST */
     struct hm_bytes service_errors;     /* the JSON of HM_TRAFFIC_REQUEST_ERRORS */
     struct hm_survey_role {

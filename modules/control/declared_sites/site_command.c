@@ -126,16 +126,10 @@ static bool needs_confirmation(const struct hm_cli *cli, const struct hm_site_op
 static int commit_and_review(struct hm_cli *cli, struct hm_site_operation *operation)
 {
     struct hm_client *client = &cli->invocation->client;
-    const struct hm_name all = hm_name_of("all");
-    HM_LOCAL(hm_opened_paths, opened);
-    hm_opened_paths_begin(&opened, client, HM_RESTRICTIONS_OF_CLUSTER, &all, "");
     int code = run_until(cli, operation, HM_SITE_STEP_DONE);
     if (code != EXIT_OK) {
         return code;
     }
-    json_int_t index = json_integer_value(json_object_get(operation->result, "index"));
-    hm_opened_paths_find(&opened, client, (uint64_t)index, "");
-    hm_opened_paths_warn(&opened);
     if (json_integer_value(json_object_get(operation->result, "applied")) > 0) {
         hm_review_print(client, "nginx", HM_LOGIN_REVIEW_REQUEST, hm_bytes_of_text(""));
     }

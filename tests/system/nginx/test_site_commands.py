@@ -124,38 +124,14 @@ def test_apply_and_delete():
 
 
 @pytest.mark.namespaces("net")
-def test_warnings_of_bypassed_rules():
-    blog = "blog.corp.internal"
+def test_warning_of_a_bypassed_login():
     login = re.search(r"```nginx\n(.*?) *```", (ROOT / "docs/how-to/customize-nginx.md").read_text(), re.S)[1]
     with Sites() as sites:
-        host, port = sites.hosts[0], start_application("blog")
-
-        def declare(name, service, allow="any", exclusive=(), routes=()):
-            site = {"name": name, "service": service, "allow": allow, "exclusive": exclusive, "routes": routes}
-            return apply_text(sites, json.dumps({"sites": [site]}))
-
-        def expect_opened(output):
-            assert f"{blog}/a was restricted by an IP allowlist, and is now open" in output, output
-            sites.expect("200 admin /a", blog, "/a", **VISITOR)
-
-        routes = [{"prefix": "/admin", "service": "admin", "allow": ["private"]}, {"prefix": "/api", "service": "api", "allow": "any"}]
-        announce(host, "admin", start_application("admin"))
-        declare(SHOP, "shop", exclusive=["admin"], routes=routes)
-        arguments = "blog", port, "--vhost", blog, "--route=/a=admin", "--route=/b=api", "--route=/c=shop"
-        assert f"{blog}/a denies all clients" in announce(host, *arguments)
-        expect_opened(declare(SHOP, "shop", routes=routes))
-        assert re.findall(r"reaches service (\w+) without the allowlists", announce(host, *arguments)) == ["admin", "shop"]
-
-        assert "is now open" not in declare(WIKI, "admin", ["private"])
-        expect_opened(run_site(sites, "delete", WIKI, "--force"))
-        declare(WIKI, "admin", ["private"])
-        expect_opened(declare(WIKI, "wiki", ["private"]))
-
         for proxy in sites.proxies:
             proxy.reload_with({"conf.d/wiki.conf": textwrap.dedent(login)})
-        assert "bypasses" not in declare(WIKI, "wiki", exclusive=["wiki"])
-        output = declare(SHOP, "shop", routes=[{"prefix": "/docs", "service": "wiki", "allow": "any"}])
-        assert f"{SHOP}/docs bypasses the login" in output and "make the service exclusive" not in output, output
+        assert "bypasses" not in apply_text(sites, json.dumps({"sites": [{"name": WIKI, "service": "wiki", "allow": "any"}]}))
+        shop = {"name": SHOP, "service": "shop", "allow": "any", "routes": [{"prefix": "/docs", "service": "wiki", "allow": "any"}]}
+        assert f"{SHOP}/docs bypasses the login" in apply_text(sites, json.dumps({"sites": [shop]}))
 
 
 def request_all(proxy):

@@ -451,28 +451,9 @@ def test_retained_routes_only_deny():
 
         assert "open" not in control.cli("withdraw", "admin").stderr
         sites.answer("403", SHOP, "/admin", source=OFFICE)
-        assert f"{SHOP}/admin was restricted" in control.cli("forget", "h0").stderr
+        assert control.cli("forget", "h0").returncode == 0
         sites.answer("200 shop", SHOP, "/admin", source=VISITOR)
         assert "retained" not in control.cli("doctor").stdout
-
-
-def test_commands_name_the_paths_that_they_open():
-    with Sites() as sites:
-        (one, two), control = sites.hosts, sites.control
-        shop, admin = ("shop", start_application("shop"), "--vhost", SHOP), ("admin", start_application("admin"))
-        internal = *admin, "--vhost", INTRA, f"--allow-from={OFFICE}"
-        announce(control, *admin)
-        for host, node, command, path in [(one, one, ("withdraw", "admin"), "/admin"),
-                                          (one, one, ("announce", *admin), "/admin"),
-                                          (one, control, ("announce", *shop), "/admin"),
-                                          (one, control, ("announce", *shop, "--route=/admin=admin", "--route=/admin/a=shop"), "/admin/a"),
-                                          (one, one, ("leave",), "/admin"),
-                                          (two, control, ("revoke", "h1"), "/admin")]:
-            assert "now open" not in announce(host, *internal) + announce(control, *shop, "--route=/admin=admin")
-            sites.answer("403", SHOP, path, source=VISITOR)
-            done = node.cli(*command)
-            assert done.stderr.count("now open") == 1 and f"{SHOP}{path} was restricted" in done.stderr, done
-            until("the path is open", lambda: sites.proxies[0].get(SHOP, path, VISITOR).startswith("200"))
 
 
 def test_rules_of_an_expired_instance_keep_applying():

@@ -5,7 +5,6 @@
 #include "core/cli/commands/authorization/name_lists.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/plugin_loading/module_loader.h"
-#include "core/cli/framework/reviews.h"
 #include "core/conf/similar_words.h"
 #include "core/conf/value.h"
 #include "core/state/authorization.h"
@@ -405,11 +404,6 @@ static int send_revocation(struct hm_invocation *invocation, struct hm_key_comma
     HM_LOCAL(hm_buf, text);
     struct hm_answer answer;
     struct hm_message result;
-    HM_LOCAL(hm_opened_paths, opened);
-    if (command.name.size) {
-        hm_opened_paths_begin(&opened, &invocation->client, HM_RESTRICTIONS_OF_HOST, &command.name,
-                              "");
-    }
     command.what = HM_KEYS_REVOKE;
     int code = send_to_leader(invocation, command, NULL, &answer);
     if (code != EXIT_OK) {
@@ -429,10 +423,7 @@ static int send_revocation(struct hm_invocation *invocation, struct hm_key_comma
             "control recover` on that node (`hivemind help recovery`).\n",
             dependent_logs);
     }
-    code = print_result(invocation, answer.index, &text);
-    hm_opened_paths_find(&opened, &invocation->client, answer.index, "");
-    hm_opened_paths_warn(&opened);
-    return code;
+    return print_result(invocation, answer.index, &text);
 }
 
 int hm_revoke_members_of(struct hm_invocation *invocation, uint32_t token)

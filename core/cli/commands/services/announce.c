@@ -711,26 +711,6 @@ static bool is_renewal(const struct hm_announce *announce, const struct hm_insta
     return hm_instance_facts_equal(&listed, &requested);
 }
 
-/* Records the restrictions that the announcement could end. */
-static void record_restrictions(struct hm_client *client, const struct hm_announce *announce,
-                                struct hm_opened_paths *opened)
-{
-    HM_LOCAL(hm_buf, networks);
-    HM_LOCAL(hm_buf, paths);
-    char tag[HM_TAG_BYTES_MAX + 1];
-    for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag);) {
-        struct hm_retained_route route;
-        if (hm_retained_read_route(hm_bytes_of_text(tag), &route)) {
-            hm_buf_printf(&paths, " %.*s", HM_TEXT(route.prefix));
-        }
-    }
-    bool sets_access = hm_tags_site_access(announce->tags, announce->tags_count, &networks) !=
-                       HM_ACCESS_UNSPECIFIED;
-    hm_opened_paths_begin(opened, client,
-                          sets_access ? HM_RESTRICTIONS_OF_ROUTES : HM_RESTRICTIONS_OF_SERVICE,
-                          &announce->service, hm_buf_text(&paths));
-}
-
 static int send_announcement(struct hm_invocation *invocation, const struct hm_message *request,
                              bool are_sites_declared, struct hm_message *reply)
 {
@@ -752,10 +732,8 @@ static int announce_instance(struct hm_invocation *invocation)
     const struct hm_instance_view *before =
         HM_FIND(effect.before.instances, effect.before.instances_count, instance,
                 instance->addr.port == own->announce.port);
-    HM_LOCAL(hm_opened_paths, opened);
     bool are_sites_declared = false;
     if (!is_renewal(&own->announce, before)) { /* renewing a TTL must stay cheap */
-        record_restrictions(&invocation->client, &own->announce, &opened);
         are_sites_declared =
             before && hm_sites_are_declared(&invocation->client, before, &own->announce);
     }
@@ -783,8 +761,6 @@ static int announce_instance(struct hm_invocation *invocation)
     if (hm_change_is_applied(&reply)) {
         effect.mixes_protocols = hm_setting_warnings_print(&invocation->client, &own->announce,
                                                            reply.change_report.index);
-        hm_opened_paths_find(&opened, &invocation->client, reply.change_report.index, "");
-        hm_opened_paths_warn(&opened);
         if (own->announce.vhosts_count && has_role(&reply.change_report, "nginx")) {
             hm_review_print(&invocation->client, "nginx", HM_LOGIN_REVIEW_REQUEST,
                             hm_name_bytes(&own->announce.service));

@@ -144,13 +144,11 @@ int hm_change_print(struct hm_invocation *invocation, const struct hm_message *r
 }
 
 int hm_change_request(struct hm_invocation *invocation, const struct hm_message *request,
-                      struct hm_change_effect *effect, const char *subject, const char *what,
-                      uint64_t *index)
+                      struct hm_change_effect *effect, const char *subject, const char *what)
 {
     struct hm_message reply;
     int code = hm_change_send(invocation, request, &reply);
     if (code == EXIT_OK && hm_change_is_applied(&reply)) {
-        *index = reply.change_report.index;
         hm_change_effect_measure(effect, &invocation->client, request, &reply.change_report);
     }
     return code == EXIT_OK ? hm_change_print(invocation, request, &reply, effect, subject, what)

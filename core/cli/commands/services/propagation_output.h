@@ -15,11 +15,9 @@ void hm_change_print_json(const struct hm_message *reply, const struct hm_change
 int hm_change_print(struct hm_invocation *invocation, const struct hm_message *request,
                     const struct hm_message *reply, const struct hm_change_effect *effect,
                     const char *subject, const char *what);
-/* Calls hm_change_send, hm_change_effect_measure and hm_change_print. If the change was applied,
- * sets `index` to its event, which is 0 without a quorum. */
+/* Calls hm_change_send, hm_change_effect_measure and hm_change_print. */
 int hm_change_request(struct hm_invocation *invocation, const struct hm_message *request,
-                      struct hm_change_effect *effect, const char *subject, const char *what,
-                      uint64_t *index);
+                      struct hm_change_effect *effect, const char *subject, const char *what);
 
 /* Warns if nothing listens on a service's port. This is not an error, because services are often
  * announced before they start. */
