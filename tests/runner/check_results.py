@@ -74,7 +74,7 @@ class Results:
         self.earlier_verdicts = {}
         self.reused_count = 0
         if key is not None and read_log(directory / "key") == key:
-            for word, name in re.findall(r"^(\S+) +[\d.]+ s  (.+)\n", read_log(directory / "results"), re.M):
+            for word, name in re.findall(r"^(\S+) +[\d.]+ s +[\d.]+ s CPU  (.+)\n", read_log(directory / "results"), re.M):
                 self.earlier_verdicts[name] = Verdict(word)
             print(f"resuming the previous run; to start from the beginning, remove {directory}")
         else:
@@ -104,12 +104,12 @@ class Results:
         self.reused_count += 1
         return True
 
-    def record_verdict(self, check, verdict, seconds):
+    def record_verdict(self, check, verdict, seconds=0, cpu_seconds=0):
         if verdict is Verdict.PASSED and self.verdicts.get(check.name) is Verdict.FAILED:
             verdict = Verdict.PASSED_ON_RETRY
         self.verdicts[check.name] = verdict
         with (self.directory / "results").open("a", encoding="utf-8") as file:
-            print(f"{verdict.value:11} {seconds:7.1f} s  {check.name}", file=file)
+            print(f"{verdict.value:11} {seconds:7.1f} s {cpu_seconds:7.1f} s CPU  {check.name}", file=file)
         if verdict is Verdict.FAILED:
             print(f"FAIL {check.name}{' (first attempt)' if check.may_retry else ''}: {self.log_path(check.name)}")
             for line in explain_failure(self.log_path(check.name)):
@@ -121,7 +121,7 @@ class Results:
         """A check that never fits into the budget must not keep the following checks from running."""
         if not check.is_preparation:
             is_repeated = self.earlier_verdicts.get(check.name) is Verdict.INTERRUPTED
-            self.record_verdict(check, Verdict.TOO_LONG if is_repeated else Verdict.INTERRUPTED, 0)
+            self.record_verdict(check, Verdict.TOO_LONG if is_repeated else Verdict.INTERRUPTED)
 
     def prepare_retry(self, check):
         """Keeps the log of the first attempt, which may reveal a race."""

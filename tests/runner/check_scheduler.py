@@ -39,6 +39,16 @@ class Check:
     may_retry: bool = False
 
 
+def reap_process(process):
+    """Returns the CPU time of a finished process and of the descendants that it has waited for, in seconds, and sets
+    `process.returncode`. Returns None while the process runs."""
+    pid, status, usage = os.wait4(process.pid, os.WNOHANG)
+    if pid == 0:
+        return None
+    process.returncode = os.waitstatus_to_exitcode(status)
+    return usage.ru_utime + usage.ru_stime
+
+
 class Scheduler:
     def __init__(self, results):
         self.results = results
@@ -103,13 +113,13 @@ class Scheduler:
     def collect_finished_checks(self):
         """Waits up to a second until a check has finished."""
         for _ in range(50):
-            if finished := [process for process in self.running if process.poll() is not None]:
+            if finished := {process: cpu_s for process in self.running if (cpu_s := reap_process(process)) is not None}:
                 break
             time.sleep(0.02)
-        for process in finished:
+        for process, cpu_s in finished.items():
             check, start_time = self.running.pop(process)
             verdict = read_verdict(process.returncode, self.results.log_path(check.name))
-            self.results.record_verdict(check, verdict, time.monotonic() - start_time)
+            self.results.record_verdict(check, verdict, time.monotonic() - start_time, cpu_s)
             if verdict is Verdict.PASSED:
                 self.add_checks(check.list_followers())
             elif verdict is Verdict.FAILED and check.may_retry:
