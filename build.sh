@@ -13,7 +13,7 @@ export NINJA_STATUS='  %p ' # the same format as show_progress
 verbs='
 build    | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, full, nginx, debug, lto, san, tsan, fuzz
 demo     | [--once or WHICH]    | run a complete cluster on this machine; --once runs the failure scenarios and exits; WHICH: blog, federation
-test     | [TIER]               | run the quick tests (6 minutes); TIER: --integration (27 minutes), --full (all, 2 hours), --nginx [PROGRAM [SRC]]
+test     | [TIER]               | run the quick tests (6 minutes); TIER: --integration, --and-integration (both, 25 minutes), --full (all, 2 hours), --nginx [PROGRAM [SRC]]
 soak     | [MINUTES]            | run the long seed searches, soak tests and fuzzers for MINUTES (120); the next soak continues
 coverage | [PYTEST-ARGUMENT..]  | report line and branch coverage per folder, of all tests or of some Python tests
 sim      | [SEED..] [--planted] | replay simulated clusters from seeds; --scenario [NAME]; find planted bugs
@@ -427,14 +427,21 @@ select_nginx() {
     fi
 }
 
+# link_programs DIR PACKAGE..: fills DIR with links to nginx and to the programs of these packages.
+link_programs() {
+    tests/programs.py "$@" $(nginx_source_packages)
+    if has_foreign_nginx; then ln -sf "$HIVEMIND_NGINX" "$1/nginx"; fi
+}
+
 # run_tests TIER [MINUTES]: installs the packages of a tier or of the soak, and starts the test runner.
 run_tests() {
-    local packages="$compiler $libraries $running $checking $quick_testing"
+    local quick="$compiler $libraries $running $checking $quick_testing"
+    local packages=$quick
     local integration="$fuzzing $testing $dns_peers $machines $monitoring $website $packaging"
     local programs=$PWD/build/programs npm=
     case "$1" in
     nginx) packages+=" $nginx_testing" ;;
-    integration) packages+=" $integration" ;;
+    integration | ci) packages+=" $integration" ;;
     full | soak)
         packages+=" $integration $linting lintian valgrind"
         if [ "$(uname -m)" != aarch64 ]; then packages+=" $(packages_of tests/arm64.sh)"; fi
@@ -446,12 +453,12 @@ run_tests() {
     choose_nginx_source # here, because the tests hide the output of their build
     # The tests see only the programs of these packages, so a missing package is noticed on every machine.
     if is_installed dpkg; then
-        tests/programs.py "$programs" $packages $(nginx_source_packages)
         if has_foreign_nginx; then
             HIVEMIND_NGINX=$(find_nginx)
             export HIVEMIND_NGINX
-            ln -sf "$HIVEMIND_NGINX" "$programs/nginx"
         fi
+        link_programs "$programs" $packages
+        if [ "$1" = ci ]; then link_programs "$programs-quick" $quick; fi
         if [ -n "$npm" ]; then ln -sf "$npm" "$(command -v node)" "$programs"; fi
         export PATH=$programs
     fi
@@ -462,12 +469,13 @@ do_test() {
     case "$*" in
     '') run_tests quick ;;
     --integration | --full) run_tests "${1#--}" ;;
+    --and-integration) run_tests ci ;;
     --nginx | '--nginx '*)
         [ $# -le 3 ] || usage_error "test: --nginx takes at most a program and its source"
         select_nginx "${@:2}"
         run_tests nginx
         ;;
-    *) usage_error "test: unknown tier \"$*\"; use --integration, --full, --nginx, or no option for the quick tests" ;;
+    *) usage_error "test: unknown tier \"$*\"; use --integration, --and-integration, --full, --nginx, or no option for the quick tests" ;;
     esac
 }
 

@@ -1,4 +1,4 @@
-"""main.py quick | nginx | integration | full | soak MINUTES: runs a tier of the tests, or the soak. Called by build.sh,
+"""main.py quick | nginx | integration | ci | full | soak MINUTES: runs a tier of the tests, or the soak. Called by build.sh,
 which installs the packages. The last line of the output is `N passed, N failed`."""
 
 import os

@@ -1,5 +1,6 @@
 """python_batches.py OUTPUT PYTEST-ARGUMENT..: writes the selected Python tests to OUTPUT, as a JSON list of batches
-{name, tests, is_exclusive}. A file that cannot be imported is a batch too, which fails when it runs."""
+{name, tests, is_exclusive, needs_preparation}. A batch needs preparation if it boots machines, or may use the previous
+release. A file that cannot be imported is a batch too, which fails when it runs."""
 
 import collections
 import json
@@ -15,7 +16,7 @@ class BatchCollector:
 
     def pytest_collectreport(self, report):
         if report.failed:
-            self.batches.append({"name": report.nodeid, "tests": [report.nodeid], "is_exclusive": False})
+            self.batches.append({"name": report.nodeid, "tests": [report.nodeid], "is_exclusive": False, "needs_preparation": False})
 
     def pytest_collection_finish(self, session):
         isolation = session.config.pluginmanager.get_plugin("isolation")
@@ -29,7 +30,8 @@ class BatchCollector:
             name = pathlib.Path(file).name
             if batch_counts[file] > 1:
                 name += f"::{batch[0].name}" + (f" and {len(batch) - 1} more" if len(batch) > 1 else "")
-            self.batches.append({"name": name, "tests": [item.nodeid for item in batch], "is_exclusive": is_exclusive})
+            self.batches.append({"name": name, "tests": [item.nodeid for item in batch], "is_exclusive": is_exclusive,
+                                 "needs_preparation": any(isolation.has_marker(batch, marker) for marker in ("machines", "full", "long"))})
 
 
 def main(output, *arguments):

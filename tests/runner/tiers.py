@@ -17,9 +17,14 @@ FULL_FUZZ_S = 5
 SOAK_FUZZ_S = 300
 SOAK_MODEL_MINUTES = 30
 PYTEST = [sys.executable, "-B", "-m", "pytest", "--verbose", "--durations=0"]
-# Packaging reconfigures the plain build, so no test starts before that step has finished.
-BUILDS = ("build packages", "build with sanitizers")
-TEST_MACHINES = ("build packages", "build the previous release", "prepare the test machines")
+# Packaging reconfigures the plain build, so no check uses that build before packaging has finished.
+PLAIN_BUILT = ("build packages",)
+BUILDS = (*PLAIN_BUILT, "build with sanitizers")
+QUICK_BUILD = "build the quick tests"
+PREVIOUS_RELEASE = "build the previous release"
+TEST_MACHINES = "prepare the test machines"
+# build.sh fills this directory with the programs of the packages that the quick tier installs.
+QUICK_PROGRAMS = pathlib.Path(PLAIN, "programs-quick")
 TIDY = Check("tidy", ["tests/tidy.sh"])
 
 
@@ -36,40 +41,46 @@ def list_programs(build, suites, may_retry=True):
         assert members, f"{build} has no test in the suite {suite}"
         checks += [Check(f"{build} {suite} {test['name']}", test["cmd"], Load.COMPUTE if test["is_parallel"] else Load.EXCLUSIVE,
                          environment={"MALLOC_PERTURB_": str(random.randint(1, 255)), **test["env"]},
-                         directory=test["workdir"] or build, timeout_s=test["timeout"] * TIMEOUT_FACTOR, after=BUILDS,
-                         may_retry=may_retry) for test in members]
+                         directory=test["workdir"] or build, timeout_s=test["timeout"] * TIMEOUT_FACTOR,
+                         after=PLAIN_BUILT if build == PLAIN else (), may_retry=may_retry) for test in members]
     return checks
 
 
-def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, may_retry=True):
-    """Returns a check whose followers are the batches of the Python tests that match a marker expression."""
-    listing = pathlib.Path(build, "python-batches.json")
+def collect_python_tests(build, markers, paths=(), load=Load.SYSTEM, may_retry=True, label=None):
+    """Returns a check whose followers are the batches of the Python tests that match a marker expression. Several
+    collections for one build need different labels."""
+    label = label or build
+    listing = pathlib.Path(build, f"python-batches-{label}.json")
     environment = {"HIVEMIND_BUILD": build}
     if build == SANITIZED:
         environment["HIVEMIND_PLAIN_BUILD"] = str(pathlib.Path(PLAIN).resolve())
 
     def list_batches():
-        return [Check(f"{build} {batch['name']}", [*PYTEST, "-m", markers, *batch["tests"]],
+        return [Check(f"{label} {batch['name']}", [*PYTEST, "-m", markers, *batch["tests"]],
                       Load.EXCLUSIVE if batch["is_exclusive"] else load,
                       # Loading the plugins of other packages is slow, and no test needs them.
                       environment={**environment, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
-                      after=TEST_MACHINES if build == PLAIN else (), may_retry=may_retry)
+                      after=(TEST_MACHINES, PREVIOUS_RELEASE) if batch["needs_preparation"] else (),
+                      may_retry=may_retry)
                 for batch in json.loads(listing.read_text(encoding="utf-8"))]
 
-    return Check(f"collect the Python tests for {build}",
+    return Check(f"collect the Python tests for {label}",
                  [sys.executable, "-B", "tests/runner/python_batches.py", str(listing), "-m", markers, *paths], Load.SYSTEM,
-                 environment=environment, after=("build packages",), list_followers=list_batches, is_preparation=True)
+                 environment=environment, after=PLAIN_BUILT, list_followers=list_batches, is_preparation=True)
 
 
 def list_builds(kind, list_plain_checks, list_sanitized_checks):
     """Returns the steps that the system tests need. `kind` is the argument of `./build.sh build` for the plain build."""
     return [
-        prepare("build", f"./build.sh build {kind}", list_followers=list_plain_checks),
+        prepare("build", f"./build.sh build {kind}", after=(QUICK_BUILD,), list_followers=list_plain_checks),
         prepare("build with sanitizers", "./build.sh build san", list_followers=list_sanitized_checks),
         prepare("build packages", "./build.sh deb", after=("tidy", "build", "build the tarball")),
-        prepare("build the previous release", "tests/python.sh tests/system/previous_release.py", after=("build packages",)),
-        prepare("prepare the test machines", "tests/python.sh tests/system/machine.py prepare", load=Load.SYSTEM, after=("build",)),
+        prepare(TEST_MACHINES, "tests/python.sh tests/system/machine.py prepare", load=Load.SYSTEM, after=("build",)),
     ]
+
+
+def build_previous_release():
+    return prepare(PREVIOUS_RELEASE, "tests/python.sh tests/system/previous_release.py", after=PLAIN_BUILT)
 
 
 def build_fuzzers(seconds, optimization):
@@ -102,6 +113,24 @@ def list_nginx_checks():
     return [prepare("build", "./build.sh build nginx", list_followers=lambda: [tests])]
 
 
+def use_quick_programs(check):
+    """Hides the programs of the other tiers from a check and its followers, so that a package that is missing from the
+    quick tier is noticed."""
+    if not QUICK_PROGRAMS.exists():
+        return check
+    return dataclasses.replace(check, environment={**check.environment, "PATH": str(QUICK_PROGRAMS.resolve())},
+                               list_followers=lambda: list(map(use_quick_programs, check.list_followers())))
+
+
+def list_ci_checks():
+    """Returns the quick and the integration tier as one set of checks, so that no core is idle between the tiers."""
+    def list_quick_tests():
+        return [collect_python_tests(PLAIN, "quick and not long", label="quick"), *list_programs(PLAIN, QUICK_SUITES, may_retry=False)]
+
+    quick_checks = [TIDY, prepare(QUICK_BUILD, "./build.sh build quick", list_followers=list_quick_tests)]
+    return [*map(use_quick_programs, quick_checks), *list_integration_checks()]
+
+
 def list_integration_checks(is_full=False):
     """With `is_full`, includes the suites and the Python tests of the quick and full tiers."""
     plain_suites = ["plain_simulations", "slow", "plain"]
@@ -117,13 +146,14 @@ def list_integration_checks(is_full=False):
 
     return [*list_builds("full" if is_full else "tests", lambda: list_tests(PLAIN, plain_markers, plain_suites),
                          lambda: list_tests(SANITIZED, sanitized_markers, sanitized_suites)),
-            Check("tidy sees violations", ["tests/tidy_test.sh"], after=BUILDS)]
+            Check("tidy sees violations", ["tests/tidy_test.sh"])]
 
 
 def list_full_checks():
     return [
         TIDY,
         *list_integration_checks(is_full=True),
+        build_previous_release(),
         prepare("build the tarball", "./build.sh tarball", after=("build",)),
         Check("lintian", ["sh", "-c", "lintian --fail-on error,warning --allow-root build/deb/*.deb"], after=BUILDS),
         # The tests with the marker `privileged` have all capabilities of the caller, so they are repeated without.
@@ -157,7 +187,8 @@ def list_soak_checks(round_index):
                 *(advance_seeds(check, round_index) for check in list_programs(PLAIN, ["long_simulations"], may_retry=False))]
 
     return [*list_builds("tests", list_plain_checks, lambda: [collect_python_tests(SANITIZED, "long and sanitized", may_retry=False)]),
-            build_fuzzers(SOAK_FUZZ_S, optimization=1), *list_arm64_checks("slow", may_retry=False)]
+            build_previous_release(), build_fuzzers(SOAK_FUZZ_S, optimization=1), *list_arm64_checks("slow", may_retry=False)]
 
 
-TIERS = {"quick": list_quick_checks, "nginx": list_nginx_checks, "integration": list_integration_checks, "full": list_full_checks}
+TIERS = {"quick": list_quick_checks, "nginx": list_nginx_checks, "integration": list_integration_checks,
+         "ci": list_ci_checks, "full": list_full_checks}
