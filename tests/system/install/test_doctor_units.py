@@ -10,7 +10,7 @@ import machine
 from cluster import until
 from installed import install
 
-pytestmark = [pytest.mark.plain, pytest.mark.slow, pytest.mark.machines, pytest.mark.needs("nginx_module")]
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.slow, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 
 def doctor(host):

@@ -146,6 +146,7 @@ def test_first_machine():
         assert done.returncode == 1 and "has lost its data" in done.stderr, done
 
 
+@pytest.mark.full
 def test_wrong_options():
     with machine.Machine("one", ADDRESS) as one:
         install(one)
@@ -201,6 +202,7 @@ def test_interrupted():
                     "/etc/nginx/*/*hivemind.conf; systemctl restart nginx")
 
 
+@pytest.mark.full
 def test_missing_key():
     """A member is in its cluster by the key that the others have: it gets no new one."""
     with machine.Machine("one", ADDRESS) as one:

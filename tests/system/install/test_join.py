@@ -16,7 +16,7 @@ from installed import install
 from machine_commands import new_token, read
 from machine_nginx import WEB, fetch
 
-pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 
 def controls(host):
@@ -134,7 +134,6 @@ def test_four_machines():
         until("it is back", lambda: others[2].run("hivemind status", check=False).returncode == 0)
 
 
-@pytest.mark.full
 def test_bootstrap_node_without_data():
     """It joins the others by what it says itself: its configuration names no member."""
     with contextlib.ExitStack() as stack:
@@ -215,7 +214,6 @@ def test_bootstrap_node_without_data():
         assert "nothing to change" in host.run("hivemind init").stdout
 
 
-@pytest.mark.full
 def test_two_joins_at_once():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
@@ -225,7 +223,6 @@ def test_two_joins_at_once():
         assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m2"]
 
 
-@pytest.mark.full
 def test_moved():
     """`init` on the second machine by mistake: the way out that `join` prints, as it stands."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -313,7 +310,6 @@ def test_moved():
         assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m1-nginx"]
 
 
-@pytest.mark.full
 def test_renamed():
     """What gets in the way when a machine with nginx is to have another name."""
     with contextlib.ExitStack() as stack:
@@ -375,7 +371,6 @@ def test_renamed():
         assert fetch("web.home.arpa", second.address) == (200, "served web.home.arpa\n")
 
 
-@pytest.mark.full
 def test_only_voter_renamed():
     """Of two machines the first alone votes, also for the unique names: the second gets both votes before the first stops."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -392,7 +387,6 @@ def test_only_voter_renamed():
         assert first.run("hivemind names check printer").stdout == "alice\n"
 
 
-@pytest.mark.full
 def test_a_control_role_without_authorization_is_removed():
     """`role remove` undoes a `role add control` that nobody has allowed. A stopped node might be a voter, and keeps the role."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -407,7 +401,6 @@ def test_a_control_role_without_authorization_is_removed():
         until("m2 is healthy", lambda: second.run("hivemind status", check=False).stdout.startswith("healthy"))
 
 
-@pytest.mark.full
 def test_restore_reports_cluster_problems():
     """The report after a restore names the same service as doctor does."""
     with machine.Machine("m1", "10.9.0.1") as host:
@@ -422,7 +415,6 @@ def test_restore_reports_cluster_problems():
         assert "service shop" in host.run("hivemind doctor", check=False).stdout
 
 
-@pytest.mark.full
 def test_a_former_control_node_stops_its_backups():
     """The daily backup fails on a machine that is not a control node, so the timer ends with the role."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -569,7 +561,6 @@ def test_a_lost_control_node_is_replaced():
         assert "restarted the node" in third.run("hivemind role add store").stdout
 
 
-@pytest.mark.full
 def test_life_of_keys():
     """One use of a token lets a machine in, also after a lost key, a revocation, and a restore without a key."""
     with contextlib.ExitStack() as stack:
@@ -635,7 +626,6 @@ def test_life_of_keys():
         until("it follows", lambda: read(third, "status")["details"]["epoch"] == read(second, "status")["details"]["epoch"], 60)
 
 
-@pytest.mark.full
 def test_new_keys_under_a_chosen_name():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
@@ -665,7 +655,6 @@ def test_new_keys_under_a_chosen_name():
         join()
 
 
-@pytest.mark.full
 def test_a_rebuilt_machine_waits_for_its_predecessor():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("web", "10.9.0.2") as old:
         install(first)
@@ -679,7 +668,6 @@ def test_a_rebuilt_machine_waits_for_its_predecessor():
             assert "Waiting up to" in output and "10.9.0.3" in first.run("hivemind members --all").stdout, output
 
 
-@pytest.mark.full
 def test_stopped_nodes():
     """One run is enough, and the machine keeps its name and roles: files do not show that it is a member."""
     with contextlib.ExitStack() as stack:

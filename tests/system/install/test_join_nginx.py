@@ -12,10 +12,9 @@ from installed import install
 from machine_commands import new_token, read
 from machine_nginx import WEB, fetch, find_nginx_processes
 
-pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 
-@pytest.mark.full
 def test_nginx_comes_later():
     """On a machine whose roles were chosen, nginx becomes a member by the command that `join` prints."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -47,7 +46,6 @@ def test_nginx_comes_later():
         assert r"corp\.test" in second.run("nginx -T").stdout
 
 
-@pytest.mark.full
 def test_a_repeated_join_adds_no_nginx():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
@@ -70,7 +68,6 @@ def test_a_repeated_join_adds_no_nginx():
         assert "nothing to change" in second.run(join).stdout
 
 
-@pytest.mark.full
 def test_no_vip_for_an_nginx_that_waits():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first, "nginx")
@@ -96,7 +93,6 @@ def test_no_vip_for_an_nginx_that_waits():
         until("that is told", lambda: "does not announce service nginx-sites" in first.run("hivemind doctor", check=False).stdout)
 
 
-@pytest.mark.full
 def test_the_vip_of_a_revoked_nginx():
     """That nginx passes its check, but its routes grow old."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -132,7 +128,6 @@ def test_the_vip_of_a_revoked_nginx():
         wait_for_doctor("nginx on m2 is not a cluster member")
 
 
-@pytest.mark.full
 def test_revoked_nginx_without_a_trusted_list():
     """`hivemind join` removes the list if nginx learns of its revocation while the command runs."""
     with machine.Machine("m1", "10.9.0.1") as host:
@@ -144,7 +139,6 @@ def test_revoked_nginx_without_a_trusted_list():
         assert "m1-nginx" in host.run("hivemind members --all").stdout
 
 
-@pytest.mark.full
 def test_a_token_for_nginx_enrolls_the_name_of_nginx():
     """Without --role, `join` must learn the token's roles before the token's only use binds a name."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as proxy:
@@ -155,7 +149,6 @@ def test_a_token_for_nginx_enrolls_the_name_of_nginx():
         assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m2-nginx"]
 
 
-@pytest.mark.full
 def test_nginx_alone():
     """A proxy needs no daemon beside nginx."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as proxy:

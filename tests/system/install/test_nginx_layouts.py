@@ -11,7 +11,7 @@ from cluster import until
 from installed import install
 from paths import ROOT
 
-pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 ADDRESS = "10.9.0.1"
 NGINX_CONF = "/etc/nginx/nginx.conf"
@@ -92,7 +92,6 @@ def test_nginx_org():
         assert "nginx-" not in one.run("hivemind doctor", check=False).stdout.replace("nginx-sites", "")
 
 
-@pytest.mark.full
 def test_existing_settings():
     """The operator's files come after hivemind.conf. They stay in effect through a setup, a purge and a second setup."""
     with machine.Machine("one", ADDRESS) as one:
@@ -117,7 +116,6 @@ def test_existing_settings():
         assert one.run("cat /run/nginx.pid").stdout == master, "nginx was only reloaded"
 
 
-@pytest.mark.full
 def test_failed_reload():
     """nginx accepts the configuration in its test, but cannot bind a wildcard address beside its existing socket."""
     files = {path: text.replace("listen 80", f"listen {ADDRESS}:80") for path, text in NGINX_ORG_FILES.items()}
@@ -139,7 +137,6 @@ def test_failed_reload():
         check_sites()
 
 
-@pytest.mark.full
 def test_built_from_source():
     """nginx has another configuration directory, includes no file, and runs without a unit."""
     conf = "/opt/web/conf/nginx.conf"

@@ -25,7 +25,7 @@ from paths import ROOT
 from recipes import Recipe
 
 # Tests the packages that `./build.sh deb` has made.
-pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 DEBS = machine.BUILD / "deb"
 RATE = 500  # questions a second
@@ -126,7 +126,6 @@ def test_development_package_depends_on_included_headers():
     assert owners <= dependencies, owners - dependencies
 
 
-@pytest.mark.full
 def test_install_tutorial():
     with Recipe("install") as recipe, machine.Machine("one", "10.9.0.1") as one:
         for name in "hivemind", "libnginx-mod-http-hivemind":
@@ -292,7 +291,6 @@ def run(*command):
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
 
-@pytest.mark.full
 @pytest.mark.exclusive  # a slow machine would lose queries
 def test_new_release():
     """The recipes for packages and for a new release, on three machines that serve all the while."""

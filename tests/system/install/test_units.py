@@ -14,7 +14,7 @@ import machine
 from cluster import until
 from installed import install
 
-pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 FILE = "/etc/hivemind/hivemind.yaml"
 FOUNDER = "key_file: /etc/hivemind/cluster.key\nroles: [control, host]\ncontrol: {bootstrap: true, root_key: /etc/hivemind/root.key}\n"

@@ -8,7 +8,7 @@ import machine
 from cluster import Cluster
 from plugin_builds import build_guard
 
-pytestmark = [pytest.mark.plain, pytest.mark.machines]
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines]
 
 
 def test_setup_steps():
