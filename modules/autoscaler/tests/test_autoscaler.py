@@ -9,6 +9,7 @@ import pytest
 
 from cluster import HIVEMIND, Cluster, free_ports, until
 from paths import CLOCK_LIBRARY
+from speed_goals import report_speed
 
 
 class Pool(Cluster):
@@ -61,6 +62,7 @@ def hosts(node):
     return {one["host"] for one in node.json("services", "web") or [] if not one["reason"]}
 
 
+@pytest.mark.timed
 def test_least():
     with Pool(4, "min: 2") as pool:
         c1 = pool.supervise("c1", pool.ports[0], "control: {bootstrap: true}\n")
@@ -73,7 +75,7 @@ def test_least():
         until("the failure is committed", lambda: "web-1" not in c1.members())
         since = time.monotonic()
         until("another one is ordered", lambda: len(pool.lines()) == 3)
-        assert time.monotonic() - since < 1, "too late"
+        report_speed("autoscaler: from a committed failure to the order of a host", time.monotonic() - since, 1)
         until("it is there", lambda: hosts(c1) == {"web-2", "web-3"})
 
         # The autoscaler ends after its command has begun, and before the host is there.

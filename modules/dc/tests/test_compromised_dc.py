@@ -11,6 +11,7 @@ from compromised_node import LIST, READ, REQUEST_DC, WRITE, Attacker, admit_atta
 from forged_federation import MEMBER, answer, dc_list, dc_record, found_dc, site
 from resource_usage import cpu_seconds
 from secure import Secure, run_ok
+from speed_goals import report_speed
 
 pytestmark = pytest.mark.slow
 
@@ -30,6 +31,7 @@ def offers(dc, challenges=(), gips=()):
 
 
 @pytest.mark.large
+@pytest.mark.timed
 def test_many_gips_and_long_offers():
     """A search of each offer for each GIP took seconds, again and again, and with it the quorum."""
     with Secure() as cluster:
@@ -45,7 +47,7 @@ def test_many_gips_and_long_offers():
         attacker.do(WRITE, "dc.state", f"offers {others[-1]}", offers(others[-1], gips=[("g9.home.arpa", "203.0.113.9"), *unused]))
         run_ok(node, "revoke", "evil-dc")  # or it may be the node that chooses the answers
         until("an offer is used", lambda: "203.0.113.9" in answer(node, "g9.home.arpa"), 60)
-        assert cpu_seconds(node) - before < 2
+        report_speed("federation: CPU time for 49 long offers", cpu_seconds(node) - before, 2)
 
 
 def test_a_plan_is_rewritten_while_a_dc_is_silent():

@@ -22,6 +22,7 @@ from browser import Browser
 from cluster import Cluster, free_ports, until
 from mock_node import PAGE, Mock, documented_headers
 from requirements import require
+from speed_goals import report_speed
 
 pytestmark = pytest.mark.plain
 
@@ -517,6 +518,7 @@ def test_token_and_stream(node, browser):
 
 
 @with_page(thousands)
+@pytest.mark.timed
 def test_ten_thousand_members(node, browser):
     browser.until("$('members-count').innerText == '10,000'")
     browser.until("Number($('events-count').innerText.replace(',', '')) >= 5000")
@@ -535,8 +537,7 @@ def test_ten_thousand_members(node, browser):
 
     # The metric includes the page's periodic tasks, of which more fall into a measurement on a busy machine.
     _, typed, _ = sorted(measure_key_ms() for _ in range(3))
-    print(f"a key typed: {typed:.0f} ms")
-    assert typed < 200, typed
+    report_speed("web UI: CPU time for a key in the search field, 10,000 members", typed / 1000, 0.2)
     browser.run("$('map').focus()")
     for key in ("End", "ArrowUp", "ArrowLeft", "Enter"):
         browser.press(key)

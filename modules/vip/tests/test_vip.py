@@ -17,6 +17,7 @@ import pytest
 import metrics_table
 from cluster import HIVEMIND, Cluster, until
 from plugin_builds import build_forger
+from speed_goals import report_speed
 from vip_cluster import PORT, VIP, Observer, addresses, begin, holder, listed, serve
 
 pytestmark = [pytest.mark.slow, pytest.mark.namespaces("net")]
@@ -42,6 +43,7 @@ def remove(node, address):
     assert done.returncode == 0, done
 
 
+@pytest.mark.timed
 def test_holder_fails():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net, control, hosts = begin(cluster, stack)
@@ -81,7 +83,8 @@ def test_holder_fails():
         first.stop()
         start = time.monotonic()
         done = control.cli("vip add", VIP, "--service", "web")
-        assert done.returncode == 0 and time.monotonic() < start + 2, done
+        assert done.returncode == 0, done
+        report_speed("vip add beside a stopped host", time.monotonic() - start, 2)
         remove(control, VIP)
         first.start()
         until("it is back", first.is_healthy)
@@ -496,6 +499,7 @@ sys.stdin.read()
 """
 
 
+@pytest.mark.timed
 def test_many_connections_are_closed_off_the_event_loop():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, _, (host,) = begin(cluster, stack, 1)
@@ -509,7 +513,7 @@ def test_many_connections_are_closed_off_the_event_loop():
             assert clients.stdout.readline()
         start_s = loop_cpu_s()
         remove(host, VIP)
-        assert loop_cpu_s() - start_s < 0.2, loop_cpu_s() - start_s
+        report_speed("vip remove: CPU time of the event loop with many connections", loop_cpu_s() - start_s, 0.2)
         until("the connections are closed", lambda: not subprocess.check_output([*host.inside, "ss", "-Htn", "src", VIP]))
 
 

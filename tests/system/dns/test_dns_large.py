@@ -9,9 +9,9 @@ from cluster import Cluster, free_ports, until
 from dns_transfer_client import transferred
 from dnsquery import A, NOERROR, lookup
 from resource_usage import resident_kib
+from speed_goals import report_speed
 
-# Measures how long the node's thread computes.
-pytestmark = [pytest.mark.plain, pytest.mark.exclusive]
+pytestmark = pytest.mark.plain
 
 NS, DNSKEY = 2, 48
 ZONE = "corp.example"
@@ -38,14 +38,14 @@ def has_keys(port, count):
                                          for record in transferred(port, query=(ZONE, "AXFR"))) == count
 
 
-def check(node, what):
-    """The node has been busy for no longer than others wait for it."""
+def report_longest_turn(node, what):
     values = [line.split()[1] for line in node.cli("metrics").stdout.splitlines()
               if line.startswith("hivemind_event_loop_stall_max_seconds ")]
-    assert values and float(values[0]) < LONGEST_S, (what, values)
+    report_speed(f"DNS: longest turn of the event loop, {what}", float(values[0]), LONGEST_S)
 
 
 @pytest.mark.no_coverage
+@pytest.mark.timed
 def test_a_large_signed_zone():
     with Cluster() as cluster, Cluster() as other:
         port, dns, remote_port, remote_dns = free_ports(4)
@@ -58,27 +58,28 @@ def test_a_large_signed_zone():
                            f"sources: [records, {{file: {file}}}]}}]}}\n").start()
 
         until("the first start", lambda: answers(dns, f"h{NAMES - 1}") and has_keys(dns, 1), WAIT_S)
-        check(node, "first start")
+        report_longest_turn(node, "first start")
         assert node.cli("dns rollover", ZONE).returncode == 0
         until("there is another key", lambda: has_keys(dns, 2), WAIT_S)
-        check(node, "another key")
+        report_longest_turn(node, "another key")
         write(file, 5)
         node.signal(signal.SIGHUP)
         until("the other file is answered", lambda: answers(dns, f"h{NAMES + 4}") and not answers(dns, "h0"), WAIT_S)
-        check(node, "reload")
+        report_longest_turn(node, "reload")
         node.stop()
         node.start()
         until("it answers after a restart", lambda: answers(dns, f"h{NAMES + 4}") and has_keys(dns, 2), WAIT_S)
-        check(node, "restart")
+        report_longest_turn(node, "restart")
         remote = other.add("s1", remote_port, "control, host, dns",
                            "control: {bootstrap: true}\n"
                            f"dns: {{listen: ['127.0.0.1:{remote_dns}'], threads: 1, zones: [{{name: {ZONE}, "
                            f"sources: [{{secondary: {{from: ['127.0.0.1:{dns}']}}}}]}}]}}\n").start()
         until("it is transferred", lambda: answers(remote_dns, f"h{NAMES + 4}"), WAIT_S)
-        check(remote, "transfer in")
+        report_longest_turn(remote, "transfer in")
 
 
 @pytest.mark.no_coverage
+@pytest.mark.timed
 def test_many_zones():
     """Each has records, and all are committed at the first start: no change has all zones looked at."""
     with Cluster() as cluster:
@@ -90,12 +91,12 @@ def test_many_zones():
         until("all are committed", lambda: node.facts().get("dns.zones") == "1500 more, all matching the configuration", WAIT_S)
         for zone in ("z0.example", "z750.example", "z1499.example"):
             until(f"{zone} has its record", lambda zone=zone: (lookup(("127.0.0.1", dns), f"www.{zone}", A) or (None, []))[1], WAIT_S)
-        check(node, "first start")
+        report_longest_turn(node, "first start with 1,500 zones")
         cluster.add("n2", port_2, "dns", f"join: ['127.0.0.1:{port}']\n"
                     f"dns:\n  listen: ['127.0.0.1:{dns_2}']\n  threads: 1\n  zones:\n{zones}").start()
         until("a second server has recorded some zones",
               lambda: len((lookup(("127.0.0.1", dns), "z200.example", NS) or (None, []))[1]) == 2, WAIT_S)
-        check(node, "a second server")
+        report_longest_turn(node, "a second server")
 
 
 def test_reloads():

@@ -20,6 +20,7 @@ from dnsquery import A, NOERROR, lookup
 from installed import install
 from machine_nginx import ADDRESS, WEB, fetch, find_nginx_processes
 from paths import ROOT
+from speed_goals import report_speed
 
 pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
@@ -85,6 +86,7 @@ def show_first_minute(host, output):
     return terminal.draw(session)
 
 
+@pytest.mark.timed
 def test_first_machine():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -102,8 +104,8 @@ def test_first_machine():
         assert "Welcome to nginx" in fetch(ADDRESS)[1], "other sites stay as they are"
         names = re.findall(r"server_name (\S+);", one.read("/etc/nginx/conf.d/hivemind.conf"))
         assert not any(takes(name, SITE) for name in names), f"certbot --nginx would take all sites for {SITE}: {names}"
-        print(f"{output}until DNS and nginx answered: {took:.1f} s", flush=True)
-        assert took < 10, "it is to take 5 s"
+        print(output, flush=True)
+        report_speed("init: until DNS and nginx answer", took, 10)
         for path in re.findall(r"==> (\S+) <==", displayed):
             assert one.read(path).split("\n", 1)[1] in displayed, f"{path} is as it was shown"
         check_second_run(one)

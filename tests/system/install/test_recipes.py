@@ -28,6 +28,7 @@ from machine_commands import is_healthy, votes
 from machine_nginx import fetch_by
 from paths import ROOT
 from recipes import PODMAN, UNPACKED, WEB, Recipe, unpack
+from speed_goals import report_speed
 from web_servers import Webhook
 
 pytestmark = [
@@ -146,7 +147,7 @@ def test_home_server():
               fetch(nas, "films.home.arpa") == (200, "films"))
 
 
-@pytest.mark.exclusive  # limits the time of a failover
+@pytest.mark.timed
 def test_three_node_cluster():
     """Then work on them: a restart, one that leaves, one that died and is replaced."""
     with contextlib.ExitStack() as stack:
@@ -199,8 +200,7 @@ def test_three_node_cluster():
         two.cut_power()
         start = time.monotonic()
         until("another machine has the address", lambda: fetch_by("10.9.0.100", "shop.corp.internal") == "m3")
-        print(f"power lost: another nginx answers after {time.monotonic() - start:.1f} s")
-        assert time.monotonic() < start + 4, "it is to take 2 s"
+        report_speed("virtual IP: from a power loss until another nginx answers", time.monotonic() - start, 4)
         until("it is removed", lambda: " m2 " not in one.run("hivemind members --all").stdout)
         token = re.findall(r"hm1-\S+", work.run(one))[-1]
         fresh = stack.enter_context(machine.Machine("m2", "10.9.0.4"))

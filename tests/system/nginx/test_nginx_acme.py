@@ -20,6 +20,7 @@ from nginx import CONFIG, Nginx, alive, expect, free_ports, node_pid, process_st
 from nginx_acme import ACCOUNT, DAY, PROOF, Authority
 from nginx_https import SERVERS, reload, visit
 from paths import CLOCK_LIBRARY
+from speed_goals import report_speed
 
 pytestmark = [
     pytest.mark.plain,
@@ -201,7 +202,7 @@ def check_full(nginx, cluster, ports, https):
     assert "limit of 1,000 certificates" in https("add", maker.make("many", "fresh.example"))
     before = cpu_time(nginx)
     assert https("list").count("\n") > 1000
-    assert cpu_time(nginx) - before < 0.5, "the node answers nobody else meanwhile"
+    report_speed("https list: CPU time of nginx for 1,000 certificates", cpu_time(nginx) - before, 0.5)
     certificate = visit(nginx, "shop.example", "/", "-w", "%{certs}")
     assert "HTTPS is enabled" in https("on", "--yes", "--directory", nginx.authority.url)
     until("the one whose orders had failed is renewed", lambda: visit(nginx, "shop.example", "/", "-w", "%{certs}") not in (None, certificate))
@@ -209,6 +210,7 @@ def check_full(nginx, cluster, ports, https):
     until("it says why", lambda: re.search(r"order late.shop.example is .*limit of 1,000 certificates", events(nginx)))
 
 
+@pytest.mark.timed
 def test_orders(nginx_and_cluster, ports):
     """A site is announced, and has HTTPS; an order survives what happens to the nodes, and is renewed."""
     nginx, cluster = nginx_and_cluster

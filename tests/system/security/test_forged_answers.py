@@ -14,6 +14,7 @@ import commands
 from cluster import free_ports, until
 from plugin_builds import build_intruder
 from secure import Secure, run_ok
+from speed_goals import report_speed
 
 
 def admit_forger(cluster, roles):
@@ -92,6 +93,7 @@ def slow_selects(host, store):
 
 
 @pytest.mark.large
+@pytest.mark.timed
 def test_a_host_leaves_a_store_time_for_the_selects_of_others():
     """Also when it asks a store without a replica, which passes the questions on."""
     for target in "replica", "other":
@@ -104,7 +106,7 @@ def test_a_host_leaves_a_store_time_for_the_selects_of_others():
                 began = time.monotonic()
                 for _ in range(3):
                     run_ok(replica, "store query", "news", "SELECT 1")
-                assert time.monotonic() - began < 8, "each has waited for one of the host's at most"
+                report_speed("store: three queries beside the slow queries of a host", time.monotonic() - began, 8)
 
 
 @pytest.mark.large

@@ -1,5 +1,6 @@
 /* Tests the search for default gateways in large routing tables. */
 #include "core/io/os/default_gateways.h"
+#include "tests/unit/speed_goal.h"
 #include "tests/unit/test.h"
 
 #include <hivemind/system.h>
@@ -9,7 +10,7 @@
 #include <stdlib.h>
 
 #define ROUTE_COUNT 20000u
-#define CPU_US_MAX  100000u
+#define GOAL_US     100000u
 
 static bool is_gateway(const struct hm_gateways *gateways, const char *text)
 {
@@ -18,7 +19,7 @@ static bool is_gateway(const struct hm_gateways *gateways, const char *text)
     return hm_gateways_contain(gateways, &addr);
 }
 
-TEST(gateways_are_found_quickly_among_many_routes)
+TEST(gateways_are_found_among_many_routes)
 {
     static const char *const expected[] = {"10.9.0.2", "10.9.0.3", "fd09::2", "fd09::3", "fd09::5"};
     HM_LOCAL(hm_gateways, gateways);
@@ -43,7 +44,8 @@ TEST(gateways_are_found_quickly_among_many_routes)
     uint64_t start_us = hm_thread_cpu_us();
     hm_gateways_update(&gateways, 4);
     hm_gateways_update(&gateways, 6);
-    assert_in_range(hm_thread_cpu_us() - start_us, 0, CPU_US_MAX);
+    report_speed("CPU time to find the gateways among 40,000 routes", hm_thread_cpu_us() - start_us,
+                 GOAL_US);
     assert_int_equal(gateways.ipv4.count + gateways.ipv6.count, HM_COUNT(expected));
     HM_EACH(expected, HM_COUNT(expected), text) {
         assert_true(is_gateway(&gateways, *text));

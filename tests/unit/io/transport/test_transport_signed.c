@@ -1,6 +1,7 @@
 /* Tests signed streams, including attacks on the handshake by an attacker who has the cluster
  * key. The attacker is implemented with blocking sockets. */
 #include "tests/unit/io/transport/transport_world.h"
+#include "tests/unit/speed_goal.h"
 
 #include <netinet/in.h>
 #include <stdlib.h>
@@ -373,11 +374,8 @@ TEST(test_a_flood_of_handshakes_takes_many_turns)
         longest_us = hm_max(longest_us, cpu_us() - began_us);
         assert_in_range(counters_of(&world.b)->frames_in - before, 0, 100);
     }
-    print_message("the longest turn took %llu us\n", (unsigned long long)longest_us);
     assert_false(world.late);
-    /* Under an emulator, the CPU time is mostly the emulator's. The count above still applies. */
-    bool is_emulated = getenv("MESON_EXE_WRAPPER") != NULL;
-    assert_true(is_emulated || longest_us < TURN_US);
+    report_speed("longest turn during a flood of handshakes", longest_us, TURN_US);
     HM_EACH(calls, FLOOD, call) {
         close(call->fd);
     }
