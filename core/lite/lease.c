@@ -19,6 +19,9 @@
 #define ENVELOPE_BYTES  17u /* size of the envelope: the sender's id and an empty address */
 #define LEASE_INTERVALS 3u
 
+_Static_assert(LITE_INTERVAL_MS_MIN + TRIES * TRY_MS < LEASE_INTERVALS * LITE_INTERVAL_MS_MIN,
+               "a lease must outlast the attempts to reach one unresponsive member");
+
 /* Returns the existing state for this address, or a new entry. */
 static struct lite_target find_target(const struct lite_target *targets, size_t count,
                                       const struct hm_addr *addr)
@@ -43,6 +46,7 @@ void lite_lease_set_joins(struct lite_lease *lease, const struct hm_addr *addrs,
 
 void lite_lease_start(struct lite_lease *lease, hm_ms now)
 {
+    HM_ASSERT(lease->interval_ms >= LITE_INTERVAL_MS_MIN);
     lease->next_at = now;
     lease->give_up_at = HM_NEVER;
 }

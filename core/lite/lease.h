@@ -6,10 +6,11 @@
 #include "core/base/ids.h"
 #include "core/crypto/node_key.h"
 
-#define LITE_TARGETS_MAX 16
-#define LITE_HOLDERS_MAX 3
-#define LITE_REASON_MAX  320
-#define LITE_INTERVAL_MS 5000u /* default for --interval */
+#define LITE_TARGETS_MAX     16
+#define LITE_HOLDERS_MAX     3
+#define LITE_REASON_MAX      320
+#define LITE_INTERVAL_MS     5000u /* default for --interval */
+#define LITE_INTERVAL_MS_MIN 1000u
 /* The maximum size of a config, so that the keepalive fits into a datagram. */
 #define LITE_CONFIG_BYTES_MAX 960u
 

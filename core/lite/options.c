@@ -175,7 +175,7 @@ static bool read_interval(struct lite_options *options, const char *text)
 {
     char *end;
     double ms = strtod(text, &end) * 1000.0;
-    if (*text == '\0' || *end || !(ms >= 1000.0 && ms <= INTERVAL_MS_MAX)) {
+    if (*text == '\0' || *end || !(ms >= LITE_INTERVAL_MS_MIN && ms <= INTERVAL_MS_MAX)) {
         lite_print_warning("--interval must be from 1 to 3600 seconds, not '%s'", text);
         return false;
     }

@@ -315,13 +315,14 @@ void lites_start(struct cluster *cluster)
                                       .services = 1,
                                       .port = 7000,
                                       .clock_is_wrong = sim_chance(world, 200),
-                                      .interval_ms = (uint32_t)sim_between(world, 350, 1500)};
+                                      .interval_ms =
+                                          (uint32_t)sim_between(world, LITE_INTERVAL_MS_MIN, 1500)};
         for (size_t at = 0; at < sizeof lite->id.bytes; at++) {
             lite->id.bytes[at] = (uint8_t)sim_between(world, 1, 255);
         }
         sim_after(world, sim_between(world, 0, 5000), boot_late, lite, 0);
         if (cluster->calm) {
-            lite->interval_ms = (uint32_t)sim_between(world, 350, 700);
+            lite->interval_ms = (uint32_t)sim_between(world, LITE_INTERVAL_MS_MIN, 1200);
             continue;
         }
         sim_after(world, sim_between(world, 3000, 10000), live, lite, 0);
