@@ -63,12 +63,10 @@ jobs:
       options: --privileged # the system tests create network and mount namespaces
     timeout-minutes: 90
     steps:
-      # The upgrade test builds the previous release from the history. Without git, the checkout is only an archive.
+      # Without git, the checkout is only an archive.
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0
       - run: ./build.sh test --integration
 
   release:
