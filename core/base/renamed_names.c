@@ -13,6 +13,12 @@
 #define VARIABLE(old, new)        HM_RENAMED_VARIABLE, "", old, new, RENAMED("$" old, "$" new)
 #define TAG(old, new)             HM_RENAMED_TAG, "", old, new, "the tag " RENAMED(old, new)
 #define TOPIC(old, new)           HM_RENAMED_TOPIC, "", old, new, "the help topic " RENAMED(old, new)
+#define EVENT_KIND(old, new)                                                                     \
+    HM_RENAMED_EVENT_KIND, "", old, new,                                                         \
+        "the event kind '" old                                                                   \
+        "' was removed in Hivemind 2.0: use '" new "', which reports "                           \
+                                                   "every critical problem; see `hivemind help " \
+                                                   "alerts`"
 
 /* Text after a macro continues the message of that row. */
 static const struct hm_renamed table[] = {
@@ -54,6 +60,11 @@ static const struct hm_renamed table[] = {
     {TOPIC("new-release", "upgrade")},
     {TOPIC("own-events", "custom-events")},
     {TOPIC("three-servers", "three-node-cluster")},
+
+    {EVENT_KIND("service_down", "problem_started")},
+    {EVENT_KIND("service_up", "problem_ended")},
+    {EVENT_KIND("site_available", "problem_ended")},
+    {EVENT_KIND("site_unavailable", "problem_started")},
 };
 
 const struct hm_renamed *hm_renamed_find(enum hm_renamed_kind kind, const char *scope,

@@ -146,7 +146,7 @@ void hm_instance_set_add(struct hm_instance_set *set, const struct hm_instance_f
 struct hm_availability hm_instance_set_evaluate(const struct hm_instance_set *set);
 /* Returns true if an instance passes its health check, regardless of its host and of the split. */
 bool hm_instance_set_has_passing(const struct hm_instance_set *set);
-/* Returns true if the metric and the event `service_down` apply to the service: it is unavailable,
+/* Returns true if the metric `hivemind_service_down` applies to the service: it is unavailable,
  * and not merely because the removal brake retains its instances. */
 bool hm_instance_set_is_down(const struct hm_instance_set *set);
 /* Returns true if changing the split would end an outage with this cause. */

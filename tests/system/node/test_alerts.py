@@ -21,6 +21,7 @@ from secure import run_ok
 from web_servers import Webhook
 
 GUIDE = (ROOT / "docs/how-to/alerts.md").read_text()
+SERVICE_ALERTS = "grep service_down: || true"  # omits the alerts about the control plane
 
 
 @contextlib.contextmanager
@@ -89,13 +90,13 @@ def test_exec_skips_the_past_and_survives_failures():
     with Cluster() as cluster:
         node = Observer(cluster).add("h1", "host")
         assert node.cli("emit", "past").returncode == 0
-        assert node.cli("announce", "web", "8080").returncode == 0 and node.cli("drain").returncode == 0
+        run_ok(node, "announce", "web", "9", "--check", "tcp")
         with run_events(node, "events", "--follow", "--exec", "cat; exit 7") as read_output:
-            until("the service that is already down is reported", lambda: "exit code 7" in read_output())
+            until("the service that is already down is reported", lambda: "exit code 7" in read_output(), 60)
             assert node.cli("emit", "deploy", "$(exit 1)'").returncode == 0
             until("the next event is delivered", lambda: read_output().count("exit code 7") == 2)
             events = [json.loads(line) for line in read_output().splitlines() if line.startswith("{")]
-            assert [event["kind"] for event in events] == ["service_down", "user_event"], events
+            assert [event["kind"] for event in events] == ["problem_started", "user_event"], events
             assert events[1]["data"] == "$(exit 1)'"
 
 
@@ -133,19 +134,19 @@ def test_state_survives_restarts():
     with Cluster() as cluster:
         node = Observer(cluster).add("h1", "host")
         state = cluster.dir / "state"
-        arguments = "events", "--follow", "--state", state, "--kind", "user_event,service_down,service_up", "--exec", "cat"
+        arguments = "events", "--follow", "--state", state, "--kind", "user_event,problem_started,problem_ended", "--exec", "cat"
         emit(node, "past")
         for service in "db", "web":
             assert node.cli("announce", service, "9", "--check", "tcp").returncode == 0
         with run_events(node, *arguments) as read_output:
-            until("both outages are saved", lambda: read_output() and len(json.loads(state.read_text())["down"]) == 2)
+            until("both outages are saved", lambda: read_output() and len(json.loads(state.read_text()).get("problems", {})) == 2, 60)
             second = node.cli(*arguments)
             assert second.returncode == 1 and "another `hivemind events` process" in second.stderr, second
         emit(node, "missed")
         assert node.cli("withdraw", "web").returncode == 0
         with run_events(node, *arguments) as read_output:
-            until("the recovery is reported", lambda: "service_up" in read_output())
-            assert list_delivered(read_output()) == ["missed", "service web is no longer down"]
+            until("the recovery is reported", lambda: "problem_ended" in read_output())
+            assert list_delivered(read_output()) == ["missed", "ended: service web is down"]
         done = node.cli("events", "--follow", "--state", node.file)
         assert done.returncode == 1 and "invalid state file" in done.stderr, done
 
@@ -156,7 +157,7 @@ def test_a_replaced_log_is_reported():
         state = cluster.dir / "state"
         arguments = "events", "--follow", "--state", state, "--kind", "user_event", "--exec", "cat"
         emit(node, "first")
-        state.write_text(json.dumps({"index": 1000, "epoch": 1, "time_ms": 1, "down": {}}))  # from an earlier cluster
+        state.write_text(json.dumps({"index": 1000, "epoch": 1, "time_ms": 1}))  # from an earlier cluster
         with run_events(node, *arguments) as read_output:
             until("the new log is delivered", lambda: list_delivered(read_output()) == ["first"])
             assert "restored or replaced after log index 1000" in read_output()
@@ -166,11 +167,11 @@ def test_retry_survives_a_restart_and_drops_a_rejected_event():
     with Cluster() as cluster:
         node = Observer(cluster).add("h1", "host")
         state, online = cluster.dir / "state", cluster.dir / "online"
-        arguments = ("events", "--follow", "--state", state, "--kind", "user_event,service_down,service_up",
+        arguments = ("events", "--follow", "--state", state, "--kind", "user_event,problem_started,problem_ended",
                      "--exec", f"test -e {online} && grep -v rejected", "--retry")
 
         def await_queue(length):
-            until(f"{length} events are queued", lambda: state.exists() and len(json.loads(state.read_text()).get("queue", [])) == length)
+            until(f"{length} events are queued", lambda: state.exists() and len(json.loads(state.read_text()).get("queue", [])) == length, 60)
 
         with run_events(node, *arguments, "1h"):
             await_queue(0)
@@ -183,7 +184,7 @@ def test_retry_survives_a_restart_and_drops_a_rejected_event():
         online.touch()
         with run_events(node, *arguments, "1h") as read_output:
             await_queue(2)
-            assert list_delivered(read_output()) == ["service web is down", "service web is no longer down"]
+            assert list_delivered(read_output()) == ["service web is down", "ended: service web is down"]
         with run_events(node, *arguments, "100ms") as read_output:
             await_queue(0)
             assert list_delivered(read_output()) == ["later"] and "dropped an event user_event" in read_output()
@@ -237,7 +238,6 @@ def test_a_broken_route_sends_one_alert():
 
 
 def test_a_crash_alerts_but_a_deployment_without_downtime_does_not():
-    """`service_down` and `site_unavailable` have no delay, so these kinds also show an outage that is too short for a problem."""
     with Cluster() as cluster, socket.create_server(("", 0)) as blue, socket.create_server(("", 0), backlog=4096) as green:
         observer = Observer(cluster)
         control, first, second = observer.node, observer.add("h1", "host"), observer.add("h2", "host")
@@ -250,7 +250,7 @@ def test_a_crash_alerts_but_a_deployment_without_downtime_does_not():
         deployment = ((control, "split", "shop", "v1=100"), (first, "announce", "shop", new_port, *checked),
                       (control, "split", "shop", "v1=0", "v2=100"), (first, "drain", "shop", old_port), (first, "withdraw", "shop", old_port),
                       (second, "announce", "shop", new_port, *checked), (first, "withdraw", "shop"))
-        kinds = "user_event,service_down,service_up,site_unavailable,problem_started,problem_ended"
+        kinds = "user_event,problem_started,problem_ended"
         with run_events(control, "events", "--follow", "--from", "1", "--kind", kinds, "--exec", "cat") as read_output:
             for count, step in enumerate(deployment, 1):
                 run_ok(*step)
@@ -262,7 +262,7 @@ def test_a_crash_alerts_but_a_deployment_without_downtime_does_not():
 
             run_ok(second, "announce", "shop", new_port, "--tag", "v2", "--ttl", "1s")
             until("the expiry alerts", lambda: "problem_started" in read_output(), 60)
-            assert list_delivered(read_output())[len(deployment):] == ["service shop is down"] * 2
+            assert list_delivered(read_output())[len(deployment):] == ["service shop is down"]
         assert [problem["cause"] for problem in observer.problems() if problem["kind"] == "service_down"] == ["no_instance"]
         assert "no longer reported as down" in run_ok(control, "forget", "shop")
         assert "hivemind_service_down{" not in run_ok(control, "metrics")
@@ -388,14 +388,14 @@ def test_a_restore_that_lists_a_failed_host_ends_no_alert():
         plain, host = observer.add("h1", "host"), observer.add("h2", "host", "services: [{name: web, port: 1}]\n")
         until("web is registered", lambda: control.json("services"))
         assert control.cli("control backup", cluster.dir / "backup").returncode == 0
-        outputs = [stack.enter_context(run_events(node, "events", "--follow", "--kind", "service_down,service_up", "--exec", "cat"))
+        outputs = [stack.enter_context(run_events(node, "events", "--follow", "--kind", "problem_started,problem_ended", "--exec", SERVICE_ALERTS))
                    for node in (control, server, plain)]
 
         def has_delivered(*summaries):
             return all(list_delivered(read_output()) == list(summaries) for read_output in outputs)
 
         host.kill()
-        until("the outage is reported", lambda: has_delivered("service web is down"))
+        until("the outage is reported", lambda: has_delivered("service web is down"), 60)
         control.kill()
         shutil.rmtree(control.data)
         control.file.write_text(control.text + "restart_grace: 45s\n")  # delays the removal of h2
@@ -404,7 +404,7 @@ def test_a_restore_that_lists_a_failed_host_ends_no_alert():
         until("h2 is removed again", lambda: "h2" not in control.members(), 90)
         assert has_delivered("service web is down")
         host.start()
-        until("the recovery is reported", lambda: has_delivered("service web is down", "service web is no longer down"), 60)
+        until("the recovery is reported", lambda: has_delivered("service web is down", "ended: service web is down"), 60)
 
 
 def test_kind_filter():
@@ -414,7 +414,9 @@ def test_kind_filter():
         done = node.cli("events", "--kind", "user_event,member_joined", "--format", "json")
         assert {json.loads(line)["kind"] for line in done.stdout.splitlines()} == {"member_joined", "user_event"}, done
         for arguments, phrase in ((["--kind", "user_event,ping"], "unknown event kind 'ping'"), (["--exec", "true"], "requires --follow"),
-                                  (["--kind", "service_up"], "require --follow"), (["--kind", "problem_ended"], "require --follow"),
+                                  (["--follow", "--kind", "service_down"], "use 'problem_started'"),
+                                  (["--follow", "--kind", "user_event,site_available"], "use 'problem_ended'"),
+                                  (["--kind", "problem_ended"], "require --follow"),
                                   (["--follow", "--retry", "1h"], "requires --exec")):
             done = node.cli("events", *arguments)
             assert done.returncode == 2 and phrase in done.stderr, done
@@ -456,7 +458,7 @@ def test_200_observations_of_host_failures():
         host = observer.add("h2", "host", "services: [{name: web, port: 1}]\n")
         until("there are three voters", lambda: observer.node.cli("members").stdout.count("voter") == 3)
         until("web is committed", lambda: "web" in run_ok(observer.node, "events", "--host", "h2"))
-        outputs = [stack.enter_context(run_events(node, "events", "--follow", "--kind", "service_down,service_up", "--exec", "cat"))
+        outputs = [stack.enter_context(run_events(node, "events", "--follow", "--kind", "problem_started,problem_ended", "--exec", SERVICE_ALERTS))
                    for node in nodes]
         expected = []
 
@@ -477,7 +479,7 @@ def test_200_observations_of_host_failures():
             run_ok(nodes[3], "announce", "probe", "9", "--check", "tcp")
             expect_everywhere("service probe is down")
             run_ok(nodes[3], "withdraw", "probe")
-            expect_everywhere("service probe is no longer down")
+            expect_everywhere("ended: service probe is down")
             host.start()
-            expect_everywhere("service web is no longer down")
+            expect_everywhere("ended: service web is down")
         print(sum(list_delivered(read()).count("service web is down") for read in outputs), "observations")

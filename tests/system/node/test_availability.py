@@ -1,14 +1,14 @@
-"""Commands, problems, metrics and alert events follow docs/explanation/availability.md."""
+"""Commands, problems and metrics follow docs/explanation/availability.md."""
 
 import contextlib
 import http.server
 import json
-import subprocess
+import re
 import threading
 import urllib.request
 
 import pytest
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+from cluster import BUILD, Cluster, free_ports, hivemind, until
 
 SHOP, BETA = "shop.test", "beta.test"
 TOKEN = "0123456789abcdef" * 2
@@ -46,10 +46,6 @@ class Shop:
             backend.status = 200
             threading.Thread(target=backend.serve_forever, args=(0.02,), daemon=True).start()
             stack.callback(backend.shutdown)
-        self.output = self.cluster.dir / "events.out"
-        command = [HIVEMIND, "events", "--follow", "--exec", "cat", "--socket", self.node.socket]
-        watcher = stack.enter_context(subprocess.Popen(command, stdout=stack.enter_context(self.output.open("w")), env=ENVIRONMENT))
-        stack.callback(watcher.kill)
 
     def add_host(self):
         """Adds a host with the first backend, which serves SHOP."""
@@ -83,11 +79,9 @@ class Shop:
         until(f"the problems are {wanted}", lambda: read_problems() == list(wanted), 60)
 
     def expect_alerts(self, *wanted):
-        """Waits until the events have raised exactly these alerts, and not ended them."""
+        """Waits until the metrics report exactly these services and sites."""
         def read_alerts():
-            events = [json.loads(line) for line in self.output.read_text().split("\n")[:-1]]
-            latest = {one.get("site") or one["service"]: one["kind"] for one in events if "index" not in one}
-            return {name for name, kind in latest.items() if kind in ("service_down", "site_unavailable")}
+            return set(re.findall(r'^hivemind_(?:service_down|site_unavailable)\{.*"(.+)"\} 1', self.node.cli("metrics").stdout, re.M))
         until(f"the alerts are {wanted}", lambda: read_alerts() == set(wanted))
 
 
@@ -134,7 +128,7 @@ def test_one_site_fails_while_another_works(shop):
     assert [failing[key] for key in ("served", "condition", "rank", "availability")] == [True, "failing", "last_resort", "available"]
     assert failing["sites"] == [{"site": SHOP, "availability": "unavailable", "cause": "unhealthy"}]
     assert shop.change("drain") == {"": "unhealthy", BETA: "drained"}
-    shop.expect_alerts(SHOP, "web")
+    shop.expect_alerts("web")
     shop.change("undrain")
     host.kill()
     shop.expect_problems(("site_unavailable", "critical", SHOP, "host_failed"))

@@ -51,7 +51,7 @@ bool hm_event_cursor_lock(const char *path)
     return true;
 }
 
-/* Returns a new reference, or NULL: earlier releases do not write all keys. */
+/* Returns a new reference, or NULL: a key without alerts can be absent. */
 static json_t *take_value(const json_t *state, const char *key, json_type type)
 {
     json_t *value = json_object_get(state, key);
@@ -77,10 +77,9 @@ bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor,
     json_int_t index;
     json_int_t epoch;
     json_int_t time_ms;
-    json_t *services;
-    bool is_complete = json_unpack(state, "{s:I, s:I, s:I, s:o}", "index", &index, "epoch", &epoch,
-                                   "time_ms", &time_ms, "down", &services) == 0;
-    if (!is_complete || index < 0 || time_ms < 0 || !json_is_object(services)) {
+    bool is_complete = json_unpack(state, "{s:I, s:I, s:I}", "index", &index, "epoch", &epoch,
+                                   "time_ms", &time_ms) == 0;
+    if (!is_complete || index < 0 || time_ms < 0) {
         hm_print_error(
             "invalid state file %s: the file is corrupt, or was not written by `hivemind "
             "events`. Choose another path, or remove the corrupt file",
@@ -88,9 +87,7 @@ bool hm_event_cursor_load(const char *path, struct hm_event_cursor *cursor,
         return false;
     }
     *cursor = (struct hm_event_cursor){(uint64_t)index, (uint64_t)epoch, (uint64_t)time_ms};
-    *alerts = (struct hm_saved_alerts){.down = json_incref(services),
-                                       .sites = take_value(state, "sites", JSON_OBJECT),
-                                       .failing = take_value(state, "failing", JSON_OBJECT),
+    *alerts = (struct hm_saved_alerts){.failing = take_value(state, "failing", JSON_OBJECT),
                                        .problems = take_value(state, "problems", JSON_OBJECT),
                                        .queue = take_value(state, "queue", JSON_ARRAY)};
     return true;
@@ -102,10 +99,10 @@ enum hm_status hm_event_cursor_save(const char *path, const struct hm_event_curs
     const struct hm_file_owner owner = {geteuid(), getegid(), 0600};
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, qualified_path); /* hm_file_write requires a directory */
+    /* After a rollback, release 1.3 refuses a file without the key `down`. */
     json_auto_t *state = json_pack(
-        "{s:I, s:I, s:I, s:o, s:O*, s:O*, s:O*, s:O*}", "index", (json_int_t)cursor->index, "epoch",
-        (json_int_t)cursor->epoch, "time_ms", (json_int_t)cursor->time_ms, "down",
-        alerts->down ? json_incref(alerts->down) : json_object(), "sites", alerts->sites, "failing",
+        "{s:I, s:I, s:I, s:{}, s:O*, s:O*, s:O*}", "index", (json_int_t)cursor->index, "epoch",
+        (json_int_t)cursor->epoch, "time_ms", (json_int_t)cursor->time_ms, "down", "failing",
         alerts->failing, "problems", alerts->problems, "queue", alerts->queue);
     hm_json_append(state, JSON_COMPACT, &text);
     hm_put_u8(&text, '\n');

@@ -13,8 +13,6 @@ struct hm_event_cursor {
 
 /* The alerts in a state file. Each value may be NULL. */
 struct hm_saved_alerts {
-    json_t *down;     /* `down` of struct hm_service_watch */
-    json_t *sites;    /* `sites` of struct hm_service_watch */
     json_t *failing;  /* `failing` of struct hm_error_watch */
     json_t *problems; /* `reported` of struct hm_problem_watch */
     json_t *queue;    /* `queue` of struct hm_event_delivery */

@@ -1,16 +1,16 @@
 /* `hivemind events`: prints the events of the log in order, or passes them to a command. */
+#include "core/base/renamed_names.h"
 #include "core/cli/commands/events/error_watch.h"
 #include "core/cli/commands/events/event_cursor.h"
 #include "core/cli/commands/events/event_delivery.h"
+#include "core/cli/commands/events/outage_watch.h"
 #include "core/cli/commands/events/problem_watch.h"
 #include "core/cli/commands/events/recovery_watch.h"
-#include "core/cli/commands/events/service_watch.h"
 #include "core/cli/framework/cli.h"
 #include "core/cli/framework/plugin_loading/module_loader.h"
 #include "core/cli/problems/problem_tracking.h"
 #include "core/output/request_builder.h"
 #include "core/output/service_errors.h"
-#include "core/service/availability_text.h"
 #include "core/state/members.h"
 
 #include <hivemind/system.h>
@@ -26,22 +26,15 @@
 #define RETRY_MS    500  /* pause after a failed request */
 #define SAVE_MS     5000 /* interval at which the state file records events that were filtered out */
 
-/* The kinds of the events that are derived from the service catalog. */
-#define SERVICE_DOWN     "service_down"
-#define SERVICE_UP       "service_up"
-#define SITE_UNAVAILABLE "site_unavailable"
-#define SITE_AVAILABLE   "site_available"
-#define DERIVED_KINDS    SITE_UNAVAILABLE ", " SITE_AVAILABLE ", " SERVICE_DOWN " and " SERVICE_UP
-static const char *const derived_kinds[] = {SERVICE_DOWN, SERVICE_UP, SITE_UNAVAILABLE,
-                                            SITE_AVAILABLE};
 /* The kinds that are derived from the traffic. They are reported only if --kind names them. */
 #define SERVICE_ERRORS         "service_errors"
 #define SERVICE_ERRORS_CLEARED "service_errors_cleared"
-/* The kinds that are derived from the list of problems, under the same condition. */
+/* The kinds that are derived from the list of problems. They are reported if --kind names them,
+ * and to the command of --exec if --kind is absent. */
 #define PROBLEM_STARTED "problem_started"
 #define PROBLEM_ENDED   "problem_ended"
-static const char *const optional_kinds[] = {SERVICE_ERRORS, SERVICE_ERRORS_CLEARED,
-                                             PROBLEM_STARTED, PROBLEM_ENDED};
+static const char *const derived_kinds[] = {SERVICE_ERRORS, SERVICE_ERRORS_CLEARED, PROBLEM_STARTED,
+                                            PROBLEM_ENDED};
 
 static const struct argp_option options[] = {
     {"from", 'n', "N", 0, "Start at this log index (default: the oldest retained event)"},
@@ -50,7 +43,7 @@ static const struct argp_option options[] = {
     {"host", 'H', "NAME", 0, "Only events about this node or caused by it"},
     {"service", 'S', "NAME", 0, "Only events about this service and its hosts"},
     {"kind", 'K', "KIND,..", 0,
-     "Only events of these kinds, such as member_failed or service_down"},
+     "Only events of these kinds, such as member_failed or problem_started"},
     {"follow", 'f', NULL, 0, "Wait for new events and print them, until interrupted"},
     {"exec", 'x', "COMMAND", 0,
      "With --follow: run this shell command for each new event, with the event as JSON on standard "
@@ -67,13 +60,12 @@ static const struct argp_option options[] = {
 struct events_command {
     uint64_t from;
     uint64_t since_ms;
-    bool watches_services; /* derived events are wanted */
-    struct hm_service_watch watch;
-    hm_ms watch_at; /* when to compute the derived events next */
     bool watches_errors;
     struct hm_error_watch error_watch;
     bool watches_problems;
     struct hm_problem_watch problem_watch;
+    struct hm_outage_watch outage_watch;
+    hm_ms watch_at; /* when to poll `outage_watch` and `recovery_watch` next */
     struct hm_event_delivery delivery;
     struct hm_event_cursor cursor;
     struct hm_recovery_watch recovery_watch;
@@ -112,10 +104,12 @@ static bool is_kind_wanted(const struct hm_invocation *invocation, const char *k
 
 static void check_kind(struct argp_state *state, struct hm_bytes name)
 {
+    const struct hm_renamed *removed = hm_renamed_find(HM_RENAMED_EVENT_KIND, "", name);
+    if (removed) {
+        argp_error(state, "%s", removed->message);
+    }
     HM_LOCAL(hm_buf, known);
-    bool is_known =
-        HM_FIND(derived_kinds, HM_COUNT(derived_kinds), kind, hm_text_is(name, *kind)) ||
-        HM_FIND(optional_kinds, HM_COUNT(optional_kinds), kind, hm_text_is(name, *kind));
+    bool is_known = HM_FIND(derived_kinds, HM_COUNT(derived_kinds), kind, hm_text_is(name, *kind));
     for (enum hm_message_kind kind = HM_MSG_NONE;
          (kind = hm_message_kind_after(kind)) != HM_MSG_NONE;) {
         if (hm_message_class(kind) == HM_CLASS_EVENT) {
@@ -126,12 +120,12 @@ static void check_kind(struct argp_state *state, struct hm_bytes name)
     if (!is_known) {
         argp_error(state,
                    "unknown event kind '%.*s'. The kinds are %s" PROBLEM_STARTED ", " PROBLEM_ENDED
-                   ", " SERVICE_ERRORS ", " SERVICE_ERRORS_CLEARED ", " DERIVED_KINDS,
+                   ", " SERVICE_ERRORS " and " SERVICE_ERRORS_CLEARED,
                    HM_TEXT(name), hm_buf_text(&known));
     }
 }
 
-/* Returns true if --kind names one of two optional kinds. */
+/* Returns true if --kind names one of two derived kinds. */
 static bool is_pair_named(const struct hm_invocation *invocation, struct argp_state *state,
                           const char *start, const char *end)
 {
@@ -153,20 +147,12 @@ static void check_kinds_and_command(struct hm_invocation *invocation, struct arg
     for (const char *rest = kinds; rest; rest = *rest ? rest : NULL) {
         check_kind(state, take_item(&rest));
     }
-    bool wants_derived =
-        HM_FIND(derived_kinds, HM_COUNT(derived_kinds), kind, is_kind_wanted(invocation, *kind));
-    own->watches_services = (kinds || command) && wants_derived;
     if (command && !hm_invocation_option(invocation, 'f')) {
         argp_error(state, "--exec requires --follow");
     }
-    if (own->watches_services && !hm_invocation_option(invocation, 'f')) {
-        argp_error(state,
-                   DERIVED_KINDS " require --follow, because they are not stored in the event log");
-    }
     own->watches_errors = is_pair_named(invocation, state, SERVICE_ERRORS, SERVICE_ERRORS_CLEARED);
     own->watches_problems = is_pair_named(invocation, state, PROBLEM_STARTED, PROBLEM_ENDED);
-    /* The list of outages is cheap, and shows when a survey of the problems is worthwhile. */
-    own->watches_services |= own->watches_problems;
+    own->watches_problems |= command && !kinds;
     own->delivery.command = command;
     const char *retry = hm_invocation_option(invocation, 'R');
     if (retry && !command) {
@@ -227,9 +213,7 @@ static enum hm_status save_state(const struct hm_invocation *invocation)
         return HM_OK;
     }
     HM_LOCAL(hm_buf, error);
-    const struct hm_saved_alerts alerts = {.down = own->watch.down,
-                                           .sites = own->watch.sites,
-                                           .failing = own->error_watch.failing,
+    const struct hm_saved_alerts alerts = {.failing = own->error_watch.failing,
                                            .problems = own->problem_watch.reported,
                                            .queue = own->delivery.queue};
     enum hm_status status = hm_event_cursor_save(path, &own->cursor, &alerts, &error);
@@ -256,8 +240,6 @@ static bool load_state(const struct hm_invocation *invocation)
         return false;
     }
     hm_recovery_watch_note_epoch(&own->recovery_watch, own->cursor.epoch);
-    own->watch.down = alerts.down;
-    own->watch.sites = alerts.sites;
     own->error_watch.failing = alerts.failing;
     own->problem_watch.reported = alerts.problems;
     own->delivery.queue = alerts.queue;
@@ -320,36 +302,6 @@ static void report_derived(const struct hm_invocation *invocation, const char *k
         printf("-  %s  %-14s  %s\n", HM_TIME_TEXT(now_ms), kind, summary);
         save_state(invocation);
     }
-}
-
-/* Appends the summary of a derived event, and returns its kind. */
-static const char *describe_outage(const struct hm_outage_change *change, struct hm_buf *summary)
-{
-    if (!change->site) {
-        hm_buf_printf(summary, "service %s is %s", change->service,
-                      change->is_down ? "down" : "no longer down");
-        return change->is_down ? SERVICE_DOWN : SERVICE_UP;
-    }
-    if (change->is_down) {
-        hm_buf_printf(summary, "site %s is unavailable: %s", change->site,
-                      hm_cause_text(change->cause));
-        return SITE_UNAVAILABLE;
-    }
-    hm_buf_printf(summary, "site %s is no longer unavailable", change->site);
-    return SITE_AVAILABLE;
-}
-
-static void report_outage(void *context, const struct hm_outage_change *change)
-{
-    HM_LOCAL(hm_buf, summary);
-    const struct hm_invocation *invocation = context;
-    struct events_command *own = invocation->own;
-    own->problem_watch.is_urgent = true;
-    const char *kind = describe_outage(change, &summary);
-    json_auto_t *details = change->site ? json_pack("{s:s, s:s}", "site", change->site, "cause",
-                                                    hm_cause_name(change->cause))
-                                        : json_object();
-    report_derived(context, kind, change->service, hm_buf_text(&summary), details);
 }
 
 static void report_errors(void *context, const char *service, json_t *versions)
@@ -441,16 +393,18 @@ static void poll_watches(struct hm_invocation *invocation)
 {
     struct events_command *own = invocation->own;
     struct hm_client *client = &invocation->client;
-    if (own->watches_services && own->is_caught_up && hm_now_ms() >= own->watch_at) {
+    if (own->watches_problems && own->is_caught_up && hm_now_ms() >= own->watch_at) {
         own->watch_at = hm_now_ms() + WATCH_MS / 2;
-        own->may_end = hm_recovery_watch_poll(&own->recovery_watch, client);
-        hm_service_watch_poll(&own->watch, client, own->may_end, report_outage, invocation);
+        bool may_end = hm_recovery_watch_poll(&own->recovery_watch, client);
+        own->problem_watch.is_urgent |= may_end && !own->may_end;
+        own->problem_watch.is_urgent |= hm_outage_watch_poll(&own->outage_watch, client);
+        own->may_end = may_end;
     }
     if (own->watches_errors && own->is_caught_up) {
         hm_error_watch_poll(&own->error_watch, client, report_errors, invocation);
     }
     if (own->watches_problems && (own->is_caught_up || own->is_failing)) {
-        own->problem_watch.is_urgent |= own->is_failing || !own->watch.is_current;
+        own->problem_watch.is_urgent |= own->is_failing;
         hm_problem_watch_poll(&own->problem_watch, client, own->may_end, report_problem,
                               invocation);
     }
@@ -464,7 +418,7 @@ static void poll_watches(struct hm_invocation *invocation)
 static uint32_t choose_wait(const struct events_command *own)
 {
     bool has_work =
-        own->watches_services || own->watches_errors || json_array_size(own->delivery.queue) > 0;
+        own->watches_problems || own->watches_errors || json_array_size(own->delivery.queue) > 0;
     return has_work ? WATCH_MS : FOLLOW_MS;
 }
 
@@ -628,7 +582,7 @@ static int run_events(struct hm_invocation *invocation)
         enum hm_status status = save_state(invocation);
         code = status == HM_OK || status == HM_NO_SPACE ? print_pages(invocation) : EXIT_FAILED;
     }
-    hm_service_watch_fini(&own->watch);
+    hm_outage_watch_fini(&own->outage_watch);
     hm_error_watch_fini(&own->error_watch);
     hm_problem_watch_fini(&own->problem_watch);
     hm_event_delivery_fini(&own->delivery);
@@ -641,11 +595,10 @@ const struct hm_command hm_command_events = {
     .help = "list the changes that the cluster has committed",
     .doc = "List the changes that the cluster has committed, in order.\vEach line shows the log "
            "index, time, kind and content of one event. With --format json, each line is a JSON "
-           "object. The kinds " DERIVED_KINDS
-           " are derived from the service catalog, and are reported only with --kind or --exec. "
-           "The kinds service_errors and service_errors_cleared are derived from the traffic, and "
-           "problem_started and problem_ended from the critical problems of the cluster. These "
-           "four kinds are reported only with --kind. See `hivemind help alerts`.",
+           "object. The kinds problem_started and problem_ended are derived from the critical "
+           "problems of the cluster, and are reported only with --kind or --exec. The kinds "
+           "service_errors and service_errors_cleared are derived from the traffic, and are "
+           "reported only with --kind. See `hivemind help alerts`.",
     .options = options,
     .context_bytes = sizeof(struct events_command),
     .check = check_events,

@@ -41,8 +41,7 @@ static bool has_verified_members(struct hm_client *client, const struct hm_membe
                            &reply) != HM_OK) {
         return false;
     }
-    /* With a leader of release 1.2, only REJOIN_MS applies. */
-    return reply.answer.status == HM_OK || reply.answer.status == HM_WRONG_FEATURE;
+    return reply.answer.status == HM_OK;
 }
 
 bool hm_recovery_watch_poll(struct hm_recovery_watch *watch, struct hm_client *client)
