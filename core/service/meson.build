@@ -13,6 +13,7 @@ service_sources = files(
   'request_path.c',
   'service_rules.c',
   'site_access.c',
+  'site_advice.c',
   'site_declaration.c',
   'site_selection.c',
   'site_settings.c',
