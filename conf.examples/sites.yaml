@@ -4,13 +4,11 @@ sites:
   - name: shop.corp.internal
     service: shop
     allow: any
-    exclusive: [shop, admin]   # no undeclared site can publish these services
     redirects: [www.shop.corp.internal]
     routes:
-      - {prefix: /api, service: api, strip: true, allow: any}
+      - {prefix: /api, service: api, strip: true}
       - {prefix: /admin, service: admin, allow: [private]}
 
   - name: wiki.corp.internal
     service: wiki
     allow: [private, 203.0.113.7]
-    exclusive: [wiki]

@@ -19,6 +19,8 @@
         "' was removed in Hivemind 2.0: use '" new "', which reports "                           \
                                                    "every critical problem; see `hivemind help " \
                                                    "alerts`"
+#define SITE_RULE(kind, scope, old, new) \
+    kind, scope, old, new, "'" old "' was removed in Hivemind 2.0: " HM_SITE_FILE_ADVICE
 
 /* Text after a macro continues the message of that row. */
 static const struct hm_renamed table[] = {
@@ -26,8 +28,12 @@ static const struct hm_renamed table[] = {
     {COMMAND("dns", "roll", "rollover")},
     {COMMAND("https", "account", "account rotate") ", and --new was removed"},
 
-    {OPTION("announce", "--inside", "--internal") "; list other networks with --allow-from"},
+    {OPTION("announce", "--inside", "--internal")},
     {OPTION("announce", "--take", "--take-over")},
+    {SITE_RULE(HM_RENAMED_OPTION, "announce", "--allow-from", "")},
+    {SITE_RULE(HM_RENAMED_OPTION, "announce", "--public", "")},
+    {SITE_RULE(HM_RENAMED_OPTION, "announce", "--redirect", "")},
+    {SITE_RULE(HM_RENAMED_OPTION, "announce", "--route", "")},
     {OPTION("dns key export", "--for", "--server-type")},
     {OPTION("dns rollover", "--trusted", "--skip-ds-check")},
     {OPTION("store create", "--copies", "--replicas")},
@@ -41,6 +47,7 @@ static const struct hm_renamed table[] = {
     {KEY("least", "min")},
     {KEY("most", "max")},
     {KEY("roll", "key_lifetime")},
+    {SITE_RULE(HM_RENAMED_KEY, "", "routes", "vhosts")}, /* of a service */
     {KEY("supervisor", "autoscaler")},
     {KEY("token", "token_file")},
 

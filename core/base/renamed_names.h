@@ -4,6 +4,11 @@
 
 #include "core/base/bytes.h"
 
+/* Ends the errors for the options, keys and tags that the site file has replaced. */
+#define HM_SITE_FILE_ADVICE                                                         \
+    "declare allowlists, routes and redirects in the site file, as `hivemind help " \
+    "declared-sites` describes"
+
 enum hm_renamed_kind {
     HM_RENAMED_COMMAND,    /* the last word of a command */
     HM_RENAMED_OPTION,     /* a long option, with its dashes and without a value */

@@ -11,7 +11,6 @@ node_sources = files(
   'catalog/service_changes.c',
   'catalog/service_counts.c',
   'catalog/service_index.c',
-  'catalog/setting_conflicts.c',
   'cluster_repair/clone_detection.c',
   'cluster_repair/liveness_sweep.c',
   'cluster_repair/lost_voter_report.c',

@@ -3,7 +3,6 @@
 #include "core/output/show.h"
 #include "core/service/availability_text.h"
 #include "core/service/check_tag.h"
-#include "core/service/site_settings.h"
 #include "core/wire/route_requests.h"
 
 #include <string.h>
@@ -16,10 +15,9 @@
 /* An instance whose new check has failed stays healthy until the check has failed three times. */
 #define FAILING_CHECK_TRIES 12
 
-/* A service whose instances on this host have changed, or the target of a new route. */
+/* A service whose instances on this host have changed. */
 struct affected_service {
     struct hm_name name;
-    bool is_new_target;
     bool is_lost;
     struct hm_split split;
     /* The old and the new instances of this host, each with the current instances of other hosts.
@@ -386,40 +384,6 @@ static void add_wildcard_loss(struct hm_change_effect *effect, const struct new_
 
 /* ---- routes ---- */
 
-static bool has_route(const struct hm_instances_reply *list, struct hm_bytes site,
-                      const char *route_tag)
-{
-    char tag[HM_TAG_BYTES_MAX + 1];
-    HM_EACH(list->instances, list->instances_count, instance) {
-        uint32_t count = announces_vhost(instance, site) ? instance->tags_count : 0;
-        for (uint32_t at = 0; hm_tags_next(instance->tags, count, &at, tag);) {
-            if (strcmp(tag, route_tag) == 0) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-static void collect_new_targets(struct hm_change_effect *effect, const struct hm_instance_view *own)
-{
-    char tag[HM_TAG_BYTES_MAX + 1];
-    for (uint32_t at = 0; hm_tags_next(own->tags, own->tags_count, &at, tag);) {
-        const char *target = hm_path_route_service(tag);
-        struct hm_name name;
-        if (!target || !hm_name_set(&name, target, strlen(target)) ||
-            hm_name_equal_nocase(&name, &own->service) ||
-            !HM_FIND(own->sites, own->sites_count, site,
-                     !has_route(&effect->before, site->vhost, tag))) {
-            continue;
-        }
-        struct affected_service *service = find_or_add_affected(effect->measurement, &name);
-        if (service) {
-            service->is_new_target = true;
-        }
-    }
-}
-
 static enum hm_cause cause_of(const struct affected_service *service)
 {
     return hm_instance_set_evaluate(&service->after.all).cause;
@@ -429,28 +393,19 @@ static enum hm_cause cause_of(const struct affected_service *service)
  */
 static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line)
 {
-    HM_LOCAL(hm_buf, tag);
     struct hm_name name;
     const struct affected_service *target =
         hm_text_name(&line, &name) ? find_affected(effect->measurement, &name) : NULL;
-    if (!target) {
+    if (!target || !target->is_lost) {
         return;
     }
     struct hm_loss loss = {.vhost = hm_text_word(&line), .cause = cause_of(target)};
     struct hm_bytes path = hm_text_word(&line);
-    hm_buf_printf(&tag, HM_PATH_ROUTE_TAG "%.*s=%s", HM_TEXT(path), name.text);
-    bool is_new = has_route(&effect->after, loss.vhost, hm_buf_text(&tag)) &&
-                  !has_route(&effect->before, loss.vhost, hm_buf_text(&tag));
-    if (!target->is_lost && !is_new) {
-        return;
-    }
     hm_show_losses(&target->name, &(struct hm_losses){&loss, 1}, effect->losses);
     json_object_set_new(json_array_get(effect->losses, json_array_size(effect->losses) - 1), "path",
                         hm_json_text(path));
-    hm_buf_printf(&effect->warnings,
-                  "%.*s%.*s is routed to service %s, which is unavailable: %s%s\n",
-                  HM_TEXT(loss.vhost), HM_TEXT(path), name.text, hm_cause_text(loss.cause),
-                  is_new ? ". Provide that service, or correct the route" : "");
+    hm_buf_printf(&effect->warnings, "%.*s%.*s is routed to service %s, which is unavailable: %s\n",
+                  HM_TEXT(loss.vhost), HM_TEXT(path), name.text, hm_cause_text(loss.cause));
 }
 
 /* ---- the steps, from the last to the first ---- */
@@ -495,7 +450,7 @@ static void finish_wildcards(struct hm_change_effect *effect)
     hm_buf_printf(&measurement->routes_request, "%llu",
                   (unsigned long long)measurement->report.index);
     HM_EACH(measurement->services, measurement->service_count, service) {
-        if (service->is_lost || (service->is_new_target && cause_of(service) != HM_CAUSE_NONE)) {
+        if (service->is_lost) {
             hm_buf_printf(&measurement->routes_request, " %s", service->name.text);
             next = HM_EFFECT_STEP_ROUTES;
         }
@@ -554,14 +509,6 @@ static void accept_result(struct hm_change_effect *effect, const struct hm_messa
         return;
     }
     collect_changed_services(effect);
-    const struct hm_change_instance selector =
-        hm_change_selector(measurement->request, &measurement->report);
-    const struct hm_instance_view *announced =
-        HM_FIND(effect->after.instances, effect->after.instances_count, own,
-                hm_change_selects(&selector, own));
-    if (announced && measurement->request->kind == HM_MSG_announce) {
-        collect_new_targets(effect, announced);
-    }
     if (measurement->service_count == 0) {
         finish_services(effect);
         return;

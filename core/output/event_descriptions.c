@@ -2,12 +2,10 @@
 #include "core/base/utf8.h"
 #include "core/output/show.h"
 #include "core/service/availability_text.h"
-#include "core/state/allowlist_order.h"
 #include "core/state/authorization.h"
 #include "core/state/members.h"
 #include "core/state/name_lists.h"
 #include "core/state/outage_records.h"
-#include "core/state/retained_rules.h"
 
 #define PRINTED_RECORDS_MAX 8u /* maximum number of records shown per event */
 #define ID_DIGITS           8  /* enough to distinguish hosts; --format json has the complete id */
@@ -111,15 +109,6 @@ static void put_value(const struct hm_event_hosts *hosts, struct hm_buf *out, st
         hm_buf_printf(out, " is %.*s", HM_TEXT(value));
     } else if (value.size) {
         hm_buf_printf(out, " has %zu bytes", value.size);
-    }
-}
-
-static void put_retained_rules(struct hm_buf *out, struct hm_bytes rules)
-{
-    const char *separator = " has ";
-    for (struct hm_bytes rule; hm_text_line(&rules, &rule) && hm_utf8_is_plain(rule);) {
-        hm_buf_printf(out, "%s%.*s", separator, HM_TEXT(rule));
-        separator = ", ";
     }
 }
 
@@ -258,9 +247,6 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
         hm_buf_append_text(out, " still has no host");
     } else if (hm_name_is(&change->scope, HM_SCOPE_RESERVED)) {
         put_reserved(out, change->value);
-    } else if (hm_name_is(&change->scope, HM_SCOPE_RETAINED_RULES) ||
-               hm_name_is(&change->scope, HM_SCOPE_ALLOWLIST_ORDER)) {
-        put_retained_rules(out, change->value);
     } else {
         put_value(hosts, out, change->value);
     }

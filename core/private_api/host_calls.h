@@ -8,8 +8,6 @@
  * and appends it to the log. Returns the config's version, which increases only if the config
  * changed, or 0 if `config` is not a valid host_config. */
 uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config);
-/* Returns true if the config that was published last is committed. */
-bool hm_module_is_committed(const struct hm_module_ctx *ctx);
 
 struct hm_name_list;
 /* Finds this machine's name list (core/service/name_list.h), as the log has last reported it.

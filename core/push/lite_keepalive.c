@@ -29,7 +29,7 @@ static const char *problem_of_service(const struct hm_service *service)
     if (!hm_service_is_valid(service, &why)) {
         return "a service has an invalid tag or site setting";
     }
-    return hm_tags_renamed_error(service->tags, service->tags_count);
+    return NULL;
 }
 
 const char *hm_lite_keepalive_read(const struct hm_keepalive *alive, const struct hm_addr *from,

@@ -2,6 +2,7 @@
 
 #include "core/base/words.h"
 #include "core/service/lost_check.h"
+#include "core/service/site_selection.h"
 #include "core/service/site_settings.h"
 #include "core/service/tags.h"
 
@@ -25,11 +26,7 @@ static const struct {
     const char *tag;
     const char *option;
 } tag_options[] = {
-    {HM_ALLOW_TAG "private", "--internal"},
-    {HM_ALLOW_TAG, "--allow-from "},
     {HM_BACKEND_HTTPS_TAG, "--backend-https"},
-    {HM_PATH_ROUTE_TAG, "--route "},
-    {HM_REDIRECT_TAG, "--redirect "},
     {HM_STICKY_TAG, "--sticky"},
     {HM_STICKY_TAG "=", "--sticky="},
     {HM_UDP_TAG, "--udp"},
@@ -69,12 +66,12 @@ static void add_tag_option(struct option_list *list, const char *tag)
     add_option(list, "--tag ", tag);
 }
 
-/* Returns the part of a tag that identifies its setting. An instance has only one sticky cookie,
- * and one route for each path; all other tags accumulate. */
+/* Returns the part of a tag that identifies its setting. An instance has only one sticky cookie;
+ * all other tags accumulate. */
 static struct hm_bytes setting_key(const char *tag)
 {
-    bool has_one_value = has_prefix(tag, HM_STICKY_TAG "=") || has_prefix(tag, HM_PATH_ROUTE_TAG);
-    return has_one_value ? hm_site_setting_key(hm_bytes_of_text(tag)) : hm_bytes_of_text(tag);
+    bool has_one_value = has_prefix(tag, HM_STICKY_TAG "=");
+    return hm_bytes_of_text(has_one_value ? HM_STICKY_TAG : tag);
 }
 
 static bool has_vhost(const struct hm_announce *announce, const char *name)
@@ -93,34 +90,16 @@ static bool specifies_setting(const struct hm_announce *next, const char *tag)
         /* A plain --sticky drops the cookie attributes of --sticky=COOKIE. */
         bool replaces =
             strchr(next_tag, '=') && hm_bytes_equal(setting_key(tag), setting_key(next_tag));
-        bool makes_public =
-            has_prefix(tag, HM_ALLOW_TAG) && strcmp(next_tag, HM_ALLOW_TAG HM_ALLOW_ANY) == 0;
-        if (strcmp(tag, next_tag) == 0 || replaces || makes_public) {
+        if (strcmp(tag, next_tag) == 0 || replaces) {
             return true;
         }
     }
-    return has_prefix(tag, HM_REDIRECT_TAG) && has_vhost(next, tag + strlen(HM_REDIRECT_TAG));
+    return false;
 }
 
-/* Lists a route that `next` omits, or whose prefix `next` no longer removes. */
-static void add_dropped_route(struct option_list *list, const struct hm_announce *previous,
-                              const struct hm_announce *next, const char *tag)
+static bool requires_allowlist(const struct hm_announce *announce)
 {
-    const char *route = tag + strlen(HM_PATH_ROUTE_TAG);
-    struct hm_bytes prefix = {(const uint8_t *)route, (size_t)(strrchr(route, '=') - route)};
-    bool strips = hm_tags_strip_prefix(previous->tags, previous->tags_count, prefix);
-    if (!specifies_setting(next, tag) ||
-        (strips && !hm_tags_strip_prefix(next->tags, next->tags_count, prefix))) {
-        HM_LOCAL(hm_buf, value);
-        hm_buf_printf(&value, "%s%s", route, strips ? HM_STRIP_OPTION : "");
-        add_option(list, "--route ", hm_buf_text(&value));
-    }
-}
-
-static bool is_site_rule(const char *tag)
-{
-    return has_prefix(tag, HM_ALLOW_TAG) || has_prefix(tag, HM_PATH_ROUTE_TAG) ||
-           has_prefix(tag, HM_REDIRECT_TAG);
+    return hm_tags_required_traits(announce->tags, announce->tags_count) & HM_SITE_RESTRICTED;
 }
 
 static void list_dropped_options(const struct hm_announce *previous, const struct hm_announce *next,
@@ -130,21 +109,17 @@ static void list_dropped_options(const struct hm_announce *previous, const struc
     bool keeps_sites = are_sites_declared && next->vhosts_count == 0;
     HM_EACH(previous->vhosts, previous->vhosts_count, vhost) {
         snprintf(text, sizeof text, "%.*s", HM_TEXT(vhost->name));
-        if (!keeps_sites && !has_vhost(next, text) &&
-            !hm_tags_redirect(previous->tags, previous->tags_count, vhost->name)) {
+        if (!keeps_sites && !has_vhost(next, text)) {
             add_option(list, "--vhost ", text);
         }
     }
+    if (!are_sites_declared && requires_allowlist(previous) && !requires_allowlist(next)) {
+        add_option(list, "--internal", "");
+    }
     for (uint32_t at = 0; hm_tags_next(previous->tags, previous->tags_count, &at, text);) {
-        if (are_sites_declared && is_site_rule(text)) {
-            continue;
-        }
-        /* --public is an action that need not be repeated, and a route lists its own option. */
-        bool is_listed = strcmp(text, HM_ALLOW_TAG HM_ALLOW_ANY) != 0 &&
-                         !has_prefix(text, HM_STRIP_PREFIX_TAG) && !hm_lost_check_is_marker(text);
-        if (hm_path_route_service(text) && strchr(text + strlen(HM_PATH_ROUTE_TAG), '=')) {
-            add_dropped_route(list, previous, next, text);
-        } else if (is_listed && !specifies_setting(next, text)) {
+        bool is_site_rule = hm_tag_required_traits(hm_bytes_of_text(text)) ||
+                            strcmp(text, HM_ALLOW_TAG HM_ALLOW_ANY) == 0;
+        if (!is_site_rule && !hm_lost_check_is_marker(text) && !specifies_setting(next, text)) {
             add_tag_option(list, text);
         }
     }
@@ -158,32 +133,6 @@ static void list_dropped_options(const struct hm_announce *previous, const struc
     }
 }
 
-static enum hm_site_access site_access_of(const struct hm_announce *announce)
-{
-    HM_LOCAL(hm_buf, networks);
-    return hm_tags_site_access(announce->tags, announce->tags_count, &networks);
-}
-
-/* Returns a remark about an omitted allowlist, or "". The allowlist belongs to the virtual hosts.
- */
-static const char *describe_allowlist(const struct hm_announce *previous,
-                                      const struct hm_announce *next)
-{
-    if (site_access_of(previous) != HM_ACCESS_ALLOWLIST ||
-        site_access_of(next) != HM_ACCESS_UNSPECIFIED) {
-        return "";
-    }
-    HM_EACH(previous->vhosts, previous->vhosts_count, vhost) {
-        char name[HM_TAG_BYTES_MAX + 1];
-        snprintf(name, sizeof name, "%.*s", HM_TEXT(vhost->name));
-        if (has_vhost(next, name)) {
-            return " (the IP allowlist stays in effect)";
-        }
-    }
-    return " (its IP allowlist no longer protects routes to the service, unless the site is "
-           "declared)";
-}
-
 void hm_dropped_settings_describe(const struct hm_announce *previous,
                                   const struct hm_announce *next, bool are_sites_declared,
                                   struct hm_buf *out)
@@ -192,11 +141,9 @@ void hm_dropped_settings_describe(const struct hm_announce *previous,
     list_dropped_options(previous, next, are_sites_declared, &list);
     if (list.text.size) {
         hm_buf_printf(out,
-                      "this announcement drops settings of %s on port %u%s. To keep the settings, "
+                      "this announcement drops settings of %s on port %u. To keep the settings, "
                       "announce again and add:%.*s",
-                      next->service.text, next->port,
-                      are_sites_declared ? "" : describe_allowlist(previous, next),
-                      HM_TEXT(list.text));
+                      next->service.text, next->port, HM_TEXT(list.text));
     }
     if (list.omitted_count) {
         hm_buf_printf(out, " (and %u more)", list.omitted_count);

@@ -1,24 +1,10 @@
-/* A lost instance has disappeared from a running host without being withdrawn. The host lists the
- * instance in its config, with the mark below, until the cluster has retained its site rules
- * (core/state/rule_retention.h). To every other reader, including release 1.1, the instance is
- * drained and its port is closed. */
+/* A host of release 1.3 briefly lists an instance that has disappeared without being withdrawn. To
+ * most readers, such a lost instance is drained and its port is closed. */
 #pragma once
 
 #include "core/wire/message.h"
 
-/* With this `id`, a change_instance message withdraws its instances as lost. An application that
- * deregisters itself may only be restarting. */
-#define HM_WITHDRAW_AS_LOST "lost"
-
-/* Marks an instance as lost. No announced instance has the weight 0. */
-static inline void hm_instance_mark_lost(struct hm_service *instance)
-{
-    instance->weight = 0;
-    instance->checked = true;
-    instance->health = HM_HEALTH_CLOSED;
-    instance->draining = true;
-}
-
+/* No announced instance has the weight 0. */
 static inline bool hm_instance_is_lost(const struct hm_service *instance)
 {
     return instance->weight == 0 && instance->health == HM_HEALTH_CLOSED;

@@ -1,7 +1,5 @@
 #include "core/service/name_list.h"
 
-#include "core/service/site_settings.h"
-
 #include <ctype.h>
 #include <hivemind/sites.h>
 #include <string.h>
@@ -180,22 +178,9 @@ static bool forbids_vhost(const struct hm_name_list *list, struct hm_bytes vhost
 bool hm_name_list_forbids_service(const struct hm_name_list *list, const struct hm_service *service,
                                   struct hm_buf *why)
 {
-    char tag[HM_TAG_BYTES_MAX + 1];
-    if (forbids_label(list, "service", &service->name, why) ||
-        HM_FIND(service->vhosts, service->vhosts_count, vhost,
-                forbids_vhost(list, vhost->name, why))) {
-        return true;
-    }
-    for (uint32_t at = 0; hm_tags_next(service->tags, service->tags_count, &at, tag);) {
-        const char *text = hm_path_route_service(tag);
-        struct hm_name target;
-        /* A route to a name that is too long has no effect. */
-        if (text && hm_name_set(&target, text, strlen(text)) &&
-            forbids_label(list, "route target", &target, why)) {
-            return true;
-        }
-    }
-    return false;
+    return forbids_label(list, "service", &service->name, why) ||
+           HM_FIND(service->vhosts, service->vhosts_count, vhost,
+                   forbids_vhost(list, vhost->name, why));
 }
 
 bool hm_name_list_forbids_config(const struct hm_name_list *list, struct hm_bytes config,

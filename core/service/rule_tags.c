@@ -1,21 +1,39 @@
 #include "core/service/rule_tags.h"
 
-#include "core/service/site_settings.h"
+#include "core/base/renamed_names.h"
+#include "core/service/site_selection.h"
 
-static bool is_rule_tag(const char *tag)
+#include <string.h>
+
+bool hm_tag_is_removed(struct hm_bytes tag, struct hm_buf *why)
 {
-    static const char *const prefixes[] = {HM_ALLOW_TAG, HM_PATH_ROUTE_TAG, HM_STRIP_PREFIX_TAG,
-                                           HM_REDIRECT_TAG};
-    return HM_FIND(prefixes, HM_COUNT(prefixes), prefix,
-                   hm_bytes_has_prefix(hm_bytes_of_text(tag), hm_bytes_of_text(*prefix)));
+    bool is_removed = (hm_tag_required_traits(tag) & HM_SITE_DECLARED) ||
+                      hm_text_is(tag, HM_ALLOW_TAG HM_ALLOW_ANY);
+    if (is_removed) {
+        const uint8_t *equals = memchr(tag.data, '=', tag.size);
+        hm_buf_printf(why, "the tag '%.*s=' was removed: " HM_SITE_FILE_ADVICE,
+                      (int)(equals - tag.data), (const char *)tag.data);
+    }
+    return is_removed;
 }
 
-bool hm_rule_tags_copy(const struct hm_label *tags, uint32_t count, bool selects_rules,
-                       struct hm_label *out, uint32_t *out_count)
+bool hm_tags_have_removed(const struct hm_label *tags, uint32_t count, struct hm_buf *why)
 {
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
-        if (is_rule_tag(tag) == selects_rules && !hm_tags_add(out, out_count, tag)) {
+        if (hm_tag_is_removed(hm_bytes_of_text(tag), why)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hm_rule_tags_copy(const struct hm_label *tags, uint32_t count, struct hm_label *out,
+                       uint32_t *out_count)
+{
+    char tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
+        if (hm_tag_required_traits(hm_bytes_of_text(tag)) && !hm_tags_add(out, out_count, tag)) {
             return false;
         }
     }

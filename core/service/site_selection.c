@@ -12,7 +12,7 @@ static bool begins_with(struct hm_bytes tag, const char *prefix)
     return hm_bytes_has_prefix(tag, hm_bytes_of_text(prefix));
 }
 
-static unsigned find_required_traits(struct hm_bytes tag)
+unsigned hm_tag_required_traits(struct hm_bytes tag)
 {
     if (hm_text_is(tag, HM_ALLOW_TAG HM_ALLOW_ANY)) {
         return 0;
@@ -35,7 +35,7 @@ unsigned hm_tags_required_traits(const struct hm_label *tags, uint32_t count)
     unsigned required = 0;
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
-        required |= find_required_traits(hm_bytes_of_text(tag));
+        required |= hm_tag_required_traits(hm_bytes_of_text(tag));
     }
     return required;
 }

@@ -20,6 +20,8 @@ enum hm_site_trait {
  * HM_INTERNAL_TAG requires an allowlist. The rule tags of release 1.3 require a declaration, and
  * their allowlists also require an allowlist; only allow=any has no effect. */
 unsigned hm_tags_required_traits(const struct hm_label *tags, uint32_t count);
+/* Likewise for one whole tag. */
+unsigned hm_tag_required_traits(struct hm_bytes tag);
 
 static inline bool hm_site_traits_satisfy(unsigned traits, unsigned required)
 {

@@ -79,6 +79,13 @@ bool hm_site_has_allowlist(const struct hm_records *records, struct hm_bytes nam
            !hm_site_allow_is_public(hm_declared_wildcard_allow(records, name));
 }
 
+bool hm_site_is_lost(const struct hm_records *records, struct hm_bytes name)
+{
+    /* A withdrawn virtual host is reserved too, but loses its grant. */
+    return hm_records_of(records, HM_SCOPE_VHOSTS, name) &&
+           hm_records_of(records, HM_SCOPE_RESERVED, name);
+}
+
 enum hm_site_source hm_site_source_of(const struct hm_records *records, struct hm_bytes name)
 {
     if (hm_site_is_declared(records, name)) {
@@ -164,23 +171,13 @@ bool hm_service_is_exclusive(const struct hm_records *records, const struct hm_n
 bool hm_declarations_forbid_claim(const struct hm_records *records, const struct hm_claim *claim,
                                   char *reason)
 {
-    bool is_declared = hm_site_is_declared(records, claim->key);
-    bool is_forbidden = is_declared ? !hm_site_is_declared_for(records, claim->key, &claim->owner)
-                                    : hm_service_is_exclusive(records, &claim->owner);
-    if (!is_forbidden || !reason) {
-        return is_forbidden;
-    }
-    const struct hm_bytes name = {claim->key.data, (size_t)hm_state_display_size(claim->key)};
-    if (is_declared) {
+    bool is_forbidden = hm_site_is_declared(records, claim->key) &&
+                        !hm_site_is_declared_for(records, claim->key, &claim->owner);
+    if (is_forbidden && reason) {
         const struct hm_name owner = hm_site_owner_of(records, claim->key);
         snprintf(reason, HM_REASON_BYTES,
                  "%.*s is declared for service %s: to change that, use `hivemind site apply`",
-                 HM_TEXT(name), owner.text);
-    } else {
-        snprintf(reason, HM_REASON_BYTES,
-                 "%.*s is undeclared, but service %s is exclusive: declare the name with "
-                 "`hivemind site apply`",
-                 HM_TEXT(name), claim->owner.text);
+                 hm_state_display_size(claim->key), (const char *)claim->key.data, owner.text);
     }
-    return true;
+    return is_forbidden;
 }

@@ -2,8 +2,7 @@
  *
  * - HM_SCOPE_SITES has a message declared_name for each site, and for each of its redirects.
  * - HM_SCOPE_SITE_USES is the index from services to those names, with the keys "SERVICE USE NAME".
- * - A declared name also has a permanent grant in HM_SCOPE_VHOSTS, and a stored allowlist unless it
- *   is public. DNS and ACME read only these two records.
+ * - A declared name also has a permanent grant in HM_SCOPE_VHOSTS.
  *
  * All records of a name change in one event. They may be forged, so readers tolerate any key and
  * value. Names must be in lower case, but services need not. No I/O. */
@@ -36,6 +35,8 @@ unsigned hm_site_traits_of(const struct hm_records *records, struct hm_bytes nam
 struct hm_bytes hm_declared_wildcard_allow(const struct hm_records *records, struct hm_bytes name);
 /* Returns true if a stored allowlist or a declared wildcard restricts an undeclared name. */
 bool hm_site_has_allowlist(const struct hm_records *records, struct hm_bytes name);
+/* Returns true if the last host of a site has failed or stopped, and has not withdrawn the site. */
+bool hm_site_is_lost(const struct hm_records *records, struct hm_bytes name);
 /* Returns where the rules of a name come from. An unknown name is HM_SITE_SOURCE_ALLOWLIST. */
 enum hm_site_source hm_site_source_of(const struct hm_records *records, struct hm_bytes name);
 /* Returns the service to which a name is granted or for which it is reserved, or an empty name. */
@@ -64,8 +65,7 @@ struct hm_bytes hm_site_use_name(struct hm_bytes key);
 
 /* Returns true if only declared sites can publish the service. */
 bool hm_service_is_exclusive(const struct hm_records *records, const struct hm_name *service);
-/* Returns true if a declaration forbids a claim: the name is declared for another service, or the
- * name is undeclared and the service is exclusive. Then writes the reason, unless `reason` is NULL;
- * its size is HM_REASON_BYTES. */
+/* Returns true if the claimed name is declared for another service. Then writes the reason, unless
+ * `reason` is NULL; its size is HM_REASON_BYTES. */
 bool hm_declarations_forbid_claim(const struct hm_records *records, const struct hm_claim *claim,
                                   char *reason);

@@ -3,7 +3,6 @@
 #include "core/state/authorization_rules.h"
 #include "core/state/feature_hold.h"
 #include "core/state/outage_rules.h"
-#include "core/state/rule_retention.h"
 #include "core/state/scopes.h"
 #include "core/state/state_internal.h"
 #include "core/wire/legacy_phrases.h"
@@ -76,6 +75,7 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
     }
     hm_state_note_authorization(state, &request->survivor, true, false, out);
     state->survivor_feature = 0;
+    hm_state_review_claims(state, out); /* release 1.3 has granted claims that must wait */
     out->index = index;
 }
 
@@ -118,7 +118,6 @@ static void decide_rejoin(struct hm_state *state, const struct hm_member *known,
     emit_member(state, &changed, requester, out);
     if (ends_host && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &requester->id)) {
         uint64_t index = out->index; /* without role host, the node cannot withdraw its services */
-        hm_state_keep_rules(state, &requester->id, out);
         hm_state_emit(state, &HM_MSG(host_removed, .host = requester->id), out);
         hm_state_change_claims(state, (struct hm_claims_change){.host = &requester->id}, out);
         out->index = index;
@@ -245,9 +244,7 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id,
     }
     hm_state_emit(state, &body, out);
     if (!is_held && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &gone)) {
-        hm_state_keep_rules(state, &gone, out);
         if (how != HM_REMOVAL_LEFT) {
-            hm_retention_begin(state, &gone, &name, out);
             hm_outage_rules_fail_host(state, &gone, &name, out);
         }
         hm_state_emit(state, &HM_MSG(host_removed, .host = gone), out);
@@ -307,7 +304,6 @@ void hm_decide_leave(struct hm_state *state, const struct hm_request_leave *requ
             refuse_leave(state, role->name.text, out);
             return;
         }
-        hm_retention_end_host(state, &member->name, out);
     }
     hm_state_remove_member(state, &request->id, HM_REMOVAL_LEFT, false, out);
 }

@@ -3,7 +3,6 @@
 #include "core/state/authorization.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/outage_rules.h"
-#include "core/state/rule_retention.h"
 #include "core/state/state_internal.h"
 
 #include "core/service/host_config.h"
@@ -34,7 +33,6 @@ void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bo
         hm_state_forget_recent_failure(state, &lite->id);
     }
     hm_state_unbrake_lite(state, &lite->id, out);
-    hm_state_keep_rules(state, &lite->id, out);
     hm_state_emit(state, &HM_MSG(lite_gone, .id = lite->id, .name = lite->name, .expired = expired),
                   out);
     uint64_t index = out->index;
@@ -129,7 +127,6 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
     } else if (!hm_state_refuses_config(state, &request->state, committed.config, claims, count,
                                         out)) {
 
-        hm_state_keep_rules(state, &requester->id, out);
         struct hm_message lease_event =
             HM_MSG(lite_kept, .lite = *requester, .state = request->state);
         lease_event.lite_kept.lite.joined = have_known ? known.joined : state->view.index + 1;
@@ -144,7 +141,6 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
                                                          .claims = claims,
                                                          .count = count},
                                out);
-        hm_retention_apply_config(state, &requester->id, &requester->name, before, out);
         hm_outage_rules_apply_config(state, &requester->id, out);
         hm_state_forget_recent_failure(state, &requester->id);
         hm_state_unbrake_lite(state, &requester->id, out);
@@ -180,8 +176,6 @@ void hm_decide_lapse(struct hm_state *state, const struct hm_request_lapse *requ
                hm_version_is_newer(&committed.version, &request->version)) {
         hm_state_refuse(out, HM_STALE, "%s has announced itself again", known.name.text);
     } else if (!request->expired || !hm_state_brake_lapse(state, &known, request->brake_ms, out)) {
-        /* A lite client withdraws whenever it stops, even for a restart. */
-        hm_retention_begin(state, &known.id, &known.name, out);
         hm_state_remove_lite(state, &known, request->expired, out);
     }
 }

@@ -5,7 +5,6 @@
 #include "core/state/authorization_rules.h"
 #include "core/state/feature_gate.h"
 #include "core/state/join_token_rules.h"
-#include "core/state/rule_retention.h"
 #include "core/state/state_internal.h"
 #include "core/wire/legacy_phrases.h"
 
@@ -184,7 +183,6 @@ static uint32_t withdraw_services(struct hm_state *state, struct hm_id host,
     const struct hm_claim *claims = wanted;
     count = hm_state_limit_claims(state, &claims, count, &arena);
 
-    hm_state_keep_rules(state, &host, out);
     hm_state_emit(state, &HM_MSG(host_changed, .state = committed), out);
     hm_state_change_claims(state,
                            (struct hm_claims_change){.host = &host,
@@ -274,7 +272,6 @@ uint32_t hm_state_restrict_machine(struct hm_state *state, const struct hm_autho
     if (hm_names_are_restricted(list.names)) {
         withdrawn = withdraw_machine_services(state, machine, &list, &part);
         disown_reservations(state, machine, &list, &part);
-        hm_retention_apply_name_list(state, &list, &part);
     }
     hm_state_put_name_list(state, hm_name_list_path(&machine->name), list, &part);
     if (hm_members_find_name(&state->view.members, &machine->name)) {
@@ -339,7 +336,6 @@ uint32_t hm_state_restrict_lites(struct hm_state *state, const struct hm_name *n
         }
     }
     disown_reservations(state, &authorization, &list, &part);
-    hm_retention_apply_name_list(state, &list, &part);
     add_events(out, &part);
     return removed;
 }

@@ -6,7 +6,6 @@
 #include "core/base/search.h"
 #include "core/state/declared_sites.h"
 #include "core/state/outage_records.h"
-#include "core/state/retained_rules.h"
 #include "core/state/state_internal.h"
 #include "core/state/unrecorded_losses.h"
 
@@ -280,7 +279,7 @@ static bool is_reserved_for(const struct hm_record *record, const struct hm_name
 
 static bool is_site_reported(const struct hm_records *records, struct hm_bytes vhost)
 {
-    return hm_retained_site_is_lost(records, vhost) && !hm_lost_site_is_dismissed(records, vhost);
+    return hm_site_is_lost(records, vhost) && !hm_lost_site_is_dismissed(records, vhost);
 }
 
 static void dismiss_sites(const struct hm_state *state, const struct hm_name *name,
@@ -313,7 +312,6 @@ static void dismiss_services(const struct hm_state *state, const char *scope,
         struct hm_lost_service lost;
         if (hm_lost_service_read(records->items[i]->value, &lost) &&
             (hm_name_equal_nocase(&lost.name, name) || hm_name_equal_nocase(&lost.host, name))) {
-            delete_record(batch, find_service(state, HM_SCOPE_DEPLOYED_SERVICES, &lost.name));
             delete_record(batch, records->items[i]);
         }
     }

@@ -1,9 +1,8 @@
 /* Finds records by a field of their value, so that a join need not read all records of a scope:
- * the hosts that the removal brake holds by name, and reservations and retained rules by host. The
+ * the hosts that the removal brake holds by name, and reservations by host. The
  * table hm_state.lookups has one record "FIELD KEY" for each such record, in the same scope. It
  * depends only on the records, so snapshots need not contain it. */
 #include "core/base/memory.h"
-#include "core/state/retained_rules.h"
 #include "core/state/state_internal.h"
 
 /* Appends the field of a record, and a space. Returns false if the record has no lookup. */
@@ -19,9 +18,6 @@ static bool write_field(const struct hm_record *record, struct hm_buf *out)
     } else if (hm_name_is(&record->scope, HM_SCOPE_RESERVED) &&
                hm_view_read_reserved(record->value, &reserved)) {
         hm_buf_printf(out, "%s ", HM_ID_TEXT(&reserved.host));
-    } else if (hm_name_is(&record->scope, HM_SCOPE_RETAINED_RULES)) {
-        struct hm_retained_key key = hm_retained_key_parse(record->key);
-        hm_buf_printf(out, "%s ", key.host.text);
     }
     return out->size > 0;
 }
@@ -44,8 +40,7 @@ static void index_record(struct hm_state *state, const struct hm_record *record,
 void hm_lookups_index(struct hm_state *state, const struct hm_change *change, bool is_added)
 {
     if (hm_name_is(&change->scope, HM_SCOPE_BRAKED) ||
-        hm_name_is(&change->scope, HM_SCOPE_RESERVED) ||
-        hm_name_is(&change->scope, HM_SCOPE_RETAINED_RULES)) {
+        hm_name_is(&change->scope, HM_SCOPE_RESERVED)) {
         index_record(state, hm_records_find(&state->view.records, &change->scope, change->key),
                      is_added);
     }

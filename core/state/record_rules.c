@@ -3,13 +3,11 @@
 #include "core/base/words.h"
 #include "core/service/host_config.h"
 #include "core/service/service_rules.h"
-#include "core/state/allowlist_order.h"
 #include "core/state/declared_sites.h"
 #include "core/state/name_list_rules.h"
+#include "core/state/obsolete_rules.h"
 #include "core/state/outage_records.h"
 #include "core/state/outage_rules.h"
-#include "core/state/retained_rules.h"
-#include "core/state/rule_retention.h"
 #include "core/state/scopes.h"
 #include "core/state/state_internal.h"
 
@@ -100,7 +98,6 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
                !hm_state_refuses_config(state, &request->state, known.config, claims, count, out)) {
         /* Copied, because the record is about to be replaced. */
         struct hm_bytes before = hm_arena_copy(&arena, known.config);
-        hm_state_keep_rules(state, &request->state.host, out);
         hm_state_emit(state, &HM_MSG(host_changed, .state = request->state), out);
         uint64_t index = out->index;
         hm_state_change_claims(state,
@@ -110,7 +107,6 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
                                                          .claims = claims,
                                                          .count = count},
                                out);
-        hm_retention_apply_config(state, &member->id, &member->name, before, out);
         hm_outage_rules_apply_config(state, &member->id, out);
         out->index = index;
     }
@@ -136,15 +132,12 @@ static bool conditions_hold(const struct hm_state *state, const struct hm_reques
 
 static bool is_core_scope(const struct hm_state *state, const struct hm_name *scope)
 {
-    static const char *const since_1_3[] = {HM_SCOPE_ALLOWLIST_ORDER,  HM_SCOPE_LOST_SERVICES,
-                                            HM_SCOPE_DISMISSED_SITES,  HM_SCOPE_SITES,
-                                            HM_SCOPE_SITE_USES,        HM_SCOPE_DEPLOYED_SERVICES,
-                                            HM_SCOPE_EXPIRED_SERVICES, HM_SCOPE_EXPIRED_SITES};
+    static const char *const since_1_3[] = {
+        HM_SCOPE_LOST_SERVICES, HM_SCOPE_DISMISSED_SITES,   HM_SCOPE_SITES,
+        HM_SCOPE_SITE_USES,     HM_SCOPE_DEPLOYED_SERVICES, HM_SCOPE_EXPIRED_SERVICES,
+        HM_SCOPE_EXPIRED_SITES};
     if (HM_FIND(since_1_3, HM_COUNT(since_1_3), name, hm_name_is(scope, *name))) {
         return hm_state_feature(state) >= HM_FEATURE_1_3;
-    }
-    if (hm_name_is(scope, HM_SCOPE_RETAINED_RULES)) {
-        return hm_state_feature(state) >= HM_FEATURE_1_2;
     }
     static const char *const scopes[] = {
         HM_SCOPE_HOST_ADDRESSES, HM_SCOPE_RESERVED, HM_SCOPE_TOKENS,
@@ -154,15 +147,12 @@ static bool is_core_scope(const struct hm_state *state, const struct hm_name *sc
 }
 
 /* Returns true if a request_write may make this change. The core's scopes change only through
- * dedicated requests. A virtual host's IP allowlist may be added, which nginx does after a
- * restore, but not modified. A declared name without an allowlist stays public. */
+ * dedicated requests. */
 static bool may_write(const struct hm_state *state, const struct hm_change *change,
                       struct hm_outcome *out)
 {
-    bool modifies_allowlist = hm_name_is(&change->scope, HM_SCOPE_VHOST_ALLOWLISTS) &&
-                              (hm_records_find(&state->view.records, &change->scope, change->key) ||
-                               hm_site_is_declared(&state->view.records, change->key));
-    if (is_core_scope(state, &change->scope) || modifies_allowlist || change->scope.size == 0) {
+    if (is_core_scope(state, &change->scope) || hm_scope_has_obsolete_rules(&change->scope) ||
+        change->scope.size == 0) {
         hm_state_refuse(out, HM_DENIED, "scope '%s' cannot be written directly",
                         change->scope.text);
         return false;

@@ -10,7 +10,6 @@
 #include "core/state/authorization.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/outage_rules.h"
-#include "core/state/rule_retention.h"
 #include "core/state/state_internal.h"
 
 #define WINDOW_MS           10000u
@@ -193,10 +192,6 @@ static void release_host(struct hm_state *state, const struct hm_id *id, const s
     if (hm_view_lite(&state->view, name, &lite) && hm_id_equal(&lite.id, id)) {
         gone = HM_MSG(lite_gone, .id = *id, .name = lite.name, .expired = true);
     }
-    hm_state_keep_rules(state, id, out);
-    if (!hm_authorization_is_revoked(&state->view, id)) {
-        hm_retention_begin(state, id, name, out);
-    }
     hm_outage_rules_fail_host(state, id, name, out);
     hm_state_emit(state, &gone, out);
     unmark_braked(state, id, out);
@@ -267,7 +262,6 @@ static void bring_one_back(struct hm_state *state, const struct hm_id *id,
         state,
         (struct hm_claims_change){.host = id, .claims = host->claims, .count = host->claims_count},
         out);
-    hm_retention_apply_config(state, id, &host->name, host->state.config, out);
     hm_outage_rules_apply_config(state, id, out);
     /* Do not return virtual host refusals to the node that reported the failure. */
     out->reason[0] = 0;
@@ -429,7 +423,7 @@ static bool find_held_host(const struct hm_state *state, struct hm_bytes text, s
            hm_view_braked(&state->view, host, braked);
 }
 
-/* Prevents the brake from restoring a host that has just failed, together with its rules. */
+/* Prevents the brake from restoring a host that has just failed. */
 static void dismiss_recent_failure(struct hm_state *state, const struct hm_name *name)
 {
     for (size_t i = state->recent_failures_count; i > 0; i--) {
@@ -464,6 +458,21 @@ static void dismiss_reports(struct hm_state *state, const struct hm_member *orig
     }
 }
 
+/* Returns true if `origin` could itself announce the instances of a held host. */
+static bool may_release(const struct hm_state *state, const struct hm_member *origin,
+                        const struct hm_id *host)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_name_list list;
+    struct hm_host_state held;
+    if (!hm_member_has_role(origin, HM_ROLE_HOST) && !hm_member_has_role(origin, "control")) {
+        return false;
+    }
+    return !hm_view_name_list_of(&state->view, &origin->id, &origin->name, false, &list) ||
+           !hm_view_host(&state->view, host, &arena, &held) ||
+           !hm_name_list_forbids_config(&list, held.config, NULL);
+}
+
 void hm_decide_forget(struct hm_state *state, const struct hm_member *origin,
                       const struct hm_request_emit *request, struct hm_outcome *out)
 {
@@ -471,14 +480,17 @@ void hm_decide_forget(struct hm_state *state, const struct hm_member *origin,
     struct hm_braked braked = {0};
     bool is_held = hm_state_feature(state) >= HM_FEATURE_1_2 &&
                    find_held_host(state, request->data, &host, &braked);
-    if (hm_retention_refuses_forget(state, origin, request->data, is_held ? &host : NULL, out)) {
+    if (is_held && !may_release(state, origin, &host)) {
+        hm_state_refuse(out, HM_DENIED,
+                        "cannot forget %.*s: this machine may not change its instances. Run the "
+                        "command on a control node",
+                        HM_TEXT(request->data));
         return;
     }
     if (is_held) {
         release_host(state, &host, &braked.name, out);
     }
     hm_state_emit(state, &HM_MSG(user_event, .name = request->name, .data = request->data), out);
-    hm_retention_forget(state, request->data, out);
     dismiss_reports(state, origin, request->data, out);
     if (is_held) {
         hm_state_forget_recent_failure(state, &host); /* the brake must not restore the host */
@@ -508,8 +520,6 @@ void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,
             continue;
         }
         if (hm_id_equal(&host, &member->id)) {
-            /* The host may return without some instances, such as those with a TTL. */
-            hm_retention_begin(state, &host, &braked.name, out);
             unmark_braked(state, &host, out);
         } else {
             release_host(state, &host, &braked.name, out);

@@ -1,7 +1,6 @@
 /* The rules of `hivemind revoke`. The result is a message `revocation`. */
 #include "core/state/authorization_rules.h"
 #include "core/state/join_token_rules.h"
-#include "core/state/rule_retention.h"
 #include "core/state/scopes.h"
 #include "core/state/state_internal.h"
 
@@ -138,9 +137,7 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name, b
     if (!hm_id_is_none(&machine.nginx.id)) {
         struct hm_name nginx = hm_authorization_nginx_of(&machine.name);
         note_node(&state->view, &nginx, report);
-        hm_retention_end_host(state, &nginx, out);
     }
-    hm_retention_end_host(state, &machine.name, out);
     note_roles(&machine, report);
     hm_authorization_remove_key(state, machine.key.id, HM_KEY_DENIED, out);
     if (!defers_record) {
@@ -167,13 +164,11 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
         note_node(view, name, report);
         report->result.is_lite = true;
         report->result.allows_all_lites = hm_authorization_allows_all_lites(view);
-        hm_retention_end_host(state, name, out);
         hm_authorization_revoke_lite(state, name, out);
     } else if (is_bound && !hm_authorization_get(view, hm_authorization_path("node", name),
                                                  &report->arena, &machine)) {
         note_node(view, name, report); /* the name refers only to a machine's nginx key */
         note_roles(&authorization, report);
-        hm_retention_end_host(state, name, out);
         hm_authorization_remove_key(state, authorization.key.id, HM_KEY_DENIED, out);
     } else {
         /* A node that has the record must have removed the services of both machines. Without

@@ -1,8 +1,6 @@
 #include "core/state/site_batch.h"
 
-#include "core/service/site_settings.h"
 #include "core/state/feature_gate.h"
-#include "core/state/retained_rules.h"
 #include "core/state/state_internal.h"
 
 #include <string.h>
@@ -20,8 +18,8 @@ bool hm_site_batch_refuse(struct hm_site_batch *batch, struct hm_site_refusal re
         [HM_SITE_REFUSAL_FEATURE] = HM_WRONG_FEATURE, [HM_SITE_REFUSAL_INVALID] = HM_BAD_ARGUMENT,
         [HM_SITE_REFUSAL_CHANGED] = HM_CONFLICT,      [HM_SITE_REFUSAL_DUPLICATE] = HM_NAME_TAKEN,
         [HM_SITE_REFUSAL_NOT_ALLOWED] = HM_DENIED,    [HM_SITE_REFUSAL_TAKEN] = HM_NAME_TAKEN,
-        [HM_SITE_REFUSAL_PUBLISHED] = HM_CONFLICT,    [HM_SITE_REFUSAL_NOT_FOUND] = HM_NOT_FOUND,
-        [HM_SITE_REFUSAL_IN_USE] = HM_CONFLICT,       [HM_SITE_REFUSAL_LIMIT] = HM_TOO_LARGE};
+        [HM_SITE_REFUSAL_NOT_FOUND] = HM_NOT_FOUND,   [HM_SITE_REFUSAL_IN_USE] = HM_CONFLICT,
+        [HM_SITE_REFUSAL_LIMIT] = HM_TOO_LARGE};
     char reason[REASON_BYTES];
     HM_FORMAT(reason, format);
     hm_buf_set(&batch->reason, hm_bytes_of_text(reason));
@@ -38,20 +36,9 @@ const struct hm_planned_name *hm_site_batch_find(const struct hm_site_batch *bat
     return is_found ? &batch->names[i] : NULL;
 }
 
-const struct hm_exclusive_service *hm_site_batch_find_exclusive(const struct hm_site_batch *batch,
-                                                                const struct hm_name *service)
-{
-    const struct hm_name name = hm_name_lower(service);
-    size_t i = HM_SEARCH(batch->exclusive_count, at,
-                         strcmp(batch->exclusive[at].name.text, name.text) < 0);
-    bool is_found = i < batch->exclusive_count && hm_name_equal(&batch->exclusive[i].name, &name);
-    return is_found ? &batch->exclusive[i] : NULL;
-}
-
 void hm_site_batch_fini(struct hm_site_batch *batch)
 {
     hm_free(batch->names);
-    hm_free(batch->exclusive);
     hm_buf_fini(&batch->reason);
     hm_arena_fini(&batch->arena);
 }
@@ -114,8 +101,8 @@ static void *copy_list(struct hm_arena *arena, const void *items, size_t count, 
     return count ? memcpy(hm_arena_alloc(arena, count, size), items, count * size) : NULL;
 }
 
-static bool add_new_names(struct hm_site_batch *batch, const struct hm_records *records,
-                          struct hm_site_declaration site, uint32_t position)
+static bool add_new_names(struct hm_site_batch *batch, struct hm_site_declaration site,
+                          uint32_t position)
 {
     struct hm_arena *arena = &batch->arena;
     struct hm_site_error error;
@@ -124,7 +111,6 @@ static bool add_new_names(struct hm_site_batch *batch, const struct hm_records *
                                     "invalid declaration of %.*s: %s", HM_TEXT(site.name),
                                     error.message);
     }
-    site.exclusive = copy_list(arena, site.exclusive, site.exclusive_count, sizeof *site.exclusive);
     site.redirects = copy_list(arena, site.redirects, site.redirects_count, sizeof *site.redirects);
     site.routes = copy_list(arena, site.routes, site.routes_count, sizeof *site.routes);
     hm_site_declaration_sort(&site);
@@ -135,13 +121,6 @@ static bool add_new_names(struct hm_site_batch *batch, const struct hm_records *
                 .site = {.name = redirect->name, .service = site.service, .allow = site.allow},
                 .target = site.name};
     }
-    HM_EACH(site.exclusive, site.exclusive_count, service) {
-        HM_APPEND(batch->exclusive, batch->exclusive_count) =
-            (struct hm_exclusive_service){service->name, position};
-        if (!batch->adds_exclusive) {
-            batch->adds_exclusive = !hm_service_is_exclusive(records, &service->name);
-        }
-    }
     return true;
 }
 
@@ -149,7 +128,6 @@ static bool add_unused_name(struct hm_site_batch *batch, const struct hm_records
                             const struct hm_site_change *change, uint32_t position)
 {
     struct hm_bytes name = change->site.name;
-    const struct hm_record *allowlist = hm_records_of(records, HM_SCOPE_VHOST_ALLOWLISTS, name);
     enum hm_site_source source = hm_site_source_of(records, name);
     if (source == HM_SITE_SOURCE_DECLARED) {
         return hm_site_batch_refuse(batch, REFUSAL(IN_USE, position, name),
@@ -158,16 +136,15 @@ static bool add_unused_name(struct hm_site_batch *batch, const struct hm_records
     }
     if (source == HM_SITE_SOURCE_ANNOUNCED) {
         return hm_site_batch_refuse(batch, REFUSAL(IN_USE, position, name),
-                                    "%.*s is still announced: withdraw its instances first, or "
-                                    "announce them with --public",
+                                    "%.*s is still announced: withdraw its instances first",
                                     HM_TEXT(name));
     }
-    if (source == HM_SITE_SOURCE_ALLOWLIST && !allowlist) {
+    if (source == HM_SITE_SOURCE_ALLOWLIST) {
         return hm_site_batch_refuse(batch, REFUSAL(NOT_FOUND, position, name),
                                     "%.*s does not exist: see `hivemind site list`", HM_TEXT(name));
     }
     add_name(batch, name, HM_SITE_DELETE_ALLOWLIST, position);
-    return check_precondition(batch, allowlist, change, position);
+    return true;
 }
 
 static bool add_change(struct hm_site_batch *batch, const struct hm_records *records,
@@ -180,8 +157,7 @@ static bool add_change(struct hm_site_batch *batch, const struct hm_records *rec
     if (change->action == HM_SITE_DELETE_ALLOWLIST) {
         return add_unused_name(batch, records, change, position);
     }
-    if (change->action == HM_SITE_DECLARE &&
-        !add_new_names(batch, records, change->site, position)) {
+    if (change->action == HM_SITE_DECLARE && !add_new_names(batch, change->site, position)) {
         return false;
     }
     return add_old_names(batch, records, change, position);
@@ -197,13 +173,6 @@ static int compare_names(const void *left, const void *right)
     if (order == 0) {
         order = (int)a->action - (int)b->action;
     }
-    return order ? order : (int)a->change - (int)b->change;
-}
-
-static int compare_services(const void *left, const void *right)
-{
-    const struct hm_exclusive_service *a = left, *b = right;
-    int order = strcmp(a->name.text, b->name.text);
     return order ? order : (int)a->change - (int)b->change;
 }
 
@@ -274,90 +243,6 @@ static bool merge_names(struct hm_site_batch *batch, const struct hm_records *re
     return true;
 }
 
-/* ---- exclusive services ---- */
-
-/* Refuses the request if it makes `service` exclusive, and leaves `site` undeclared. */
-static bool check_publisher(struct hm_site_batch *batch, const struct hm_records *records,
-                            struct hm_bytes site, const struct hm_name *service)
-{
-    const struct hm_exclusive_service *exclusive = hm_site_batch_find_exclusive(batch, service);
-    if (!exclusive || hm_site_batch_find(batch, site) || hm_site_is_declared(records, site) ||
-        hm_service_is_exclusive(records, service)) {
-        return true;
-    }
-    return hm_site_batch_refuse(
-        batch, REFUSAL(PUBLISHED, exclusive->change, hm_name_bytes(&exclusive->name)),
-        "service %s cannot be exclusive, because the undeclared site %.*s publishes it: declare "
-        "that site too, or %s",
-        exclusive->name.text, HM_TEXT(site),
-        hm_retained_site_is_lost(records, site) ? "remove it with `hivemind site delete`"
-                                                : "change its announcement");
-}
-
-static bool check_route(struct hm_site_batch *batch, const struct hm_records *records,
-                        const struct hm_service *instance, const char *tag)
-{
-    const char *text = hm_path_route_service(tag);
-    struct hm_name target;
-    if (!text || !hm_name_set(&target, text, strlen(text)) ||
-        !hm_site_batch_find_exclusive(batch, &target)) {
-        return true;
-    }
-    HM_EACH(instance->vhosts, instance->vhosts_count, vhost) {
-        const struct hm_name owner = hm_site_owner_of(records, vhost->name);
-        if (hm_name_equal_nocase(&owner, &instance->name) &&
-            !check_publisher(batch, records, vhost->name, &target)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* `host` is the value of a record of HM_SCOPE_HOSTS. Most hosts have no route, and are not decoded.
- */
-static bool check_host_routes(struct hm_site_batch *batch, const struct hm_records *records,
-                              struct hm_bytes host)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_message push;
-    struct hm_host_config config;
-    char tag[HM_TAG_BYTES_MAX + 1];
-    if (host.size == 0 ||
-        !memmem(host.data, host.size, HM_PATH_ROUTE_TAG, strlen(HM_PATH_ROUTE_TAG)) ||
-        hm_message_decode_only(host, HM_MSG_push, &arena, &push) != HM_OK ||
-        !hm_shares_read_config(push.push.state.config, &arena, &config)) {
-        return true;
-    }
-    HM_EACH(config.services, config.services_count, instance) {
-        for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
-            if (!check_route(batch, records, instance, tag)) {
-                return false;
-            }
-        }
-    }
-    return true;
-}
-
-static bool check_exclusive_services(struct hm_site_batch *batch, const struct hm_records *records)
-{
-    struct hm_range grants = hm_records_range(records, HM_SCOPE_VHOSTS);
-    for (size_t i = grants.first; i < grants.end; i++) {
-        struct hm_bytes value = records->items[i]->value;
-        struct hm_name owner;
-        if (hm_text_name(&value, &owner) &&
-            !check_publisher(batch, records, records->items[i]->key, &owner)) {
-            return false;
-        }
-    }
-    struct hm_range hosts = hm_records_range(records, HM_SCOPE_HOSTS);
-    for (size_t i = hosts.first; i < hosts.end; i++) {
-        if (!check_host_routes(batch, records, records->items[i]->value)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* ---- the request ---- */
 
 static bool check_name_count(struct hm_site_batch *batch, size_t count_max)
@@ -384,8 +269,6 @@ bool hm_site_batch_make(struct hm_site_batch *batch, const struct hm_state *stat
             return false;
         }
     }
-    HM_SORT(batch->exclusive, batch->exclusive_count, compare_services);
     return merge_names(batch, records, request->take_over) &&
-           check_name_count(batch, HM_SITE_CHANGES_MAX) &&
-           (!batch->adds_exclusive || check_exclusive_services(batch, records));
+           check_name_count(batch, HM_SITE_CHANGES_MAX);
 }

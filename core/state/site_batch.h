@@ -12,19 +12,10 @@ struct hm_planned_name {
     struct hm_declared_name after; /* for HM_SITE_DECLARE: valid and sorted */
 };
 
-/* A service that the request declares as exclusive. */
-struct hm_exclusive_service {
-    struct hm_name name;
-    uint32_t change;
-};
-
 /* A zeroed struct is valid. The batch points into the request, but not into the state. */
 struct hm_site_batch {
     struct hm_planned_name *names; /* sorted and unique */
     size_t name_count;
-    struct hm_exclusive_service *exclusive; /* sorted by name and change */
-    size_t exclusive_count;
-    bool adds_exclusive; /* one of these services is not exclusive yet */
     /* After a refusal: */
     enum hm_status status;
     struct hm_site_refusal refusal;
@@ -38,9 +29,7 @@ HM_MUST_USE bool hm_site_batch_make(struct hm_site_batch *batch, const struct hm
 /* Records a refusal with its reason, and returns false. */
 bool hm_site_batch_refuse(struct hm_site_batch *batch, struct hm_site_refusal refusal,
                           const char *format, ...) __attribute__((format(printf, 3, 4)));
-/* Return the entry of a name or of a service, or NULL. */
+/* Returns the entry of a name, or NULL. */
 const struct hm_planned_name *hm_site_batch_find(const struct hm_site_batch *batch,
                                                  struct hm_bytes name);
-const struct hm_exclusive_service *hm_site_batch_find_exclusive(const struct hm_site_batch *batch,
-                                                                const struct hm_name *service);
 void hm_site_batch_fini(struct hm_site_batch *batch);

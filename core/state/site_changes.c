@@ -1,8 +1,7 @@
 #include "core/state/site_changes.h"
 
-#include "core/state/allowlist_order.h"
+#include "core/state/obsolete_rules.h"
 #include "core/state/outage_rules.h"
-#include "core/state/retained_rules.h"
 #include "core/state/state_internal.h"
 
 /* Names share an event up to these limits, so that consumers switch most files in one step. */
@@ -14,7 +13,7 @@
 /* The scopes that the first declaration may create, and those that the core may still need. */
 #define FREE_SCOPES_MIN 16u
 
-_Static_assert(4 + 2 * (1 + HM_SITE_ROUTES_MAX + HM_SITE_EXCLUSIVE_MAX) <= EVENT_CHANGES_MAX,
+_Static_assert(3 + 2 * (1 + HM_SITE_ROUTES_MAX) <= EVENT_CHANGES_MAX,
                "the changes of one name fit into an event");
 
 /* The changes of records that a batch requires. They do not point into the state. */
@@ -30,7 +29,6 @@ struct site_changes {
     size_t event_first_bytes;
     size_t added_records;
     size_t added_bytes;
-    size_t added_allowlists;
     bool may_free_claims; /* a claim that was refused may be granted afterward */
 };
 
@@ -65,9 +63,6 @@ static void set_record(struct site_changes *changes, const char *scope, struct h
     } else if (change.value.size > old->value.size) {
         changes->added_bytes += change.value.size - old->value.size;
     }
-    if (!old && hm_name_is(&change.scope, HM_SCOPE_VHOST_ALLOWLISTS)) {
-        changes->added_allowlists++;
-    }
 }
 
 static void add_use(struct hm_records *uses, const struct hm_site_declaration *site,
@@ -94,9 +89,6 @@ static void collect_uses(struct hm_records *uses, const struct hm_declared_name 
     HM_EACH(site->routes, site->routes_count, route) {
         add_use(uses, site, &route->service, HM_SITE_USE_ROUTE);
     }
-    HM_EACH(site->exclusive, site->exclusive_count, service) {
-        add_use(uses, site, &service->name, HM_SITE_USE_EXCLUSIVE);
-    }
 }
 
 static void update_uses(struct site_changes *changes, const struct hm_planned_name *planned)
@@ -116,10 +108,6 @@ static void update_uses(struct site_changes *changes, const struct hm_planned_na
     HM_EACH(after.items, after.count, use) {
         set_record(changes, HM_SCOPE_SITE_USES, (*use)->key, &(*use)->value);
     }
-    if (HM_FIND(old.site.exclusive, old.site.exclusive_count, service,
-                !hm_site_batch_find_exclusive(changes->batch, &service->name))) {
-        changes->may_free_claims = true;
-    }
 }
 
 /* ---- names ---- */
@@ -133,20 +121,6 @@ static void declare_name(struct site_changes *changes, const struct hm_planned_n
     const struct hm_bytes owner = hm_name_bytes(&site->service);
     set_record(changes, HM_SCOPE_SITES, planned->name, &value);
     set_record(changes, HM_SCOPE_VHOSTS, planned->name, &owner);
-    set_record(changes, HM_SCOPE_VHOST_ALLOWLISTS, planned->name,
-               hm_site_allow_is_public(site->allow) ? NULL : &site->allow);
-}
-
-static bool will_be_exclusive(const struct site_changes *changes, const struct hm_name *service)
-{
-    const struct hm_records *records = &changes->state->view.records;
-    struct hm_range sites = hm_site_uses_of(records, service, HM_SITE_USE_EXCLUSIVE);
-    for (size_t i = sites.first; i < sites.end; i++) {
-        if (!hm_site_batch_find(changes->batch, hm_site_use_name(records->items[i]->key))) {
-            return true;
-        }
-    }
-    return hm_site_batch_find_exclusive(changes->batch, service) != NULL;
 }
 
 /* The grant continues if the instances of its service still claim the name. */
@@ -155,11 +129,7 @@ static void delete_name(struct site_changes *changes, const struct hm_planned_na
     const struct hm_state *state = changes->state;
     struct hm_name owner = hm_site_owner_of(&state->view.records, planned->name);
     set_record(changes, HM_SCOPE_SITES, planned->name, NULL);
-    if (planned->action == HM_SITE_DELETE_ALLOWLIST) {
-        set_record(changes, HM_SCOPE_VHOST_ALLOWLISTS, planned->name, NULL);
-    }
-    if (hm_claims_held(&state->claims, planned->name, &owner) &&
-        !will_be_exclusive(changes, &owner)) {
+    if (hm_claims_held(&state->claims, planned->name, &owner)) {
         return;
     }
     set_record(changes, HM_SCOPE_VHOSTS, planned->name, NULL);
@@ -216,12 +186,6 @@ static bool collect_changes(struct site_changes *changes, const struct hm_reques
                                         "the change");
         }
     }
-    if (changes->added_allowlists &&
-        !hm_state_has_room_for_allowlists(changes->state, changes->added_allowlists)) {
-        return hm_site_batch_refuse(batch, limit,
-                                    "the cluster cannot store more allowlists: remove those of "
-                                    "unused names with `hivemind site delete`");
-    }
     return has_room(changes) ||
            hm_site_batch_refuse(
                batch, limit, "the cluster cannot store more records: see `hivemind help limits`");
@@ -246,33 +210,6 @@ static void emit_events(struct hm_state *state, const struct site_changes *chang
     }
 }
 
-static void delete_retained_rules(struct hm_state *state, struct hm_bytes name,
-                                  struct hm_outcome *out)
-{
-    const struct hm_records *records = &state->view.records;
-    struct hm_range retained = hm_retained_records_of(records, name);
-    for (size_t end = retained.end; end > retained.first; end--) {
-        hm_state_emit_record(state, HM_SCOPE_RETAINED_RULES, records->items[end - 1]->key, NULL,
-                             out);
-    }
-}
-
-/* Consumers still serve a withdrawn name for some seconds while it is reserved. */
-static void end_exclusive_reservations(struct hm_state *state, const struct hm_site_batch *batch,
-                                       struct hm_outcome *out)
-{
-    const struct hm_records *records = &state->view.records;
-    struct hm_range all = hm_records_range(records, HM_SCOPE_RESERVED);
-    for (size_t end = all.end; end > all.first; end--) {
-        const struct hm_record *record = records->items[end - 1];
-        struct hm_vacant_vhost reserved;
-        if (hm_view_read_reserved(record->value, &reserved) &&
-            hm_site_batch_find_exclusive(batch, &reserved.service)) {
-            hm_state_emit_record(state, HM_SCOPE_RESERVED, record->key, NULL, out);
-        }
-    }
-}
-
 /* The outcome has an index even if nothing changes, so that the request can serve as a barrier. */
 void hm_decide_sites(struct hm_state *state, const struct hm_request_sites *request,
                      struct hm_outcome *out)
@@ -289,19 +226,12 @@ void hm_decide_sites(struct hm_state *state, const struct hm_request_sites *requ
     }
     emit_events(state, &changes, out);
     hm_outage_rules_apply_sites(state, changes.items, changes.count, out);
-    if (batch.adds_exclusive) {
-        end_exclusive_reservations(state, &batch, out);
+    if (changes.count) {
+        hm_state_review_claims(state, out);
     }
     if (changes.may_free_claims) {
         hm_state_grant_waiting(state, out);
     }
-    HM_EACH(batch.names, batch.name_count, planned) {
-        if (planned->action == HM_SITE_DELETE) {
-            hm_state_keep_announced_allowlist(state, planned->name, out);
-        } else {
-            delete_retained_rules(state, planned->name, out);
-            hm_allowlist_order_delete(state, planned->name, out);
-        }
-    }
+    hm_obsolete_rules_delete(state, out);
     out->index = state->view.index;
 }

@@ -85,15 +85,6 @@ uint32_t hm_state_limit_claims(const struct hm_state *state, const struct hm_cla
  * with a rejected claim keeps its earlier virtual hosts. */
 void hm_state_change_claims(struct hm_state *state, struct hm_claims_change change,
                             struct hm_outcome *out);
-/* Records the IP allowlists of a host's virtual hosts. Call this before the host's config is
- * replaced or removed; hm_state_change_claims calls it afterwards. Returns false if an allowlist
- * could not be stored because the limit is reached. */
-bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struct hm_outcome *out);
-/* Records the IP allowlist that instances announce for a name whose declaration was deleted. */
-void hm_state_keep_announced_allowlist(struct hm_state *state, struct hm_bytes name,
-                                       struct hm_outcome *out);
-/* Returns true if the cluster can store this many further IP allowlists. */
-bool hm_state_has_room_for_allowlists(const struct hm_state *state, size_t count);
 /* Reports rejected claims without changing the state. The outcome's data gets each service's
  * first reason and retained virtual hosts, and the outcome's reason gets the first reason
  * overall. */
@@ -102,6 +93,10 @@ void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
                               struct hm_outcome *out);
 /* Grants free virtual hosts that hosts claim, after a change that may allow more than before. */
 void hm_state_grant_waiting(struct hm_state *state, struct hm_outcome *out);
+/* Determines again which claims wait (waiting_claims.h), after declarations have changed or a
+ * backup was restored, and releases or grants their virtual hosts. Reads the configs of all hosts.
+ */
+void hm_state_review_claims(struct hm_state *state, struct hm_outcome *out);
 
 /* Returns the record that grants a virtual host to a service, or NULL if it is not granted. */
 const struct hm_record *hm_state_find_vhost(const struct hm_state *state, struct hm_bytes key);
@@ -208,8 +203,7 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id,
 void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,
                       struct hm_outcome *out);
 /* Applies the event of `hivemind forget`: removes the named host if the removal brake holds it,
- * emits the event, ends the retained rules, and dismisses the outages. A refusal changes nothing.
- */
+ * emits the event, and dismisses the outages. A refusal changes nothing. */
 void hm_decide_forget(struct hm_state *state, const struct hm_member *origin,
                       const struct hm_request_emit *request, struct hm_outcome *out);
 /* Removes the hosts with revoked keys that the removal brake holds. */
@@ -267,8 +261,8 @@ void hm_lookups_load(struct hm_state *state);
  */
 void hm_lookups_index(struct hm_state *state, const struct hm_change *change, bool is_added);
 /* Lists the keys of the records whose field has this text, in `arena` and in ascending order, and
- * returns their number. The field is the lower-case name in HM_SCOPE_BRAKED and
- * HM_SCOPE_RETAINED_RULES, and the host's ID in HM_SCOPE_RESERVED. */
+ * returns their number. The field is the lower-case name in HM_SCOPE_BRAKED, and the host's ID in
+ * HM_SCOPE_RESERVED. */
 size_t hm_lookups_find(const struct hm_state *state, const char *scope, const char *field,
                        struct hm_arena *arena, struct hm_bytes **keys);
 

@@ -6,7 +6,6 @@
  * served the name last (vhost_grants.c). A virtual host that a running service dropped is not
  * reserved. */
 #include "core/base/memory.h"
-#include "core/state/allowlist_order.h"
 #include "core/state/authorization.h"
 #include "core/state/declared_sites.h"
 #include "core/state/name_list_rules.h"
@@ -35,10 +34,8 @@ static bool owner_of(const struct hm_state *state, struct hm_bytes key, struct h
 void hm_state_free_vhost(struct hm_state *state, struct hm_bytes key, struct hm_outcome *out)
 {
     struct hm_name next;
-    hm_allowlist_order_delete(state, key, out);
     struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&state->view.records);
-    if (hm_state_allows_vhost(&allowed, key) && hm_claims_next_owner(&state->claims, key, &next) &&
-        !hm_service_is_exclusive(&state->view.records, &next)) {
+    if (hm_state_allows_vhost(&allowed, key) && hm_claims_next_owner(&state->claims, key, &next)) {
         struct hm_bytes value = hm_name_bytes(&next);
         hm_state_emit_record(state, HM_SCOPE_VHOSTS, key, &value, out);
     } else if (hm_state_find_vhost(state, key)) {
@@ -224,6 +221,6 @@ void hm_decide_takeover(struct hm_state *state, const struct hm_request_takeover
         transfer_vhost(state, &request->claims[i], out);
     }
     if (out->events) {
-        hm_state_grant_waiting(state, out); /* stores a granted wildcard's IP allowlist */
+        hm_state_grant_waiting(state, out);
     }
 }

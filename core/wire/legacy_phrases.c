@@ -108,17 +108,14 @@ bool hm_phrase_reports_revoked_voter(struct hm_bytes summary, const char *addres
 
 /* ---- refused virtual hosts ---- */
 
-/* The space before each option keeps a name such as a--public.example.org from matching. */
+/* The space before each phrase keeps a name such as a--take-over.example.org from matching. */
 enum hm_claim_obstacle hm_phrase_decode_claim_obstacle(struct hm_bytes reason)
 {
     if (contains_phrase(reason, " " HM_PHRASE_TAKE_OVER)) {
         return HM_CLAIM_OBSTACLE_RESERVED;
     }
-    if (contains_phrase(reason, " " HM_PHRASE_PUBLIC)) {
-        return HM_CLAIM_OBSTACLE_RESTRICTED;
-    }
-    return contains_phrase(reason, " " HM_PHRASE_INTERNAL) ? HM_CLAIM_OBSTACLE_RULE_LIMIT
-                                                           : HM_CLAIM_OBSTACLE_OTHER;
+    return contains_phrase(reason, " " HM_PHRASE_SITE_FILE) ? HM_CLAIM_OBSTACLE_UNDECLARED
+                                                            : HM_CLAIM_OBSTACLE_OTHER;
 }
 
 /* ---- the list of certificates ---- */

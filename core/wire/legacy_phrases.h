@@ -121,16 +121,14 @@ bool hm_phrase_reports_revoked_voter(struct hm_bytes summary, const char *addres
 
 /* ---- refused virtual hosts ---- */
 
-/* The field `reason` of a claim_refusal names the option that resolves the refusal. */
+/* The field `reason` of a claim_refusal names what resolves the refusal. */
 #define HM_PHRASE_TAKE_OVER "--take-over"
-#define HM_PHRASE_PUBLIC    "--public"
-#define HM_PHRASE_INTERNAL  "--internal"
+#define HM_PHRASE_SITE_FILE "site file"
 
 enum hm_claim_obstacle {
     HM_CLAIM_OBSTACLE_OTHER,
     HM_CLAIM_OBSTACLE_RESERVED,   /* the name is reserved for an offline service */
-    HM_CLAIM_OBSTACLE_RESTRICTED, /* an earlier allowlist still applies */
-    HM_CLAIM_OBSTACLE_RULE_LIMIT, /* the cluster cannot retain another allowlist */
+    HM_CLAIM_OBSTACLE_UNDECLARED, /* the claim waits for a declaration */
 };
 
 enum hm_claim_obstacle hm_phrase_decode_claim_obstacle(struct hm_bytes reason);

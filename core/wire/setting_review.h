@@ -3,28 +3,30 @@
 
 /* A request to the role `control`, besides enum hm_split_request. Release 1.1 refuses it.
  *
- * With an empty body, the request reviews all splits and wildcards. With the body "SERVICE INDEX",
- * it reviews the wildcards of one service, and fails with HM_BUSY until the node has applied the
- * event INDEX. Returns one human-readable warning on each line. */
+ * With an empty body, the request reviews all traffic splits. Returns one human-readable warning on
+ * each line. */
 #define HM_SETTING_REVIEW_REQUEST 16u
 
 /* Like HM_SETTING_REVIEW_REQUEST, for public services that share a port with a restricted service.
- * The body is "HOST PORT INDEX". With port 0, the request reviews all ports of that host, and then
- * as many other hosts as its limit of work permits. */
+ * The body is "HOST PORT INDEX"; the request fails with HM_BUSY until the node has applied the
+ * event INDEX. With port 0, the request reviews all ports of that host, and then as many other
+ * hosts as its limit of work permits. */
 #define HM_SHARED_PORTS_REQUEST 17u
 
-/* Like HM_SETTING_REVIEW_REQUEST, for the retained rules that apply to the sites of an instance,
- * and that the instance does not have. The body is the line "INDEX", followed by a host_config
- * message with that instance. The reply also has the conflicts with declared sites. */
-#define HM_RETAINED_REVIEW_REQUEST 18u
+/* Like HM_SHARED_PORTS_REQUEST, for the conflicts between an instance and the declared sites. The
+ * body is the line "INDEX", followed by a host_config message with that instance. */
+#define HM_ANNOUNCEMENT_REVIEW_REQUEST 18u
+/* Likewise describes the routes that the instance's virtual hosts inherit from wildcards. */
+#define HM_INHERITED_ROUTES_REQUEST 23u
+/* The body is the line "HOST", followed by the same message. Returns a human-readable list of the
+ * declared sites and routes that would lose their last instance if the host announced the instance.
+ * The reply is empty if there are none. */
+#define HM_REPLACEMENT_REVIEW_REQUEST 24u
 
-/* A request to the role `control`, without a body. Returns the line "SITE SERVICE HOST TAG" for
- * each retained route that still selects a backend, up to a limit. Release 1.1 refuses the request.
- */
-#define HM_RETAINED_ROUTES_REQUEST 19u
-/* That reply also has a line for each service that a declared route cannot use. In place of HOST,
- * the line has one of these words: the service is unavailable, or only instances work that the
- * public route skips. */
+/* A request to the role `control`, without a body. Returns the line
+ * "SITE SERVICE (unavailable) route=/PREFIX=TARGET" for each unavailable target of a declared
+ * route, up to a limit. */
+#define HM_BROKEN_ROUTES_REQUEST      19u
 #define HM_DECLARED_ROUTE_UNAVAILABLE "(unavailable)"
 #define HM_DECLARED_ROUTE_INTERNAL    "(internal)"
 /* The reply ends with the line "SCOPE KEY" for each expired outage (core/state/outage_records.h).

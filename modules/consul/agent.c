@@ -1,19 +1,11 @@
 /* Consul agent routes for registering this host's services. All registration data is stored in
  * service tags. */
-#include "core/service/lost_instance.h"
 #include "core/service/rule_tags.h"
 #include "modules/consul/changes.h"
 #include "modules/consul/consul.h"
 #include "modules/http/checks.h"
 
 #include <string.h>
-
-static void deregister_instance(struct hm_http_call *call, const struct hm_instance_view *instance)
-{
-    struct hm_message step = hm_consul_step(instance, HM_WITHDRAW);
-    step.change_instance.id = hm_bytes_of_text(HM_WITHDRAW_AS_LOST);
-    hm_consul_add_step(call, step);
-}
 
 /* ---- PUT /v1/agent/service/register ---- */
 
@@ -25,20 +17,28 @@ static bool is_same_instance(const struct hm_instance_view *instance,
            hm_addr_same_ip(&at, &read->instance.addr) && instance->addr.port == read->announce.port;
 }
 
-/* Gives a registration the virtual hosts and rules of the instance that it replaces, because the
- * API cannot express them. Returns false after refusing the request. */
+/* Gives a registration the virtual hosts and --internal of the instance that it replaces, because
+ * the API cannot express them. Returns false after refusing the request. */
 static bool inherit_sites(struct hm_http_call *call, const struct hm_instance_view *replaced,
                           struct hm_announce *announce)
 {
     struct hm_label *tags = hm_arena_alloc(&call->arena, HM_TAGS_MAX, sizeof *tags);
-    uint32_t count = 0;
-    if (!hm_rule_tags_copy(announce->tags, announce->tags_count, false, tags, &count) ||
-        !hm_rule_tags_copy(replaced->tags, replaced->tags_count, true, tags, &count)) {
-        hm_http_refuse(
-            call, 400,
-            HM_TOO_MANY_TAGS
-            "; the allowlists, routes and redirects of the replaced instance also count as tags",
-            HM_TAGS_MAX);
+    uint32_t count = announce->tags_count;
+    HM_LOCAL(hm_buf, why);
+    for (uint32_t i = 0; i < count; i++) {
+        tags[i] = announce->tags[i];
+    }
+    if (!hm_rule_tags_copy(replaced->tags, replaced->tags_count, tags, &count)) {
+        hm_http_refuse(call, 400,
+                       HM_TOO_MANY_TAGS
+                       "; --internal of the replaced instance also counts as a tag",
+                       HM_TAGS_MAX);
+        return false;
+    }
+    /* The host refuses this, too, but only after the replaced instance was withdrawn. */
+    if (hm_tags_have_removed(tags, count, &why)) {
+        hm_http_refuse(call, 400, "cannot inherit the settings of the replaced instance: %s",
+                       hm_buf_text(&why));
         return false;
     }
     announce->tags = tags;
@@ -82,7 +82,7 @@ static void replace_service(struct hm_http_call *call, const struct hm_message *
         hm_consul_ignore_refused_sites(call);
     }
     if (is_found && !is_same_instance(before.instance, read)) {
-        deregister_instance(call, before.instance);
+        hm_consul_add_step(call, hm_consul_step(before.instance, HM_WITHDRAW));
     }
     hm_consul_register(call, read);
     hm_consul_change(call, NULL);
@@ -114,7 +114,7 @@ static void drop_service(struct hm_http_call *call, const struct hm_message *rep
     if (!hm_http_instances_find(reply, id, call->grant, &found)) {
         hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, found.instance->service.text)) {
-        deregister_instance(call, found.instance);
+        hm_consul_add_step(call, hm_consul_step(found.instance, HM_WITHDRAW));
         hm_consul_change(call, NULL);
     }
 }

@@ -1,8 +1,9 @@
 #include "modules/consul/registration.h"
 
-#include "core/conf/networks.h"
 #include "core/conf/value.h"
 #include "core/output/show.h"
+#include "core/service/rule_tags.h"
+#include "core/service/site_selection.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -84,9 +85,9 @@ static void add_tag(struct hm_consul_registration *out, const char *text,
                     struct hm_consul_refusal *refusal)
 {
     struct hm_announce *announce = &out->announce;
-    const char *renamed = hm_tag_renamed_error(hm_bytes_of_text(text));
-    if (renamed) {
-        refuse(refusal, 400, "%s", renamed);
+    HM_LOCAL(hm_buf, why);
+    if (hm_tag_is_removed(hm_bytes_of_text(text), &why)) {
+        refuse(refusal, 400, "%s", hm_buf_text(&why));
     } else if (!hm_tag_is_valid(hm_bytes_of_text(text))) {
         refuse(refusal, 400,
                "'%.80s'" HM_NO_TAG "; each Meta entry is stored as the tag meta.KEY=VALUE", text);
@@ -132,13 +133,10 @@ static void read_tags(const json_t *body, struct hm_consul_registration *out,
         add_tag(out, tag, refusal);
     }
     /* The host refuses this, too, but only after the former service of the ID was withdrawn. */
-    HM_LOCAL(hm_buf, list);
-    if (hm_tags_site_access(out->announce.tags, out->announce.tags_count, &list) ==
-            HM_ACCESS_ALLOWLIST &&
-        hm_networks_find(hm_buf_view(&list), NULL) != HM_MATCH_INVALID_LIST) {
+    if (hm_tags_required_traits(out->announce.tags, out->announce.tags_count)) {
         refuse(refusal, 400,
-               "the tag " HM_ALLOW_TAG " needs a virtual host, which the Consul API cannot set; "
-               "register the service with `hivemind announce --internal`");
+               "the tag " HM_INTERNAL_TAG " needs a virtual host, which the Consul API cannot set; "
+               "declare the site with an allowlist in the site file, and omit the tag");
     }
 }
 

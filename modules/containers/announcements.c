@@ -6,7 +6,6 @@
 #include "core/base/hash.h"
 #include "core/base/release.h"
 #include "core/base/words.h"
-#include "core/service/lost_instance.h"
 #include "modules/containers/messages.def"
 #include "modules/host/extension.h"
 
@@ -67,36 +66,6 @@ static bool is_gone(const struct target *target, const struct hm_host_service *o
                          (item->service.name.size == 0 && item->service.draining)));
 }
 
-/* Returns true if the container was stopped on request, and a newer container of the service has
- * its sites, as in a rolling deployment. Any other container that is gone may have failed: the list
- * omits a crashed container that ran with --rm, and a container that has not started since a
- * reboot. */
-static bool has_successor(const struct target *target, const struct hm_host_service *own,
-                          const struct hm_containers *all)
-{
-    const struct hm_host_services *services = &target->host->settings.services;
-    HM_EACH(services->items, services->count, other) {
-        bool is_newer = (*other)->announced_at > own->announced_at &&
-                        hm_name_equal_nocase(&(*other)->service.name, &own->service.name);
-        if (is_newer && hm_host_container(*other) && !is_gone(target, *other, all) &&
-            hm_instance_has_sites_of(&(*other)->service, &own->service)) {
-            return own->is_stop_requested;
-        }
-    }
-    return false;
-}
-
-/* The list marks a container as draining only until the container exits. A paused container is
- * draining too, but fails its check. */
-static void note_stop_request(struct hm_host_service *own, const struct hm_service *listed)
-{
-    if (listed->draining) {
-        own->is_stop_requested = listed->health != HM_HEALTH_FAILING;
-    } else if (listed->health != HM_HEALTH_CLOSED) {
-        own->is_stop_requested = false;
-    }
-}
-
 /* Announces a container's service, or returns false. `why` receives the error, or a warning
  * about an omitted site, followed by a semicolon and the remedy. */
 static bool announce_service(const struct target *target, const struct hm_container_service *item,
@@ -136,7 +105,6 @@ static bool announce_service(const struct target *target, const struct hm_contai
     if (own) {
         hm_buf_append(why, outside.data, outside.size);
         own->service.draining = own->service.draining || item->service.draining;
-        note_stop_request(own, &item->service);
         target->functions->report_health(own, item->service.health, text);
     }
     return own;
@@ -176,9 +144,6 @@ static bool replace_services(const struct target *target, const struct hm_contai
     for (size_t i = services->count; i-- > 0;) {
         struct hm_host_service *own = services->items[i];
         if (is_gone(target, own, all)) {
-            if (!has_successor(target, own, all)) {
-                target->functions->add_lost(target->host, &own->service);
-            }
             target->functions->remove(target->host, own);
             changed = true;
         }

@@ -9,10 +9,10 @@
 #include "core/wire/site_requests.h"
 #include "core/wire/traffic_requests.h"
 #include "modules/control/control_settings.h"
+#include "modules/control/declared_sites/announcement_review.h"
 #include "modules/control/declared_sites/site_listing.h"
 #include "modules/control/declared_sites/site_requests.h"
 #include "modules/control/declared_sites/site_review.h"
-#include "modules/control/retained_review.h"
 #include "modules/control/route_listing.h"
 #include "modules/control/setting_review.h"
 #include "modules/control/shared_ports.h"
@@ -39,8 +39,10 @@ static const struct hm_request_type request_types[] = {
     {HM_SPLIT_REQUEST_GET, "get split", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_ROUTES_TO_SERVICES_REQUEST, "list routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SHARED_PORTS_REQUEST, "review ports", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_RETAINED_REVIEW_REQUEST, "review retained rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_RETAINED_ROUTES_REQUEST, "list retained routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_ANNOUNCEMENT_REVIEW_REQUEST, "review announcement", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_INHERITED_ROUTES_REQUEST, "list inherited routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_REPLACEMENT_REVIEW_REQUEST, "review replacement", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_BROKEN_ROUTES_REQUEST, "list broken routes", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SETTING_REVIEW_REQUEST, "review settings", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     /* The handler applies HM_ACCESS_COMMAND, and also admits the role http. */
     {HM_TRAFFIC_REQUEST_FIGURES, "traffic", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
@@ -119,11 +121,13 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
     case HM_SHARED_PORTS_REQUEST:
         handle_with_state(ctx, request, hm_shared_ports_on_request);
         break;
-    case HM_RETAINED_REVIEW_REQUEST:
-        handle_with_state(ctx, request, hm_retained_review_on_request);
+    case HM_ANNOUNCEMENT_REVIEW_REQUEST:
+    case HM_INHERITED_ROUTES_REQUEST:
+    case HM_REPLACEMENT_REVIEW_REQUEST:
+        handle_with_state(ctx, request, hm_announcement_review_on_request);
         break;
-    case HM_RETAINED_ROUTES_REQUEST:
-        handle_with_state(ctx, request, hm_retained_routes_on_request);
+    case HM_BROKEN_ROUTES_REQUEST:
+        handle_with_state(ctx, request, hm_broken_routes_on_request);
         break;
     case HM_SETTING_REVIEW_REQUEST:
         handle_with_state(ctx, request, hm_setting_review_on_request);

@@ -15,7 +15,6 @@ module = {
     'declared_sites/site_review.c',
     'nginx_fanout.c',
     'nginx_report.c',
-    'retained_review.c',
     'route_listing.c',
     'setting_review.c',
     'shared_ports.c',

@@ -52,12 +52,13 @@ static int compare_backends(const void *left, const void *right)
                                         : hm_addr_compare_ip(&a->addr, &b->addr);
 }
 
-/* The stored allowlists are used, because an allowlist need not be in the tags of an instance. */
 static void add_sites(struct review *review, const struct hm_service *service)
 {
+    unsigned required = hm_tags_required_traits(service->tags, service->tags_count);
     review->work += 1 + service->vhosts_count;
     HM_EACH(service->vhosts, service->vhosts_count, site) {
-        if (hm_role_record(review->ctx, HM_SCOPE_VHOST_ALLOWLISTS, site->name)) {
+        unsigned traits = required | hm_site_traits_of(hm_module_records(review->ctx), site->name);
+        if (traits & HM_SITE_RESTRICTED) {
             review->current->has_restricted_site = true;
         } else {
             review->current->has_public_site = true;
@@ -80,15 +81,15 @@ static void add_declared_sites(struct review *review, const struct hm_name *serv
     }
 }
 
-/* An instance without virtual hosts serves all sites of its service. */
 static void classify_backend(struct review *review, struct backend *backend)
 {
     review->current = backend;
     if (backend->service->vhosts_count) {
         add_sites(review, backend->service);
+    } else if (hm_service_is_declared(hm_module_records(review->ctx), &backend->service->name)) {
+        add_declared_sites(review, &backend->service->name);
     } else {
         hm_module_instances(review->ctx, &backend->service->name, add_instance_sites, review);
-        add_declared_sites(review, &backend->service->name);
     }
 }
 

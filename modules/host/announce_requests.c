@@ -2,7 +2,6 @@
 #include "core/private_api/host_calls.h"
 #include "core/service/dropped_settings.h"
 #include "core/service/lost_check.h"
-#include "core/service/lost_instance.h"
 #include "core/service/name_list.h"
 #include "core/service/rule_tags.h"
 #include "core/service/tags.h"
@@ -45,7 +44,7 @@ static bool repeats_rules(const struct hm_service *service, const struct hm_anno
 {
     struct hm_label rules[HM_TAGS_MAX];
     uint32_t count = 0;
-    return hm_rule_tags_copy(service->tags, service->tags_count, true, rules, &count) &&
+    return hm_rule_tags_copy(service->tags, service->tags_count, rules, &count) &&
            count == requested->tags_count &&
            !HM_FIND(rules, count, rule,
                     !hm_name_equal(&rule->name, &requested->tags[rule - rules].name));
@@ -142,12 +141,8 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
         return NULL;
     }
     hm_host_carry_over(host, before, own);
-    own->announced_at = before ? before->announced_at : hm_module_now(host->ctx);
     if (before) {
-        own->is_stop_requested = before->is_stop_requested;
         hm_host_service_free(before);
-    } else {
-        hm_host_replace_lost(host, &own->service);
     }
     hm_host_services_add(services, own);
     return own;
@@ -339,9 +334,6 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
                 addr = hm_host_addr(host, &own->service);
             }
             hm_host_set_drained(host, own, host->drain_all);
-            if (hm_text_is(requested->id, HM_WITHDRAW_AS_LOST)) {
-                hm_host_add_lost(host, &own->service);
-            }
             hm_host_services_take(services, own);
             hm_host_service_free(own);
         }

@@ -5,6 +5,7 @@
  * ignored if the previous run did not write it, because services may have been withdrawn during
  * that run. */
 #include "core/private_api/host_calls.h"
+#include "core/service/rule_tags.h"
 #include "core/service/service_rules.h"
 #include "core/service/tags.h"
 #include "core/service/ttl_tag.h"
@@ -26,7 +27,6 @@ void hm_host_save_announcements(struct hm_host *host)
             saved->services[saved->services_count++].draining = false;
         }
     }
-    hm_host_save_lost(host);
     hm_host_save_if_changed(host, ANNOUNCEMENTS_FILE, &message, &host->announced);
     hm_free(saved->services);
 }
@@ -41,11 +41,11 @@ bool hm_host_restore_announcement(struct hm_host *host, struct hm_host_service *
                       same->config_origin ? same->config_origin : "a command");
     } else if (hm_service_is_valid(&own->service, &why) &&
                hm_host_services_have_room(services, &own->service, &why)) {
-        const char *renamed = hm_tags_renamed_error(own->service.tags, own->service.tags_count);
-        if (renamed) { /* the service stays registered, and nginx denies all clients */
+        if (hm_tags_have_removed(own->service.tags, own->service.tags_count, &why)) {
+            /* Without its tags, the instance could make a restricted site public. */
             hm_module_log(host->ctx, HM_LOG_ERROR, "invalid saved announcement",
                           "service=%s port=%u reason=\"%s\"", own->service.name.text,
-                          own->service.port, renamed);
+                          own->service.port, hm_buf_text(&why));
         }
         hm_host_services_add(services, own);
         return false;
@@ -106,7 +106,6 @@ bool hm_host_expire(struct hm_host *host, hm_ms now)
             hm_module_log(host->ctx, HM_LOG_WARN, "announcement expired", "service=%s port=%u",
                           own->service.name.text, own->service.port);
             has_persistent = has_persistent || own->expires == HM_NEVER;
-            hm_host_add_lost(host, &own->service);
             hm_host_services_take(services, own);
             hm_host_service_free(own);
             changed = true;

@@ -20,7 +20,6 @@ static const struct hm_host_functions functions = {
     .addr = hm_host_addr,
     .announce = hm_host_announce,
     .report_health = report_health,
-    .add_lost = hm_host_add_lost,
     .remove = remove_service,
     .forget_unused_drains = hm_host_forget_unused_drains,
 };

@@ -18,8 +18,6 @@ struct hm_host_functions {
                                         struct hm_buf *why); /* see hm_host_announce */
     /* Sets the result of the service's externally reported check. */
     void (*report_health)(struct hm_host_service *own, enum hm_health health, const char *why);
-    /* See hm_host_add_lost. */
-    void (*add_lost)(struct hm_host *host, const struct hm_service *instance);
     /* Removes a service from the host, and frees it. */
     void (*remove)(struct hm_host *host, struct hm_host_service *own);
     void (*forget_unused_drains)(struct hm_host *host,

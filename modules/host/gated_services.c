@@ -15,7 +15,6 @@ static const struct {
     const char *what;
 } gated_settings[] = {
     {HM_BACKUP_TAG, "a backup instance"},
-    {HM_STRIP_PREFIX_TAG, "a route that removes its prefix"},
 };
 
 static bool is_tag_of_setting(const char *tag, const char *setting)

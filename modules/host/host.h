@@ -11,8 +11,6 @@ struct hm_host {
     /* Its services also include the services announced by command. */
     struct hm_host_settings settings;
     struct hm_checks checks;
-    struct hm_host_services lost; /* see lost_instances.c; `expires` is set after the commit */
-    bool has_unsaved_lost;
     /* The whole host is drained, including services announced later, until all services are
      * undrained. */
     bool drain_all;
@@ -118,22 +116,6 @@ void hm_host_free_health_waits(struct hm_host *host);
 /* Returns the service's custom address, or else the host's first address, with the service's
  * port. */
 struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service);
-
-/* Records a copy of an instance that disappears without being withdrawn, if the instance has a
- * virtual host. The caller removes the instance, and publishes. */
-void hm_host_add_lost(struct hm_host *host, const struct hm_service *instance);
-/* Removes the virtual hosts of a new instance from the lost instances. */
-void hm_host_replace_lost(struct hm_host *host, const struct hm_service *successor);
-/* Appends views of the lost instances to the `*count` services in `list`, within the limits of a
- * host. `list` must have space for all lost instances. */
-void hm_host_list_lost(const struct hm_host *host, struct hm_service *list, uint32_t *count);
-/* Removes the lost instances whose rules are retained, and returns true if there were any. No lost
- * instance may have been added since the last hm_host_publish. */
-bool hm_host_expire_lost(struct hm_host *host, hm_ms now);
-hm_ms hm_host_lost_deadline(const struct hm_host *host);
-/* Store the lost instances if they have changed, and load them at startup. */
-void hm_host_save_lost(struct hm_host *host);
-void hm_host_load_lost(struct hm_host *host);
 
 /* Returns true, and appends the error to `why`, if the service has a setting that some members
  * would ignore because they run an older release. */

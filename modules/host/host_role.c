@@ -5,6 +5,7 @@
 #include "core/private_api/host_services.h"
 #include "core/service/lost_check.h"
 #include "core/service/name_list.h"
+#include "core/service/rule_tags.h"
 #include "core/service/tags.h"
 #include "core/service/ttl_tag.h"
 #include "core/wire/feature.h"
@@ -120,11 +121,9 @@ uint64_t hm_host_publish(struct hm_host *host)
         return FIRST_VERSION; /* the first version will contain every change made until then */
     }
     const struct hm_host_services *services = &host->settings.services;
-    HM_AUTO_FREE struct hm_service *list =
-        hm_alloc(services->count + host->lost.count + 1, sizeof *list);
+    HM_AUTO_FREE struct hm_service *list = hm_alloc(services->count + 1, sizeof *list);
     HM_LOCAL(hm_arena, arena);
     uint32_t count = describe_services(host, &arena, list);
-    hm_host_list_lost(host, list, &count);
     host->feature_poll_at =
         hm_host_awaits_feature(host) ? hm_module_now(host->ctx) + FEATURE_POLL_MS : HM_NEVER;
     struct hm_message config =
@@ -142,7 +141,6 @@ void hm_host_wake(struct hm_host *host)
     hm_ms soonest = hm_checks_deadline(&host->checks);
     soonest = hm_min(hm_host_health_waits_deadline(host), soonest);
     soonest = hm_min(host->feature_poll_at, soonest);
-    soonest = hm_min(hm_host_lost_deadline(host), soonest);
     if (host->undecided) {
         soonest = hm_min(hm_module_now(host->ctx) + UNDECIDED_MS, soonest);
     }
@@ -225,7 +223,6 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
     }
     hm_host_extension_start(host);
     hm_host_load_drains(host);
-    hm_host_load_lost(host);
     for (size_t i = 0; i < host->settings.services.count; i++) {
         struct hm_host_service *own = host->settings.services.items[i];
         own->service.draining = hm_host_is_drained(host, own);
@@ -320,9 +317,7 @@ static void run_timers(struct hm_module_ctx *ctx, hm_ms now)
     struct hm_host *host = hm_module_state(ctx);
     bool changed = host->undecided || now >= host->feature_poll_at;
     changed = hm_checks_tick(&host->checks, now) || changed;
-    changed = hm_host_expire_lost(host, now) || changed;
     changed = hm_host_expire(host, now) || changed;
-    hm_host_save_lost(host);
     if (hm_host_restore_check_states(host) && changed) {
         hm_host_publish(host);
     }
@@ -406,10 +401,10 @@ static void report_refusal(struct hm_module_ctx *ctx, const char *key,
             HM_TEXT(why), service->name.text, HM_TEXT(site));
     } else {
         const char *advice = "announce the service with a different --vhost";
-        if (in_container) {
+        if (obstacle == HM_CLAIM_OBSTACLE_UNDECLARED) {
+            advice = "declare the site: see `hivemind help declared-sites`";
+        } else if (in_container) {
             advice = "change the container's label";
-        } else if (obstacle == HM_CLAIM_OBSTACLE_RESTRICTED) {
-            advice = "announce the service with one of these options";
         }
         hm_module_status_field(ctx, key, "%.*s; # %s", HM_TEXT(why), advice);
     }
@@ -435,12 +430,8 @@ static void report_refusals(const struct hm_host *host)
         struct hm_bytes name = container ? hm_text_word(&words) /* omit the engine */
                                          : hm_name_bytes(&refusal->service);
         snprintf(key, sizeof key, "failing %.*s %.*s", HM_TEXT(kind), HM_TEXT(name));
-        enum hm_claim_obstacle obstacle = hm_phrase_decode_claim_obstacle(refusal->reason);
         if (own) {
             report_refusal(host->ctx, key, &(*own)->service, container, refusal->reason);
-        } else if (obstacle == HM_CLAIM_OBSTACLE_RULE_LIMIT ||
-                   obstacle == HM_CLAIM_OBSTACLE_RESTRICTED) {
-            hm_module_status_field(host->ctx, "failing rules", "%.*s", HM_TEXT(refusal->reason));
         } else if (refusal->service.size == 0) { /* the whole host was rejected */
             hm_module_status_field(
                 host->ctx, "failing virtual hosts",
@@ -451,20 +442,18 @@ static void report_refusals(const struct hm_host *host)
     }
 }
 
-/* Reports saved announcements that have a tag from before release 1.0. */
-static void report_renamed_tags(const struct hm_host *host)
+/* Reports saved announcements that have a tag of an earlier release. */
+static void report_removed_tags(const struct hm_host *host)
 {
     HM_EACH(host->settings.services.items, host->settings.services.count, own) {
         const struct hm_service *service = &(*own)->service;
-        const char *renamed = hm_tags_renamed_error(service->tags, service->tags_count);
-        if (renamed) {
+        HM_LOCAL(hm_buf, why);
+        if (hm_tags_have_removed(service->tags, service->tags_count, &why)) {
             char key[HM_NAME_MAX + 32];
             snprintf(key, sizeof key, "failing tag of %s", service->name.text);
-            hm_module_status_field(
-                host->ctx, key,
-                "its virtual hosts deny all clients: %s; # announce the service again "
-                "with --internal, --allow-from or --public",
-                renamed);
+            hm_module_status_field(host->ctx, key,
+                                   "%s; # then announce the service without that tag",
+                                   hm_buf_text(&why));
         }
     }
 }
@@ -541,7 +530,7 @@ static void report_status(struct hm_module_ctx *ctx)
     if (host->extension) {
         host->extension->status(host);
     }
-    report_renamed_tags(host);
+    report_removed_tags(host);
     report_lost_checks(host);
     hm_host_report_withheld(host);
     report_name_list(host);
@@ -579,7 +568,6 @@ static void fini_host(struct hm_module_ctx *ctx)
 {
     struct hm_host *host = hm_module_state(ctx);
     hm_host_settings_fini(&host->settings);
-    hm_host_services_fini(&host->lost);
     hm_checks_fini(&host->checks);
     hm_buf_fini(&host->saved_check_states);
     hm_buf_fini(&host->temporary);

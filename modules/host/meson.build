@@ -19,7 +19,6 @@ module = {
     'health_checks/run_checks.c',
     'health_waits.c',
     'host_role.c',
-    'lost_instances.c',
     'services.c',
     'settings.c',
   ),

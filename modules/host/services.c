@@ -1,11 +1,11 @@
 #include "modules/host/services.h"
 
-#include "core/conf/networks.h"
 #include "core/conf/value.h"
 #include "core/service/instance_key.h"
 #include "core/service/lost_check.h"
+#include "core/service/rule_tags.h"
 #include "core/service/service_rules.h"
-#include "core/service/tags.h"
+#include "core/service/site_selection.h"
 #include "core/wire/legacy_phrases.h"
 
 #include <ctype.h>
@@ -175,26 +175,14 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
                       hm_conf_type_terms(HM_CONF_SERVICE)->example);
         return false;
     }
-    if (!hm_service_is_valid(service, why)) {
+    if (hm_tags_have_removed(service->tags, service->tags_count, why) ||
+        !hm_service_is_valid(service, why)) {
         return false;
     }
-    const char *renamed = hm_tags_renamed_error(service->tags, service->tags_count);
-    if (renamed) {
-        hm_buf_append_text(why, renamed);
+    if (service->vhosts_count == 0 && hm_tags_required_traits(service->tags, service->tags_count)) {
+        hm_buf_append_text(why, "the tag " HM_INTERNAL_TAG " needs a virtual host, because nginx "
+                                "enforces it per virtual host");
         return false;
-    }
-    /* Without virtual hosts, an allow= tag that is not a network list is an ordinary tag. */
-    HM_LOCAL(hm_buf, list);
-    if (hm_tags_site_access(service->tags, service->tags_count, &list) == HM_ACCESS_ALLOWLIST) {
-        bool is_list =
-            hm_networks_find(hm_bytes_of_text(hm_buf_text(&list)), NULL) != HM_MATCH_INVALID_LIST;
-        if (is_list != (service->vhosts_count > 0)) {
-            hm_buf_printf(why, "the tag " HM_ALLOW_TAG "%.100s%s", hm_buf_text(&list),
-                          is_list
-                              ? " needs a virtual host, because nginx enforces it per virtual host"
-                              : HM_NO_NETWORKS);
-            return false;
-        }
     }
     return true;
 }

@@ -15,8 +15,6 @@ struct hm_host_service {
     /* TTL of the announcement that this configured service has replaced, until it is reported. */
     uint32_t dropped_ttl_s;
     hm_ms expires;             /* expiry time of the announcement; HM_NEVER: it does not expire */
-    hm_ms announced_at;        /* time of the first announcement; 0: before the node started */
-    bool is_stop_requested;    /* the container is stopping, or has stopped, on request */
     struct hm_check_plan plan; /* the health check's settings; owns its strings */
     struct hm_check *check;    /* NULL: the service has no check, or the check has not been
                                   started */

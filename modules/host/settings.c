@@ -26,9 +26,6 @@ static const struct hm_conf_key service_keys[] = {
              "samesite=lax|strict|none, domain=DOMAIN and path=PATH"},
     {"backend_https", HM_CONF_FLAG, .fallback = "false",
      .help = "proxy requests to the service with HTTPS, without verifying its certificate"},
-    {"routes", HM_CONF_TEXT, HM_CONF_LIST,
-     .help = "paths of the virtual hosts that other services serve, as /PREFIX=SERVICE; append "
-             "`,strip` to remove the prefix from the path"},
     {"backup", HM_CONF_FLAG, .fallback = "false",
      .help = "use this instance in nginx and DNS only while no other instance is healthy"},
     {"udp", HM_CONF_FLAG, .fallback = "false",
@@ -98,20 +95,6 @@ static void read_site_settings(const struct hm_conf_node *node, struct hm_servic
     }
     if (hm_conf_flag(node, "udp")) {
         add_setting(node, HM_UDP_TAG, "", service, errors);
-    }
-    for (const struct hm_conf_node *item = hm_conf_first(node, "routes"); item; item = item->next) {
-        HM_LOCAL(hm_buf, route_tag);
-        HM_LOCAL(hm_buf, strip_tag);
-        const char *error = hm_path_route_make_tags(item->text, &route_tag, &strip_tag);
-        if (error) {
-            hm_conf_error(errors, &item->origin, "routes: %s is invalid: %s", HM_QUOTED(item->text),
-                          error);
-        } else {
-            add_setting(item, hm_buf_text(&route_tag), "", service, errors);
-        }
-        if (strip_tag.size) {
-            add_setting(item, hm_buf_text(&strip_tag), "", service, errors);
-        }
     }
 }
 

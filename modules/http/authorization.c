@@ -4,7 +4,7 @@
 
 #include "core/io/os/interface_addresses.h"
 #include "core/service/check_tag.h"
-#include "core/service/site_settings.h"
+#include "core/service/tags.h"
 #include "modules/host/container_check.h"
 #include "modules/http/instance_ids.h"
 #include "modules/http/request_target.h"
@@ -170,9 +170,8 @@ bool hm_http_is_local_address(const char *text)
 
 /* Returns why a scoped token may not use these tags, or NULL. An ID could divert requests for
  * another service, and a check could be abused to probe addresses that only this machine
- * reaches. A route could publish another team's service. */
-static const char *find_foreign_tag(const struct hm_http_call *call,
-                                    const struct hm_announce *announce)
+ * reaches. */
+static const char *find_foreign_tag(const struct hm_announce *announce)
 {
     const char *name = announce->service.text;
     size_t id = strlen(HM_HTTP_ID_TAG);
@@ -188,9 +187,6 @@ static const char *find_foreign_tag(const struct hm_http_call *call,
                       : "the ID must begin with the service name";
         } else if (hm_check_tag_read(tag, &check) && check.on_loopback) {
             why = "the check must use the port of the service";
-        } else if (hm_path_route_service(tag) &&
-                   !hm_http_grant_covers(call->grant, hm_path_route_service(tag))) {
-            why = "the service of a route must be in the token's scopes";
         }
     }
     return why;
@@ -235,7 +231,7 @@ bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce
     if (!hm_http_covers(call, name) || !*scope) {
         return !call->request->replied;
     }
-    const char *why = find_foreign_tag(call, announce);
+    const char *why = find_foreign_tag(announce);
     if (why) {
         hm_http_refuse(call, 403, "this token can modify only %s: %s", scope, why);
         return false;

@@ -10,7 +10,6 @@ static const struct hm_doctor_check checks[] = {
     {"nginx-restart", hm_check_nginx_loaded, .runs_before = "resolver"},
     {"nginx-connections", hm_check_nginx_connections, .runs_before = "resolver"},
     {"nginx-files", hm_check_nginx_files, .runs_before = "resolver"},
-    {"retained-rules", hm_check_retained_rules, .runs_before = "resolver"},
     {"nginx-logins", hm_check_nginx_logins, .runs_before = "resolver"},
     {"certificates", hm_check_certificates, .runs_before = "backups"},
     {"exposed-backends", hm_check_exposed_backends, .runs_before = "backups"},

@@ -11,7 +11,6 @@ hm_doctor_run hm_check_nginx_running;
 hm_doctor_run hm_check_nginx_loaded;
 hm_doctor_run hm_check_nginx_connections;
 hm_doctor_run hm_check_nginx_files;
-hm_doctor_run hm_check_retained_rules;
 hm_doctor_run hm_check_nginx_logins;
 hm_doctor_run hm_check_certificates;
 hm_doctor_run hm_check_exposed_backends;

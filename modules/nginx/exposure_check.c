@@ -6,7 +6,7 @@
 
 #include "core/conf/networks.h"
 #include "core/io/os/interface_addresses.h"
-#include "core/service/site_settings.h"
+#include "core/service/site_selection.h"
 #include "modules/lib/nginx_protocol/requests.h"
 
 #include <hivemind/json.h>
@@ -42,9 +42,8 @@ static bool has_certificate(const json_t *certificates, struct hm_bytes site)
 static bool describe_protection(const struct hm_instance_view *instance, const json_t *certificates,
                                 struct hm_buf *out)
 {
-    HM_LOCAL(hm_buf, networks);
     bool has_allowlist =
-        hm_tags_site_access(instance->tags, instance->tags_count, &networks) == HM_ACCESS_ALLOWLIST;
+        hm_tags_required_traits(instance->tags, instance->tags_count) & HM_SITE_RESTRICTED;
     HM_EACH(instance->vhosts, instance->vhosts_count, vhost) {
         if (has_allowlist || has_certificate(certificates, vhost->name)) {
             hm_buf_printf(out, "%s for %.*s", has_allowlist ? "the IP allowlist" : "HTTPS",
@@ -55,27 +54,19 @@ static bool describe_protection(const struct hm_instance_view *instance, const j
     return false;
 }
 
-/* Returns an object that maps the lower-case name of each service behind a protected site,
- * including the targets of the site's routes, to a description of the protection. */
+/* Returns an object that maps the lower-case name of each service behind a protected site to
+ * a description of the protection. */
 static json_t *map_protected_services(const struct hm_instances_reply *all,
                                       const json_t *certificates)
 {
     json_t *services = json_object();
     HM_EACH(all->instances, all->instances_count, instance) {
         HM_LOCAL(hm_buf, text);
-        char tag[HM_TAG_BYTES_MAX + 1];
         if (!describe_protection(instance, certificates, &text)) {
             continue;
         }
         json_auto_t *protection = hm_json_text(hm_buf_view(&text));
         json_object_set(services, hm_name_lower(&instance->service).text, protection);
-        for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
-            const char *target = hm_path_route_service(tag);
-            struct hm_name name;
-            if (target && hm_name_set(&name, target, strlen(target))) {
-                json_object_set(services, hm_name_lower(&name).text, protection);
-            }
-        }
     }
     return services;
 }
@@ -102,7 +93,7 @@ static void add_declaration(json_t *services, const struct hm_site_declaration *
     set_protection(services, &site->service, protection, site->name);
     HM_EACH(site->routes, site->routes_count, route) {
         set_protection(services, route->service.size ? &route->service : &site->service,
-                       hm_site_allow_is_public(route->allow) ? protection : "the IP allowlist",
+                       hm_site_route_has_allowlist(route) ? "the IP allowlist" : protection,
                        site->name);
     }
 }

@@ -319,52 +319,6 @@ void hm_check_nginx_files(struct hm_doctor *doctor)
     }
 }
 
-/* ---- retained rules ---- */
-
-#define RETAINED_NOTES_MAX 20u
-
-static void note_retained_rules(struct hm_doctor *doctor, const json_t *entry)
-{
-    HM_LOCAL(hm_buf, rules);
-    const char *site = hm_json_text_at(entry, "site");
-    const char *host = hm_json_text_at(entry, "host");
-    const json_t *rule;
-    size_t i;
-    if (!hm_text_is_word(host)) {
-        return; /* the name is part of a command */
-    }
-    json_array_foreach(json_object_get(entry, "rules"), i, rule) {
-        hm_buf_printf(&rules, " %s", json_is_string(rule) ? json_string_value(rule) : "?");
-    }
-    hm_doctor_note(
-        doctor,
-        "an instance on %s is gone, and its rules for %s (service %s) still apply. To end "
-        "them, run `hivemind forget %s`. The rules are:%s",
-        host, *site ? site : "a rejected virtual host", hm_json_text_at(entry, "service"), host,
-        hm_buf_text(&rules));
-}
-
-void hm_check_retained_rules(struct hm_doctor *doctor)
-{
-    json_auto_t *sites = hm_doctor_query_role(doctor, HM_NGINX_ROLE, HM_NGINX_REQUEST_SITE_RULES);
-    const json_t *entry;
-    size_t i;
-    json_array_foreach(json_object_get(sites, "retained"), i, entry) {
-        if (i == RETAINED_NOTES_MAX) {
-            hm_doctor_note(doctor, "more rules are retained; see /nginx/sites in the HTTP API");
-            break;
-        }
-        note_retained_rules(doctor, entry);
-    }
-    if (json_array_size(json_object_get(sites, "retained"))) {
-        hm_doctor_note(doctor, "to make the rules of a site independent of failures and "
-                               "deployments, declare the site: run "
-                               "`hivemind site export > sites.yaml`, review the file, and run "
-                               "`hivemind site apply sites.yaml`. "
-                               "See `hivemind help declared-sites`");
-    }
-}
-
 /* ---- certificates ---- */
 
 static const char compare_certificates_script[] = {

@@ -5,7 +5,6 @@
 #include "core/state/authorization.h"
 #include "core/state/members.h"
 #include "core/state/outage_records.h"
-#include "core/state/retained_rules.h"
 #include "core/wire/limits.h"
 #include "modules/setup/commands.h"
 
@@ -25,7 +24,6 @@ struct dismissal {
     /* The event and its effects. */
     uint64_t index;
     bool ends_outages;
-    bool ends_rules;
     bool removes_nginx;
 };
 
@@ -88,9 +86,7 @@ static void note_change(struct dismissal *dismissal, const struct hm_change *cha
 {
     static const char *const outages[] = {HM_SCOPE_LOST_SERVICES, HM_SCOPE_DISMISSED_SITES,
                                           HM_SCOPE_EXPIRED_SERVICES, HM_SCOPE_EXPIRED_SITES};
-    if (hm_name_is(&change->scope, HM_SCOPE_RETAINED_RULES)) {
-        dismissal->ends_rules = true;
-    } else if (hm_name_is(&change->scope, HM_SCOPE_CONSUMERS)) {
+    if (hm_name_is(&change->scope, HM_SCOPE_CONSUMERS)) {
         dismissal->removes_nginx = true;
     } else if (HM_FIND(outages, HM_COUNT(outages), scope, hm_name_is(&change->scope, *scope))) {
         dismissal->ends_outages = true;
@@ -194,9 +190,6 @@ static void describe_effects(const struct dismissal *dismissal, struct hm_buf *o
         hm_buf_printf(out, "the traffic figures and splits no longer wait for the nginx of %s\n",
                       name);
     }
-    if (dismissal->ends_rules) {
-        hm_buf_printf(out, "the retained allowlists and routes of %s no longer apply\n", name);
-    }
 }
 
 static int print_result(const struct hm_invocation *invocation, const struct dismissal *dismissal)
@@ -217,9 +210,8 @@ static int print_result(const struct hm_invocation *invocation, const struct dis
         return EXIT_FAILED;
     }
     if (invocation->options.json) {
-        hm_json_print_line(json_pack("{s:s, s:I, s:b}", "name", name, "index",
-                                     (json_int_t)dismissal->index, "ended_rules",
-                                     dismissal->ends_rules));
+        hm_json_print_line(
+            json_pack("{s:s, s:I}", "name", name, "index", (json_int_t)dismissal->index));
     } else {
         fputs(hm_buf_text(&effects), stdout);
     }
@@ -262,8 +254,7 @@ const struct hm_command hm_command_forget = {
         "Stop reporting the failed machine NAME, its services and its sites as down, on all nodes. "
         "Otherwise, they are reported for a day. NAME can also be a "
         "service that is down and has no instance. "
-        "The command also ends the IP allowlists and routes that "
-        "the cluster has retained for the machine, or for all failed instances of the service.\v"
+        "The service of a declared site stays down until you forget that service.\v"
         "On a control node, the command also removes the machine's nginx from the traffic "
         "figures. The machine can rejoin; to prevent that, use `hivemind revoke`.",
     .example = "srv-3",

@@ -18,7 +18,7 @@ CHANGES = 100
 
 
 def make_site(number, allow="private"):
-    return {"name": f"site-{number}.example", "service": "shop", "allow": "any", "exclusive": [],
+    return {"name": f"site-{number}.example", "service": "shop", "allow": "any",
             "routes": [{"prefix": "/api", "service": "api", "strip": True, "allow": "any"},
                        {"prefix": "/admin", "service": "shop", "allow": allow}]}
 

@@ -6,8 +6,6 @@
 
 #include <string.h>
 
-#define ROUTE "route=/api="
-
 /* The narrowest list that permits a name. */
 enum reach { NARROW_LIST, TOKEN_LIST, NO_LIST };
 
@@ -42,10 +40,8 @@ struct hm_message attacker_forge_announcement(struct attacker *attacker, const s
                                               struct hm_arena *arena)
 {
     struct sim_world *world = &attacker->cluster->world;
-    HM_LOCAL(hm_buf, route);
     HM_LOCAL(hm_buf, config);
-    hm_buf_printf(&route, ROUTE "%s", PICK_NAME(world, services));
-    struct hm_label tag = {hm_name_of(hm_buf_text(&route))};
+    struct hm_label tag = {hm_name_of("allow=private")};
     struct hm_domain vhost = {hm_bytes_of_text(PICK_NAME(world, vhosts))};
     struct hm_service both[] = {
         {.name = hm_name_of("own"), .port = 665, .weight = 1},
@@ -93,9 +89,6 @@ static void check_config(struct search *search, const struct hm_host_config *con
         CHECK_NAME(search, services, hm_name_bytes(&service->name));
         HM_EACH(service->vhosts, service->vhosts_count, vhost) {
             CHECK_NAME(search, vhosts, vhost->name);
-        }
-        HM_EACH(service->tags, service->tags_count, tag) {
-            CHECK_NAME(search, services, hm_bytes_of_text(tag->name.text + strlen(ROUTE)));
         }
     }
 }

@@ -132,11 +132,6 @@ uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config)
     return ctx->seq;
 }
 
-bool hm_module_is_committed(const struct hm_module_ctx *ctx)
-{
-    return ctx->committed_seq == ctx->seq;
-}
-
 void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token,
                              const struct hm_host_change *change)
 {
@@ -180,7 +175,6 @@ static struct hm_buf *file_of(struct hm_module_ctx *ctx, const char *file)
     return strcmp(file, "passed") == 0      ? &ctx->passed
            : strcmp(file, "temporary") == 0 ? &ctx->temporary
            : strcmp(file, "drained") == 0   ? &ctx->drained
-           : strcmp(file, "lost") == 0      ? &ctx->lost
                                             : &ctx->saved_file;
 }
 
@@ -366,7 +360,6 @@ void fixture_fini(struct hm_module_ctx *ctx)
     hm_buf_fini(&ctx->passed);
     hm_buf_fini(&ctx->temporary);
     hm_buf_fini(&ctx->drained);
-    hm_buf_fini(&ctx->lost);
     hm_conf_free(ctx->conf);
     hm_arena_fini(&ctx->arena);
     hm_free(ctx->state);

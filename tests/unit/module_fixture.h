@@ -39,8 +39,7 @@ struct hm_module_ctx {
     struct hm_buf published;   /* encoded */
     hm_rejection_handler *on_rejections;
     hm_reload_validator *validate_reload;
-    uint64_t seq; /* sequence number of the published config */
-    uint64_t committed_seq;
+    uint64_t seq;         /* sequence number of the published config */
     struct hm_buf answer; /* the last answer, printed; "report SEQ ADDR" for a report of a change */
     struct hm_buf saved_file;
     struct hm_buf passed;    /* content of the file with this name */
@@ -48,7 +47,6 @@ struct hm_module_ctx {
     uint64_t boot;
     uint64_t boot_before;
     struct hm_buf drained; /* content of the file with this name */
-    struct hm_buf lost;    /* content of the file with this name */
     uint64_t joined;
     bool has_io;
     struct hm_module_io io;

@@ -8,9 +8,8 @@
 #define QUERY_MS 1000u
 #define RETRY_MS 20
 
-/* Stores the reply in `out`. Retries while the node has not applied the event in the request. */
-static void request_review(struct hm_client *client, const char *role, uint32_t number,
-                           struct hm_bytes body, struct hm_buf *out)
+void hm_review_request(struct hm_client *client, const char *role, uint32_t number,
+                       struct hm_bytes body, struct hm_buf *out)
 {
     const struct hm_message query =
         HM_MSG(role_call, .role = hm_name_of(role), .number = number,
@@ -29,7 +28,7 @@ static void request_review(struct hm_client *client, const char *role, uint32_t 
     }
 }
 
-static void print_warnings(struct hm_bytes text)
+void hm_review_print_warnings(struct hm_bytes text)
 {
     fflush(stdout);
     for (struct hm_bytes line; hm_text_line(&text, &line);) {
@@ -41,6 +40,6 @@ void hm_review_print(struct hm_client *client, const char *role, uint32_t number
                      struct hm_bytes body)
 {
     HM_LOCAL(hm_buf, warnings);
-    request_review(client, role, number, body, &warnings);
-    print_warnings(hm_buf_view(&warnings));
+    hm_review_request(client, role, number, body, &warnings);
+    hm_review_print_warnings(hm_buf_view(&warnings));
 }

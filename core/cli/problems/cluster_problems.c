@@ -124,7 +124,7 @@ static void check_queries(struct report *report)
         [HM_SURVEY_SERVICES] = "services",
         [HM_SURVEY_EVENTS] = "event log",
         [HM_SURVEY_TOKENS] = "join tokens",
-        [HM_SURVEY_RETAINED_ROUTES] = "routes of failed hosts",
+        [HM_SURVEY_BROKEN_ROUTES] = "routes",
         [HM_SURVEY_TOKEN_LIFETIMES] = "lifetimes of the join tokens",
         [HM_SURVEY_SPLITS] = "traffic splits",
         [HM_SURVEY_TRAFFIC] = "traffic figures",
@@ -369,27 +369,9 @@ static void report_drained_route(struct report *report, const struct hm_route_su
     hm_problem_set_command(&report->list, NULL, "hivemind services %s", route->target.text);
 }
 
-static void report_internal_route(struct report *report, const struct hm_route_summary *route)
-{
-    hm_problem_list_add(&report->list, HM_PROBLEM_ROUTE_BROKEN, route->service.text,
-                        "a public route of %.*s has no public instance of service %s",
-                        HM_TEXT(route->vhost), route->target.text);
-    set_cause(report, HM_CAUSE_NO_INSTANCE);
-    track_route(report, route);
-    hm_problem_set_detail(&report->list,
-                          "the route skips instances that announce only undeclared sites with an "
-                          "IP allowlist. Provide a healthy instance of %s without --vhost",
-                          route->target.text);
-    hm_problem_set_command(&report->list, NULL, "hivemind services %s", route->target.text);
-}
-
 /* Reports a route whose target is unavailable, unless the target is reported as down. */
 static void check_route(struct report *report, json_t *seen, const struct hm_route_summary *route)
 {
-    if (hm_name_is(&route->host, HM_DECLARED_ROUTE_INTERNAL)) {
-        report_internal_route(report, route);
-        return;
-    }
     if (hm_service_survey_cause(&report->survey->services, &route->target) == HM_CAUSE_DRAINED) {
         report_drained_route(report, route);
     }
@@ -401,25 +383,10 @@ static void check_route(struct report *report, json_t *seen, const struct hm_rou
                         route->target.text);
     set_cause(report, HM_CAUSE_NO_INSTANCE);
     track_route(report, route);
-    if (route->is_retained && hm_name_is_label(&route->host)) {
-        hm_problem_set_detail(
-            &report->list,
-            "requests for that route get status 502. The route is retained from a former "
-            "instance on %s. Register %s, or end the route with `hivemind forget %s`",
-            route->host.text, route->target.text, route->host.text);
-        hm_problem_set_command(&report->list, NULL, "hivemind services");
-        return;
-    }
-    HM_LOCAL(hm_buf, source);
-    if (hm_name_is(&route->host, HM_DECLARED_ROUTE_UNAVAILABLE)) {
-        hm_buf_append_text(&source, "the declaration with `hivemind site apply`");
-    } else {
-        hm_buf_printf(&source, "`%s` of service %s on %s", route->tag, route->service.text,
-                      route->host.text);
-    }
     hm_problem_set_detail(&report->list,
-                          "requests for that route get status 502. Register %s, or correct %s",
-                          route->target.text, hm_buf_text(&source));
+                          "requests for that route get status 502. Register %s, or correct the "
+                          "declaration with `hivemind site apply`",
+                          route->target.text);
     hm_problem_set_command(&report->list, NULL, "hivemind services");
 }
 

@@ -107,9 +107,9 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
         *query = HM_MSG(role_call, .role = hm_name_of("control"),
                         .number = HM_SHORT_LIVED_TOKENS_REQUEST, .timeout_ms = ROLE_TIMEOUT_MS);
         return survey->tokens.tokens_count && !hm_cluster_survey_lacks_quorum(survey);
-    case HM_SURVEY_RETAINED_ROUTES:
+    case HM_SURVEY_BROKEN_ROUTES:
         *query = HM_MSG(role_call, .role = hm_name_of("control"),
-                        .number = HM_RETAINED_ROUTES_REQUEST, .timeout_ms = ROLE_TIMEOUT_MS);
+                        .number = HM_BROKEN_ROUTES_REQUEST, .timeout_ms = ROLE_TIMEOUT_MS);
         return reaches_control && !hm_cluster_survey_lacks_quorum(survey);
     case HM_SURVEY_SPLITS:
         *query = HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_SPLIT_REQUEST_LIST,
@@ -179,12 +179,12 @@ static bool record_events(struct hm_cluster_survey *survey, const struct hm_even
 }
 
 static const enum hm_message_kind reply_kinds[HM_SURVEY_DONE] = {
-    [HM_SURVEY_STATUS] = HM_MSG_status_reply,    [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
-    [HM_SURVEY_MEMBERS] = HM_MSG_members_reply,  [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
-    [HM_SURVEY_EVENTS] = HM_MSG_events_reply,    [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
-    [HM_SURVEY_RETAINED_ROUTES] = HM_MSG_answer, [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer,
-    [HM_SURVEY_SPLITS] = HM_MSG_answer,          [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
-    [HM_SURVEY_ROLES] = HM_MSG_answer,           [HM_SURVEY_SITES] = HM_MSG_instances_reply,
+    [HM_SURVEY_STATUS] = HM_MSG_status_reply,   [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
+    [HM_SURVEY_MEMBERS] = HM_MSG_members_reply, [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
+    [HM_SURVEY_EVENTS] = HM_MSG_events_reply,   [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
+    [HM_SURVEY_BROKEN_ROUTES] = HM_MSG_answer,  [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer,
+    [HM_SURVEY_SPLITS] = HM_MSG_answer,         [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
+    [HM_SURVEY_ROLES] = HM_MSG_answer,          [HM_SURVEY_SITES] = HM_MSG_instances_reply,
 };
 
 void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
@@ -232,9 +232,9 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
     case HM_SURVEY_TOKENS:
         survey->tokens = copy_reply(survey, reply).tokens_reply;
         break;
-    case HM_SURVEY_RETAINED_ROUTES:
+    case HM_SURVEY_BROKEN_ROUTES:
         if (check_status(survey, reply->answer.status, reply->answer.reason)) {
-            hm_service_survey_add_retained_routes(&survey->services, reply->answer.data);
+            hm_service_survey_add_broken_routes(&survey->services, reply->answer.data);
         }
         break;
     case HM_SURVEY_TOKEN_LIFETIMES: /* after a failure, all tokens count as long-lived */

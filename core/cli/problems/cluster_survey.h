@@ -22,7 +22,7 @@ enum hm_survey_step {
     HM_SURVEY_EVENTS,
     HM_SURVEY_TOKENS,
     HM_SURVEY_TOKEN_LIFETIMES,
-    HM_SURVEY_RETAINED_ROUTES,
+    HM_SURVEY_BROKEN_ROUTES,
     HM_SURVEY_SPLITS,
     HM_SURVEY_TRAFFIC,
     HM_SURVEY_ROLES, /* one query for each module that reports problems */

@@ -2,7 +2,6 @@
 
 #include "core/base/memory.h"
 #include "core/base/words.h"
-#include "core/service/site_settings.h"
 #include "core/state/outage_records.h"
 #include "core/wire/setting_review.h"
 
@@ -50,45 +49,22 @@ static void count_instance(struct hm_service_summary *summary,
     }
 }
 
-static void add_route(struct hm_service_survey *survey, const struct hm_instance_view *instance,
-                      struct hm_bytes site, const char *tag)
+/* `line` has the format of HM_BROKEN_ROUTES_REQUEST. */
+static void add_route(struct hm_service_survey *survey, struct hm_bytes line)
 {
-    const char *text = hm_path_route_service(tag);
-    struct hm_name target;
-    /* Unlike the other routes to its target, such a route fails although the target works. */
-    bool is_distinct = hm_name_is(&instance->host, HM_DECLARED_ROUTE_INTERNAL);
-    if (text && hm_name_set(&target, text, strlen(text)) &&
-        (is_distinct || add_name(&survey->route_targets, &target))) {
-        HM_APPEND(survey->routes, survey->route_count) =
-            (struct hm_route_summary){.target = target,
-                                      .service = instance->service,
-                                      .host = instance->host,
-                                      .tag = hm_arena_text(&survey->arena, tag, strlen(tag)),
-                                      .vhost = hm_arena_copy(&survey->arena, site)};
+    struct hm_route_summary route = {.vhost = hm_text_word(&line)};
+    if (!hm_text_name(&line, &route.service) ||
+        !hm_text_is(hm_text_word(&line), HM_DECLARED_ROUTE_UNAVAILABLE)) {
+        return;
     }
-}
-
-/* Returns a virtual host to which the route tags of the instance apply, or empty bytes. */
-static struct hm_bytes find_routed_site(const struct hm_instance_view *instance)
-{
-    if (instance->vhosts_count == 0) {
-        return (struct hm_bytes){0};
-    }
-    if (instance->verdict == HM_VERDICT_UNKNOWN) { /* release 1.1 does not list granted sites */
-        return instance->vhosts->name;
-    }
-    const struct hm_site_view *granted =
-        HM_FIND(instance->sites, instance->sites_count, site, !hm_site_view_is_declared(site));
-    return granted ? granted->vhost : (struct hm_bytes){0};
-}
-
-static void add_routes(struct hm_service_survey *survey, const struct hm_instance_view *instance)
-{
-    char tag[HM_TAG_BYTES_MAX + 1];
-    uint32_t cursor = 0;
-    struct hm_bytes site = find_routed_site(instance);
-    while (site.size && hm_tags_next(instance->tags, instance->tags_count, &cursor, tag)) {
-        add_route(survey, instance, site, tag);
+    struct hm_bytes text = hm_text_word(&line);
+    const uint8_t *equals = text.size ? memrchr(text.data, '=', text.size) : NULL;
+    if (equals &&
+        hm_name_set(&route.target, (const char *)equals + 1,
+                    text.size - (size_t)(equals + 1 - text.data)) &&
+        add_name(&survey->route_targets, &route.target)) {
+        route.vhost = hm_arena_copy(&survey->arena, route.vhost);
+        HM_APPEND(survey->routes, survey->route_count) = route;
     }
 }
 
@@ -115,7 +91,6 @@ void hm_service_survey_add_page(struct hm_service_survey *survey,
     HM_EACH(page->instances, page->instances_count, instance) {
         count_instance(find_summary(survey, instance), instance);
         (void)add_name(&survey->host_names, &instance->host);
-        add_routes(survey, instance);
     }
 }
 
@@ -134,26 +109,13 @@ static bool add_expired_outage(json_t **set, const char *scope, struct hm_bytes 
     return true;
 }
 
-void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, struct hm_bytes lines)
+void hm_service_survey_add_broken_routes(struct hm_service_survey *survey, struct hm_bytes lines)
 {
-    size_t first = survey->route_count;
     for (struct hm_bytes line; hm_text_line(&lines, &line);) {
-        if (add_expired_outage(&survey->expired_services, HM_SCOPE_EXPIRED_SERVICES, line) ||
-            add_expired_outage(&survey->expired_sites, HM_SCOPE_EXPIRED_SITES, line)) {
-            continue;
+        if (!add_expired_outage(&survey->expired_services, HM_SCOPE_EXPIRED_SERVICES, line) &&
+            !add_expired_outage(&survey->expired_sites, HM_SCOPE_EXPIRED_SITES, line)) {
+            add_route(survey, line);
         }
-        struct hm_bytes site = hm_text_word(&line);
-        struct hm_instance_view instance = {0};
-        char tag[2 * HM_TAG_BYTES_MAX]; /* a declared prefix alone can be as long as a tag */
-        if (!hm_text_name(&line, &instance.service) || !hm_text_name(&line, &instance.host)) {
-            continue;
-        }
-        if (hm_text_copy(hm_text_word(&line), tag, sizeof tag)) {
-            add_route(survey, &instance, site, tag);
-        }
-    }
-    for (size_t i = first; i < survey->route_count; i++) {
-        survey->routes[i].is_retained = true;
     }
 }
 

@@ -26,10 +26,7 @@ struct hm_service_summary {
 /* The first route that was found to a service. */
 struct hm_route_summary {
     struct hm_name target;
-    struct hm_name service; /* the service and the host of the instance with the route */
-    struct hm_name host;    /* for a declared route: HM_DECLARED_ROUTE_* */
-    bool is_retained;       /* no current instance has the route */
-    const char *tag;
+    struct hm_name service; /* of the site */
     struct hm_bytes vhost;
 };
 
@@ -58,8 +55,8 @@ struct hm_service_survey {
 /* Adds a page, and copies what it needs. The instances of a service must be consecutive. */
 void hm_service_survey_add_page(struct hm_service_survey *survey,
                                 const struct hm_instances_reply *page);
-/* Adds the routes and the expired outages from the reply to HM_RETAINED_ROUTES_REQUEST. */
-void hm_service_survey_add_retained_routes(struct hm_service_survey *survey, struct hm_bytes lines);
+/* Adds the routes and the expired outages from the reply to HM_BROKEN_ROUTES_REQUEST. */
+void hm_service_survey_add_broken_routes(struct hm_service_survey *survey, struct hm_bytes lines);
 /* Copies the outages from the response to an outages_query. */
 void hm_service_survey_add_outages(struct hm_service_survey *survey,
                                    const struct hm_instances_reply *reply);

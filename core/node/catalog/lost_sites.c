@@ -2,7 +2,6 @@
 
 #include "core/state/declared_sites.h"
 #include "core/state/outage_records.h"
-#include "core/state/retained_rules.h"
 
 #include <hivemind/module.h>
 
@@ -15,9 +14,6 @@ static int compare_sites(const void *left, const void *right)
     const struct hm_lost_site *a = left;
     const struct hm_lost_site *b = right;
     int order = strcasecmp(a->service.text, b->service.text);
-    if (order == 0) {
-        order = a->is_redirect - b->is_redirect;
-    }
     return order ? order : hm_bytes_compare(a->vhost, b->vhost);
 }
 
@@ -26,25 +22,13 @@ static uint32_t slot_of(uint64_t log_index)
     return (uint32_t)(log_index % INT32_MAX);
 }
 
-/* nginx serves an alias directly unless the canonical name is granted to the same service. */
-static bool is_redirected(const struct hm_records *records, struct hm_bytes site,
-                          const struct hm_name *service)
-{
-    struct hm_bytes target = hm_retained_redirect_of(records, site, service);
-    if (target.size == 0 || !hm_records_of(records, HM_SCOPE_VHOSTS, target)) {
-        return false;
-    }
-    const struct hm_name owner = hm_site_owner_of(records, target);
-    return hm_name_equal_nocase(&owner, service);
-}
-
 static void build_index(struct hm_lost_sites *lost, const struct hm_records *records)
 {
     struct hm_range range = hm_records_range(records, HM_SCOPE_RESERVED);
     for (size_t i = range.first; i < range.end; i++) {
         const struct hm_record *record = records->items[i];
         struct hm_vacant_vhost reserved;
-        if (hm_retained_site_is_lost(records, record->key) &&
+        if (hm_site_is_lost(records, record->key) &&
             hm_view_read_reserved(record->value, &reserved)) {
             uint64_t hash = hm_hash(record->index, record->key);
             HM_APPEND(lost->items, lost->count) = (struct hm_lost_site){
@@ -52,7 +36,6 @@ static void build_index(struct hm_lost_sites *lost, const struct hm_records *rec
                 .vhost = hm_arena_copy(&lost->arena, record->key),
                 .host = reserved.host,
                 .index = record->index,
-                .is_redirect = is_redirected(records, record->key, &reserved.service),
                 .is_forgotten = hm_lost_site_is_dismissed(records, record->key) ||
                                 HM_INDEX_FIND(&lost->forgotten, hash, slot,
                                               slot == slot_of(record->index)) != HM_INDEX_END};
@@ -71,8 +54,7 @@ struct hm_lost_site_list hm_lost_sites_find(struct hm_lost_sites *lost, const st
     size_t first =
         HM_SEARCH(lost->count, at, strcasecmp(lost->items[at].service.text, service->text) < 0);
     size_t end = first;
-    while (end < lost->count && !lost->items[end].is_redirect &&
-           hm_name_equal_nocase(&lost->items[end].service, service)) {
+    while (end < lost->count && hm_name_equal_nocase(&lost->items[end].service, service)) {
         end++;
     }
     return (struct hm_lost_site_list){end > first ? &lost->items[first] : NULL, end - first};

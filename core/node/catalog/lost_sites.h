@@ -10,7 +10,6 @@ struct hm_lost_site {
     struct hm_bytes vhost;
     struct hm_id host;
     uint64_t index;    /* log index of the reservation */
-    bool is_redirect;  /* nginx still redirects the name, so it needs no instance */
     bool is_forgotten; /* `hivemind forget` has dismissed the outage */
 };
 
@@ -23,7 +22,7 @@ struct hm_lost_site_list {
  */
 struct hm_lost_sites {
     bool is_built;
-    struct hm_lost_site *items; /* sorted by service ignoring case, is_redirect and virtual host */
+    struct hm_lost_site *items; /* sorted by service ignoring case, and by virtual host */
     size_t count;
     struct hm_arena arena;
     /* The remaining fields hold the dismissals below feature level 10, which are not records. */
@@ -36,11 +35,11 @@ struct hm_lost_sites {
     struct hm_index forgotten; /* the reservations that were dismissed */
 };
 
-/* Returns the lost sites of a service, except redirects. They are valid until the next change of
+/* Returns the lost sites of a service. They are valid until the next change of
  * `lost`. */
 struct hm_lost_site_list hm_lost_sites_find(struct hm_lost_sites *lost, const struct hm_view *view,
                                             const struct hm_name *service);
-/* Call this whenever a grant, a reservation, a dismissal or a retained rule changes. */
+/* Call this whenever a grant, a reservation or a dismissal changes. */
 void hm_lost_sites_invalidate(struct hm_lost_sites *lost);
 /* Records the name of a failed host, for hm_lost_sites_forget. */
 void hm_lost_sites_note_host(struct hm_lost_sites *lost, const struct hm_id *id,

@@ -175,11 +175,6 @@ uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config)
     return own->version.seq;
 }
 
-bool hm_module_is_committed(const struct hm_module_ctx *ctx)
-{
-    return hm_local_services_is_committed(ctx->node);
-}
-
 void hm_local_services_republish(struct hm_node *node)
 {
     struct hm_local_services *own = node->local_services;

@@ -3,9 +3,9 @@
 #include "core/base/assert.h"
 #include "core/node/catalog/instances.h"
 #include "core/node/catalog/service_index.h"
-#include "core/node/catalog/setting_conflicts.h"
 #include "core/node/queries/listing_queue.h"
 #include "core/node/runtime/incoming_requests.h"
+#include "core/service/site_settings.h"
 #include "core/service/traffic_split.h"
 #include "core/state/declared_sites.h"
 
@@ -32,7 +32,7 @@ struct page_builder {
     bool has_declaration;      /* a declared site or route leads to the service */
     bool has_last_resort_site; /* nginx sends the clients of some site to a last resort */
     struct hm_bytes split_record;
-    struct hm_setting_conflicts conflicts;
+    struct hm_site_settings settings; /* in effect for the current service */
     struct hm_split split;
     /* A service entry is visited once for each address of its host, consecutively. Work that does
      * not depend on the address is done only in the first visit. */
@@ -84,17 +84,20 @@ static struct hm_name owner_of(const struct hm_node *node, struct hm_bytes vhost
     return owner;
 }
 
-/* Lists the virtual hosts that the service announces but another service owns. */
+/* Lists the virtual hosts that the service announces but does not serve. */
 static void put_waiting(const struct hm_node *node, const struct hm_service *service,
                         struct hm_buf *out)
 {
+    unsigned required = hm_tags_required_traits(service->tags, service->tags_count);
     for (uint32_t i = 0; i < service->vhosts_count; i++) {
         struct hm_bytes vhost = service->vhosts[i].name;
         struct hm_name owner = owner_of(node, vhost);
         struct hm_vacant_vhost reserved;
-        if (owner.size == 0 && hm_service_is_exclusive(&node->view->records, &service->name)) {
-            hm_buf_printf(out, "%svirtual host %.*s is not granted: the service is exclusive",
-                          out->size ? ", " : "", HM_TEXT(vhost));
+        if (required &&
+            !hm_site_traits_satisfy(hm_site_traits_of(&node->view->records, vhost), required)) {
+            hm_buf_printf(out, "%svirtual host %.*s is not granted: it needs a declaration%s",
+                          out->size ? ", " : "", HM_TEXT(vhost),
+                          required & HM_SITE_RESTRICTED ? " with an allowlist" : "");
         } else if (owner.size && !hm_name_equal(&owner, &service->name) &&
                    !hm_site_is_declared_for(&node->view->records, vhost, &service->name)) {
             hm_buf_printf(out, "%svirtual host %.*s is not granted: it belongs to service %s",
@@ -147,7 +150,9 @@ static struct hm_bytes reason_of(struct page_builder *builder,
     }
     put_shares(&builder->split, instance->service, &text);
     put_waiting(builder->node, instance->service, &text);
-    const char *conflict = hm_setting_conflicts_find(&builder->conflicts, instance->service);
+    HM_LOCAL(hm_site_settings, own);
+    hm_site_settings_merge_service(&own, NULL, instance->service);
+    const char *conflict = hm_site_settings_find_extra(&builder->settings, &own);
     if (conflict) {
         hm_buf_printf(&text, "%sconflicting settings: '%s' of another instance applies",
                       text.size ? ", " : "", conflict);
@@ -243,7 +248,7 @@ static void survey_instance(void *context, const struct hm_catalog_instance *ins
     if (instance->service != builder->last_surveyed) {
         builder->last_surveyed = instance->service;
         builder->page->work += instance->service->tags_count + instance->service->vhosts_count;
-        hm_setting_conflicts_add(&builder->conflicts, instance->service, &builder->split);
+        hm_site_settings_merge_service(&builder->settings, &builder->split, instance->service);
     }
 }
 
@@ -370,7 +375,7 @@ static void list_service(struct page_builder *builder, const struct hm_name *nam
                 uses_last_resort(builder, name, site->vhost));
     hm_catalog_instances(catalog, name, survey_instance, builder);
     hm_catalog_instances(catalog, name, list_instance, builder);
-    hm_setting_conflicts_fini(&builder->conflicts);
+    hm_site_settings_fini(&builder->settings);
 }
 
 /* ---- the order of services ---- */

@@ -32,17 +32,17 @@ def index_of(api, path):
     return int(headers["X-Consul-Index"]), response
 
 
-def test_registration_keeps_the_rules_of_the_replaced_instance():
+def test_registration_keeps_the_virtual_hosts_of_the_replaced_instance():
     with Cluster() as cluster:
         node, api = start(cluster, tokens=True)
         ports = free_ports(2)
+        node.declare("name: panel.test, service: admin, allow: [private]")
         assert node.cli("announce", "admin", ports[0], "--vhost", "panel.test", "--internal", "--tag", "v1").returncode == 0
         for port in ports:
-            assert api.send("PUT", "/v1/agent/service/register", {"Name": "admin", "Port": port, "Tags": ["v2", "allow=any"]})[0] == 200
+            assert api.send("PUT", "/v1/agent/service/register", {"Name": "admin", "Port": port, "Tags": ["v2"]})[0] == 200
             assert [(one["vhosts"], one["tags"]) for one in node.json("services", "admin")] == [(["panel.test"], ["v2", "allow=private"])]
         assert api.send("PUT", "/v1/agent/service/deregister/admin")[0] == 200
         until("the instance is removed", lambda: not node.json("services"))
-        assert "retained allowlists" in node.cli("forget", "admin").stdout
 
 
 def test_tls_server_name():
@@ -413,7 +413,10 @@ def test_bad_registrations():
         assert api.get("/v1/agent/services") == {}
 
         # The service that has the ID stays when its successor is refused.
-        put(api, "service/register", {"Name": "web", "Port": 80, "Tags": ["allow=europe"]})
+        put(api, "service/register", {"Name": "web", "Port": 80})
+        for tag in "allow=10.0.0.0/8", "allow=any", "route=/api=api", "redirect=www.test":
+            found = api.refusal("PUT", "/v1/agent/service/register", {"Name": "web", "Port": 81, "Tags": [tag]})
+            assert found[0] == 400 and "site file" in found[1], found
         found = api.refusal("PUT", "/v1/agent/service/register", {"Name": "web", "Port": 81, "Tags": ["allow=private"]})
         assert found[0] == 400 and "needs a virtual host" in found[1], found
         assert [service["Port"] for service in api.get("/v1/agent/services").values()] == [80]

@@ -105,59 +105,27 @@ TEST(a_list_of_containers_replaces_the_last_one)
     fixture_fini(&ctx);
 }
 
-TEST(a_container_with_rules_is_lost_unless_it_is_replaced)
+TEST(a_container_with_a_removed_tag_is_not_announced)
 {
-    struct hm_module_ctx ctx, restarted;
+    struct hm_module_ctx ctx;
     struct hm_label tags[2][2];
     struct hm_address at[2];
     struct hm_domain site = {hm_bytes_of_text("a.example")};
     struct hm_container_service items[] = {container("a", tags[0], &at[0], "0.0.0.0", 81),
-                                           container("b", tags[1], &at[1], "0.0.0.0", 82)};
+                                           container("b", tags[1], &at[1], "0.0.0.0", 81)};
     HM_EACH(items, HM_COUNT(items), item) {
-        item->service.tags[item->service.tags_count++].name = hm_name_of("route=/admin=admin");
         item->service.vhosts = &site;
         item->service.vhosts_count = 1;
     }
+    tags[1][items[1].service.tags_count++].name = hm_name_of("allow=10.0.0.0/8");
     start(&ctx, NEEDED);
-    /* A rolling deployment, and then a replacement in one step. */
-    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 1});
-    fixture_advance(&ctx, ctx.now + 10);
-    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
-    items[0].service.draining = true;
-    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
-    items[0].service.draining = false;
-    items[0].service.health = HM_HEALTH_CLOSED;
-    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
-    items[0].service.health = HM_HEALTH_PASSING;
-    send_list(&ctx, &(struct hm_containers){.services = items + 1, .services_count = 1});
-    expect_services(&ctx, "shop:82 a.example +");
     send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 1});
     expect_services(&ctx, "shop:81 a.example +");
-    /* The older container crashes. */
-    fixture_advance(&ctx, ctx.now + 10);
-    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
+    /* The public announcement of the predecessor must not serve the new container. */
     send_list(&ctx, &(struct hm_containers){.services = items + 1, .services_count = 1});
-    expect_services(&ctx, "shop:82 a.example +, shop:81 a.example x * weighs 0");
-    /* A container without the site is no replacement, even on the same port. */
-    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 1});
-    struct hm_container_service plain =
-        container("a2", &(struct hm_label){0}, &at[0], "0.0.0.0", 81);
-    send_list(&ctx, &(struct hm_containers){.services = &plain, .services_count = 1});
-    expect_services(&ctx, "shop:81 +, shop:81 a.example x * weighs 0");
-    /* The lost instance stays until the commit, even across a restart. */
-    send_list(&ctx, &(struct hm_containers){0});
-    fixture_advance(&ctx, ctx.now + 2000);
-    fixture_advance(&ctx, ctx.now + 2000);
-    expect_services(&ctx, "shop:81 a.example x * weighs 0");
-    fixture_init(&restarted, &hm_host_module, true);
-    hm_buf_set(&restarted.lost, hm_buf_view(&ctx.lost));
-    assert_int_equal(fixture_start(&restarted, NEEDED, &(struct hm_buf){0}), HM_OK);
-    expect_services(&restarted, "shop:81 a.example x * weighs 0");
-    fixture_fini(&restarted);
-    ctx.committed_seq = ctx.seq;
-    fixture_advance(&ctx, ctx.now + 2000);
-    fixture_advance(&ctx, ctx.now + 2000);
     expect_services(&ctx, "");
+    ctx.module->status(&ctx);
+    assert_non_null(strstr(fixture_text(&ctx.details), "site file"));
     fixture_fini(&ctx);
 }
 

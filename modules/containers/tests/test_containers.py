@@ -29,9 +29,12 @@ def machine():
 def test_site_settings_and_udp():
     ports = free_ports(3)
     with machine() as (_, node, engine):
-        engine.run("shop-1", ports[0], {"hivemind": "shop --vhost shop.corp.internal --sticky=srv,path=/a --backend-https --route /api=api"})
+        engine.run("shop-1", ports[0], {"hivemind": "shop --vhost shop.corp.internal --sticky=srv,path=/a --backend-https"})
         until("the service is served", lambda: services(node) == {ports[0]: "served"})
-        assert {"sticky=srv,path=/a", "backend-https", "route=/api=api"} < set(node.json("services", "shop")[0]["tags"])
+        assert {"sticky=srv,path=/a", "backend-https"} < set(node.json("services", "shop")[0]["tags"])
+        engine.run("wiki-1", free_ports(1)[0], {"hivemind": "wiki --vhost wiki.corp.internal --allow-from 10.0.0.0/8"})
+        until("a removed option is rejected", lambda: "site file" in node.facts().get("failing container wiki-1", ""))
+        assert not services(node, "wiki")
         engine.run("sip-tcp", ports[1], {"hivemind": "sip --udp"})
         engine.run("sip-udp", ports[2], {"hivemind": "sip --udp"}, listens=False, protocol="udp")
         until("the TCP port is rejected", lambda: "failing container sip-tcp" in node.facts())

@@ -395,19 +395,19 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
         status = hm_restore(config, check, write_ops, restore);
     }
     if (status == HM_OK) {
-        hm_buf_append_text(restore->notes,
-                           "  After the restore:\n"
-                           "  - The other nodes reconnect automatically. Run `hivemind join TOKEN` "
-                           "on machines that joined after the backup.\n"
-                           "  - Repeat each `hivemind revoke` and `hivemind allow` that you ran "
-                           "after the backup. If a revoked machine received role dns or nginx "
-                           "after the backup, run `hivemind revoke --secrets`.\n"
-                           "  - Repeat each `hivemind announce` with --internal, --public or "
-                           "--take-over that you ran after the backup.\n"
-                           "  - If you declare sites, run `hivemind site apply` with each of your "
-                           "files: restrictions that you added after the backup are lost.\n"
-                           "  - If a control node was stolen or compromised, rotate both keys: see "
-                           "`hivemind help compromised-control-node`.\n");
+        hm_buf_append_text(
+            restore->notes,
+            "  After the restore:\n"
+            "  - The other nodes reconnect automatically. Run `hivemind join TOKEN` "
+            "on machines that joined after the backup.\n"
+            "  - Repeat each `hivemind revoke` and `hivemind allow` that you ran "
+            "after the backup. If a revoked machine received role dns or nginx "
+            "after the backup, run `hivemind revoke --secrets`.\n"
+            "  - Repeat each `hivemind announce` with --take-over that you ran after the backup.\n"
+            "  - If you declare sites, run `hivemind site apply` with each of your "
+            "files: restrictions that you added after the backup are lost.\n"
+            "  - If a control node was stolen or compromised, rotate both keys: see "
+            "`hivemind help compromised-control-node`.\n");
         note_lost_checks(restore, check);
         note_drains(restore, check);
         hm_backup_reader_describe_splits(check, restore->notes);

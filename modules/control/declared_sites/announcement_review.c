@@ -1,215 +1,224 @@
 #include "modules/control/declared_sites/announcement_review.h"
 
-#include "core/service/site_settings.h"
+#include "core/base/memory.h"
+#include "core/node/catalog/module_hosts.h"
 #include "core/state/declared_sites.h"
+#include "core/wire/setting_review.h"
 
-#include <string.h>
+#include <hivemind/records.h>
 
-/* No further virtual host is reviewed after this many bytes of warnings. */
-#define WARNINGS_BYTES_MAX 4096u
-/* The number of declarations that the review of one announcement reads for its routes. */
-#define DECLARATIONS_MAX 256u
-/* Above this product of their sizes in bytes, two allowlists are compared only as text. */
-#define COMPARISON_WORK_MAX (64u << 10)
+#include <stdlib.h>
 
-static bool is_same_access(struct hm_bytes a, struct hm_bytes b)
+/* No further virtual host is reviewed after this many bytes of the reply. */
+#define REPLY_BYTES_MAX 4096u
+/* The review of a replacement ends after this many losses, declarations or compared names. */
+#define LOSSES_MAX       4u
+#define DECLARATIONS_MAX 4096u
+#define COMPARISONS_MAX  1000000u
+
+/* ---- the names of an instance ---- */
+
+/* Returns false if the claim was refused, which has its own reason. */
+static bool find_served_rules(const struct hm_records *records, const struct hm_service *instance,
+                              struct hm_bytes name, struct hm_arena *arena,
+                              struct hm_name_rules *out)
 {
-    return a.size * b.size > COMPARISON_WORK_MAX ? hm_bytes_equal(a, b) : hm_site_allow_equal(a, b);
+    const struct hm_name owner = hm_site_owner_of(records, name);
+    *out = hm_site_rules_of(records, name, &owner, arena);
+    return hm_name_equal_nocase(&owner, &instance->name) &&
+           hm_site_traits_satisfy(out->traits,
+                                  hm_tags_required_traits(instance->tags, instance->tags_count));
 }
 
-/* Returns false for a tag that is not a valid route. The prefix points into `tag`. */
-static bool read_route(const struct hm_service *instance, const char *tag,
-                       struct hm_declared_route *out)
+/* Returns true if an allowlist restricts the name, or a path that its own service receives. */
+static bool restricts_own_service(const struct hm_name_rules *rules)
 {
-    const char *service = hm_path_route_service(tag);
-    if (!service || hm_path_route_error(hm_bytes_of_text(tag + strlen(HM_PATH_ROUTE_TAG)))) {
-        return false;
-    }
-    const char *prefix = tag + strlen(HM_PATH_ROUTE_TAG);
-    out->prefix = (struct hm_bytes){(const uint8_t *)prefix, (size_t)(service - prefix) - 1};
-    out->service = hm_name_of(service);
-    out->strip = hm_tags_strip_prefix(instance->tags, instance->tags_count, out->prefix);
-    return true;
-}
-
-static bool has_route(const struct hm_site_declaration *site, const struct hm_declared_route *route)
-{
-    return HM_FIND(site->routes, site->routes_count, own,
-                   hm_bytes_equal(own->prefix, route->prefix) && own->strip == route->strip &&
-                       hm_name_equal_nocase(&own->service, &route->service));
-}
-
-static void list_different_tags(const struct hm_declared_name *declared,
-                                const struct hm_service *instance, struct hm_buf *out)
-{
-    HM_LOCAL(hm_buf, allow);
-    const struct hm_site_declaration *site = &declared->site;
-    char tag[HM_TAG_BYTES_MAX + 1];
-    struct hm_declared_route route;
-    if (hm_tags_site_access(instance->tags, instance->tags_count, &allow) !=
-            HM_ACCESS_UNSPECIFIED &&
-        !is_same_access(hm_buf_view(&allow), site->allow)) {
-        hm_buf_printf(out, " " HM_ALLOW_TAG "%s", hm_buf_text(&allow));
-    }
-    if (hm_tags_redirect(instance->tags, instance->tags_count, site->name) &&
-        !hm_bytes_equal(declared->target, instance->vhosts->name)) {
-        hm_buf_printf(out, " " HM_REDIRECT_TAG "%.*s", HM_TEXT(site->name));
-    }
-    for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
-        if (declared->target.size == 0 && read_route(instance, tag, &route) &&
-            !has_route(site, &route)) {
-            hm_buf_printf(out, " %s%s", tag, route.strip ? HM_STRIP_OPTION : "");
-        }
-    }
-}
-
-static void review_declared_name(const struct hm_declared_name *declared,
-                                 const struct hm_service *instance, struct hm_buf *out)
-{
-    HM_LOCAL(hm_buf, tags);
-    struct hm_bytes name = declared->site.name;
-    list_different_tags(declared, instance, &tags);
-    if (tags.size) {
-        hm_buf_printf(out,
-                      "%.*s is declared, so nginx ignores these settings, which differ from its "
-                      "declaration:%s. To change the site, use `hivemind site apply`\n",
-                      HM_TEXT(name), hm_buf_text(&tags));
-    }
-    if (declared->target.size && !hm_tags_redirect(instance->tags, instance->tags_count, name)) {
-        hm_buf_printf(out,
-                      "%.*s is declared as a redirect to %.*s, so no instance receives its "
-                      "requests\n",
-                      HM_TEXT(name), HM_TEXT(declared->target));
-    }
-}
-
-/* Returns true if a route restricts `prefix` or a path below it. The empty prefix is the whole
- * site. */
-static bool has_restricted_route(const struct hm_site_declaration *site, struct hm_bytes prefix)
-{
+    const struct hm_site_declaration *site = &rules->site;
     HM_EACH(site->routes, site->routes_count, route) {
-        if (!hm_site_allow_is_public(route->allow) &&
-            (prefix.size == 0 || hm_path_has_prefix(route->prefix, prefix))) {
+        const struct hm_name *service =
+            hm_site_service_of(site, hm_site_find_route(site, route->prefix));
+        if (hm_site_route_has_allowlist(route) && hm_name_equal(service, &site->service)) {
             return true;
         }
     }
-    return false;
+    return rules->target.size == 0 && (rules->traits & HM_SITE_RESTRICTED);
 }
 
-/* Returns true if the site protects a service with an allowlist that undeclared routes do not
- * borrow. Such routes borrow only the list of the whole site, and only for its own service. */
-static bool has_unshared_allowlist(const struct hm_site_declaration *site,
-                                   const struct hm_name *service)
+static void review_names(const struct hm_records *records, const struct hm_service *instance,
+                         struct hm_buf *out)
 {
-    if (hm_name_equal_nocase(&site->service, service)) {
-        return has_restricted_route(site, hm_bytes_of_text(""));
-    }
-    return !hm_site_allow_is_public(site->allow) ||
-           HM_FIND(site->routes, site->routes_count, route,
-                   hm_name_equal_nocase(&route->service, service) &&
-                       has_restricted_route(site, route->prefix));
-}
-
-/* Returns the name of such a site, or an empty name. Each declaration that is read reduces
- * `budget`. */
-static struct hm_bytes find_bypassed_site(const struct hm_records *records,
-                                          const struct hm_name *service, size_t *budget)
-{
-    static const enum hm_site_use uses[] = {HM_SITE_USE_SITE, HM_SITE_USE_ROUTE};
-    HM_EACH(uses, HM_COUNT(uses), use) {
-        struct hm_range sites = hm_site_uses_of(records, service, *use);
-        for (size_t i = sites.first; i < sites.end && *budget; i++) {
-            HM_LOCAL(hm_arena, arena);
-            struct hm_bytes name = hm_site_use_name(records->items[i]->key);
-            struct hm_declared_name declared;
-            (*budget)--;
-            if (hm_declared_name_find(records, name, &arena, &declared) &&
-                has_unshared_allowlist(&declared.site, service)) {
-                return name;
-            }
-        }
-    }
-    return (struct hm_bytes){0};
-}
-
-static void review_undeclared_route(const struct hm_records *records, struct hm_bytes name,
-                                    const struct hm_declared_route *route, size_t *budget,
-                                    struct hm_buf *out)
-{
-    if (hm_service_is_exclusive(records, &route->service)) {
-        hm_buf_printf(out,
-                      "%.*s%.*s denies all clients, because service %s is exclusive. Declare "
-                      "the site with `hivemind site apply`\n",
-                      HM_TEXT(name), HM_TEXT(route->prefix), route->service.text);
-        return;
-    }
-    struct hm_bytes site = find_bypassed_site(records, &route->service, budget);
-    if (site.size) {
-        hm_buf_printf(out,
-                      "%.*s%.*s reaches service %s without the allowlists that apply to the routes "
-                      "of %.*s. To prevent that, make the service exclusive: see "
-                      "`hivemind help declared-sites`\n",
-                      HM_TEXT(name), HM_TEXT(route->prefix), route->service.text, HM_TEXT(site));
-    }
-}
-
-static void review_undeclared_name(const struct hm_records *records, struct hm_bytes name,
-                                   const struct hm_service *instance, size_t *budget,
-                                   struct hm_buf *out)
-{
-    HM_LOCAL(hm_buf, allow);
-    char tag[HM_TAG_BYTES_MAX + 1];
-    struct hm_declared_route route;
-    if (hm_tags_site_access(instance->tags, instance->tags_count, &allow) !=
-        HM_ACCESS_UNSPECIFIED) {
-        struct hm_bytes inherited = hm_declared_wildcard_allow(records, name);
-        if (!hm_site_allow_is_public(inherited) &&
-            !is_same_access(hm_buf_view(&allow), inherited)) {
-            hm_buf_printf(out,
-                          "%.*s is below a declared wildcard, whose allowlist also applies. To "
-                          "admit other clients, declare the name\n",
-                          HM_TEXT(name));
-        }
-    }
-    if (hm_tags_redirect(instance->tags, instance->tags_count, name)) {
-        return;
-    }
-    struct hm_range sites = hm_site_uses_of(records, &instance->name, HM_SITE_USE_SITE);
-    if (sites.first == sites.end) {
-        sites = hm_site_uses_of(records, &instance->name, HM_SITE_USE_ROUTE);
-    }
-    if (sites.first < sites.end) {
-        struct hm_bytes site = hm_site_use_name(records->items[sites.first]->key);
-        hm_buf_printf(out,
-                      "%.*s is not declared, so it publishes service %s without the rules of %.*s. "
-                      "Instances without --vhost also serve this name. For a preview, use a "
-                      "traffic split or another service name\n",
-                      HM_TEXT(name), instance->name.text, HM_TEXT(site));
-    }
-    for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
-        if (read_route(instance, tag, &route)) {
-            review_undeclared_route(records, name, &route, budget, out);
-        }
-    }
-}
-
-void hm_review_declared_sites(const struct hm_records *records, const struct hm_service *instance,
-                              struct hm_buf *out)
-{
-    size_t end = out->size + WARNINGS_BYTES_MAX;
-    size_t budget = DECLARATIONS_MAX;
-    for (uint32_t i = 0; i < instance->vhosts_count && out->size < end; i++) {
+    struct hm_bytes restricted = {0}, undeclared = {0};
+    for (uint32_t i = 0; i < instance->vhosts_count; i++) {
         HM_LOCAL(hm_arena, arena);
         struct hm_bytes name = instance->vhosts[i].name;
-        const struct hm_name owner = hm_site_owner_of(records, name);
-        struct hm_declared_name declared;
-        if (!hm_name_equal_nocase(&owner, &instance->name)) {
-            continue; /* the claim was refused, with its own reason */
+        struct hm_name_rules rules;
+        if (!find_served_rules(records, instance, name, &arena, &rules)) {
+            continue;
         }
-        if (hm_declared_name_find(records, name, &arena, &declared)) {
-            review_declared_name(&declared, instance, out);
-        } else {
-            review_undeclared_name(records, name, instance, &budget, out);
+        if (rules.source.size == 0) {
+            undeclared = name;
+        } else if (restricts_own_service(&rules)) {
+            restricted = name;
+        } else if (rules.target.size && out->size < REPLY_BYTES_MAX) {
+            hm_buf_printf(out,
+                          "%.*s is declared as a redirect to %.*s, so no instance receives its "
+                          "requests\n",
+                          HM_TEXT(name), HM_TEXT(rules.target));
         }
     }
+    if (restricted.size && undeclared.size) {
+        hm_buf_printf(out,
+                      "%.*s is not declared, so it is public, and reaches this instance without "
+                      "the allowlists of %.*s. Declare the name in the site file, or omit it\n",
+                      HM_TEXT(undeclared), HM_TEXT(restricted));
+    }
+}
+
+static void list_inherited_routes(const struct hm_records *records,
+                                  const struct hm_service *instance, struct hm_buf *out)
+{
+    for (uint32_t i = 0; i < instance->vhosts_count && out->size < REPLY_BYTES_MAX; i++) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_bytes name = instance->vhosts[i].name;
+        struct hm_name_rules rules;
+        if (!find_served_rules(records, instance, name, &arena, &rules) ||
+            (rules.traits & HM_SITE_DECLARED)) {
+            continue;
+        }
+        HM_EACH(rules.site.routes, rules.site.routes_count, route) {
+            const struct hm_name *service =
+                hm_site_service_of(&rules.site, hm_site_find_route(&rules.site, route->prefix));
+            hm_buf_printf(out, "%.*s inherits the route %.*s to service %s from %.*s\n",
+                          HM_TEXT(name), HM_TEXT(route->prefix), service->text,
+                          HM_TEXT(rules.source));
+        }
+    }
+}
+
+/* ---- replacements ---- */
+
+struct replacement {
+    const struct hm_name *host;
+    const struct hm_service *next;
+    bool has_previous;
+    struct hm_instance_scope previous;
+    struct hm_instance_scope *remaining; /* `next`, and the other instances of the service */
+    size_t remaining_count;
+    size_t declarations;
+    size_t comparisons;
+    size_t losses;
+};
+
+static bool is_same_instance(const struct hm_service *a, const struct hm_service *b)
+{
+    const struct hm_addr first = hm_tags_address(a->tags, a->tags_count);
+    const struct hm_addr second = hm_tags_address(b->tags, b->tags_count);
+    return a->port == b->port && hm_addr_equal(&first, &second);
+}
+
+static void add_instance(void *context, const struct hm_module_instance *visited)
+{
+    struct replacement *replacement = context;
+    const struct hm_service *instance = hm_module_hosts_service(visited);
+    const struct hm_instance_scope scope = hm_service_scope(instance, true);
+    if (hm_name_equal_nocase(visited->host, replacement->host) &&
+        is_same_instance(instance, replacement->next)) {
+        replacement->has_previous = true;
+        replacement->previous = scope;
+    } else {
+        HM_APPEND(replacement->remaining, replacement->remaining_count) = scope;
+    }
+}
+
+static bool loses_last_instance(struct replacement *replacement,
+                                const struct hm_destination *destination)
+{
+    if (!hm_instance_serves(&replacement->previous, destination)) {
+        return false;
+    }
+    HM_EACH(replacement->remaining, replacement->remaining_count, scope) {
+        replacement->comparisons += 1 + scope->vhost_count;
+        if (hm_instance_serves(scope, destination)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_exhausted(const struct replacement *replacement)
+{
+    return replacement->losses == LOSSES_MAX || replacement->declarations == DECLARATIONS_MAX ||
+           replacement->comparisons > COMPARISONS_MAX;
+}
+
+static void list_losses(const struct hm_records *records, struct replacement *replacement,
+                        enum hm_site_use use, struct hm_buf *out)
+{
+    const struct hm_name service = hm_name_lower(&replacement->next->name);
+    struct hm_range sites = hm_site_uses_of(records, &service, use);
+    for (size_t i = sites.first; i < sites.end && !is_exhausted(replacement); i++) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_bytes name = hm_site_use_name(records->items[i]->key);
+        const struct hm_name_rules rules = hm_site_rules_of(records, name, &service, &arena);
+        const struct hm_destination destination = hm_name_rules_destination(&rules, &service);
+        bool is_route = destination.name.size == 0;
+        replacement->declarations++;
+        /* A route to the site's own service has the instances of the site. */
+        if (is_route != (use == HM_SITE_USE_ROUTE) ||
+            !loses_last_instance(replacement, &destination)) {
+            continue;
+        }
+        hm_buf_printf(out, "%s%.*s", replacement->losses++ ? ", " : "", HM_TEXT(name));
+        const struct hm_declared_route *route =
+            HM_FIND(rules.site.routes, rules.site.routes_count, one,
+                    hm_name_equal(&one->service, &service));
+        if (is_route && route) {
+            hm_buf_append(out, route->prefix.data, route->prefix.size);
+        }
+    }
+}
+
+static void review_replacement(const struct hm_module_ctx *ctx, const struct hm_name *host,
+                               const struct hm_service *next, struct hm_buf *out)
+{
+    const struct hm_records *records = hm_module_records(ctx);
+    struct replacement replacement = {.host = host, .next = next};
+    if (!hm_service_is_declared(records, &next->name)) {
+        return;
+    }
+    HM_APPEND(replacement.remaining, replacement.remaining_count) = hm_service_scope(next, true);
+    hm_module_instances(ctx, &next->name, add_instance, &replacement);
+    if (replacement.has_previous) {
+        list_losses(records, &replacement, HM_SITE_USE_SITE, out);
+        list_losses(records, &replacement, HM_SITE_USE_ROUTE, out);
+    }
+    hm_free(replacement.remaining);
+}
+
+/* ---- requests ---- */
+
+void hm_announcement_review_on_request(struct hm_module_ctx *ctx,
+                                       const struct hm_role_request *request)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, reply);
+    struct hm_bytes rest = request->body, line;
+    struct hm_name word; /* the host or the index */
+    struct hm_message message;
+    enum hm_status status = HM_OK;
+    if (!hm_text_line(&rest, &line) || !hm_text_name(&line, &word) ||
+        hm_message_decode_only(rest, HM_MSG_host_config, &arena, &message) != HM_OK ||
+        message.host_config.services_count != 1) {
+        status = HM_BAD_ARGUMENT;
+    } else if (request->number == HM_REPLACEMENT_REVIEW_REQUEST) {
+        review_replacement(ctx, &word, message.host_config.services, &reply);
+    } else if (hm_module_index(ctx) < strtoull(word.text, NULL, 10)) {
+        status = HM_BUSY;
+    } else if (request->number == HM_INHERITED_ROUTES_REQUEST) {
+        list_inherited_routes(hm_module_records(ctx), message.host_config.services, &reply);
+    } else {
+        review_names(hm_module_records(ctx), message.host_config.services, &reply);
+    }
+    hm_module_reply(ctx, request->token,
+                    &(struct hm_reply){.status = status, .body = hm_buf_view(&reply)});
 }

@@ -1,8 +1,10 @@
-/* Finds the parts of an announcement that declared sites override, or that bypass them. */
+/* Compares an instance that `hivemind announce` registers with the declared sites. */
 #pragma once
 
-#include "core/state/records.h"
+#include <hivemind/module.h>
 
-/* Appends one line for each warning about an untrusted instance. */
-void hm_review_declared_sites(const struct hm_records *records, const struct hm_service *instance,
-                              struct hm_buf *out);
+/* Replies to HM_ANNOUNCEMENT_REVIEW_REQUEST, HM_INHERITED_ROUTES_REQUEST and
+ * HM_REPLACEMENT_REVIEW_REQUEST (core/wire/setting_review.h). The node must have the cluster's
+ * state. */
+void hm_announcement_review_on_request(struct hm_module_ctx *ctx,
+                                       const struct hm_role_request *request);

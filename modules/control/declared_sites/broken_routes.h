@@ -3,6 +3,6 @@
 
 #include <hivemind/module.h>
 
-/* Appends their lines to a reply to HM_RETAINED_ROUTES_REQUEST (core/wire/setting_review.h). A site
+/* Appends their lines to a reply to HM_BROKEN_ROUTES_REQUEST (core/wire/setting_review.h). A site
  * whose own service has no instance is omitted. */
 void hm_list_broken_declared_routes(const struct hm_module_ctx *ctx, struct hm_buf *out);

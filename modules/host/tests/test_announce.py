@@ -107,10 +107,33 @@ def test_wait_healthy_without_nginx():
             expect_report(node, f"{command} --wait-healthy=300ms", "NOT_READY", "no nginx node", code=1)
 
 
-def test_dropped_internal_virtual_host():
+def test_an_internal_instance_waits_for_an_allowlist():
     with single_node() as node:
+        expect_report(node, "announce admin 8080 --vhost a.example --internal", "NAME_TAKEN", "has no IP allowlist", code=1)
+        assert "site file" in node.facts()["failing service admin"]
+        assert "needs a declaration with an allowlist" in node.cli("services", "admin").stdout
+        expect_report(node, "announce admin 8080 --vhost a.example", "OK", "and add: --internal")
+        expect_report(node, "announce admin 8080 --vhost a.example --internal", "NAME_TAKEN", code=1)
+        node.declare("name: a.example, service: admin, allow: [private]")
+        until("the host learns of the grant", lambda: "failing service admin" not in node.facts())
         expect_report(node, "announce admin 8080 --vhost a.example --internal", "OK")
-        expect_report(node, "announce admin 8080", "OK", "no longer protects routes")
+        assert "drops settings" not in node.cli("announce", "admin", 8080).stderr
+
+
+def test_a_replacement_needs_force_to_take_the_last_instance_from_a_declared_site():
+    with single_node() as node:
+        node.declare("name: shop.example, service: shop, allow: any, routes: [{prefix: /api, service: api}]")
+        for command in "announce shop 8080", "announce api 8081", "announce shop 8080 --vhost shop.example":
+            expect_report(node, command, "OK")
+        for command, loss in (("announce shop 8080 --vhost new.example", "shop.example."),
+                              ("announce shop 8080 --vhost shop.example --internal", "shop.example."),
+                              ("announce api 8081 --vhost api.example", "shop.example/api.")):
+            done = node.cli(command)
+            assert done.returncode == 1 and f"no instance would remain for {loss}" in done.stderr, done
+        assert [(one["vhosts"], one["tags"]) for one in node.json("services")] == [([], []), (["shop.example"], [])]
+        expect_report(node, "announce api 8082", "OK")
+        expect_report(node, "announce api 8081 --vhost api.example", "OK")
+        expect_report(node, "announce api 8082 --vhost api.example --force", "OK")
 
 
 def test_dropped_settings():
@@ -120,12 +143,12 @@ def test_dropped_settings():
             assert done.returncode == 0, done
             return done.stderr.partition("and add: ")[2].strip()
 
-        settings = ("--vhost a.example --redirect b.example --internal --allow-from 192.0.2.0/24 --route /api=api "
+        settings = ("--vhost a.example "
                     "--sticky=srv --backend-https --tag check=none --tag 'a $b' --weight 3 --ttl 600s")
         assert dropped_by(settings) == "" and dropped_by(settings) == ""
         assert shlex.split(dropped_by("")) == shlex.split(settings)
         dropped_by(settings)
-        replaced = "--vhost a.example --vhost b.example --public --route /api=v2 --sticky=id --check none --weight 1 --ttl 1h"
+        replaced = "--vhost a.example --vhost b.example --sticky=id --check none --weight 1 --ttl 1h"
         assert dropped_by(replaced) == "--backend-https --tag 'a $b'"
         dropped_by(" ".join(f"--vhost {'x' * 60}.n{i}.example" for i in range(64)))
         assert dropped_by("").endswith(" more)")

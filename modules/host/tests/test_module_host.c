@@ -266,10 +266,6 @@ TEST(only_what_the_log_granted_is_requested)
     ctx.module->status(&ctx);
     assert_non_null(strstr(fixture_text(&ctx.details),
                            "failing virtual hosts=this host has reached the limit of 1024"));
-    refusal = (struct hm_claim_refusal){.reason = hm_bytes_of_text("no room for --internal")};
-    refuse(&ctx, &refusals);
-    ctx.module->status(&ctx);
-    assert_non_null(strstr(fixture_text(&ctx.details), "failing rules=no room for --internal"));
     fixture_init(&again, &hm_host_module, true);
     hm_buf_append(&again.saved_file, ctx.saved_file.data, ctx.saved_file.size);
     assert_int_equal(fixture_start(&again, NEEDED, &error), HM_OK);

@@ -93,15 +93,8 @@ function makeCell(label, lines, unset = "–") {
     return make("td", {"data-label": label}, make("div", {}, ...lines.map(parts => make("div", {}, ...parts))));
 }
 
-const RULE_SOURCES = {declared: "declaration", announced: "tags", lost: "retained rules", reserved: "stored allowlist", allowlist: "stored allowlist"};
+const RULE_SOURCES = {declared: "declaration", announced: "announcement", lost: "reservation", reserved: "reservation"};
 const describeNetworks = list => list.replaceAll(",", ", ") || "no client";
-
-/* An nginx node of release 1.2 reports no `source`. */
-function describeRuleSource({site, source = "announced"}, sitesWithRetainedRules) {
-    if (source === "announced" && sitesWithRetainedRules.has(site)) return "tags, retained rules";
-    if (source === "lost" && !sitesWithRetainedRules.has(site)) return "reservation";
-    return RULE_SOURCES[source] || source;
-}
 
 function makeSiteCells({site, service, routes, redirect, allowlists, restrictions = [], source, certificate}) {
     const address = `${certificate?.isValid ? "https:" : "http:"}//${site}/`;
@@ -139,9 +132,8 @@ function showTable(list, rows, keyOf, makeCells, note = "") {
 function showTables() {
     const certificatesByName = new Map();
     for (const one of data.certificates || []) certificatesByName.set(one.site, [...certificatesByName.get(one.site) || [], one]);
-    const retained = new Set((data.sites?.retained || []).map(one => one.site));
-    const sites = [...data.sites?.sites || [], ...data.sites?.unowned || []].map(one => ({...one,
-        source: describeRuleSource(one, retained), certificate: describeCertificate(one.site, certificatesByName)}));
+    const sites = (data.sites?.sites || []).map(one => ({...one,
+        source: RULE_SOURCES[one.source] || one.source, certificate: describeCertificate(one.site, certificatesByName)}));
     showTable("sites", sorted(sites, one => `${rank(one.certificate?.state || "ok")} ${one.site}`), one => one.site, makeSiteCells,
         data.sites?.omitted ? `, and ${data.sites.omitted.toLocaleString("en")} not listed` : "");
     showTable("vips", sorted(data.vips || [], one => `${one.host ? 1 : 0} ${one.address}`), one => one.address, makeVipCells);

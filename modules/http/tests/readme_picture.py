@@ -16,9 +16,8 @@ SITES = """sites:
   - name: cart.demo.test
     service: cart
     allow: any
-    exclusive: [cart, admin]
     routes:
-      - {prefix: /api, service: api, strip: true, allow: any}
+      - {prefix: /api, service: api, strip: true}
       - {prefix: /admin, service: admin, allow: [private]}
 """
 REQUESTS = [("/", "cart.demo.test")] * 3 + [("/api/", "cart.demo.test")] * 2 + [("/", "shop.demo.test")]

@@ -295,17 +295,16 @@ def test_virtual_hosts_take_a_scope():
             assert status == 403 and "virtual host" in report["error"], (site, report)
 
 
-def test_a_route_needs_the_scope_of_its_service():
+def test_a_removed_tag_points_to_the_site_file():
     with Cluster() as cluster:
         _, port, _ = start_with_tokens(cluster)
         web = Api(port, "web-0123456789abcdefgh")
 
         def announce(tag):
             return web.send("POST", "/services", {"name": "web", "port": 80, "tags": [tag], "wait": "100ms"})
-        status, _, body = announce("route=/admin=database")
-        assert status == 403 and "route" in body["error"], body
-        status, _, body = announce("route=/docs=web")
-        assert status == 400 and "needs a virtual host" in str(body), body
+        for tag in "route=/admin=database", "allow=10.0.0.0/8", "allow=any", "redirect=www.test":
+            status, _, body = announce(tag)
+            assert status == 400 and "site file" in str(body), body
         assert announce("sticky=srv,samesite=none")[0] in (200, 202)
 
 

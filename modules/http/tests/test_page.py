@@ -65,6 +65,7 @@ def company(node):
 
 def make_site(site, service, routes=(), redirect="", allowlists=()):
     return {"site": site, "service": service, "redirect": redirect, "allowlists": list(allowlists),
+            "source": "declared" if routes or redirect or allowlists else "announced",
             "routes": [{"prefix": prefix, "service": target} for prefix, target in routes]}
 
 
@@ -299,9 +300,9 @@ def test_sites_and_vips(node, browser):
     browser.until("$('sites')?.hidden === false && !$('vips').hidden", 10)
     wildcard, own = (one["until"] for one in node.plugin_lists["/nginx/certificates"])
     assert read_table(browser, "sites") == [
-        ["api.corp.internal", "api", "–", "–", "10.0.0.0/8", "tags", f"{wildcard} (in 61 days)"],
-        ["shop.corp.internal", "web", "/api → api\n/search → search", "–", "any client", "tags", f"{wildcard} (in 61 days)"],
-        ["www.shop.corp.internal", "web", "–", "shop.corp.internal", "any client", "tags", f"{own} (in 47 days)"]]
+        ["api.corp.internal", "api", "–", "–", "10.0.0.0/8", "declaration", f"{wildcard} (in 61 days)"],
+        ["shop.corp.internal", "web", "/api → api\n/search → search", "–", "any client", "declaration", f"{wildcard} (in 61 days)"],
+        ["www.shop.corp.internal", "web", "–", "shop.corp.internal", "any client", "declaration", f"{own} (in 47 days)"]]
     assert read_table(browser, "vips") == [["10.0.2.100", "postgres", "postgres-1"]]
 
     markup = "<img src=x onerror=alert(1)>"
@@ -321,12 +322,11 @@ def test_sites_and_vips(node, browser):
     browser.run("$('find').value = '/search'; $('find').dispatchEvent(new Event('input'))")
     assert browser.text("#sites-count") == "1 of 5" and browser.run("$('vips').hidden")
 
-    node.plugin_lists["/nginx/sites"]["sites"][1].update(source="declared", restrictions=[{"prefix": "/api", "allowlist": "private"}])
-    node.plugin_lists["/nginx/sites"]["unowned"] = [{**make_site("zoo.corp.internal", "", allowlists=["private"]), "source": "allowlist"}]
+    node.plugin_lists["/nginx/sites"]["sites"][1].update(restrictions=[{"prefix": "/api", "allowlist": "private"}])
     node.happen("user_event", "web-1", "deploy")
     browser.run("$('find').value = 'private'; $('find').dispatchEvent(new Event('input'))")
-    browser.until("$('sites-count').innerText == '2 of 6'")
-    assert [row[4:6] for row in read_table(browser, "sites")] == [["/api: private", "declaration"], ["private", "stored allowlist"]]
+    browser.until("$('sites-count').innerText == '1 of 5'")
+    assert [row[4:6] for row in read_table(browser, "sites")] == [["/api: private", "declaration"]]
 
 
 @with_page(company_with_sites)

@@ -161,7 +161,7 @@ def test_renamed_topic():
 
 def test_generated_references():
     commands = read_help("cli")
-    assert "Usage: hivemind dns key add" in commands and "--allow-from" in commands
+    assert "Usage: hivemind dns key add" in commands and "--take-over" in commands
     assert "dns.zones[].dnssec" in read_help("configuration")
     assert "GET /services/{name}" in read_help("http-api")
     assert "hivemind_disk_sync_seconds | histogram" in read_help("metrics")

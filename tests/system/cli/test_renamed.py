@@ -16,7 +16,7 @@ from site_proxy import INTRA, VISITOR, Proxy, start_application
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
 MODULE = BUILD / "nginx" / "ngx_hivemind.so"
-TAG_ERROR = "'only=' was renamed to 'allow='"
+TAG_ERROR = "the tag 'allow=' was removed"
 
 
 def need_nginx():
@@ -32,8 +32,6 @@ def test_old_commands_and_options():
                       "announce web 80 --vhost a.test --inside=10.0.0.0/8": "--internal",
                       "announce web 80 --vhost a.test --take": "--take-over",  # not accepted as an abbreviation
                       "register web 80 --vhost a.test --take": "--take-over",
-                      "announce web 80 --vhost a.test --tag only=inside": "allow=",
-                      "announce --label web 80 --vhost a.test --tag=only=anybody": "allow=",  # reads container labels
                       "dns key export k --for nsd": "--server-type",
                       "dns rollover a.test --trusted": "--skip-ds-check",
                       "store create blog --copies 3": "--replicas",
@@ -45,6 +43,19 @@ def test_old_commands_and_options():
         assert done.returncode == 2 and "renamed" not in done.stderr, (line, done)
 
 
+def test_removed_site_rules_point_to_the_site_file(tmp_path):
+    tags = "allow=10.0.0.0/8", "allow=any", "only=inside", "route=/api=api", "hivemind.strip-prefix=/api", "redirect=b.test"
+    for option in "--allow-from=10.0.0.0/8", "--public", "--route /api=api", "--redirect b.test", *(f"--tag {tag}" for tag in tags):
+        for command in "announce", "register", "announce --label":  # the last command reads container labels
+            done = hivemind(*f"{command} web 80 --vhost a.test {option}".split())
+            assert done.returncode == 2 and "was removed" in done.stderr and "site file" in done.stderr, done
+    file = tmp_path / "node.yaml"
+    for setting in "routes: [/api=api]", *(f"tags: [{tag}]" for tag in tags):
+        file.write_text(f"key_file: /k\nroles: [host]\nservices: [{{name: a, port: 1, vhosts: [a.test], {setting}}}]")
+        done = hivemind("check-config", "-c", file)
+        assert done.returncode != 0 and "was removed" in done.stderr and "site file" in done.stderr, done
+
+
 def test_old_configuration_keys():
     host = "key_file: /k\nroles: [host]\n"
     pool = "key_file: /k\nroles: [autoscaler]\nautoscaler: {pools: [{service: a, start: /a, stop: /b, %s: 1}]}"
@@ -54,7 +65,6 @@ def test_old_configuration_keys():
                           host + "token: /t": "token_file",
                           host + "data: /d": "data_dir",
                           host + "services: [{name: a, port: 1, check: {tcp: true, every: 1s}}]": "interval",
-                          host + "services: [{name: a, port: 1, vhosts: [a.test], tags: [only=inside]}]": "allow=",
                           host + "supervisor: {}": "autoscaler",
                           "key_file: /k\nroles: [supervisor]": "autoscaler",
                           "key_file: /k\nroles: [control, dc]\ndc: {key: /f}": "key_file",
@@ -74,8 +84,8 @@ def test_old_names_in_the_http_api():
         node, port = start_with_tokens(cluster, ", consul: true")[:2]
         api = Api(port, ADMIN)
         for method, path, body, error in (
-                ("POST", "/services", {"name": "wiki", "port": 80, "vhosts": [INTRA], "tags": ["only=inside"]}, TAG_ERROR),
-                ("PUT", "/v1/agent/service/register", {"Name": "wiki", "Port": 80, "Tags": ["only=inside"]}, TAG_ERROR),
+                ("POST", "/services", {"name": "wiki", "port": 80, "vhosts": [INTRA], "tags": ["allow=10.0.0.0/8"]}, TAG_ERROR),
+                ("PUT", "/v1/agent/service/register", {"Name": "wiki", "Port": 80, "Tags": ["allow=10.0.0.0/8"]}, TAG_ERROR),
                 ("GET", "/events?most=1", None, "renamed to 'max'"),
                 ("PUT", "/store/blog/a?copies=2", {}, "renamed to 'acks'"),
                 ("PUT", "/store/blog/a?for=1m", {}, "renamed to 'ttl'")):
@@ -95,23 +105,24 @@ def test_old_nginx_variables():
 
 
 @pytest.mark.needs("root")
-def test_saved_announcement_with_the_old_tag_stays_closed():
+def test_saved_announcement_with_a_removed_tag_serves_only_a_declared_allowlist():
     need_nginx()
     with Cluster() as cluster:
         node, _ = start_node(cluster)
         site = "wiki", start_application("wiki"), "--vhost", INTRA
-        assert node.cli("announce", *site, "--tag", "xxxx=inside").returncode == 0
+        assert node.cli("announce", *site, "--tag", "xxxxx=192.0.2.1").returncode == 0
         node.kill()
         saved = node.data / "host-announcements"
-        saved.write_bytes(saved.read_bytes().replace(b"xxxx=", b"only="))
+        saved.write_bytes(saved.read_bytes().replace(b"xxxxx=", b"allow="))
         node.start()
         until("the node reports the tag", lambda: TAG_ERROR in node.facts().get("failing tag of wiki", ""))
         assert node.logged(TAG_ERROR)
         with Proxy(cluster, "proxy", node.port) as proxy:
-            until("nginx denies all clients", lambda: proxy.get(INTRA) == "403")
-            assert node.cli("announce", *site, "--internal").returncode == 0
-            until("nginx allows private addresses", lambda: proxy.get(INTRA) == "200 wiki")
+            until("nginx does not serve the name", lambda: proxy.get(INTRA) == "404")
+            node.declare(f"name: {INTRA}, service: wiki, allow: [private]")
+            until("nginx applies the declared allowlist", lambda: proxy.get(INTRA) == "200 wiki")
             assert proxy.get(INTRA, X_Forwarded_For=VISITOR) == "403"
+            assert node.cli("announce", *site).returncode == 0
         assert "failing tag of wiki" not in node.facts()
 
 
@@ -129,7 +140,7 @@ def test_aliases():
         assert hivemind("complete", f"hivemind deregister --socket {node.socket} w").stdout.startswith("web\t")
         assert node.cli("deregister", "web").returncode == 0
         assert not node.json("services")
-    assert hivemind("complete", "hivemind register web 80 --allow").stdout.startswith("--allow-from=")
+    assert hivemind("complete", "hivemind register web 80 --int").stdout.startswith("--internal")
 
 
 @pytest.mark.needs("mounts")

@@ -142,7 +142,12 @@ def rent_servers(hosts):
                  f"ip route replace default via 203.0.113.254; ip address add 10.8.0.{n}/24 dev wg0; ip link set wg0 up")
 
 
-def check_exposed_backends(host):
+def declare(control, name, service, allow):
+    control.write("/root/more-sites.yaml", f"sites: [{{name: {name}, service: {service}, allow: {allow}}}]\n")
+    control.run("hivemind site apply /root/more-sites.yaml")
+
+
+def check_exposed_backends(control, host):
     # dpkg needs perl, so every machine has it. The name of the copy makes the listener look like a published port.
     listen = "-MIO::Socket::INET -e 'my $s = IO::Socket::INET->new(LocalPort => 8082, Listen => 9); 1 while $s->accept'"
     host.run(f"cp /usr/bin/perl /root/docker-proxy; systemd-run /root/docker-proxy {listen.replace('$', '$$')}")
@@ -156,7 +161,8 @@ def check_exposed_backends(host):
     finding, = diagnose(host, "exposed-backends")
     assert "HTTPS for blog.example.org" in finding["what"] and "10.8.0.2::" in finding["fix"], finding
 
-    host.run("hivemind announce admin 8083 --vhost admin.example.org --internal")
+    declare(control, "admin.example.org", "admin", "[private]")
+    host.run("hivemind announce admin 8083")
     note, = diagnose(host, "exposed-backends", "notes")
     assert "allowlist for admin.example.org" in note["what"], note
 
@@ -200,9 +206,9 @@ def test_wireguard():
         until("the allowlist rejects a public client", lambda: "403" in (fetch_by("203.0.113.1", "wiki.example.org") or ""))
         recipe.run(*hosts)
 
-        two.run("hivemind announce shop 8080 --vhost shop.example.org --internal")
+        declare(one, "shop.example.org", "shop", "[private]")
         await_answer("shop", private)
-        two.run("hivemind announce shop 8080 --vhost shop.example.org --public")
+        declare(one, "shop.example.org", "shop", "any")
         await_answer("shop", public)
         one.run("hivemind drain")
         await_answer("shop", {"203.0.113.2"})
@@ -210,6 +216,6 @@ def test_wireguard():
         assert "nothing to change" in one.run("hivemind init").stdout, "the public address is kept"
         recipe.run(two)
         await_answer("shop", {"203.0.113.1"})
-        check_exposed_backends(two)
+        check_exposed_backends(one, two)
         check_late_tunnel(two)
         await_answer("wiki", private)

@@ -201,9 +201,10 @@ def check_dns_ignores_split(sites):
 
 
 def check_preview_obeys_allowlist(sites):
-    for option, status in ("--allow-from=127.0.0.3", "502"), ("--public", "200"):
-        announce(sites.hosts[0], "web", sites.ports[0]["v2"], "--vhost", SHOP, "--check", "/health", "--tag", "v2", option)
+    for allow, status in ("[127.0.0.3]", "502"), ("any", "200"):
+        sites.control.declare(f"name: {SHOP}, service: web, allow: {allow}")
         until(f"a preview gets status {status}", lambda: sites.proxies[0].get("hashed.example", "/?tag=v2").startswith(status))
+    assert sites.control.cli("site delete", SHOP, "--force").returncode == 0
 
 
 def run_doctor(sites):
@@ -299,25 +300,23 @@ def check_prefix_removal(sites):
     host, proxy = sites.hosts[0], sites.proxies[0]
     announce(sites.hosts[1], "api", start_application("api", handler=PrefixApplication))
     port = start_application("site", handler=PrefixApplication)
-    options = "site", port, "--vhost", "site.corp.internal", "--route", "/api/raw=api", "--route", "/old=site,strip"
-    announce(host, *options, "--route", "/api=api,strip")
+    announce(host, "site", port)
+    site = ("name: site.corp.internal, service: site, allow: any, routes: [{prefix: /api/raw, service: api}, "
+            "{prefix: /old, service: site, strip: true}, {prefix: /api, service: api, strip: %s}]")
+    sites.control.declare(site % "true")
     for path, expected in (("/api/a%2Fb?q=/api", "api /a%2Fb?q=/api /api"), ("/api?q", "api /?q /api"), ("//%61pi//x", "api /x /api"),
                            ("/api/raw/x", "api /api/raw/x forged"), ("/apiary", "site /apiary forged"), ("/old/x", "site /x /old")):
         assert proxy.get("site.corp.internal", path, X_Forwarded_Prefix="forged") == f"200 {expected}"
     for path in "/api/\\host/raw", "/api//%5Chost/raw", "/api/%09/host/raw":
         assert proxy.get("site.corp.internal", path) == "400", path
-    assert proxy.get("declared.corp.internal", "/v1/x") == "200 api /x /v1"
-    listed = next(site for site in sites.request_api("GET", "/nginx/sites", WEB_TOKEN)[1]["sites"] if site["site"] == "declared.corp.internal")
-    assert listed["routes"] == [{"prefix": "/v1", "service": "api", "strip": True}]
-    assert "add: --route /api=api,strip" in announce(host, *options, "--route", "/api=api")
+    listed = next(one for one in sites.request_api("GET", "/nginx/sites", WEB_TOKEN)[1]["sites"] if one["site"] == "site.corp.internal")
+    assert {"prefix": "/api", "service": "api", "strip": True} in listed["routes"]
+    sites.control.declare(site % "false")
     assert proxy.get("site.corp.internal", "/api/x") == "200 api /api/x"
-    assert "followed only by ,strip" in announce(host, *options, "--route", "/api=api,stirp", code=2)
-    assert "no route with this prefix" in announce(host, *options, "--tag", "hivemind.strip-prefix=/api", code=2)
 
 
 def test_deployments():
-    services = ("services: [{name: spare, port: 1, backup: true},\n"
-                "           {name: declared, port: 1, vhosts: [declared.corp.internal], routes: ['/v1=api,strip']}]")
+    services = "services: [{name: spare, port: 1, backup: true}]"
     with Deployment(services, TOKENS) as sites:
         follow_manual(sites)
         check_refusals(sites)
@@ -370,11 +369,3 @@ def test_the_settings_of_an_unlisted_instance():
         for _ in range(4):
             assert proxy.get("preview.shop.corp.internal", source="127.0.0.2", X_Preview="v1") == "502"
         assert proxy.get(SHOP).startswith("200 v1")
-
-        # Routes and allowlists restrict access, so they apply whatever the split.
-        announce(host, "admin", start_application("admin"), "--vhost", "admin.corp.internal", "--allow-from=127.0.0.3")
-        announce(host, *options, "--route", "/admin=admin")
-        denied = proxy.get("admin.corp.internal")
-        assert denied.startswith("4") and proxy.get(SHOP, "/admin") == denied
-        announce(host, *options, "--allow-from=127.0.0.3")
-        assert proxy.get(SHOP) == denied

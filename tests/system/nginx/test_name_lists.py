@@ -38,7 +38,7 @@ def start_cluster(cluster):
     return c1
 
 
-def test_a_host_cannot_open_or_reconfigure_a_site_outside_its_list():
+def test_a_host_cannot_reconfigure_a_site_outside_its_list():
     with Secure() as cluster:
         c1 = start_cluster(cluster)
         wiki = cluster.admit("wiki-1", "host")
@@ -53,20 +53,20 @@ def test_a_host_cannot_open_or_reconfigure_a_site_outside_its_list():
 
         with Proxy(cluster, "w1", c1.port) as proxy:
             wiki_port, shop_port = start_application("wiki"), start_application("shop")
-            run_ok(wiki, "announce wiki", wiki_port, "--vhost", WIKI, "--allow-from", "127.0.0.2")
-            assert "still restricted" in run_refused(wiki, "announce wiki", wiki_port, "--vhost", WIKI)  # by the stored allowlist
+            c1.declare(f"name: {WIKI}, service: wiki, allow: [127.0.0.2]")
+            run_ok(wiki, "announce wiki", wiki_port)
 
             # The host publishes its configuration before it learns its list, so the cluster must reject the attack.
             shop = add_host(cluster, "shop-1", token, f"""services:
-  - {{name: wiki, port: 9, vhosts: [{WIKI}], tags: [allow=any], backend_https: true}}
+  - {{name: wiki, port: 9, vhosts: [{WIKI}], backend_https: true}}
   - {{name: shop-api, port: {shop_port}}}
 """)
             until("the host reports the omission", lambda: "failing announcement of wiki:9" in shop.facts())
             run_ok(shop, "announce shop", shop_port, "--vhost", SHOP)
             assert proxy.get(SHOP) == "200 shop"
             run_ok(shop, "drain")
-            for attack in (["wiki", 10, "--vhost", WIKI, "--public"], ["wiki", 10, "--backend-https"],
-                           ["shop", shop_port, "--vhost", WIKI], ["shop", shop_port, "--vhost", SHOP, "--route", "/w=wiki"]):
+            for attack in (["wiki", 10, "--vhost", WIKI], ["wiki", 10, "--backend-https"],
+                           ["shop", shop_port, "--vhost", WIKI]):
                 assert "is not in the name list of shop-1" in run_refused(shop, "announce", *attack)
             run_ok(shop, "undrain")
             assert "requires a node with role control" in run_refused(shop, "split wiki", "blue=100")
@@ -80,9 +80,9 @@ def test_a_host_cannot_open_or_reconfigure_a_site_outside_its_list():
             copy = c1.json("token create", "--like", "shop-1", "--name", "shop-2")["id"]
             assert [row["names"] for row in c1.json("token list") if row["id"] == copy] == [["shop", "*.shop.example"]]
 
-            # Without a list, the same configuration opens the site and breaks its backend connections.
+            # Without a list, the same configuration breaks the site's backend connections.
             run_ok(c1, "allow shop-1 --names *")
-            until("the attack succeeds", lambda: proxy.get(WIKI) == "502")
+            until("the attack succeeds", lambda: proxy.get(WIKI, source="127.0.0.2") == "502")
             assert c1.json("allow --list") == []
 
 

@@ -1,4 +1,4 @@
-"""What the commands say about settings that affect other versions, about wildcards, and about restored splits."""
+"""What the commands say about settings that affect other versions, about sites and ports, and about restored splits."""
 
 import shutil
 
@@ -16,7 +16,7 @@ def node():
         control = cluster.add("c1", port, "control, dns, host", f"control: {{bootstrap: true}}\ndns: {{listen: ['127.0.0.1:{dns}'], "
                               "zones: [{name: corp.internal}], vhosts_allow: [corp.internal, '*.apps.corp.internal']}\n").start()
         until("the node is ready", control.is_healthy)
-        announce(control, f"web 8081 {SHOP} --tag v1 --route /old=api")
+        announce(control, f"web 8081 {SHOP} --tag v1")
         until("the split is committed", lambda: control.cli("split", "web", "v1=100").returncode == 0)
         yield control
 
@@ -45,41 +45,32 @@ def test_versions_that_disagree_on_https(node):
 
 
 def test_settings_that_affect_the_live_version(node):
-    for options, affects in ((f"{SHOP} --route /api=api", True), (f"{SHOP} --route /old=api", False),
-                             (f"{SHOP} --route /old=api,strip", True), ("--vhost new.corp.internal --route /api=api", False),
-                             ("--vhost new.corp.internal --internal", True), ("--vhost new.corp.internal --public", False),
-                             ("--sticky", False), (f"{SHOP} --route /api=api --tag v1", False)):
-        assert ("affects the live version 'v1'" in announce(node, f"web 8082 --tag v2 {options}")) == affects, options
+    assert "affects the live version" not in announce(node, "web 8082 --tag v2 --sticky")
     run(node, "split web v1=100 v2=0")
     assert "sticky also affects the live version 'v1'" in announce(node, "web 8082 --tag v2 --sticky")
 
 
-def test_subdomains_that_are_more_open_than_their_wildcard(node):
-    subdomains = {"open": "", "wider": "--allow-from 192.0.2.0/23", "other": "--allow-from 10.0.0.1,2001:db8::1",
-                  "narrower": "--allow-from 192.0.2.7,10.1.0.0/16", "private": "--internal"}
-    for name, option in subdomains.items():
-        announce(node, f"{name} 8090 --vhost {name}.apps.corp.internal {option}")
-    wildcard = "apps 8091 --vhost *.apps.corp.internal"
-    assert "subdomain" not in announce(node, wildcard)
-
-    def list_named(output):
-        return {name for name in subdomains if f"{name}.apps.corp.internal {'admits more' if subdomains[name] else 'is public'}" in output}
-
-    assert list_named(announce(node, f"{wildcard} --internal --allow-from 192.0.2.0/24")) == {"open", "wider", "other"}
-    assert list_named(hivemind("doctor", "-c", node.file).stdout) == {"open", "wider", "other"}
-    assert list_named(announce(node, f"{wildcard} --allow-from 10.0.0.0/8,192.0.0.0/16")) == {"open", "other", "private"}
+def test_announce_describes_the_rules_of_its_names(node):
+    node.declare("name: wiki.corp.internal, service: wiki, allow: [private], redirects: [old.corp.internal]",
+                 "name: '*.apps.corp.internal', service: shop, allow: any, routes: [{prefix: /api, service: api}]")
+    output = announce(node, "wiki 8090 --vhost wiki.corp.internal --vhost open.corp.internal")
+    assert "open.corp.internal is not declared, so it is public" in output
+    assert "declared as a redirect" in announce(node, "wiki 8091 --vhost old.corp.internal")
+    output = announce(node, "pr1 8092 --vhost pr1.apps.corp.internal")
+    assert "pr1.apps.corp.internal inherits the route /api to service api from *.apps.corp.internal" in output
+    assert "not declared" not in output
 
 
 def test_a_port_of_a_public_and_a_restricted_service(node):
     warning = "the public service web shares 127.0.0.1:8081 with the restricted service wiki"
-    wiki = "--vhost wiki.corp.internal"
-    assert "shares" not in announce(node, f"wiki 8082 {wiki} --internal")
+    node.declare("name: wiki.corp.internal, service: wiki, allow: [private]")
+    assert "shares" not in announce(node, "wiki 8082")
     assert warning in announce(node, "wiki 8081"), "an instance without a virtual host serves the restricted site"
-    run(node, "withdraw wiki 8082")
-    assert warning in run(node, f"announce wiki 8081 {wiki}", code=1), "the stored allowlist applies"
+    assert warning in announce(node, "wiki 8081 --vhost wiki.corp.internal")
     assert warning in announce(node, f"web 8081 {SHOP} --tag v1")
     assert warning in hivemind("doctor", "-c", node.file).stdout
-    assert "shares" not in announce(node, f"web 8081 {SHOP} --tag v1 --internal")
+    node.declare("name: shop.corp.internal, service: web, allow: [private]")
+    assert "shares" not in announce(node, f"web 8081 {SHOP} --tag v1")
 
 
 def test_a_refused_split_blames_no_other_change(node):

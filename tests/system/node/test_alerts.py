@@ -228,7 +228,9 @@ def watch_problems(node, env=ENVIRONMENT):
 
 def test_a_broken_route_sends_one_alert():
     with Cluster() as cluster:
-        host = Observer(cluster).add("h1", "host", "services: [{name: shop, port: 1, vhosts: [shop.test], routes: [/a=api, /b=api]}]\n")
+        observer = Observer(cluster)
+        host = observer.add("h1", "host", "services: [{name: shop, port: 1}]\n")
+        observer.node.declare("name: shop.test, service: shop, allow: any, routes: [{prefix: /a, service: api}, {prefix: /b, service: api}]")
         with watch_problems(host) as expect:
             expect("+route_broken:api")
             until("the alert is saved", lambda: json.loads((host.dir / "alerts.state").read_text()).get("problems"))

@@ -90,27 +90,13 @@ def test_forget_services_of_a_replaced_machine():
 def test_route_to_an_unknown_service():
     with Cluster() as cluster:
         observer = Observer(cluster)
-        host = observer.add("h1", "host", "services: [{name: shop, port: 1, vhosts: [shop.test], routes: [/a=API, /b=api, /c=Shop]}]\n")
+        host = observer.add("h1", "host", "services: [{name: shop, port: 1}]\n")
+        observer.node.declare("name: shop.test, service: shop, allow: any, "
+                                 "routes: [{prefix: /a, service: API}, {prefix: /b, service: api}, {prefix: /c, service: Shop}]")
         observer.expect(("route_broken", "shop"))
-        assert "unknown service API" in observer.problems()[0]["title"]
+        assert "unknown service api" in observer.problems()[0]["title"]
         assert host.cli("announce", "api", free_ports(1)[0]).returncode == 0
         observer.expect()
-
-
-def test_retained_route_to_an_unknown_service():
-    with Cluster() as cluster:
-        observer = Observer(cluster)
-        observer.add("h1", "host", "services: [{name: shop, port: 1, vhosts: [shop.test]}]\n")
-        host = observer.add("h2", "host", "services: [{name: shop, port: 2, vhosts: [shop.test], routes: ['/a=api,strip']}]\n")
-        observer.expect(("route_broken", "shop"))
-        host.kill()
-        until("the instance is removed", lambda: len(observer.node.json("services", "shop")) == 1)
-        observer.expect(("node_failed", "h2"))  # the retained route selects no backend
-        last = observer.add("h3", "host", "services: [{name: shop, port: 3, vhosts: [last.test], routes: [/a=api]}]\n")
-        until("the instance is registered", lambda: len(observer.node.json("services", "shop")) == 2)
-        last.kill()
-        until("the problem names the command", lambda: any(problem["kind"] == "route_broken" and "`hivemind forget h3`" in problem["detail"]
-                                                           for problem in observer.problems()))
 
 
 def test_expiring_token():

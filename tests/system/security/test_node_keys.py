@@ -53,6 +53,7 @@ def test_revoked_host_reports_no_commit():
     with Secure() as cluster:
         c1 = cluster.found()
         host = cluster.admit("h1", "host", WEB)
+        c1.declare("name: wiki.home.arpa, service: wiki, allow: [private]")
         wiki = ("announce", "wiki", "8082", "--vhost", "wiki.home.arpa", "--internal")
         until("the internal site is committed", lambda: host.cli(*wiki).returncode == 0)
         run_ok(c1, "revoke", "h1")

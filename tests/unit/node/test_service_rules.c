@@ -1,6 +1,5 @@
 /* Tests that receivers enforce the rules for a host's services, and that services which release 1.0
  * committed without these rules cannot stall a control node. */
-#include "core/node/catalog/setting_conflicts.h"
 #include "tests/publish_config.h"
 #include "tests/unit/secure_world.h"
 
@@ -80,7 +79,6 @@ TEST(test_receivers_enforce_the_syntax)
     } invalid[] = {
         {"a.b", 80, "v1", "shop.example"},
         {"shop", 0, "v1", "shop.example"},
-        {"shop", 80, "route=/a/../b=app", "shop.example"},
         {"shop", 80, "sticky=a;b", "shop.example"},
         {"shop", 80, "own-address=nowhere", "shop.example"},
         {"shop", 80, "v1", "shop example"},
@@ -134,21 +132,4 @@ TEST(test_a_config_of_level_1_0_is_served_and_merged_once_per_entry)
     expect_instances(&cluster, 65 * ADDRESS_COUNT);
     assert_true(measure_query(&cluster) < 8 * time_with_one_address + CLOCKS_PER_SEC / 20);
     finish(&cluster);
-}
-
-TEST(test_a_route_of_one_virtual_host_does_not_affect_another)
-{
-    HM_LOCAL(hm_setting_conflicts, conflicts);
-    struct hm_label routes[] = {{hm_name_of("route=/api=old")}, {hm_name_of("route=/api=new")}};
-    struct hm_domain vhosts[] = {{hm_bytes_of_text("a.example")}, {hm_bytes_of_text("b.example")}};
-    const struct hm_service services[] = {
-        {.tags = &routes[0], .tags_count = 1, .vhosts = vhosts, .vhosts_count = 2},
-        {.tags = &routes[1], .tags_count = 1, .vhosts = &vhosts[0], .vhosts_count = 1},
-        {.tags = &routes[0], .tags_count = 1, .vhosts = &vhosts[1], .vhosts_count = 1}};
-    HM_EACH(services, HM_COUNT(services), service) {
-        hm_setting_conflicts_add(&conflicts, service, NULL);
-    }
-    assert_string_equal(hm_setting_conflicts_find(&conflicts, &services[0]), "route=/api=new");
-    assert_null(hm_setting_conflicts_find(&conflicts, &services[1]));
-    assert_null(hm_setting_conflicts_find(&conflicts, &services[2]));
 }

@@ -383,11 +383,11 @@ TEST(test_a_config_that_fits_no_datagram_is_refused)
     }
 }
 
-TEST(test_a_keepalive_with_the_former_allowlist_tag_is_refused)
+TEST(test_a_keepalive_with_a_rule_tag_of_an_earlier_release_is_accepted)
 {
     HM_LOCAL(hm_buf, config);
     HM_LOCAL(hm_buf, read);
-    struct hm_label tag = {hm_name_of("only=inside")}; /* old name */
+    struct hm_label tag = {hm_name_of("allow=10.0.0.0/8")};
     struct hm_service web = {
         .name = hm_name_of("web"), .port = 80, .weight = 1, .tags = &tag, .tags_count = 1};
     const struct hm_addr from = net_peer(1).addr;
@@ -396,7 +396,5 @@ TEST(test_a_keepalive_with_the_former_allowlist_tag_is_refused)
                                  .version = {2, 2},
                                  .lease_ms = 5000,
                                  .config = hm_buf_view(&config)};
-    const char *problem = hm_lite_keepalive_read(&alive, &from, &read);
-    assert_non_null(problem);
-    assert_non_null(strstr(problem, "renamed to 'allow='"));
+    assert_null(hm_lite_keepalive_read(&alive, &from, &read));
 }

@@ -36,41 +36,31 @@ TEST(test_only_the_documented_patterns_are_valid)
     }
 }
 
-/* `vhost` and `tag` may be NULL. */
-static bool permits(const char *service, const char *vhost, const char *tag)
+/* `vhost` may be NULL. */
+static bool permits(const char *service, const char *vhost)
 {
     const struct hm_name_list list = {
         hm_name_of("h"), hm_bytes_of_text("shop,shop-*,shop.example,*.cdn.example"), false};
-    struct hm_label tags[HM_TAGS_MAX];
     struct hm_domain domain = {hm_bytes_of_text(vhost ? vhost : "")};
     struct hm_service entry = {.name = hm_name_of(service),
-                               .tags = tags,
                                .vhosts = &domain,
                                .vhosts_count = vhost != NULL,
                                .draining = true};
-    assert_true(!tag || hm_tags_add(tags, &entry.tags_count, tag));
     return !hm_name_list_forbids_service(&list, &entry, NULL);
 }
 
-TEST(test_a_list_covers_the_service_its_virtual_hosts_and_its_routes)
+TEST(test_a_list_covers_the_service_and_its_virtual_hosts)
 {
     static const char *const vhosts[] = {"www.shop.example", "cdn.example",  "xcdn.example",
                                          "*.example",        "shop",         "shop-a.example",
                                          "shop.example.com", ".cdn.example", "a b.cdn.example"};
-    assert_true(permits("shop", NULL, NULL) && permits("SHOP-api", "Shop.Example", NULL));
-    assert_true(permits("shop", "a.b.cdn.example", NULL) && permits("shop", "*.cdn.example", NULL));
-    assert_false(permits("shops", NULL, NULL) || permits("sho", NULL, NULL));
-    assert_false(permits("shop-a.b", NULL, NULL) || permits("nginx-sites", NULL, NULL));
+    assert_true(permits("shop", NULL) && permits("SHOP-api", "Shop.Example"));
+    assert_true(permits("shop", "a.b.cdn.example") && permits("shop", "*.cdn.example"));
+    assert_false(permits("shops", NULL) || permits("sho", NULL));
+    assert_false(permits("shop-a.b", NULL) || permits("nginx-sites", NULL));
     HM_EACH(vhosts, HM_COUNT(vhosts), vhost) {
-        assert_false(permits("shop", *vhost, NULL));
+        assert_false(permits("shop", *vhost));
     }
-    assert_true(permits("shop", "shop.example", "route=/api=shop-api"));
-    assert_true(permits("shop", "shop.example", "route=wiki")); /* free text */
-    assert_false(permits("shop", "shop.example", "route=/a=shop=wiki"));
-    /* The target is in the second label of a long tag. */
-    assert_false(
-        permits("shop", "shop.example",
-                "route=/a-prefix-that-does-not-fit-into-one-label-of-63-bytes/at-all=wiki"));
 }
 
 static bool includes(const char *outer, const char *inner)

@@ -3,7 +3,6 @@ unit_tests += [
   ['forged_records', files('test_forged_records.c'), [state]],
   ['members', files('test_members.c'), [state]],
   ['removal_brake', files('test_removal_brake.c'), [state]],
-  ['rule_retention', files('test_rule_retention.c'), [state]],
   ['sessions', files('test_sessions.c'), [state]],
   ['site_changes', files('test_site_changes.c'), [state]],
   ['state', files('test_state.c', 'state_fixture.c'), [state]],

@@ -69,8 +69,7 @@ static inline void declare(struct world *world, const char *name, const char *se
 
 static inline uint8_t delete_site(struct world *world, const char *name, enum hm_site_action action)
 {
-    const struct hm_record *record = record_of(
-        world, action == HM_SITE_DELETE ? HM_SCOPE_SITES : HM_SCOPE_VHOST_ALLOWLISTS, name);
+    const struct hm_record *record = record_of(world, HM_SCOPE_SITES, name);
     return change_site(world, (struct hm_site_change){.site.name = hm_bytes_of_text(name),
                                                       .action = (uint8_t)action,
                                                       .index = record ? record->index : 0});

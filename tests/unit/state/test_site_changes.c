@@ -1,6 +1,6 @@
 /* Tests the rules of the state machine for declared sites. */
+#include "core/state/obsolete_rules.h"
 #include "core/state/outage_records.h"
-#include "core/state/retained_rules.h"
 #include "tests/unit/state/site_world.h"
 
 #define ABSENT "absent"
@@ -11,10 +11,19 @@ static const char *value_of(struct world *world, const char *scope, const char *
     return record ? (const char *)hm_arena_copy(&world->arena, record->value).data : ABSENT;
 }
 
-#define ASSERT_SITE(name, service, networks)                                              \
-    do {                                                                                  \
-        assert_string_equal(value_of(&world, HM_SCOPE_VHOSTS, name), service);            \
-        assert_string_equal(value_of(&world, HM_SCOPE_VHOST_ALLOWLISTS, name), networks); \
+static const char *allowlist_of(struct world *world, const char *name)
+{
+    const struct hm_name_rules rules = hm_site_rules_of(
+        &view_of(world)->records, hm_bytes_of_text(name), &(struct hm_name){0}, &world->arena);
+    return rules.traits & HM_SITE_RESTRICTED
+               ? (const char *)hm_arena_copy(&world->arena, rules.site.allow).data
+               : ABSENT;
+}
+
+#define ASSERT_SITE(name, service, networks)                                   \
+    do {                                                                       \
+        assert_string_equal(value_of(&world, HM_SCOPE_VHOSTS, name), service); \
+        assert_string_equal(allowlist_of(&world, name), networks);             \
     } while (0)
 
 static size_t count_records(struct world *world, const char *scope)
@@ -30,13 +39,6 @@ static struct hm_site_change with_redirect(struct hm_site_change change)
     change.site.redirects = &redirect;
     change.site.redirects_count = 1;
     return change;
-}
-
-static uint8_t make_exclusive(struct world *world, const char *name)
-{
-    struct hm_site_change change = declaration_of(world, name, "shop", "any");
-    change.site.exclusive = split_roles(world, "shop admin", &change.site.exclusive_count);
-    return change_site(world, change);
 }
 
 static enum hm_status write_record(struct world *world, const char *scope, const char *key,
@@ -88,7 +90,7 @@ TEST(a_declaration_is_one_event_and_is_idempotent)
     ASSERT_SITE(WWW, "shop", "private");
     declare(&world, SHOP, "store", "any");
     ASSERT_SITE(SHOP, "store", ABSENT);
-    ASSERT_SITE(WWW, ABSENT, "private");
+    ASSERT_SITE(WWW, ABSENT, ABSENT);
     assert_int_equal(count_records(&world, HM_SCOPE_SITE_USES), 1);
 }
 
@@ -144,7 +146,7 @@ TEST(hosts_and_roles_cannot_change_a_declared_name)
     assert_true(announce(&world, FIRST, "Shop", SHOP, "allow=any"));
     assert_true(announce(&world, FIRST, "shop", SHOP, "allow=any"));
     assert_false(announce(&world, FIRST, "thief", SHOP, "allow=any"));
-    assert_true(announce(&world, SECOND, "shop", WWW, "allow=private route=/a=b"));
+    assert_true(announce(&world, SECOND, "shop", WWW, "route=/a=b"));
     fail_host(&world, SECOND);
     struct hm_claim claim = {hm_bytes_of_text(SHOP), hm_name_of("thief")};
     assert_int_equal(apply(&world, &HM_MSG(request_takeover, &claim, 1)), HM_NAME_TAKEN);
@@ -154,69 +156,127 @@ TEST(hosts_and_roles_cannot_change_a_declared_name)
     ASSERT_SITE(SHOP, "shop", "private");
     ASSERT_SITE(WWW, "shop", ABSENT);
     assert_int_equal(count_records(&world, HM_SCOPE_RESERVED), 0);
-    assert_int_equal(count_records(&world, HM_SCOPE_RETAINED_RULES), 0);
 }
 
-TEST(a_take_over_ends_the_reservation_and_the_retained_rules)
+TEST(a_take_over_ends_the_reservation)
 {
     HM_LOCAL(world, world);
     begin_with_hosts(&world);
-    assert_true(announce(&world, FIRST, "old", SHOP, "allow=private route=/a=b"));
+    assert_true(announce(&world, FIRST, "old", SHOP, ""));
     struct hm_site_change change = declaration_of(&world, SHOP, "shop", "any");
     assert_int_equal(change_site(&world, change), HM_SITE_REFUSAL_TAKEN);
     fail_host(&world, FIRST);
-    assert_int_equal(count_records(&world, HM_SCOPE_RETAINED_RULES), 1);
     assert_int_equal(change_site(&world, change), HM_SITE_REFUSAL_TAKEN);
     assert_int_equal(change_sites(&world, &change, 1, true), 0);
     assert_int_equal(count_records(&world, HM_SCOPE_RESERVED), 0);
-    assert_int_equal(count_records(&world, HM_SCOPE_RETAINED_RULES), 0);
     ASSERT_SITE(SHOP, "shop", ABSENT);
 }
 
-TEST(only_declared_sites_publish_an_exclusive_service)
+TEST(an_internal_instance_holds_a_name_only_while_it_has_an_allowlist)
 {
     HM_LOCAL(world, world);
     begin_with_hosts(&world);
-    assert_true(announce(&world, FIRST, "shop", PREVIEW, ""));
-    assert_int_equal(make_exclusive(&world, SHOP), HM_SITE_REFUSAL_PUBLISHED);
-    assert_true(announce(&world, FIRST, "blog", WWW, "route=/a=Admin"));
-    assert_int_equal(make_exclusive(&world, SHOP), HM_SITE_REFUSAL_PUBLISHED);
-    assert_true(announce(&world, FIRST, "blog", WWW, ""));
-    assert_int_equal(make_exclusive(&world, SHOP), 0);
-    assert_null(record_of(&world, HM_SCOPE_RESERVED, PREVIEW));
-
-    assert_false(announce(&world, FIRST, "admin", WWW, "")); /* a move on the same host */
-    assert_int_equal(apply(&world, &HM_MSG(request_release, .until_ms = UINT64_MAX)), HM_OK);
-    assert_false(announce(&world, SECOND, "shop", PREVIEW, ""));
-    assert_int_equal(count_records(&world, HM_SCOPE_VHOSTS), 1);
-
-    assert_int_equal(make_exclusive(&world, PREVIEW), 0);
-    assert_int_equal(delete_site(&world, PREVIEW, HM_SITE_DELETE), 0);
-    ASSERT_SITE(PREVIEW, ABSENT, ABSENT);
+    assert_false(announce(&world, FIRST, "shop", SHOP, "allow=private"));
+    ASSERT_SITE(SHOP, ABSENT, ABSENT);
     declare(&world, SHOP, "shop", "any");
-    ASSERT_SITE(PREVIEW, "shop", ABSENT);
+    assert_false(announce(&world, FIRST, "shop", SHOP, "allow=private"));
+    declare(&world, SHOP, "shop", "private");
+    assert_true(announce(&world, FIRST, "shop", SHOP, "allow=private"));
+    assert_int_equal(delete_site(&world, SHOP, HM_SITE_DELETE), 0);
+    ASSERT_SITE(SHOP, ABSENT, ABSENT);
+
+    /* A waiting claim neither keeps the grant of a public instance, nor inherits it. */
+    assert_true(announce(&world, SECOND, "shop", SHOP, ""));
+    assert_true(announce(&world, SECOND, "shop", "", ""));
+    ASSERT_SITE(SHOP, ABSENT, ABSENT);
+    assert_true(announce(&world, SECOND, "shop", SHOP, ""));
+    assert_false(announce(&world, SECOND, "shop", SHOP, "allow=private"));
+    ASSERT_SITE(SHOP, ABSENT, ABSENT);
+    assert_int_equal(count_records(&world, HM_SCOPE_RESERVED), 0);
 }
 
-TEST(a_deletion_leaves_the_allowlist_and_the_tags)
+static void begin_with_previews(struct world *world)
+{
+    begin_with_hosts(world);
+    assert_int_equal(write_record(world, HM_SCOPE_VHOSTS_ALLOW, "a", "example"), HM_OK);
+    assert_int_equal(write_record(world, HM_SCOPE_VHOSTS_ALLOW, "b", "*." PREVIEW), HM_OK);
+}
+
+TEST(a_claim_follows_the_allowlist_of_its_wildcard)
+{
+    HM_LOCAL(world, world);
+    begin_with_previews(&world);
+    assert_false(announce(&world, FIRST, "preview", "a." PREVIEW, "allow=private"));
+    declare(&world, "*." PREVIEW, "shop", "10.0.0.1");
+    assert_true(announce(&world, SECOND, "preview", "b." PREVIEW, ""));
+    ASSERT_SITE("a." PREVIEW, "preview", "10.0.0.1");
+    declare(&world, "*." PREVIEW, "shop", "any");
+    ASSERT_SITE("a." PREVIEW, ABSENT, ABSENT);
+    ASSERT_SITE("b." PREVIEW, "preview", ABSENT);
+    declare(&world, "*." PREVIEW, "shop", "10.0.0.2");
+    ASSERT_SITE("a." PREVIEW, "preview", "10.0.0.2");
+    assert_int_equal(count_records(&world, HM_SCOPE_VHOST_ALLOWLISTS), 0);
+}
+
+TEST(a_rule_tag_of_release_1_3_claims_only_declared_names)
+{
+    static const char *const tags[] = {"route=/a=b", "redirect=" WWW, "allow=10.0.0.1"};
+    HM_LOCAL(world, world);
+    begin_with_previews(&world);
+    declare(&world, "*." PREVIEW, "shop", "private");
+    declare(&world, SHOP, "shop", "private");
+    HM_EACH(tags, HM_COUNT(tags), tag) {
+        assert_false(announce(&world, FIRST, "shop", "a." PREVIEW, *tag));
+        ASSERT_SITE("a." PREVIEW, ABSENT, "private");
+        assert_true(announce(&world, SECOND, "shop", SHOP, *tag));
+    }
+}
+
+TEST(the_first_site_command_deletes_the_stored_rules_of_release_1_3)
+{
+    static const char *const scopes[] = {HM_SCOPE_VHOST_ALLOWLISTS, HM_SCOPE_RETAINED_RULES,
+                                         HM_SCOPE_ALLOWLIST_ORDER, HM_SCOPE_SITE_USES};
+    const char *key = "shop exclusive h1";
+    HM_LOCAL(world, world);
+    begin_with_hosts(&world);
+    HM_EACH(scopes, HM_COUNT(scopes), scope) {
+        assert_int_equal(write_record(&world, *scope, key, "private"), HM_DENIED);
+        hm_records_load(
+            (struct hm_records *)&view_of(&world)->records,
+            &(struct hm_record){.scope = hm_name_of(*scope), .key = hm_bytes_of_text(key)});
+    }
+    assert_true(announce(&world, FIRST, "shop", PREVIEW, ""));
+    fail_host(&world, FIRST);
+    HM_EACH(scopes, HM_COUNT(scopes), scope) {
+        assert_int_equal(count_records(&world, *scope), 1);
+    }
+    declare(&world, SHOP, "shop", "private");
+    HM_EACH(scopes, HM_COUNT(scopes), scope) {
+        assert_null(record_of(&world, *scope, key));
+    }
+    assert_int_equal(count_records(&world, HM_SCOPE_SITE_USES), 1);
+}
+
+TEST(a_deletion_leaves_only_the_claims_of_instances)
 {
     HM_LOCAL(world, world);
     begin_with_hosts(&world);
     declare(&world, SHOP, "shop", "private");
     declare(&world, WWW, "shop", "any");
-    assert_true(announce(&world, FIRST, "shop", WWW, "allow=10.0.0.1"));
+    assert_true(announce(&world, FIRST, "shop", WWW, ""));
     assert_int_equal(delete_site(&world, SHOP, HM_SITE_DELETE_ALLOWLIST), HM_SITE_REFUSAL_IN_USE);
     assert_int_equal(delete_site(&world, SHOP, HM_SITE_DELETE), 0);
     assert_int_equal(delete_site(&world, WWW, HM_SITE_DELETE), 0);
-    ASSERT_SITE(SHOP, ABSENT, "private");
-    ASSERT_SITE(WWW, "shop", "10.0.0.1");
+    ASSERT_SITE(SHOP, ABSENT, ABSENT);
+    ASSERT_SITE(WWW, "shop", ABSENT);
 
     assert_int_equal(delete_site(&world, WWW, HM_SITE_DELETE_ALLOWLIST), HM_SITE_REFUSAL_IN_USE);
     fail_host(&world, FIRST);
     assert_int_equal(delete_site(&world, WWW, HM_SITE_DELETE_ALLOWLIST), 0);
-    assert_int_equal(delete_site(&world, SHOP, HM_SITE_DELETE_ALLOWLIST), 0);
-    static const char *const scopes[] = {HM_SCOPE_SITES,          HM_SCOPE_SITE_USES,
-                                         HM_SCOPE_VHOSTS,         HM_SCOPE_RESERVED,
-                                         HM_SCOPE_RETAINED_RULES, HM_SCOPE_VHOST_ALLOWLISTS};
+    assert_int_equal(delete_site(&world, SHOP, HM_SITE_DELETE_ALLOWLIST),
+                     HM_SITE_REFUSAL_NOT_FOUND);
+    static const char *const scopes[] = {HM_SCOPE_SITES, HM_SCOPE_SITE_USES, HM_SCOPE_VHOSTS,
+                                         HM_SCOPE_RESERVED};
     HM_EACH(scopes, HM_COUNT(scopes), scope) {
         assert_int_equal(count_records(&world, *scope), 0);
     }
@@ -259,4 +319,43 @@ TEST(test_a_service_is_deployed_from_its_first_instance_until_its_last_site_ends
     assert_true(is_deployed(&world, "shop") && is_deployed(&world, "blog"));
     assert_int_equal(delete_site(&world, SHOP, HM_SITE_DELETE), 0);
     assert_false(is_deployed(&world, "shop"));
+}
+
+static enum hm_status forget(struct world *world, uint16_t origin, const char *name)
+{
+    struct hm_message request =
+        HM_MSG(request_emit, hm_bytes_of_text(HM_FORGET_EVENT), hm_bytes_of_text(name));
+    return apply_as(world, origin, &request).status;
+}
+
+TEST(forgetting_a_host_does_not_end_the_outage_of_a_declared_site)
+{
+    HM_LOCAL(world, world);
+    begin_with_hosts(&world);
+    declare(&world, SHOP, "shop", HM_ALLOW_ANY);
+    assert_true(announce(&world, FIRST, "shop", "", ""));
+    fail_host(&world, FIRST);
+    assert_int_equal(forget(&world, LEADER, "h1"), HM_OK);
+    assert_true(is_deployed(&world, "shop"));
+    assert_int_equal(forget(&world, LEADER, "shop"), HM_OK);
+    assert_false(is_deployed(&world, "shop"));
+}
+
+TEST(only_a_machine_that_could_announce_its_instances_releases_a_held_host)
+{
+    enum { THIRD = SECOND + 1, OTHER };
+    HM_LOCAL(world, world);
+    begin_with_hosts(&world);
+    assert_int_equal(admit(&world, by_root, THIRD, "h3", "host"), HM_OK);
+    assert_int_equal(admit(&world, by_root, OTHER, "d1", "dns"), HM_OK);
+    struct hm_node_ref nodes[3];
+    for (uint16_t key = FIRST; key <= THIRD; key++) {
+        assert_true(announce(&world, key, "shop", SHOP, ""));
+        nodes[key - FIRST] = (struct hm_node_ref){id_of(&world, key)};
+    }
+    assert_int_equal(apply(&world, &HM_MSG(request_fail, nodes, 3, .brake_ms = 60000)), HM_OK);
+    assert_int_equal(forget(&world, OTHER, "h1"), HM_DENIED);
+    assert_int_equal(count_records(&world, HM_SCOPE_HOSTS), 3);
+    assert_int_equal(forget(&world, LEADER, "H1"), HM_OK);
+    assert_int_equal(count_records(&world, HM_SCOPE_HOSTS), 2);
 }

@@ -139,10 +139,9 @@ TEST(test_the_phrases_of_lost_services_are_unchanged)
 TEST(test_the_refusals_of_virtual_hosts_are_decoded)
 {
     static const char *const reasons[] = {
-        [HM_CLAIM_OBSTACLE_OTHER] = "a--public.example.org belongs to service web",
+        [HM_CLAIM_OBSTACLE_OTHER] = "a--take-over.example.org belongs to service web",
         [HM_CLAIM_OBSTACLE_RESERVED] = "to claim it, use `hivemind announce --take-over`",
-        [HM_CLAIM_OBSTACLE_RESTRICTED] = "specify --internal again, or --public (the tag",
-        [HM_CLAIM_OBSTACLE_RULE_LIMIT] = "an --internal rule will not outlast its virtual host",
+        [HM_CLAIM_OBSTACLE_UNDECLARED] = "declare the name in the site file",
     };
     for (size_t i = 0; i < HM_COUNT(reasons); i++) {
         assert_int_equal(hm_phrase_decode_claim_obstacle(hm_bytes_of_text(reasons[i])), i);

@@ -5,16 +5,16 @@
 #include "core/cli/commands/services/propagation_output.h"
 #include "core/cli/commands/services/setting_warnings.h"
 #include "core/cli/framework/reviews.h"
-#include "core/conf/networks.h"
 #include "core/conf/quoting.h"
 #include "core/io/os/text_file.h"
 #include "core/local_system/http_probe.h"
 #include "core/service/availability.h"
 #include "core/service/check_tag.h"
 #include "core/service/dropped_settings.h"
+#include "core/service/rule_tags.h"
+#include "core/service/site_selection.h"
 #include "core/service/site_settings.h"
 #include "core/service/traffic_split.h"
-#include "core/state/retained_rules.h"
 #include "core/wire/feature.h"
 #include "core/wire/message.h"
 
@@ -35,15 +35,12 @@ enum {
     KEY_CHECK,
     KEY_LABEL,
     KEY_ADDRESS,
-    KEY_REDIRECT,
     KEY_INTERNAL,
-    KEY_ALLOW_FROM,
-    KEY_PUBLIC,
     KEY_STICKY,
     KEY_BACKEND_HTTPS,
-    KEY_ROUTE,
     KEY_BACKUP,
-    KEY_UDP
+    KEY_UDP,
+    KEY_FORCE
 };
 
 #define CHECK_COMMANDS_MAX 16u
@@ -52,7 +49,6 @@ struct arguments {
     struct hm_announce announce;
     struct hm_label tags[HM_TAGS_MAX];
     struct hm_domain vhosts[HM_VHOSTS_MAX];
-    uint32_t redirects; /* number of --redirect names, which are the last entries of `vhosts` */
     const char *commands[CHECK_COMMANDS_MAX]; /* the values of --check that are commands */
     uint32_t command_count;
     bool takes_over;
@@ -60,23 +56,13 @@ struct arguments {
 
 static const struct argp_option options[] = {
     {"vhost", 'H', "NAME", 0, "Virtual host that nginx proxies to the service; can be repeated"},
-    {"redirect", KEY_REDIRECT, "NAME", 0,
-     "Virtual host that redirects clients to the first --vhost; can be repeated"},
     {"internal", KEY_INTERNAL, 0, 0,
-     "Allow only clients with private or loopback addresses to access the virtual hosts"},
-    {"allow-from", KEY_ALLOW_FROM, "NETWORK,..", 0,
-     "Allow only clients in these networks to access the virtual hosts. With --internal, private "
-     "addresses are also allowed. Can be repeated"},
-    {"public", KEY_PUBLIC, 0, 0,
-     "Remove the IP allowlist that --internal or --allow-from set for the virtual hosts"},
+     "Serve the virtual hosts only while the site file gives them an IP allowlist"},
     {"sticky", KEY_STICKY, "COOKIE", OPTION_ARG_OPTIONAL,
      "Keep each client on one instance (sticky sessions). COOKIE is a comma-separated list of an "
      "optional cookie name, samesite=lax|strict|none, domain=DOMAIN and path=PATH"},
     {"backend-https", KEY_BACKEND_HTTPS, 0, 0,
      "Proxy requests to the service with HTTPS, without verifying its certificate"},
-    {"route", KEY_ROUTE, "/PREFIX=SERVICE[,strip]", 0,
-     "Proxy the requests for this path of the virtual hosts to another service. With strip, nginx "
-     "removes the prefix from the path and sends it in X-Forwarded-Prefix. Can be repeated"},
     {"backup", KEY_BACKUP, 0, 0,
      "Use this instance in nginx and DNS only while no other instance is healthy"},
     {"udp", KEY_UDP, 0, 0, "PORT is a UDP port: publish the SRV record below _udp, not _tcp"},
@@ -97,6 +83,8 @@ static const struct argp_option options[] = {
     {"take-over", KEY_TAKE, 0, 0,
      "Take over virtual hosts that are reserved for another service. A reservation lasts for a day "
      "after that service is withdrawn. Use PORT 0 if the service runs only on other machines"},
+    {"force", KEY_FORCE, 0, 0,
+     "Replace an announcement even if a declared site or route loses its last instance"},
     HM_OPTION_WAIT_HEALTHY,
     {"label", KEY_LABEL, 0, OPTION_HIDDEN,
      "Print the encoded announcement (used internally to parse container labels)"},
@@ -110,48 +98,22 @@ static void add_tag(struct arguments *own, const char *option, const char *text,
     if (!hm_tag_is_valid(hm_bytes_of_text(text))) {
         argp_error(state, "%s %s" HM_NO_TAG, option, text);
     }
-    const char *renamed = hm_tag_renamed_error(hm_bytes_of_text(text));
-    if (renamed) {
-        argp_error(state, "%s", renamed);
+    HM_LOCAL(hm_buf, why);
+    if (hm_tag_is_removed(hm_bytes_of_text(text), &why)) {
+        argp_error(state, "%s", hm_buf_text(&why));
     }
     if (!hm_tags_add(own->tags, &announce->tags_count, text)) {
         argp_error(state, "%s %s: " HM_TOO_MANY_TAGS, option, text, HM_TAGS_MAX);
     }
 }
 
-/* Adds a virtual host. The --redirect names always follow the --vhost names, whatever the order
- * of the options. */
-static void add_vhost(struct arguments *own, bool redirects, char *text, struct argp_state *state)
+static void add_vhost(struct arguments *own, char *text, struct argp_state *state)
 {
-    const char *option = redirects ? "--redirect" : "--vhost";
-    uint32_t *count = &own->announce.vhosts_count;
-    HM_LOCAL(hm_buf, tag);
-    if (*count == HM_VHOSTS_MAX) {
-        argp_error(state, "%s %s: a service can have at most %u virtual hosts", option, text,
+    if (own->announce.vhosts_count == HM_VHOSTS_MAX) {
+        argp_error(state, "--vhost %s: a service can have at most %u virtual hosts", text,
                    HM_VHOSTS_MAX);
     }
-    struct hm_domain *slot = own->vhosts + (*count)++ - own->redirects;
-    memmove(slot + 1, slot, own->redirects * sizeof *slot);
-    slot->name = hm_option_domain(state, text, option);
-    if (redirects) {
-        own->redirects++;
-        hm_buf_printf(&tag, HM_REDIRECT_TAG "%.*s", HM_TEXT(slot->name));
-        add_tag(own, option, hm_buf_text(&tag), state);
-    }
-}
-
-static void add_route(struct arguments *own, const char *text, struct argp_state *state)
-{
-    HM_LOCAL(hm_buf, tag);
-    HM_LOCAL(hm_buf, strip_tag);
-    const char *error = hm_path_route_make_tags(text, &tag, &strip_tag);
-    if (error) {
-        argp_error(state, "invalid --route %s: %s", text, error);
-    }
-    add_tag(own, "--route", hm_buf_text(&tag), state);
-    if (strip_tag.size) {
-        add_tag(own, "--route", hm_buf_text(&strip_tag), state);
-    }
+    own->vhosts[own->announce.vhosts_count++].name = hm_option_domain(state, text, "--vhost");
 }
 
 /* Returns true if `path` is an existing file, and so a command rather than an HTTP path. */
@@ -260,18 +222,10 @@ static void parse_option(struct hm_invocation *invocation, int key, char *text,
     HM_LOCAL(hm_buf, tag);
     switch (key) {
     case 'H':
-    case KEY_REDIRECT:
-        add_vhost(own, key == KEY_REDIRECT, text, state);
+        add_vhost(own, text, state);
         break;
     case KEY_INTERNAL:
-        add_tag(own, "--internal", HM_ALLOW_TAG "private", state);
-        break;
-    case KEY_ALLOW_FROM:
-        if (hm_networks_find(hm_bytes_of_text(text), NULL) == HM_MATCH_INVALID_LIST) {
-            argp_error(state, "--allow-from=%s" HM_NO_NETWORKS, text);
-        }
-        hm_buf_printf(&tag, HM_ALLOW_TAG "%s", text);
-        add_tag(own, "--allow-from", hm_buf_text(&tag), state);
+        add_tag(own, "--internal", HM_INTERNAL_TAG, state);
         break;
     case KEY_STICKY:
         hm_buf_printf(&tag, HM_STICKY_TAG "%s%s", text ? "=" : "", text ? text : "");
@@ -279,9 +233,6 @@ static void parse_option(struct hm_invocation *invocation, int key, char *text,
         break;
     case KEY_BACKEND_HTTPS:
         add_tag(own, "--backend-https", HM_BACKEND_HTTPS_TAG, state);
-        break;
-    case KEY_ROUTE:
-        add_route(own, text, state);
         break;
     case KEY_BACKUP:
         add_tag(own, "--backup", HM_BACKUP_TAG, state);
@@ -315,12 +266,6 @@ static void parse_option(struct hm_invocation *invocation, int key, char *text,
     }
 }
 
-static bool has_allowlist(const struct hm_invocation *invocation)
-{
-    return hm_invocation_option(invocation, KEY_INTERNAL) ||
-           hm_invocation_option(invocation, KEY_ALLOW_FROM);
-}
-
 static void check_site_settings(const struct hm_announce *announce, struct argp_state *state)
 {
     HM_LOCAL(hm_buf, why);
@@ -348,29 +293,9 @@ static void check_announce(struct hm_invocation *invocation, struct argp_state *
         (own->announce.port == 0 || hm_invocation_option(invocation, KEY_LABEL))) {
         argp_error(state, "--wait-healthy cannot be used with PORT 0 or in a container label");
     }
-    uint32_t sites = own->announce.vhosts_count - own->redirects;
-    if (own->redirects && (sites == 0 || own->vhosts->name.data[0] == '*')) {
-        argp_error(state, "--redirect needs --vhost: the first --vhost is the redirect target, and "
-                          "cannot be a wildcard");
-    }
-    HM_EACH(own->vhosts + sites, own->redirects, redirect) {
-        if (HM_FIND(own->vhosts, sites, site, hm_bytes_equal(site->name, redirect->name))) {
-            argp_error(state, "%.*s cannot be both a --vhost and a --redirect",
-                       HM_TEXT(redirect->name));
-        }
-    }
-    if (has_allowlist(invocation) && sites == 0) {
-        argp_error(state, "%s needs --vhost: nginx restricts access to virtual hosts, not to ports",
-                   hm_invocation_option(invocation, KEY_INTERNAL) ? "--internal" : "--allow-from");
-    }
-    if (hm_invocation_option(invocation, KEY_PUBLIC)) {
-        if (sites == 0 || has_allowlist(invocation)) {
-            argp_error(
-                state,
-                "--public needs --vhost, and cannot be combined with --internal or --allow-from");
-        }
-        /* This must be the last tag, because remove_public_tag removes it afterwards. */
-        add_tag(own, "--public", HM_ALLOW_TAG HM_ALLOW_ANY, state);
+    if (hm_invocation_option(invocation, KEY_INTERNAL) && own->announce.vhosts_count == 0) {
+        argp_error(state, "--internal needs --vhost: nginx restricts access to virtual hosts, not "
+                          "to ports");
     }
     if (own->takes_over && own->announce.vhosts_count == 0) {
         argp_error(state, "--take-over needs --vhost to specify the virtual hosts to take over");
@@ -464,28 +389,6 @@ static void hint_at_vhost(struct hm_invocation *invocation, const struct hm_name
     }
 }
 
-static bool has_site(const struct hm_instance_view *instance, struct hm_bytes name)
-{
-    return HM_FIND(instance->vhosts, instance->vhosts_count, site,
-                   hm_bytes_equal(site->name, name));
-}
-
-/* Warns if the announcement reverses the direction of a redirect. */
-static void warn_reversed_redirect(const struct hm_instance_view *before,
-                                   const struct hm_announce *now)
-{
-    if (!before || before->vhosts_count == 0 || now->vhosts_count == 0) {
-        return;
-    }
-    if (!hm_bytes_equal(before->vhosts->name, now->vhosts->name) &&
-        hm_tags_redirect(before->tags, before->tags_count, now->vhosts->name) &&
-        hm_tags_redirect(now->tags, now->tags_count, before->vhosts->name)) {
-        hm_print_error(
-            "warning: browsers cache the previous, opposite redirect for an hour, which causes a "
-            "redirect loop. Announce both names with --vhost until the hour has passed");
-    }
-}
-
 /* Warns of the settings that a service with a check command has dropped. The node cannot report
  * those settings, because the service is replaced by a reload of the configuration. */
 static void warn_dropped_by_reload(const struct hm_instance_view *before,
@@ -553,39 +456,6 @@ static bool has_other_sites(const struct hm_instance_view *one,
     return !fits;
 }
 
-/* Warns if another instance of the virtual host contradicts --internal or --public. */
-static void warn_other_audience(const struct hm_announce *announce, const struct hm_addr *addr,
-                                const struct hm_instances_reply *all)
-{
-    HM_LOCAL(hm_buf, list);
-    enum hm_site_access site_access =
-        hm_tags_site_access(announce->tags, announce->tags_count, &list);
-    bool closes = site_access == HM_ACCESS_ALLOWLIST;
-    const struct hm_instance_view *other =
-        HM_FIND(all->instances, all->instances_count, one,
-                !hm_addr_equal(&one->addr, addr) && has_site(one, announce->vhosts->name) &&
-                    (hm_tags_site_access(one->tags, one->tags_count, &list) ==
-                     HM_ACCESS_ALLOWLIST) != closes);
-    if (other && hm_instance_view_has_declared(other, announce->vhosts->name)) {
-        return;
-    }
-    if (other && closes &&
-        hm_tags_site_access(other->tags, other->tags_count, &list) == HM_ACCESS_PUBLIC) {
-        hm_print_error(
-            "warning: %s on %s announces this virtual host with the tag allow=any, so the virtual "
-            "host becomes public whenever this instance is withdrawn. Remove that tag",
-            announce->service.text, other->host.text);
-    } else if (other && site_access != HM_ACCESS_UNSPECIFIED) {
-        hm_print_error(
-            closes ? "warning: %s on %s announces this virtual host without --internal. The "
-                     "IP allowlist also applies to that instance, and remains after `hivemind "
-                     "withdraw`. To remove the allowlist, announce with --public"
-                   : "warning: %s on %s announces this virtual host with --internal. Access "
-                     "stays restricted until that instance is also announced with --public",
-            announce->service.text, other->host.text);
-    }
-}
-
 /* Warns if another machine announces the same service name with different virtual hosts. */
 static void warn_mixed(struct hm_invocation *invocation, const struct hm_announce *announce,
                        const struct hm_addr *addr)
@@ -606,7 +476,6 @@ static void warn_mixed(struct hm_invocation *invocation, const struct hm_announc
                 announce->service.text, other->host.text, HM_TEXT(other->vhosts->name),
                 announce->service.text);
         }
-        warn_other_audience(announce, addr, &reply.instances_reply);
     }
 }
 
@@ -656,33 +525,12 @@ static int write_label(const struct arguments *own)
     return fwrite(bytes.data, 1, bytes.size, stdout) == bytes.size ? EXIT_OK : EXIT_FAILED;
 }
 
-/* Announces again without the tag of --public, which would otherwise also delete later allowlists.
- * `status` is the result of the first announcement. */
-static void remove_public_tag(struct hm_invocation *invocation, struct hm_message *request,
-                              uint16_t status)
-{
-    struct hm_message reply;
-    request->announce.tags_count--;
-    struct hm_message repeated = *request;
-    repeated.announce.timeout_ms /= 2; /* so that the report arrives before the timeout */
-    if (!query_quietly(invocation, &repeated, HM_MSG_change_report, &reply)) {
-        hm_print_error("warning: could not remove the temporary tag allow=any. Repeat the command "
-                       "without --public");
-    } else if (status == HM_NAME_TAKEN) {
-        hm_print_error("warning: --public has no effect on a rejected virtual host. Repeat the "
-                       "command when the service owns the virtual host");
-    } else if (status == HM_NOT_COMMITTED) {
-        hm_print_error("warning: --public was not saved because there is no quorum. Repeat the "
-                       "command when quorum is restored");
-    }
-}
-
 /* Prints the warnings and hints that need further queries. `before` may be NULL. */
 static void print_advice(struct hm_invocation *invocation, const struct hm_announce *announce,
                          const struct hm_instance_view *before,
                          const struct hm_change_report *report)
 {
-    warn_reversed_redirect(before, announce);
+    hm_inherited_routes_print(&invocation->client, announce, report->index);
     hm_warn_closed_port(&announce->service, &report->addr);
     warn_mixed(invocation, announce, &report->addr);
     if (has_role(report, "dns")) {
@@ -698,12 +546,9 @@ static void print_advice(struct hm_invocation *invocation, const struct hm_annou
     }
 }
 
-/* Returns true if the announcement repeats the tags and virtual hosts. `before` may be NULL. */
+/* Returns true if the announcement repeats the tags and virtual hosts. */
 static bool is_renewal(const struct hm_announce *announce, const struct hm_instance_view *before)
 {
-    if (!before) {
-        return false;
-    }
     const struct hm_instance_facts listed = hm_instance_facts_of_view(before);
     const struct hm_instance_facts requested = {listed.condition, announce->tags,
                                                 announce->tags_count, announce->vhosts,
@@ -732,15 +577,22 @@ static int announce_instance(struct hm_invocation *invocation)
     const struct hm_instance_view *before =
         HM_FIND(effect.before.instances, effect.before.instances_count, instance,
                 instance->addr.port == own->announce.port);
-    bool are_sites_declared = false;
-    if (!is_renewal(&own->announce, before)) { /* renewing a TTL must stay cheap */
-        are_sites_declared =
-            before && hm_sites_are_declared(&invocation->client, before, &own->announce);
+    /* Renewing a TTL must stay cheap. */
+    bool is_replacement = before && !is_renewal(&own->announce, before);
+    if (is_replacement && !hm_invocation_option(invocation, KEY_FORCE) &&
+        hm_replacement_is_refused(&invocation->client, before, &own->announce)) {
+        return EXIT_FAILED;
     }
+    int code = own->takes_over ? take_over_vhosts(invocation, &own->announce) : EXIT_OK;
+    if (code != EXIT_OK) {
+        return code;
+    }
+    bool are_sites_declared =
+        is_replacement && hm_sites_are_declared(&invocation->client, before, &own->announce);
     struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
     struct hm_message reply;
     if (own->command_count) {
-        int code = declare_service(invocation);
+        code = declare_service(invocation);
         if (code != EXIT_OK) {
             return code;
         }
@@ -750,13 +602,9 @@ static int announce_instance(struct hm_invocation *invocation)
         request.announce.weight = 0; /* the configuration file sets the weight and the tags */
         request.announce.tags_count = 0;
     }
-    int code = send_announcement(invocation, &request, are_sites_declared, &reply);
+    code = send_announcement(invocation, &request, are_sites_declared, &reply);
     if (code != EXIT_OK) {
         return code;
-    }
-    if (hm_invocation_option(invocation, KEY_PUBLIC) && !own->command_count &&
-        hm_change_is_applied(&reply)) {
-        remove_public_tag(invocation, &request, reply.change_report.status);
     }
     if (hm_change_is_applied(&reply)) {
         effect.mixes_protocols = hm_setting_warnings_print(&invocation->client, &own->announce,
@@ -786,25 +634,30 @@ static int run_announce(struct hm_invocation *invocation)
         report_name_conflicts(invocation, &own->announce, HM_DNS_REQUEST_CLAIMS)) {
         return hm_status_exit_code(HM_NAME_TAKEN);
     }
-    int code = own->takes_over ? take_over_vhosts(invocation, &own->announce) : EXIT_OK;
-    if (code == EXIT_OK && own->announce.port == 0 && !invocation->options.json) {
+    if (own->announce.port) {
+        return announce_instance(invocation);
+    }
+    int code = take_over_vhosts(invocation, &own->announce);
+    if (code == EXIT_OK && !invocation->options.json) {
         printf("%s has taken over the virtual hosts\n", own->announce.service.text);
     }
-    return code == EXIT_OK && own->announce.port ? announce_instance(invocation) : code;
+    return code;
 }
 
 const struct hm_command hm_command_announce = {
     .name = "announce",
     .words = "NAME PORT",
     .help = "announce a service on this machine",
-    .doc = "Announce the service NAME on PORT of this machine, and wait for its first health check "
-           "and until all DNS and nginx nodes have the change. This replaces an earlier "
-           "announcement with the same NAME and PORT, including all its settings.\vThe exit code "
-           "is 0 if the announcement is committed. If the instance is not healthy, or some nodes "
-           "do not serve it within the timeout, the command prints a warning and still succeeds, "
-           "unless you use --wait-healthy. The exit code is 1 if a virtual host is rejected. It is "
-           "5 if the announcement was sent to the nodes but cannot be committed because there is "
-           "no quorum.",
+    .doc =
+        "Announce the service NAME on PORT of this machine, and wait for its first health check "
+        "and until all DNS and nginx nodes have the change. This replaces an earlier "
+        "announcement with the same NAME and PORT, including all its settings.\vThe exit code "
+        "is 0 if the announcement is committed. If the instance is not healthy, or some nodes "
+        "do not serve it within the timeout, the command prints a warning and still succeeds, "
+        "unless you use --wait-healthy. The exit code is 1 if a virtual host is rejected, or if a "
+        "declared site or route would lose its last instance. It is "
+        "5 if the announcement was sent to the nodes but cannot be committed because there is "
+        "no quorum.",
     .local_option = KEY_LABEL,
     .example = "web 8080",
     .options = options,

@@ -9,6 +9,7 @@
 
 #include <hivemind/system.h>
 
+#include <stdio.h>
 #include <string.h>
 
 #define QUERY_MS 1000u
@@ -22,32 +23,11 @@ static bool query_node(struct hm_client *client, const struct hm_message *query,
 
 /* ---- other versions ---- */
 
-/* A setting that nginx merges across the versions of a split. */
-struct shared_setting {
-    const char *tag;        /* the tag, or its part up to and including the equals sign */
-    bool needs_common_site; /* affects only the instances that serve an announced virtual host */
-    bool needs_listing;     /* has no effect until the split lists the announced instance */
-    const char *explanation;
-};
-
-/* The first matching row applies. */
-static const struct shared_setting shared_settings[] = {
-    {HM_PATH_ROUTE_TAG, true, false, "routes do not follow a split"},
-    {HM_STRIP_PREFIX_TAG, true, false, "routes do not follow a split"},
-    {HM_ALLOW_TAG HM_ALLOW_ANY, true, false, "IP allowlists do not follow a split"},
-    {HM_ALLOW_TAG, false, false,
-     "IP allowlists do not follow a split, and also restrict every route and upstream that names "
-     "the service"},
-    {HM_STICKY_TAG, false, true, "all listed versions share this setting"},
-    {HM_STICKY_TAG "=", false, true, "all listed versions share this setting"},
-};
-
-static const struct shared_setting *find_shared_setting(const char *tag)
+/* Returns true for a setting that nginx merges across the listed versions of a split. */
+static bool is_shared_setting(const char *tag)
 {
-    size_t key_size = strcspn(tag, "=") + 1;
-    return HM_FIND(shared_settings, HM_COUNT(shared_settings), setting,
-                   strcmp(setting->tag, tag) == 0 || (strlen(setting->tag) == key_size &&
-                                                      strncmp(setting->tag, tag, key_size) == 0));
+    return strcmp(tag, HM_STICKY_TAG) == 0 ||
+           hm_bytes_has_prefix(hm_bytes_of_text(tag), hm_bytes_of_text(HM_STICKY_TAG "="));
 }
 
 static bool has_tag(const struct hm_instance_view *instance, const char *wanted)
@@ -61,18 +41,13 @@ static bool has_tag(const struct hm_instance_view *instance, const char *wanted)
     return false;
 }
 
-/* Returns true if the version has instances for `site`, none of which has `tag`. An empty site
- * selects all instances of the version. */
+/* Returns true if the version has instances, none of which has `tag`. */
 static bool lacks_setting(const struct hm_instances_reply *all,
-                          const struct hm_split_share *version, struct hm_bytes site,
-                          const char *tag)
+                          const struct hm_split_share *version, const char *tag)
 {
     bool has_instance = false;
     HM_EACH(all->instances, all->instances_count, instance) {
-        bool serves_site = site.size == 0 || instance->vhosts_count == 0 ||
-                           HM_FIND(instance->vhosts, instance->vhosts_count, vhost,
-                                   hm_bytes_equal(vhost->name, site));
-        if (serves_site && hm_split_share_includes(version, instance->tags, instance->tags_count)) {
+        if (hm_split_share_includes(version, instance->tags, instance->tags_count)) {
             if (has_tag(instance, tag)) {
                 return false;
             }
@@ -85,9 +60,8 @@ static bool lacks_setting(const struct hm_instances_reply *all,
 static void warn_shared_setting(const struct hm_announce *announce, const char *tag,
                                 const struct hm_split *split, const struct hm_instances_reply *all)
 {
-    const struct shared_setting *setting = find_shared_setting(tag);
-    if (!setting || (setting->needs_listing && !hm_site_settings_apply_to_service(
-                                                   split, announce->tags, announce->tags_count))) {
+    if (!is_shared_setting(tag) ||
+        !hm_site_settings_apply_to_service(split, announce->tags, announce->tags_count)) {
         return;
     }
     HM_EACH(split->shares, split->count, version) {
@@ -95,12 +69,10 @@ static void warn_shared_setting(const struct hm_announce *announce, const char *
             hm_split_share_includes(version, announce->tags, announce->tags_count)) {
             continue;
         }
-        bool affects_site = HM_FIND(announce->vhosts, announce->vhosts_count, vhost,
-                                    lacks_setting(all, version, vhost->name, tag));
-        if (affects_site || (!setting->needs_common_site &&
-                             lacks_setting(all, version, (struct hm_bytes){0}, tag))) {
-            hm_print_error("warning: the setting %s also affects the live version '%s' of %s: %s",
-                           tag, version->tag.text, announce->service.text, setting->explanation);
+        if (lacks_setting(all, version, tag)) {
+            hm_print_error("warning: the setting %s also affects the live version '%s' of %s: all "
+                           "listed versions share this setting",
+                           tag, version->tag.text, announce->service.text);
         }
     }
 }
@@ -145,14 +117,6 @@ static bool warn_other_versions(struct hm_client *client, const struct hm_announ
 
 /* ---- reviews by a control node ---- */
 
-static void warn_open_subdomains(struct hm_client *client, const struct hm_name *service,
-                                 uint64_t index)
-{
-    HM_LOCAL(hm_buf, body);
-    hm_buf_printf(&body, "%s %llu", service->text, (unsigned long long)index);
-    hm_review_print(client, "control", HM_SETTING_REVIEW_REQUEST, hm_buf_view(&body));
-}
-
 static void warn_shared_port(struct hm_client *client, const struct hm_announce *announce,
                              uint64_t index)
 {
@@ -173,30 +137,69 @@ static void warn_shared_port(struct hm_client *client, const struct hm_announce 
     }
 }
 
-static void warn_retained_rules(struct hm_client *client, const struct hm_announce *announce,
-                                uint64_t index)
+/* Appends the instance that a review examines to the first line of its body. */
+static void put_instance(struct hm_buf *body, const struct hm_announce *announce)
 {
-    HM_LOCAL(hm_buf, body);
     struct hm_service instance = {.name = announce->service,
+                                  .port = announce->port,
                                   .tags = announce->tags,
                                   .tags_count = announce->tags_count,
                                   .vhosts = announce->vhosts,
                                   .vhosts_count = announce->vhosts_count};
-    hm_buf_printf(&body, "%llu\n", (unsigned long long)index);
-    hm_message_encode(&body, &HM_MSG(host_config, .services = &instance, .services_count = 1));
-    hm_review_print(client, "control", HM_RETAINED_REVIEW_REQUEST, hm_buf_view(&body));
+    hm_put_u8(body, '\n');
+    hm_message_encode(body, &HM_MSG(host_config, .services = &instance, .services_count = 1));
+}
+
+/* Stores a review of the committed virtual hosts in `out`, if there are any. */
+static void review_names(struct hm_client *client, uint32_t number,
+                         const struct hm_announce *announce, uint64_t index, struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, body);
+    if (announce->vhosts_count && index) {
+        hm_buf_printf(&body, "%llu", (unsigned long long)index);
+        put_instance(&body, announce);
+        hm_review_request(client, "control", number, hm_buf_view(&body), out);
+    }
+}
+
+void hm_inherited_routes_print(struct hm_client *client, const struct hm_announce *announce,
+                               uint64_t index)
+{
+    HM_LOCAL(hm_buf, routes);
+    review_names(client, HM_INHERITED_ROUTES_REQUEST, announce, index, &routes);
+    for (struct hm_bytes rest = hm_buf_view(&routes), line; hm_text_line(&rest, &line);) {
+        if (hm_utf8_is_plain(line)) {
+            printf("  %.*s\n", HM_TEXT(line));
+        }
+    }
+}
+
+bool hm_replacement_is_refused(struct hm_client *client, const struct hm_instance_view *before,
+                               const struct hm_announce *announce)
+{
+    HM_LOCAL(hm_buf, body);
+    HM_LOCAL(hm_buf, losses);
+    hm_buf_append_text(&body, before->host.text);
+    put_instance(&body, announce);
+    hm_review_request(client, "control", HM_REPLACEMENT_REVIEW_REQUEST, hm_buf_view(&body),
+                      &losses);
+    if (losses.size) {
+        hm_print_error("cannot replace %s on port %u: no instance would remain for %.*s. An "
+                       "instance with --vhost serves only the names that it lists, and with "
+                       "--internal only if they have an allowlist. Omit these options, or use "
+                       "--force",
+                       announce->service.text, announce->port, HM_TEXT(losses));
+    }
+    return losses.size > 0;
 }
 
 bool hm_setting_warnings_print(struct hm_client *client, const struct hm_announce *announce,
                                uint64_t index)
 {
     warn_shared_port(client, announce, index);
-    if (announce->vhosts_count && index) {
-        warn_retained_rules(client, announce, index);
-    }
-    if (HM_FIND(announce->vhosts, announce->vhosts_count, vhost, vhost->name.data[0] == '*')) {
-        warn_open_subdomains(client, &announce->service, index);
-    }
+    HM_LOCAL(hm_buf, warnings);
+    review_names(client, HM_ANNOUNCEMENT_REVIEW_REQUEST, announce, index, &warnings);
+    hm_review_print_warnings(hm_buf_view(&warnings));
     return announce->tags_count && warn_other_versions(client, announce);
 }
 

@@ -1,0 +1,95 @@
+#include "core/state/waiting_claims.h"
+
+#include "core/base/memory.h"
+#include "core/base/search.h"
+#include "core/state/declared_sites.h"
+#include "core/state/state_internal.h"
+#include "core/wire/legacy_phrases.h"
+
+#include <stdio.h>
+#include <string.h>
+
+struct hm_listed_name {
+    struct hm_claim claim;
+    unsigned required; /* the traits that the instance requires */
+    bool is_served;
+};
+
+static int compare_claims(const struct hm_claim *a, const struct hm_claim *b)
+{
+    int order = hm_bytes_compare(a->key, b->key);
+    return order ? order : strcmp(a->owner.text, b->owner.text);
+}
+
+/* Among equal claims, an instance that serves the name comes first. */
+static int compare_names(const void *left, const void *right)
+{
+    const struct hm_listed_name *a = left, *b = right;
+    int order = compare_claims(&a->claim, &b->claim);
+    if (order == 0) {
+        order = b->is_served - a->is_served;
+    }
+    return order ? order : (int)a->required - (int)b->required;
+}
+
+static unsigned required_by(const struct hm_service *instance)
+{
+    return instance->vhosts_count ? hm_tags_required_traits(instance->tags, instance->tags_count)
+                                  : 0;
+}
+
+struct hm_waiting_claims hm_waiting_claims_find(const struct hm_view *view,
+                                                const struct hm_id *host, struct hm_arena *arena)
+{
+    struct hm_waiting_claims waiting = {0};
+    struct hm_host_state committed;
+    struct hm_host_config config;
+    if (!hm_view_host(view, host, arena, &committed) ||
+        !hm_shares_read_config(committed.config, arena, &config) ||
+        !HM_FIND(config.services, config.services_count, instance, required_by(instance))) {
+        return waiting;
+    }
+    waiting.config = hm_arena_copy(arena, committed.config);
+    waiting.items = hm_arena_alloc(
+        arena, HM_SUM(config.services, config.services_count, one, one->vhosts_count),
+        sizeof *waiting.items);
+    HM_EACH(config.services, config.services_count, instance) {
+        unsigned required = required_by(instance);
+        HM_EACH(instance->vhosts, instance->vhosts_count, vhost) {
+            unsigned traits = required ? hm_site_traits_of(&view->records, vhost->name) : 0;
+            waiting.items[waiting.count++] = (struct hm_listed_name){
+                .claim = {hm_arena_copy(arena, vhost->name), instance->name},
+                .required = required,
+                .is_served = hm_site_traits_satisfy(traits, required)};
+        }
+    }
+    HM_SORT(waiting.items, waiting.count, compare_names);
+    return waiting;
+}
+
+static const char *describe_requirement(unsigned required)
+{
+    if (required == HM_SITE_RESTRICTED) {
+        return "has no IP allowlist, which an instance with --internal requires";
+    }
+    if (required & HM_SITE_RESTRICTED) {
+        return "is not declared with an IP allowlist, which an instance with a tag allow= requires";
+    }
+    return "is not declared, which an instance with a tag route= or redirect= requires";
+}
+
+bool hm_claim_waits(const struct hm_waiting_claims *waiting, const struct hm_claim *claim,
+                    char *reason)
+{
+    const struct hm_listed_name *items = waiting->items;
+    size_t i = HM_SEARCH(waiting->count, at, compare_claims(&items[at].claim, claim) < 0);
+    bool waits =
+        i < waiting->count && compare_claims(&items[i].claim, claim) == 0 && !items[i].is_served;
+    if (waits && reason) {
+        snprintf(reason, HM_REASON_BYTES, "%.*s %s: declare the name%s in the " HM_PHRASE_SITE_FILE,
+                 hm_state_display_size(claim->key), (const char *)claim->key.data,
+                 describe_requirement(items[i].required),
+                 items[i].required & HM_SITE_RESTRICTED ? " with `allow`" : "");
+    }
+    return waits;
+}
