@@ -184,12 +184,14 @@ static ngx_int_t format_endpoint(ngx_peer_connection_t *pc, struct ngx_hivemind_
         known->name.len = ngx_strlen(hm_addr_format(addr, known->text));
     }
     *own = *known;
+    uint64_t kind =
+        peer->needs_new_connection ? hm_random_u64(&ngx_hivemind_balance.random) : peer->kind;
     if (addr->family == 4) {
-        ngx_memcpy(((struct sockaddr_in *)&own->socket)->sin_zero, &peer->kind, sizeof peer->kind);
+        ngx_memcpy(((struct sockaddr_in *)&own->socket)->sin_zero, &kind, sizeof kind);
     } else {
-        own->socket.sin6_flowinfo = (uint32_t)peer->kind;
+        own->socket.sin6_flowinfo = (uint32_t)kind;
         if (!IN6_IS_ADDR_LINKLOCAL(&own->socket.sin6_addr)) {
-            own->socket.sin6_scope_id = (uint32_t)(peer->kind >> 32);
+            own->socket.sin6_scope_id = (uint32_t)(kind >> 32);
         }
     }
     own->name.data = (u_char *)own->text;

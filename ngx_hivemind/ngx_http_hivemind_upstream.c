@@ -23,6 +23,10 @@
 
 #define PROXY_AUTHENTICATION_REQUIRED 407
 
+/* How often a request may be sent. A kept-alive connection that seems stale counts, because the
+ * request itself may have crashed the application. */
+#define SENDS_MAX HM_BALANCE_TRIES
+
 #if (NGX_HTTP_SSL)
 
 /* TLS session cache: the last session per endpoint and upstream. */
@@ -67,6 +71,7 @@ struct request {
     const ngx_http_upstream_t *upstream; /* upstream of `r` */
     uint64_t session;                    /* key in the TLS session cache: endpoint and `kind` */
     ngx_uint_t tries_left;               /* nginx's remaining tries, including this one */
+    ngx_uint_t sent_count;               /* earlier tries that may have reached an application */
     ngx_table_elt_t *set_cookie;         /* the last Set-Cookie header added; or NULL */
     bool has_rules;                      /* the table had rules at this or an earlier try */
     bool has_connection_auth;            /* the request has NTLM or Negotiate credentials */
@@ -98,6 +103,12 @@ static struct upstream_conf *conf_of(const ngx_http_upstream_srv_conf_t *us)
 static bool is_connected(const struct request *request)
 {
     return request->upstream->state->connect_time != (ngx_msec_t)-1;
+}
+
+/* Returns true if the request must not be sent again after the current try. */
+static bool is_last_send(const struct request *request)
+{
+    return request->sent_count + 1 >= SENDS_MAX;
 }
 
 static void end_try(struct request *request, enum hm_try_outcome end)
@@ -328,7 +339,9 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
     /* nginx passes on a status listed in `proxy_next_upstream`, such as 503, only on the last
      * try. Without another endpoint, it would otherwise become a 502. */
     request->tries_left = pc->tries;
-    pc->tries = peer->tries.has_untried ? pc->tries : 1;
+    if (!peer->tries.has_untried || is_last_send(request)) {
+        pc->tries = 1;
+    }
     request->session = request->upstream->ssl ? peer->kind ^ hm_hash_addr(&endpoint.addr) : 0;
     pc->cached = 0;
     pc->connection = NULL;
@@ -378,6 +391,7 @@ static void poll_active_request(struct ngx_hivemind_peer *peer)
         hm_balance_note_stream(&ngx_hivemind_balance, &peer->tries);
     }
     peer->may_move = request->conf->closes_unresponsive && request->tries_left > 1 &&
+                     !is_last_send(request) &&
                      ngx_http_hivemind_is_safe_to_retry(request->r, upstream);
     ngx_hivemind_check_attempt(peer, is_connected(request),
                                upstream->request_body_sent || upstream->header_sent);
@@ -414,6 +428,11 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
         /* nginx grants one more try if `cached` is set, and that try may use the same endpoint.
          * Only a stale connection justifies the extra try. */
         pc->cached = is_stale(pc, request);
+        /* The other idle connections are probably stale too. An authentication handshake needs a
+         * connection that its next request can find. */
+        if (pc->cached && !request->has_connection_auth) {
+            peer->needs_new_connection = true;
+        }
         end_try(request, pc->cached ? HM_BALANCE_UNTRIED
                          : unsent   ? ngx_hivemind_classify_connect_failure(peer)
                                     : HM_BALANCE_FAILED);
@@ -425,7 +444,10 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
                          : is_late                                ? HM_BALANCE_REFUSED
                                                                   : HM_BALANCE_UNTRIED);
     }
-    if (state) { /* nginx wants another endpoint, and keeps the status if there is none */
+    if (!unsent && ++request->sent_count == SENDS_MAX) {
+        pc->tries = 0;
+        pc->cached = 0;
+    } else if (state) { /* nginx wants another endpoint, and keeps the status if there is none */
         bool is_slow = pc->connection && pc->connection->read->timedout;
         bool more = hm_balance_has_more(&ngx_hivemind_balance, &ngx_hivemind_table, &peer->target,
                                         &peer->tries, ngx_current_msec);

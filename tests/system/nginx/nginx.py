@@ -38,11 +38,12 @@ def alive(pid):
 
 class Backend(http.server.BaseHTTPRequestHandler):
     """HTTP server whose answer is its port. For the path /bad/HOW/PORT the server on PORT fails as HOW
-    says: busy, missing, slow, silent or stale. For /named the answer is the name in the TLS handshake, for
+    says: busy, missing, slow, silent, stale or drop. For /named the answer is the name in the TLS handshake, for
     /cached/mark.. the header CDN-Loop."""
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
     reused = False
+    drops = []  # the path of each request that was dropped
 
     def do_GET(self):
         body = str(self.server.server_address[1]).encode()
@@ -54,7 +55,9 @@ class Backend(http.server.BaseHTTPRequestHandler):
         reused, self.reused = self.reused, True
         if how == "silent":
             self.rfile.read(1)  # until nginx hangs up
-        if how == "silent" or how == "stale" and reused:
+        if how == "drop":
+            self.drops.append(self.path)
+        if how in ("silent", "drop") or how == "stale" and reused:
             self.close_connection = True
             return
         if how == "slow":

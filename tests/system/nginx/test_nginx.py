@@ -4,6 +4,7 @@
 Everything runs on loopback, on free ports, with files in a directory of its own. The tests do not sleep
 for fixed times: they repeat a check until it passes or its deadline is over."""
 
+import concurrent.futures
 import contextlib
 import errno
 import http.client
@@ -20,7 +21,7 @@ import threading
 import pytest
 
 from cluster import DEADLINE_S, free_ports, until
-from nginx import (CONFIG, LINE_MODULE, Load, TlsServer, alive, endpoint, expect, node_pid, reload, start_backend,
+from nginx import (CONFIG, LINE_MODULE, Backend, Load, TlsServer, alive, endpoint, expect, node_pid, reload, start_backend,
                    temporary_nginx)
 from nginx_program import NGINX, nginx_version
 from paths import BUILD, ROOT
@@ -287,6 +288,21 @@ def test_failures_on_keepalive_connections(nginx, ports):
     for path in ["/app"] * 10 + ["/grpc"] * 4:
         nginx.get(path)
     assert "no connection data found" not in nginx.log(), "gRPC got a connection of HTTP/1"
+
+
+def test_a_request_is_sent_at_most_three_times(nginx):
+    port = start_backend()
+    expect(nginx.feed(endpoint(port)), "ok")
+
+    def fill_keepalive_cache():
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            expect(set(pool.map(nginx.get, [f"/bad/slow/{port}"] * 16)), {(200, str(port))})
+
+    fill_keepalive_cache()
+    expect(nginx.get(f"/bad/stale/{port}"), (200, str(port)), "stale connections cost no request")
+    fill_keepalive_cache()
+    expect(nginx.get(f"/bad/drop/{port}")[0], 502)
+    assert 1 <= Backend.drops.count(f"/bad/drop/{port}") <= 3
 
 
 def test_last_answer(nginx):
