@@ -331,7 +331,12 @@ static bool is_reported_unresponsive(const struct ngx_hivemind_peer *peer)
         hm_ms since = peer->since - ngx_min(peer->since, WATCH_MS);
         return hm_failure_cache_has_failed_host(ngx_hivemind_balance.known, &peer->host, since);
     }
-    return peer->endpoint_status >= HM_BALANCE_TIMED_OUT;
+    if (peer->endpoint_status == HM_BALANCE_TIMED_OUT) {
+        /* A check also times out in the queue of a busy application, where moving requests would
+         * only add load. */
+        return peer->seems_hung;
+    }
+    return peer->endpoint_status > HM_BALANCE_TIMED_OUT;
 }
 
 /* Returns true if close=unresponsive should abort the attempt. A request moves only once, because

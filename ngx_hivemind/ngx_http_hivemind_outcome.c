@@ -6,6 +6,8 @@
 /* Of the responses that are faster, a busy endpoint adds only one per millisecond to the history.
  */
 #define FAST_RESPONSE_MS 100
+/* An endpoint that has begun a response within this time is busy, not hung. */
+#define HUNG_MS 5000
 
 static const struct {
     const char *code;
@@ -155,6 +157,31 @@ static uint64_t page_of(const struct ngx_http_hivemind_outcome *outcome)
                        (struct hm_bytes){r->uri.data, r->uri.len});
 }
 
+static void note_response(struct hm_counter_slot *slot, hm_ms began_at)
+{
+    if (began_at > slot->responded_at) {
+        slot->responded_at = began_at;
+    }
+}
+
+void ngx_http_hivemind_note_response(const struct ngx_hivemind_peer *peer,
+                                     const ngx_http_upstream_state_t *state)
+{
+    hm_ms began_at = peer->since + state->header_time;
+    if (ngx_hivemind_counts && hm_elapsed_ms(began_at, ngx_current_msec) < HUNG_MS) {
+        note_response(find_endpoint_slot(peer), began_at);
+    }
+}
+
+bool ngx_http_hivemind_seems_hung(const struct ngx_hivemind_peer *peer)
+{
+    if (hm_elapsed_ms(peer->since, ngx_current_msec) < HUNG_MS) {
+        return false;
+    }
+    return !ngx_hivemind_counts ||
+           hm_elapsed_ms(find_endpoint_slot(peer)->responded_at, ngx_current_msec) >= HUNG_MS;
+}
+
 void ngx_http_hivemind_count_attempt(struct ngx_http_hivemind_outcome *outcome,
                                      const ngx_http_upstream_t *upstream, enum hm_try_outcome end)
 {
@@ -175,6 +202,9 @@ void ngx_http_hivemind_count_attempt(struct ngx_http_hivemind_outcome *outcome,
         hm_counter_slot_add_hidden_error(slot, is_counted, took, ngx_current_msec);
     }
     bool has_response = state->header_time != (ngx_msec_t)-1;
+    if (has_response) {
+        note_response(slot, outcome->peer->since + state->header_time);
+    }
     if (has_response && (slot->answered_at != ngx_current_msec || took >= FAST_RESPONSE_MS)) {
         slot->answered_at = ngx_current_msec;
         /* A long poll, too, is refused immediately. */

@@ -54,6 +54,13 @@ void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
 /* Counts an attempt for its endpoint. Call before ngx_hivemind_end_try. */
 void ngx_http_hivemind_count_attempt(struct ngx_http_hivemind_outcome *outcome,
                                      const ngx_http_upstream_t *upstream, enum hm_try_outcome end);
+/* Tells all workers that the endpoint has begun the response of an attempt that is still in flight.
+ * ngx_http_hivemind_count_attempt does the same for an attempt that has ended. */
+void ngx_http_hivemind_note_response(const struct ngx_hivemind_peer *peer,
+                                     const ngx_http_upstream_state_t *state);
+/* Returns true if the attempt in flight has lasted 5 s, and its endpoint has begun no response for
+ * any worker in the last 5 s. */
+bool ngx_http_hivemind_seems_hung(const struct ngx_hivemind_peer *peer);
 /* Returns the reason for an error of ngx_hivemind_choose. */
 enum ngx_hivemind_reason ngx_http_hivemind_explain_no_endpoint(const struct ngx_hivemind_peer *peer,
                                                                enum hm_status status);

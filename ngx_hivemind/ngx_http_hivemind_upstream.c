@@ -387,12 +387,16 @@ static void poll_active_request(struct ngx_hivemind_peer *peer)
         upstream->conf->read_timeout != timeout) {
         set_websocket_timeout(request->r, timeout);
     }
-    if (peer->target.router.counts && upstream->state->header_time != (ngx_msec_t)-1) {
-        hm_balance_note_stream(&ngx_hivemind_balance, &peer->tries);
+    if (upstream->state->header_time != (ngx_msec_t)-1) {
+        ngx_http_hivemind_note_response(peer, upstream->state);
+        if (peer->target.router.counts) {
+            hm_balance_note_stream(&ngx_hivemind_balance, &peer->tries);
+        }
     }
     peer->may_move = request->conf->closes_unresponsive && request->tries_left > 1 &&
                      !is_last_send(request) &&
                      ngx_http_hivemind_is_safe_to_retry(request->r, upstream);
+    peer->seems_hung = peer->may_move && ngx_http_hivemind_seems_hung(peer);
     ngx_hivemind_check_attempt(peer, is_connected(request),
                                upstream->request_body_sent || upstream->header_sent);
 }

@@ -29,7 +29,8 @@ struct hm_counter_slot {
     uint64_t averaged;
     uint64_t response_us; /* time to first byte */
     uint64_t errors_ppm;
-    uint64_t answered_at; /* when an attempt with a response last ended, as hm_ms */
+    uint64_t answered_at;  /* when an attempt with a response last ended, as hm_ms */
+    uint64_t responded_at; /* when the newest known response began, as hm_ms */
     struct hm_name service;
     struct hm_addr addr; /* none for a service */
     struct hm_traffic_counts samples[HM_COUNTER_SAMPLES];

@@ -18,6 +18,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         body = backend.name.encode()
         if path.endswith(("/cut", "/events")):
             self.send_head(200, 100, "text/event-stream" if path.endswith("/events") else "text/plain")
+        elif path.endswith("/queued"):
+            backend.turns.acquire()
+            self.send_head(200, len(body))
         elif path.endswith("/begun"):
             self.send_head(200, len(body))
             backend.running.wait()
@@ -39,7 +42,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class StallingBackend(http.server.ThreadingHTTPServer):
-    """Responds with its name while `running` is set. /health returns the status `health`; with None, it is an ordinary page."""
+    """Responds with its name while `running` is set. /health returns the status `health`; with None, it is an ordinary page.
+    A request for /queued waits for the semaphore `turns` instead."""
 
     request_queue_size = 64
 
@@ -47,7 +51,7 @@ class StallingBackend(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.name, self.port, self.health, self.paths = name, self.server_port, 200, []
         self.last_health = None  # a status that /health returns once, before `health` becomes None
-        self.running = threading.Event()
+        self.running, self.turns = threading.Event(), threading.Semaphore(0)
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
         for action in (self.server_close, self.shutdown, self.running.set):
             stack.callback(action)

@@ -89,6 +89,26 @@ def test_only_safe_requests_leave_a_hung_instance(site):
     assert login.result(30) and not has_login_moved, "the subrequest of a POST request must stay"
 
 
+def test_requests_stay_on_a_busy_instance(site):
+    """New requests avoid an instance whose check fails, so the busy instance responds from its queue."""
+    busy, hung = site.add_instance("busy", "first"), site.add_instance("hung", "first")
+    staying, moving = site.send("busy", busy), site.send("hung", hung)
+    queued = [site.send("busy", busy, f"/{number}/queued") for number in range(12)]
+    for service in "busy", "hung":
+        site.add_instance(service, "second").running.set()
+    busy.health = None
+    for _ in queued:  # the application needs a second for each queued request
+        busy.turns.release()
+        if concurrent.futures.wait([moving], 1).done:
+            break
+        if "failing" in site.cluster.run("services"):
+            hung.health = None
+    busy.running.set()
+    busy.turns.release(len(queued))
+    assert moving.result(30) == "second"
+    assert {request.result(30) for request in (staying, *queued)} == {"first"}
+
+
 def test_requests_leave_a_removed_host_that_still_acknowledges(site):
     host = site.cluster.add_node("h1", "host")
     request = site.send("web", site.add_instance("web", "first", host))
