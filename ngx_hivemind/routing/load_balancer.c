@@ -423,13 +423,24 @@ static bool choose_sticky(struct choice *choice)
     return choose_by_cookies(choice, WITH_SHARE);
 }
 
+/* Returns true if the request leaves an endpoint that has held it for a while. The endpoint's other
+ * requests then leave at the same moment, and would overload a single successor. */
+static bool is_one_of_many(const struct choice *choice)
+{
+    const struct hm_balance_tries *tries = choice->tries;
+    bool was_held = tries->count == 1 && !tries->refused[0] &&
+                    hm_elapsed_ms(tries->since, choice->now) >= HM_KNOWN_NOTE_MS;
+    return tries->is_moving || was_held;
+}
+
 /* For a retry: the endpoint of the service that answered last, if it passes. A key stays with its
  * second-nearest endpoint instead. */
 static bool choose_last_responder(struct choice *choice)
 {
     const struct hm_addr *addr = &choice->known->answered;
     struct hm_table_endpoint endpoint;
-    if (choice->tries->count == 0 || choice->target->hash_key || hm_addr_is_none(addr)) {
+    if (choice->tries->count == 0 || choice->target->hash_key || hm_addr_is_none(addr) ||
+        is_one_of_many(choice)) {
         return false;
     }
     if (!hm_route_find(&choice->service, addr, &endpoint) || is_ineligible(choice, &endpoint) ||

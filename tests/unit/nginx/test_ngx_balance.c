@@ -192,6 +192,33 @@ TEST(the_last_successful_backend_is_tried_second, set_up, tear_down)
     }
 }
 
+TEST(the_requests_of_a_crashed_or_hung_endpoint_spread, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    for (int is_moving = 0; is_moving <= 1; is_moving++) {
+        struct hm_balance_tries held[50] = {0};
+        struct hm_table_endpoint chosen;
+        unsigned hits[6] = {0};
+        start_anew(fixture, 7);
+        offer(fixture, 1, 0);
+        HM_EACH(held, HM_COUNT(held), tries) {
+            assert_int_equal(choose(fixture, tries, &chosen), HM_OK);
+        }
+        offer(fixture, 6, 0);
+        fixture->now += is_moving ? 0 : 1000;
+        assert_true(request(fixture, 1, false) > 0);
+        HM_EACH(held, HM_COUNT(held), tries) {
+            tries->is_moving = is_moving;
+            ended(fixture, tries, HM_BALANCE_FAILED);
+            assert_int_equal(choose(fixture, tries, &chosen), HM_OK);
+            hits[chosen.addr.ip[3]]++;
+        }
+        for (size_t i = 1; i < HM_COUNT(hits); i++) {
+            assert_in_range(hits[i], 5, 15);
+        }
+    }
+}
+
 TEST(suspects_come_after_those_that_broke_and_before_those_that_refuse, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
