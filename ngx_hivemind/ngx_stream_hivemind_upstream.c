@@ -47,7 +47,7 @@ static void notify_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t type)
 {
     const struct ngx_hivemind_peer *peer = data;
     if (type == NGX_STREAM_UPSTREAM_NOTIFY_CONNECT && pc->type == SOCK_STREAM) {
-        hm_balance_answered(&ngx_hivemind_balance, &peer->tries, ngx_current_msec);
+        hm_balance_answered(&ngx_hivemind_balance, &peer->target, &peer->tries, ngx_current_msec);
     }
 }
 

@@ -73,7 +73,7 @@ bool hm_failure_cache_has_failed_host(struct hm_failure_cache *known, const stru
     return mark && mark->used_at >= since;
 }
 
-/* Failures add up only within fail_timeout. */
+/* Failures add up for fail_timeout from the first failure. Each further failure prolongs a mark. */
 static void add_failures(struct hm_balance *balance, const struct hm_balance_target *target,
                          const struct hm_balance_tries *tries, uint32_t count, bool refused,
                          hm_ms now)
@@ -86,8 +86,10 @@ static void add_failures(struct hm_balance *balance, const struct hm_balance_tar
     if (tries->since < failures->back_at) {
         return;
     }
-    if (hm_elapsed_ms(failures->mark.used_at, now) >= target->fail_timeout) {
+    hm_ms since = failures->count < target->max_fails ? failures->first_at : failures->mark.used_at;
+    if (failures->count == 0 || hm_elapsed_ms(since, now) >= target->fail_timeout) {
         failures->count = 0;
+        failures->first_at = now;
     }
     failures->count += count;
     failures->streak = refused ? 0 : (uint16_t)hm_min(failures->streak + 1u, UINT16_MAX);
@@ -107,16 +109,28 @@ void hm_balance_note_slow(struct hm_balance *balance, const struct hm_balance_ta
     add_failures(balance, target, tries, target->max_fails, true, now);
 }
 
-void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_tries *tries,
-                         hm_ms now)
+/* Returns true if a response ends the failures of its endpoint. With a limit of 1, every response
+ * does, because one broken page is enough to mark a working endpoint. With a higher limit, only a
+ * request that has tested the marked endpoint does. */
+static bool shows_recovery(const struct hm_balance_failures *failures, uint32_t max_fails,
+                           const struct hm_balance_tries *tries)
+{
+    bool is_test = tries->probing || tries->is_slow || tries->since >= failures->mark.used_at;
+    return max_fails <= 1 || (failures->count >= max_fails && is_test);
+}
+
+void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_target *target,
+                         const struct hm_balance_tries *tries, hm_ms now)
 {
     const struct hm_addr *addr = &tries->tried[tries->count - 1];
     struct hm_balance_service *service =
         hm_failure_cache_service(balance->known, tries->service, true);
     struct hm_balance_failures *failures =
         hm_failure_cache_endpoint(balance->known, tries->hash, addr, false);
-    if (failures) {
+    if (failures && shows_recovery(failures, target->max_fails, tries)) {
         *failures = (struct hm_balance_failures){0};
+    } else if (failures) {
+        failures->streak = 0;
     }
     if (hm_addr_is_none(&service->answered) ||
         hm_elapsed_ms(service->answered_at, now) >= HM_KNOWN_NOTE_MS) {
@@ -148,7 +162,7 @@ void hm_balance_ended(struct hm_balance *balance, const struct hm_balance_target
             service->lost_at = now;
         }
     } else {
-        hm_balance_answered(balance, tries, now);
+        hm_balance_answered(balance, target, tries, now);
     }
     tries->probing = false;
 }

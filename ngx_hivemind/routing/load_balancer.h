@@ -170,10 +170,10 @@ void hm_balance_note_slow(struct hm_balance *balance, const struct hm_balance_ta
  * little load. */
 void hm_balance_note_stream(struct hm_balance *balance, struct hm_balance_tries *tries);
 
-/* Clears the failures of the endpoint in flight. hm_balance_ended calls this after a response. A
+/* Records that the endpoint in flight works. hm_balance_ended calls this after a response. A
  * TCP session calls it on connect, because the session may last for days. */
-void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_tries *tries,
-                         hm_ms now);
+void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_target *target,
+                         const struct hm_balance_tries *tries, hm_ms now);
 
 enum hm_try_outcome {
     HM_BALANCE_ANSWERED,

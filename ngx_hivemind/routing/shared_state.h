@@ -20,7 +20,8 @@ struct hm_balance_failures {
      * an address with any hash. */
     uint64_t service;
     hm_ms back_at;   /* when the endpoint returned to the catalog; earlier attempts are ignored */
-    uint32_t count;  /* failures since the last response, without a pause of fail_timeout */
+    hm_ms first_at;  /* when the first of the failures in `count` occurred */
+    uint32_t count;  /* the endpoint is marked down if this number reaches max_fails */
     uint16_t streak; /* consecutive failures after connecting, however far apart */
     bool silent;     /* the last connection was neither accepted nor refused in time */
     bool refused;    /* the last failure was a connection failure */

@@ -609,6 +609,53 @@ TEST(fails_count_as_in_nginx, set_up, tear_down)
     assert_true(choices_of_first(fixture) > 1);
 }
 
+/* Starts a request on the first of two endpoints. */
+static struct hm_balance_tries start_on_first(struct fixture *fixture)
+{
+    for (;;) {
+        struct hm_balance_tries tries = {0};
+        struct hm_table_endpoint chosen;
+        assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
+        if (chosen.addr.ip[3] == 0) {
+            return tries;
+        }
+        ended(fixture, &tries, HM_BALANCE_ANSWERED);
+    }
+}
+
+TEST(responses_do_not_reset_a_count_above_one, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    offer(fixture, 2, 0);
+    for (uint32_t max_fails = 1; max_fails <= 3; max_fails++) {
+        start_anew(fixture, 7);
+        fixture->target.max_fails = max_fails;
+        for (uint32_t i = 0; i < max_fails; i++) {
+            struct hm_balance_tries earlier = start_on_first(fixture);
+            fixture->now++;
+            fail_first(fixture);
+            ended(fixture, &earlier, HM_BALANCE_ANSWERED);
+        }
+        assert_int_equal(choices_of_first(fixture) > 0, max_fails == 1);
+    }
+    fixture->now += TIMEOUT;
+    struct hm_balance_tries trial = start_on_first(fixture);
+    ended(fixture, &trial, HM_BALANCE_ANSWERED);
+    assert_true(choices_of_first(fixture) > 1);
+}
+
+TEST(occasional_failures_do_not_add_up, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    offer(fixture, 2, 0);
+    fixture->target.max_fails = 3;
+    for (int i = 0; i < 10; i++) {
+        fixture->now += TIMEOUT * 2 / 3;
+        fail_first(fixture);
+    }
+    assert_true(choices_of_first(fixture) > 1);
+}
+
 /* Returns how many of 10,000 requests go to the first of two endpoints, with `in_flight`
  * concurrent requests. The first endpoint starts with `stuck` requests that never finish. */
 static int share_of_first(struct fixture *fixture, const uint32_t weights[2], size_t in_flight,
