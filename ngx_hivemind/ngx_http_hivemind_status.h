@@ -1,4 +1,5 @@
-/* The page of `hivemind_status`: the routing table as JSON, or its metrics for Prometheus. */
+/* The page of `hivemind_status`: the routing table as JSON, or its metrics for Prometheus.
+ * Also the page of `hivemind_ready`. */
 #pragma once
 
 #include "ngx_hivemind/ngx_hivemind.h"
@@ -10,3 +11,7 @@
 ngx_int_t ngx_http_hivemind_send_status(ngx_http_request_t *r,
                                         bool (*add_scores)(ngx_http_request_t *r,
                                                            struct hm_buf *text));
+
+/* The handler of `hivemind_ready`: status 200 if the routing table is complete and this machine is
+ * not drained, otherwise 503. */
+ngx_int_t ngx_http_hivemind_send_readiness(ngx_http_request_t *r);

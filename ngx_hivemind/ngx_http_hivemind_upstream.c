@@ -842,11 +842,12 @@ static ngx_int_t status_handler(ngx_http_request_t *r)
     return ngx_http_hivemind_send_status(r, add_scores);
 }
 
-static char *set_status(ngx_conf_t *cf, ngx_command_t *command, void *data)
+/* Makes the function in the directive's field `post` the handler of the location. */
+static char *set_handler(ngx_conf_t *cf, ngx_command_t *command, void *data)
 {
     ngx_http_core_loc_conf_t *location =
         ngx_http_conf_get_module_loc_conf(cf, ngx_http_core_module);
-    location->handler = status_handler;
+    location->handler = command->post;
     ngx_hivemind_need_block(cf);
     return NGX_CONF_OK;
 }
@@ -878,8 +879,10 @@ static ngx_int_t finish_configuration(ngx_conf_t *cf)
 static ngx_command_t commands[] = {
     {ngx_string("hivemind"), NGX_HTTP_UPS_CONF | NGX_CONF_1MORE, set_upstream,
      NGX_HTTP_SRV_CONF_OFFSET, 0, NULL},
-    {ngx_string("hivemind_status"), NGX_HTTP_LOC_CONF | NGX_CONF_NOARGS, set_status,
-     NGX_HTTP_LOC_CONF_OFFSET, 0, NULL},
+    {ngx_string("hivemind_status"), NGX_HTTP_LOC_CONF | NGX_CONF_NOARGS, set_handler,
+     NGX_HTTP_LOC_CONF_OFFSET, 0, status_handler},
+    {ngx_string("hivemind_ready"), NGX_HTTP_LOC_CONF | NGX_CONF_NOARGS, set_handler,
+     NGX_HTTP_LOC_CONF_OFFSET, 0, ngx_http_hivemind_send_readiness},
     {ngx_string("hivemind_implicit_default"), NGX_HTTP_SRV_CONF | NGX_CONF_FLAG,
      ngx_conf_set_flag_slot, NGX_HTTP_LOC_CONF_OFFSET,
      offsetof(struct ngx_http_hivemind_location, implicit_default), NULL},

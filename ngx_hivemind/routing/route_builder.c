@@ -315,6 +315,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
         .is_timed_out = !instance->healthy && instance->service->health == HM_HEALTH_TIMED_OUT,
         .is_port_unseen = instance->service->health == HM_HEALTH_UNKNOWN,
         .is_backup = variant->is_backup,
+        .is_local = hm_addr_same_ip(&instance->addr, &service->batch->builder->own),
         .host = instance->host->name,
         .sites = variant->sites,
     };

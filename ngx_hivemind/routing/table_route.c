@@ -32,7 +32,7 @@ enum endpoint_word {
     ENDPOINT_IP,       /* the IP address: four words in network byte order */
     ENDPOINT_PORT = 4, /* port, family << 16, removed << 20, located << 21,
                           unseen << 22, sites << 23, state << 24 */
-    ENDPOINT_WEIGHT,   /* weight, failing << 16, backup << 17 */
+    ENDPOINT_WEIGHT,   /* weight, failing << 16, backup << 17, timed out << 18, local << 19 */
     ENDPOINT_BEFORE,   /* total weight of the preceding endpoints in the same state */
     ENDPOINT_HOST, /* offset of the name within the route, followed by the optional location and the
                       sites: size << 1 | has_other_sites, then the ids */
@@ -188,9 +188,9 @@ static void put_endpoint(const struct encoder *encoder, size_t number,
                            (uint32_t)endpoint->is_located << 21 |
                            (uint32_t)endpoint->is_port_unseen << 22 | (uint32_t)(sites != 0) << 23 |
                            (uint32_t)endpoint->state << 24;
-    words[ENDPOINT_WEIGHT] = endpoint->weight | (uint32_t)endpoint->failing << 16 |
-                             (uint32_t)endpoint->is_backup << 17 |
-                             (uint32_t)endpoint->is_timed_out << 18;
+    words[ENDPOINT_WEIGHT] =
+        endpoint->weight | (uint32_t)endpoint->failing << 16 | (uint32_t)endpoint->is_backup << 17 |
+        (uint32_t)endpoint->is_timed_out << 18 | (uint32_t)endpoint->is_local << 19;
     words[ENDPOINT_BEFORE] = *words_at(encoder, ROUTE_WEIGHTS + endpoint->state);
     words[ENDPOINT_HOST] = host;
     words[ENDPOINT_HOST_SIZE] = endpoint->host.size;
@@ -433,6 +433,7 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
     out->failing = weight >> 16 & 1;
     out->is_backup = weight >> 17 & 1;
     out->is_timed_out = weight >> 18 & 1;
+    out->is_local = weight >> 19 & 1;
     out->state = (enum hm_table_state)state;
     out->removed = port >> 20 & 1;
     out->is_port_unseen = port >> 22 & 1;

@@ -29,6 +29,7 @@ struct hm_table_endpoint {
     bool is_timed_out;   /* the check fails for lack of a response */
     bool is_port_unseen; /* the host has not yet seen the endpoint's port open */
     bool is_backup;      /* the endpoint gets requests only while no other endpoint works */
+    bool is_local;       /* the endpoint has the address of this nginx's node */
     struct hm_name host; /* the host that announced the endpoint */
     bool is_located;
     struct hm_location location; /* location of the host; valid if is_located */

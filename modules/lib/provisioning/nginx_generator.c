@@ -253,9 +253,15 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, uint32_t level
              "# The routing table, for local clients only: curl http://" HM_SETUP_NGINX_STATUS "\n"
              "server {\n");
     write_http_listeners(plan, out);
-    hm_buf_append_text(out, "    server_name " HM_SETUP_NGINX_STATUS ";\n"
-                            "    location / { allow 127.0.0.0/8; allow ::1; deny all; "
-                            "hivemind_status; }\n"
-                            "    location = " HM_SETUP_NGINX_ALIVE
-                            " { access_log off; return 204; }\n}\n");
+    hm_buf_append_text(out,
+                       "    server_name " HM_SETUP_NGINX_STATUS ";\n"
+                       "    location / { allow 127.0.0.0/8; allow ::1; deny all; "
+                       "hivemind_status; }\n"
+                       "    location = " HM_SETUP_NGINX_ALIVE " { access_log off; return 204; }\n");
+    if (level >= HM_FEATURE_2_0) {
+        hm_buf_append_text(out,
+                           "    location = /ready { access_log off; hivemind_ready; }  # for an "
+                           "external load balancer\n");
+    }
+    hm_buf_append_text(out, "}\n");
 }

@@ -66,6 +66,20 @@ class ConnectionEcho(Application):
 
 
 @pytest.mark.namespaces("net")
+def test_readiness_follows_a_drain():
+    with Sites() as sites:
+        own, other = sites.hosts
+        announce(own, "nginx-sites", sites.proxies[0].values["http"])
+        announce(other, "nginx-sites", start_application("other"), "--address", "192.0.2.1")
+        announce(other, "shop", start_application("shop"), "--vhost", SHOP)
+        sites.expect("200 ready", "hivemind.localhost", "/ready")
+        assert own.cli("drain").returncode == 0
+        sites.expect("503", "hivemind.localhost", "/ready")
+        sites.expect("200 shop /", SHOP)
+        assert own.cli("undrain").returncode == other.cli("drain").returncode == 0
+        sites.expect("200 ready", "hivemind.localhost", "/ready")
+
+
 def test_backend_https():
     with Sites() as sites:
         host, proxy, names = sites.hosts[0], sites.proxies[0], set()
