@@ -5,6 +5,32 @@
 
 #if (NGX_HTTP_SSL)
 
+/* The last session for each key. */
+#define SESSIONS 1024
+static struct session {
+    uint64_t key;
+    ngx_ssl_session_t *session;
+} sessions[SESSIONS];
+
+ngx_int_t ngx_http_hivemind_resume_session(ngx_connection_t *connection, uint64_t key)
+{
+    const struct session *known = &sessions[key % SESSIONS];
+    return known->session && known->key == key ? ngx_ssl_set_session(connection, known->session)
+                                               : NGX_OK;
+}
+
+void ngx_http_hivemind_save_session(ngx_connection_t *connection, uint64_t key)
+{
+    struct session *known = &sessions[key % SESSIONS];
+    ngx_ssl_session_t *session = ngx_ssl_get_session(connection);
+    if (session) {
+        if (known->session) {
+            ngx_ssl_free_session(known->session);
+        }
+        *known = (struct session){key, session};
+    }
+}
+
 ngx_int_t ngx_http_hivemind_create_backend_tls(ngx_conf_t *cf)
 {
     ngx_ssl_t *tls = ngx_pcalloc(cf->pool, sizeof *tls);
@@ -67,6 +93,16 @@ ngx_int_t ngx_http_hivemind_select_backend_tls(ngx_http_request_t *r, bool uses_
 }
 
 #else
+
+/* Built without TLS, the module may run in an nginx that has it. */
+ngx_int_t ngx_http_hivemind_resume_session(ngx_connection_t *connection, uint64_t key)
+{
+    return NGX_OK;
+}
+
+void ngx_http_hivemind_save_session(ngx_connection_t *connection, uint64_t key)
+{
+}
 
 ngx_int_t ngx_http_hivemind_create_backend_tls(ngx_conf_t *cf)
 {

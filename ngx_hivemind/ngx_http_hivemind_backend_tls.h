@@ -17,3 +17,8 @@ ngx_int_t ngx_http_hivemind_create_backend_tls(ngx_conf_t *cf);
  * on other protocols, such as FastCGI. Returns NGX_OK if the scheme has changed, NGX_DECLINED if it
  * has not, or NGX_ERROR if memory is exhausted. The try must not proceed after an error. */
 ngx_int_t ngx_http_hivemind_select_backend_tls(ngx_http_request_t *r, bool uses_tls);
+
+/* The worker's cache of TLS sessions, for all upstreams. `key` identifies the endpoint and the TLS
+ * settings. Resuming returns NGX_OK even without a session, or NGX_ERROR. */
+ngx_int_t ngx_http_hivemind_resume_session(ngx_connection_t *connection, uint64_t key);
+void ngx_http_hivemind_save_session(ngx_connection_t *connection, uint64_t key);

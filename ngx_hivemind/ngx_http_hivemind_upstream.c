@@ -27,18 +27,6 @@
  * request itself may have crashed the application. */
 #define SENDS_MAX HM_BALANCE_TRIES
 
-#if (NGX_HTTP_SSL)
-
-/* TLS session cache: the last session per endpoint and upstream. */
-#define SESSIONS 1024
-struct session {
-    uint64_t key;
-    ngx_ssl_session_t *session;
-};
-static struct session sessions[SESSIONS];
-
-#endif
-
 /* upstream { hivemind service=VALUE; } or vhost=VALUE */
 struct upstream_conf {
     struct ngx_hivemind_upstream common;
@@ -463,40 +451,18 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
     }
 }
 
-#if (NGX_HTTP_SSL)
+#if (NGX_HTTP_SSL || NGX_COMPAT)
 
 static ngx_int_t set_session(ngx_peer_connection_t *pc, void *data)
 {
-    struct request *request = data;
-    const struct session *known = &sessions[request->session % SESSIONS];
-    return known->session && known->key == request->session
-               ? ngx_ssl_set_session(pc->connection, known->session)
-               : NGX_OK;
+    const struct request *request = data;
+    return ngx_http_hivemind_resume_session(pc->connection, request->session);
 }
 
 static void save_session(ngx_peer_connection_t *pc, void *data)
 {
-    struct request *request = data;
-    struct session *known = &sessions[request->session % SESSIONS];
-    ngx_ssl_session_t *session = ngx_ssl_get_session(pc->connection);
-    if (session) {
-        if (known->session) {
-            ngx_ssl_free_session(known->session);
-        }
-        *known = (struct session){request->session, session};
-    }
-}
-
-#elif (NGX_COMPAT)
-
-/* Built without TLS, the module may run in an nginx that has it. */
-static ngx_int_t set_session(ngx_peer_connection_t *pc, void *data)
-{
-    return NGX_OK;
-}
-
-static void save_session(ngx_peer_connection_t *pc, void *data)
-{
+    const struct request *request = data;
+    ngx_http_hivemind_save_session(pc->connection, request->session);
 }
 
 #endif

@@ -1,102 +1,10 @@
 /* Tests load balancing in nginx workers, including how the balancer reacts to failures. */
 #include "core/base/hash.h"
-#include "ngx_hivemind/routing/load_balancer.h"
-#include "tests/unit/nginx/ngx_table.h"
+#include "tests/unit/nginx/balance_fixture.h"
 
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#define TIMEOUT     10000u
-#define CHOICES_MAX 1000000u
-
-struct fixture {
-    struct hm_table table;
-    struct hm_writer writer;
-    struct hm_failure_cache known;
-    struct hm_balance balance;
-    struct hm_balance_target target;
-    hm_ms now;
-    unsigned choices; /* counts choices; too many fail the test */
-};
-
-/* Resets the balancer to a worker with no history. */
-static void start_anew(struct fixture *fixture, uint64_t seed)
-{
-    fixture->known = (struct hm_failure_cache){0};
-    hm_balance_init(&fixture->balance, &fixture->known, seed);
-}
-
-static int set_up(void **state)
-{
-    struct fixture *fixture = calloc(1, sizeof *fixture);
-    assert_int_equal(hm_table_create(&fixture->table), HM_OK);
-    assert_int_equal(hm_writer_open(&fixture->writer, &fixture->table), HM_OK);
-    start_anew(fixture, 7);
-    fixture->target = (struct hm_balance_target){
-        .service = hm_name_of("web"), .max_fails = 1, .fail_timeout = TIMEOUT};
-    fixture->now = 1000000;
-    *state = fixture;
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    struct fixture *fixture = *state;
-    hm_writer_close(&fixture->writer);
-    hm_table_close(&fixture->table);
-    free(fixture);
-    return 0;
-}
-
-/* Offers passing endpoints from 10.0.0.1 on, and suspects from 10.0.1.1 on. */
-static void offer(struct fixture *fixture, unsigned passing, unsigned suspects)
-{
-    struct hm_route_draft draft = {0};
-    for (unsigned i = 0; i < passing + suspects; i++) {
-        unsigned number = i < passing ? i : i - passing;
-        struct hm_table_endpoint endpoint = {
-            .addr = {.family = 4,
-                     .ip = {10, (uint8_t)(number >> 8), i >= passing, (uint8_t)number},
-                     .port = 80},
-            .weight = 1,
-            .state = i < passing ? HM_TABLE_PASSING : HM_TABLE_SUSPECT};
-        hm_route_draft_add(&draft, &endpoint);
-    }
-    assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
-}
-
-static enum hm_status choose(struct fixture *fixture, struct hm_balance_tries *tries,
-                             struct hm_table_endpoint *chosen)
-{
-    assert_true(fixture->choices++ < CHOICES_MAX);
-    return hm_balance_choose(&fixture->balance, &fixture->table, &fixture->target, tries,
-                             fixture->now, chosen);
-}
-
-static void ended(struct fixture *fixture, struct hm_balance_tries *tries, enum hm_try_outcome end)
-{
-    hm_balance_ended(&fixture->balance, &fixture->target, tries, end, fixture->now);
-}
-
-/* Runs a request. Only endpoints numbered `alive` or higher respond, and suspects if `suspects`.
- * Returns the number of tries, negated if no endpoint responded. */
-static int request(struct fixture *fixture, unsigned alive, bool suspects)
-{
-    struct hm_balance_tries tries = {0};
-    struct hm_table_endpoint chosen;
-    int count = 0;
-    while (choose(fixture, &tries, &chosen) == HM_OK) {
-        const uint8_t *ip = chosen.addr.ip;
-        bool answers = ip[2] ? suspects : ((unsigned)ip[1] << 8 | ip[3]) >= alive;
-        count++;
-        ended(fixture, &tries, answers ? HM_BALANCE_ANSWERED : HM_BALANCE_FAILED);
-        if (answers) {
-            return count;
-        }
-    }
-    return -count;
-}
 
 TEST(shares_follow_the_weights, set_up, tear_down)
 {
@@ -179,44 +87,6 @@ TEST(a_dead_service_costs_a_few_connections, set_up, tear_down)
         others += !hm_addr_equal(&chosen.addr, &first.addr);
     }
     assert_in_range(others, 90, 100);
-}
-
-TEST(the_last_successful_backend_is_tried_second, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    offer(fixture, 40, 0);
-    while (request(fixture, 39, false) < 0) { /* the one live endpoint is found */
-    }
-    for (int i = 0; i < 100; i++) {
-        assert_in_range(request(fixture, 39, false), 1, 2);
-    }
-}
-
-TEST(the_requests_of_a_crashed_or_hung_endpoint_spread, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    for (int is_moving = 0; is_moving <= 1; is_moving++) {
-        struct hm_balance_tries held[50] = {0};
-        struct hm_table_endpoint chosen;
-        unsigned hits[6] = {0};
-        start_anew(fixture, 7);
-        offer(fixture, 1, 0);
-        HM_EACH(held, HM_COUNT(held), tries) {
-            assert_int_equal(choose(fixture, tries, &chosen), HM_OK);
-        }
-        offer(fixture, 6, 0);
-        fixture->now += is_moving ? 0 : 1000;
-        assert_true(request(fixture, 1, false) > 0);
-        HM_EACH(held, HM_COUNT(held), tries) {
-            tries->is_moving = is_moving;
-            ended(fixture, tries, HM_BALANCE_FAILED);
-            assert_int_equal(choose(fixture, tries, &chosen), HM_OK);
-            hits[chosen.addr.ip[3]]++;
-        }
-        for (size_t i = 1; i < HM_COUNT(hits); i++) {
-            assert_in_range(hits[i], 5, 15);
-        }
-    }
 }
 
 TEST(suspects_come_after_those_that_broke_and_before_those_that_refuse, set_up, tear_down)
@@ -401,33 +271,6 @@ TEST(a_backend_that_refused_is_retried, set_up, tear_down)
     }
 }
 
-static int choices_of_first(struct fixture *fixture)
-{
-    int hits = 0;
-    for (int i = 0; i < 100; i++) {
-        struct hm_balance_tries tries = {0};
-        struct hm_table_endpoint chosen;
-        assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
-        hits += chosen.addr.ip[3] == 0;
-        if (chosen.addr.ip[3]) { /* requests to the first endpoint stay in flight */
-            ended(fixture, &tries, HM_BALANCE_ANSWERED);
-        }
-    }
-    return hits;
-}
-
-/* Makes the first of two endpoints fail once. */
-static void fail_first(struct fixture *fixture)
-{
-    struct hm_table_endpoint chosen;
-    struct hm_balance_tries tries;
-    do {
-        tries = (struct hm_balance_tries){0};
-        assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
-        ended(fixture, &tries, chosen.addr.ip[3] ? HM_BALANCE_ANSWERED : HM_BALANCE_FAILED);
-    } while (chosen.addr.ip[3]);
-}
-
 static struct hm_route_key key_of_web(void)
 {
     struct hm_route_key key;
@@ -589,71 +432,6 @@ TEST(workers_learn_from_each_other, set_up, tear_down)
     assert_int_equal(choices_of_first(fixture), 1);
     hm_balance_init(&fixture->balance, &fixture->known, 4);
     assert_int_equal(choices_of_first(fixture), 0); /* the first worker finds out */
-}
-
-TEST(fails_count_as_in_nginx, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    offer(fixture, 2, 0);
-    fixture->target.max_fails = 2;
-    fail_first(fixture);
-    fixture->now += TIMEOUT; /* too long ago to count with the next one */
-    fail_first(fixture);
-    fail_first(fixture);
-    assert_int_equal(choices_of_first(fixture), 0);
-    fixture->now += TIMEOUT - 1;
-    assert_int_equal(choices_of_first(fixture), 0);
-    fixture->now += 1;
-    assert_int_equal(choices_of_first(fixture), 1); /* one finds out, the others wait for it */
-    fixture->target.max_fails = 0;
-    assert_true(choices_of_first(fixture) > 1);
-}
-
-/* Starts a request on the first of two endpoints. */
-static struct hm_balance_tries start_on_first(struct fixture *fixture)
-{
-    for (;;) {
-        struct hm_balance_tries tries = {0};
-        struct hm_table_endpoint chosen;
-        assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
-        if (chosen.addr.ip[3] == 0) {
-            return tries;
-        }
-        ended(fixture, &tries, HM_BALANCE_ANSWERED);
-    }
-}
-
-TEST(responses_do_not_reset_a_count_above_one, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    offer(fixture, 2, 0);
-    for (uint32_t max_fails = 1; max_fails <= 3; max_fails++) {
-        start_anew(fixture, 7);
-        fixture->target.max_fails = max_fails;
-        for (uint32_t i = 0; i < max_fails; i++) {
-            struct hm_balance_tries earlier = start_on_first(fixture);
-            fixture->now++;
-            fail_first(fixture);
-            ended(fixture, &earlier, HM_BALANCE_ANSWERED);
-        }
-        assert_int_equal(choices_of_first(fixture) > 0, max_fails == 1);
-    }
-    fixture->now += TIMEOUT;
-    struct hm_balance_tries trial = start_on_first(fixture);
-    ended(fixture, &trial, HM_BALANCE_ANSWERED);
-    assert_true(choices_of_first(fixture) > 1);
-}
-
-TEST(occasional_failures_do_not_add_up, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    offer(fixture, 2, 0);
-    fixture->target.max_fails = 3;
-    for (int i = 0; i < 10; i++) {
-        fixture->now += TIMEOUT * 2 / 3;
-        fail_first(fixture);
-    }
-    assert_true(choices_of_first(fixture) > 1);
 }
 
 /* Returns how many of 10,000 requests go to the first of two endpoints, with `in_flight`

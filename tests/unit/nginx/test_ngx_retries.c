@@ -1,0 +1,105 @@
+/* Tests where retries go, and how failures count toward max_fails. */
+#include "tests/unit/nginx/balance_fixture.h"
+
+TEST(the_last_successful_backend_is_tried_second, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    offer(fixture, 40, 0);
+    while (request(fixture, 39, false) < 0) { /* the one live endpoint is found */
+    }
+    for (int i = 0; i < 100; i++) {
+        assert_in_range(request(fixture, 39, false), 1, 2);
+    }
+}
+
+TEST(the_requests_of_a_crashed_or_hung_endpoint_spread, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    for (int is_moving = 0; is_moving <= 1; is_moving++) {
+        struct hm_balance_tries held[50] = {0};
+        struct hm_table_endpoint chosen;
+        unsigned hits[6] = {0};
+        start_anew(fixture, 7);
+        offer(fixture, 1, 0);
+        HM_EACH(held, HM_COUNT(held), tries) {
+            assert_int_equal(choose(fixture, tries, &chosen), HM_OK);
+        }
+        offer(fixture, 6, 0);
+        fixture->now += is_moving ? 0 : 1000;
+        assert_true(request(fixture, 1, false) > 0);
+        HM_EACH(held, HM_COUNT(held), tries) {
+            tries->is_moving = is_moving;
+            ended(fixture, tries, HM_BALANCE_FAILED);
+            assert_int_equal(choose(fixture, tries, &chosen), HM_OK);
+            hits[chosen.addr.ip[3]]++;
+        }
+        for (size_t i = 1; i < HM_COUNT(hits); i++) {
+            assert_in_range(hits[i], 5, 15);
+        }
+    }
+}
+
+TEST(fails_count_as_in_nginx, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    offer(fixture, 2, 0);
+    fixture->target.max_fails = 2;
+    fail_first(fixture);
+    fixture->now += TIMEOUT; /* too long ago to count with the next one */
+    fail_first(fixture);
+    fail_first(fixture);
+    assert_int_equal(choices_of_first(fixture), 0);
+    fixture->now += TIMEOUT - 1;
+    assert_int_equal(choices_of_first(fixture), 0);
+    fixture->now += 1;
+    assert_int_equal(choices_of_first(fixture), 1); /* one finds out, the others wait for it */
+    fixture->target.max_fails = 0;
+    assert_true(choices_of_first(fixture) > 1);
+}
+
+/* Starts a request on the first of two endpoints. */
+static struct hm_balance_tries start_on_first(struct fixture *fixture)
+{
+    for (;;) {
+        struct hm_balance_tries tries = {0};
+        struct hm_table_endpoint chosen;
+        assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
+        if (chosen.addr.ip[3] == 0) {
+            return tries;
+        }
+        ended(fixture, &tries, HM_BALANCE_ANSWERED);
+    }
+}
+
+TEST(responses_do_not_reset_a_count_above_one, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    offer(fixture, 2, 0);
+    for (uint32_t max_fails = 1; max_fails <= 3; max_fails++) {
+        start_anew(fixture, 7);
+        fixture->target.max_fails = max_fails;
+        for (uint32_t i = 0; i < max_fails; i++) {
+            struct hm_balance_tries earlier = start_on_first(fixture);
+            fixture->now++;
+            fail_first(fixture);
+            ended(fixture, &earlier, HM_BALANCE_ANSWERED);
+        }
+        assert_int_equal(choices_of_first(fixture) > 0, max_fails == 1);
+    }
+    fixture->now += TIMEOUT;
+    struct hm_balance_tries trial = start_on_first(fixture);
+    ended(fixture, &trial, HM_BALANCE_ANSWERED);
+    assert_true(choices_of_first(fixture) > 1);
+}
+
+TEST(occasional_failures_do_not_add_up, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    offer(fixture, 2, 0);
+    fixture->target.max_fails = 3;
+    for (int i = 0; i < 10; i++) {
+        fixture->now += TIMEOUT * 2 / 3;
+        fail_first(fixture);
+    }
+    assert_true(choices_of_first(fixture) > 1);
+}
