@@ -53,6 +53,8 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
     hm_state_emit(state, &raised, out);
     uint64_t index = out->index;
     hm_state_end_tokens(state, out);
+    /* Release 1.3 has granted claims that must wait. A removed host would leave such a grant. */
+    hm_state_review_claims(state, out);
     /* After a restore, the survivor is not a member yet. While members are removed one by one,
      * the remaining members with a newer release must not raise the feature level above the
      * survivor's level. */
@@ -75,7 +77,6 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
     }
     hm_state_note_authorization(state, &request->survivor, true, false, out);
     state->survivor_feature = 0;
-    hm_state_review_claims(state, out); /* release 1.3 has granted claims that must wait */
     out->index = index;
 }
 

@@ -29,6 +29,7 @@ struct site_changes {
     size_t event_first_bytes;
     size_t added_records;
     size_t added_bytes;
+    bool changes_traits;  /* of a name, on which a claim can depend (waiting_claims.h) */
     bool may_free_claims; /* a claim that was refused may be granted afterward */
 };
 
@@ -91,6 +92,15 @@ static void collect_uses(struct hm_records *uses, const struct hm_declared_name 
     }
 }
 
+/* A zeroed name has no traits. */
+static unsigned own_traits_of(const struct hm_declared_name *name)
+{
+    if (name->site.name.size == 0) {
+        return 0;
+    }
+    return HM_SITE_DECLARED | (hm_site_allow_is_public(name->site.allow) ? 0 : HM_SITE_RESTRICTED);
+}
+
 static void update_uses(struct site_changes *changes, const struct hm_planned_name *planned)
 {
     HM_LOCAL(hm_arena, arena);
@@ -98,6 +108,7 @@ static void update_uses(struct site_changes *changes, const struct hm_planned_na
     HM_LOCAL(hm_records, after);
     struct hm_declared_name old = {0};
     (void)hm_declared_name_find(&changes->state->view.records, planned->name, &arena, &old);
+    changes->changes_traits |= own_traits_of(&old) != own_traits_of(&planned->after);
     collect_uses(&before, &old);
     collect_uses(&after, &planned->after);
     HM_EACH(before.items, before.count, use) {
@@ -226,7 +237,7 @@ void hm_decide_sites(struct hm_state *state, const struct hm_request_sites *requ
     }
     emit_events(state, &changes, out);
     hm_outage_rules_apply_sites(state, changes.items, changes.count, out);
-    if (changes.count) {
+    if (changes.changes_traits) {
         hm_state_review_claims(state, out);
     }
     if (changes.may_free_claims) {

@@ -435,7 +435,8 @@ static void add_retained_claims(struct hm_state *state, const struct hm_claims_c
 /* The virtual hosts of a failed host are reserved. When the host returns, this adds to
  * `change->old` the reservations that its services no longer claim, so that they are released
  * instead of staying in DNS and nginx for the rest of the day. */
-static void add_reserved_claims(const struct hm_state *state, struct hm_claims_change *change)
+static void add_reserved_claims(const struct hm_state *state, struct hm_claims_change *change,
+                                const struct hm_host_claims *active)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_host_config config;
@@ -450,7 +451,7 @@ static void add_reserved_claims(const struct hm_state *state, struct hm_claims_c
         if (hm_view_reserved(&state->view, keys[i], &reserved) &&
             HM_FIND(config.services, config.services_count, one,
                     hm_name_equal(&one->name, &reserved.service)) &&
-            !find_claim(change->claims, change->count, keys[i])) {
+            !find_claim(active->claims, active->claims_count, keys[i])) {
             HM_APPEND(change->old, change->old_count) =
                 (struct hm_claim){hm_bytes_copy(keys[i]), reserved.service};
         }
@@ -497,13 +498,13 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
         HM_APPEND(change.old, change.old_count) =
             (struct hm_claim){hm_bytes_copy(one->key), one->owner};
     }
-    if (held_count == 0) {
-        add_reserved_claims(state, &change);
-    }
     const struct hm_waiting_claims waiting =
         hm_waiting_claims_find(&state->view, change.host, &arena);
     const struct hm_host_claims active =
         select_active(&waiting, change.host, change.claims, change.count, &arena);
+    if (held_count == 0) {
+        add_reserved_claims(state, &change, &active);
+    }
     hm_claims_set(&state->claims, change.host, active.claims, active.claims_count);
     if (!change.retains_none) {
         add_retained_claims(state, &change, &waiting);

@@ -218,6 +218,42 @@ TEST(a_claim_follows_the_allowlist_of_its_wildcard)
     assert_int_equal(count_records(&world, HM_SCOPE_VHOST_ALLOWLISTS), 0);
 }
 
+TEST(a_host_that_returns_with_a_waiting_claim_ends_the_grant_of_its_lost_site)
+{
+    HM_LOCAL(world, world);
+    begin_with_previews(&world);
+    declare(&world, "*." PREVIEW, "shop", "private");
+    assert_true(announce(&world, FIRST, "preview", "a." PREVIEW, "allow=private"));
+    fail_host(&world, FIRST);
+    assert_int_equal(delete_site(&world, "*." PREVIEW, HM_SITE_DELETE), 0);
+    assert_int_equal(join(&world, FIRST, "h1", "host"), HM_OK);
+    assert_false(announce(&world, FIRST, "preview", "a." PREVIEW, "allow=private"));
+    ASSERT_SITE("a." PREVIEW, ABSENT, ABSENT);
+}
+
+TEST(a_restore_releases_the_names_that_release_1_3_has_granted_to_internal_instances)
+{
+    HM_LOCAL(world, world);
+    begin_with_hosts(&world);
+    const struct hm_name scope = hm_name_of(HM_SCOPE_SITES);
+    const char *const names[] = {SHOP, WWW};
+    for (uint16_t key = FIRST; key <= SECOND; key++) {
+        const char *name = names[key - FIRST];
+        declare(&world, name, "shop", "private");
+        assert_true(announce(&world, key, "shop", name, "allow=private"));
+    }
+    HM_EACH(names, HM_COUNT(names), name) {
+        assert_true(hm_records_delete((struct hm_records *)&view_of(&world)->records, &scope,
+                                      hm_bytes_of_text(*name), view_of(&world)->index + 1));
+    }
+    /* The restored node displaces the second host. */
+    const struct hm_message restore =
+        HM_MSG(request_recover, .history = {{8}}, .survivor = member_of(&world, 9, "h2", "control"),
+               .key = key_of(&world, 9));
+    assert_int_equal(apply(&world, &restore), HM_OK);
+    assert_int_equal(count_records(&world, HM_SCOPE_VHOSTS), 0);
+}
+
 TEST(a_rule_tag_of_release_1_3_claims_only_declared_names)
 {
     static const char *const tags[] = {"route=/a=b", "redirect=" WWW, "allow=10.0.0.1"};
