@@ -11,6 +11,6 @@
 
 /* Returns true for the two scopes above, and for HM_SCOPE_VHOST_ALLOWLISTS. */
 bool hm_scope_has_obsolete_rules(const struct hm_name *scope);
-/* Deletes all such records, and the marks of exclusive services in HM_SCOPE_SITE_USES. Every site
- * command calls this function, because the records would no longer match the declarations. */
+/* Deletes all such records, and the marks of exclusive services in HM_SCOPE_SITE_USES. Every change
+ * of a site calls this function, because the records would no longer match the declarations. */
 void hm_obsolete_rules_delete(struct hm_state *state, struct hm_outcome *out);

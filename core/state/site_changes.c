@@ -243,6 +243,8 @@ void hm_decide_sites(struct hm_state *state, const struct hm_request_sites *requ
     if (changes.may_free_claims) {
         hm_state_grant_waiting(state, out);
     }
-    hm_obsolete_rules_delete(state, out);
+    if (request->changes_count) { /* a read barrier changes nothing */
+        hm_obsolete_rules_delete(state, out);
+    }
     out->index = state->view.index;
 }

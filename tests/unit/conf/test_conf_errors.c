@@ -72,7 +72,7 @@ TEST(test_errors_of_keys, set_up, tear_down)
          "a.yaml:7:5: unknown key 'vhost' in services: did you mean 'vhosts'?\n"
          "a.yaml:8:5: unknown key 'xyz' in services: valid keys are name, port, address, weight, "
          "tags, "
-         "vhosts, sticky, sticky_cookie, backend_https, routes, backup, udp, check\n"},
+         "vhosts, sticky, sticky_cookie, backend_https, backup, udp, check\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "services:\n"
