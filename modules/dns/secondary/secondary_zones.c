@@ -31,14 +31,18 @@
 #include <unistd.h>
 
 #define STATES_PER_REPLY_MAX 1500u /* maximum number of zone states in one reply */
-#define REFRESHES_MAX        8u  /* maximum number of concurrent refreshes, with one thread each */
-#define SILENT_RETRY_MAX_S   60u /* longest delay between tries while there is no image */
+#define SILENT_RETRY_MAX_S   60u   /* longest delay between tries while there is no image */
 #define NOTIFIED_MS          1000u /* shortest interval between checks because of notifications */
 #define TIME_MAX_S           2419200u /* four weeks: limit for the intervals `refresh` and `retry` */
 #define PERSIST_MS           60000u   /* shortest interval between writes of a zone to the disk */
 /* The last check time is saved again after 1/8 of the zone's expiry time. */
 #define SAVE_FRACTION       8u
 #define FILE_FORMAT_VERSION 1u
+
+/* Each refresh has a thread, which a silent primary blocks. Zones with the same primaries therefore
+ * have their own limit, and half of the threads are reserved for primaries without a refresh. */
+#define REFRESHES_MAX             256u
+#define REFRESHES_PER_PRIMARY_MAX 8u
 
 /* Offsets of the times in an SOA record's data, from its end. */
 enum { REFRESH_AT = 16, RETRY_AT = 12, EXPIRE_AT = 8 };
@@ -47,6 +51,7 @@ struct refresh_job {
     struct hm_dns_refresh *refresh;
     struct hm_module_ctx *ctx;
     pthread_t thread;
+    uint64_t primaries_hash;
 };
 
 struct zone {
@@ -57,10 +62,12 @@ struct zone {
     /* A rejected NOTIFY was reported to the node's thread since the last valid NOTIFY. */
     bool refusal_posted;
 
+    uint64_t primaries_hash;     /* equal for zones with the same primaries */
     struct hm_dns_image *image;  /* latest version; NULL: none */
     struct refresh_job *running; /* the refresh in progress; NULL: none */
     bool expired;                /* the zone is no longer served */
     bool needs_refresh;          /* a notification has arrived during the refresh */
+    bool awaits_notifier; /* the primary `first` has sent a NOTIFY, but no serial since then */
     bool is_later;    /* the local version is newer than the version on all responding primaries */
     bool force_full;  /* force a full transfer, ignoring the serial */
     uint64_t token;   /* command waiting for that transfer; 0: none */
@@ -88,7 +95,8 @@ struct hm_dns_secondary_zones {
     struct zone *zones;
     size_t count;
     struct hm_index by_name;
-    struct refresh_job *running[REFRESHES_MAX]; /* refreshes in progress; NULL: a free slot */
+    struct refresh_job *running[REFRESHES_MAX]; /* refreshes in progress, in any order */
+    size_t running_count;
     struct hm_dns_secondary_files files;
     int stop_fd;
     bool is_started; /* the zones on disk are loaded */
@@ -127,6 +135,17 @@ static struct hm_dns_primaries primaries_of(const struct zone *zone)
     bool read = hm_dns_primaries_read(hm_buf_view(&zone->value), &primaries);
     HM_ASSERT(read);
     return primaries;
+}
+
+/* Sets the zone's primaries from a valid setting. The caller holds the lock. */
+static void set_primaries(struct zone *zone, struct hm_bytes value)
+{
+    hm_buf_set(&zone->value, value);
+    struct hm_dns_primaries primaries = primaries_of(zone);
+    zone->primaries_hash = 0;
+    HM_EACH(primaries.addresses, primaries.count, address) {
+        zone->primaries_hash += hm_hash(0, hm_bytes_of_text(HM_ADDR_TEXT(address)));
+    }
 }
 
 /* ---- answers ---- */
@@ -206,7 +225,7 @@ static struct zone *add_zone(struct hm_dns *dns, const char *name, struct hm_byt
         .expire_at = HM_NEVER,
         .persist_at = HM_NEVER,
     };
-    hm_buf_append(&zone->value, value.data, value.size);
+    set_primaries(zone, value);
     return zone;
 }
 
@@ -306,9 +325,10 @@ static void follow_settings(struct hm_dns *dns)
         }
         if (zone) {
             pthread_mutex_lock(&dns->secondary_zones->lock);
-            hm_buf_set(&zone->value, value);
+            set_primaries(zone, value);
             pthread_mutex_unlock(&dns->secondary_zones->lock);
             zone->first = 0;
+            zone->awaits_notifier = false;
             zone->requested = 0;
             zone->running = NULL; /* discard the result from the old primaries */
             zone->needs_refresh = false;
@@ -441,12 +461,21 @@ static void handle_reply(struct hm_dns *dns, struct zone *zone, struct hm_dns_re
     } else {
         handle_success(dns, zone, refresh, now);
     }
+    if (refresh->has_first_responded && !zone->needs_refresh) {
+        zone->awaits_notifier = false;
+    }
+    bool may_be_outdated = refresh->has_newer_serial || zone->awaits_notifier;
+    if (refresh->result == HM_DNS_REFRESH_SAME && may_be_outdated) {
+        hm_ms retry_at = jittered_deadline(dns->secondary_zones, now, soa_time(zone, RETRY_AT));
+        zone->refresh_at = hm_min(zone->refresh_at, retry_at);
+    }
     log_refresh(dns, zone, refresh);
     hm_buf_set(&zone->why, hm_buf_view(&refresh->why));
     answer_command(dns, zone, refresh);
     if (refresh->result > HM_DNS_REFRESH_SAME && refresh->primaries.count > 1) {
         /* Another primary may have a still newer version. */
         zone->first = (refresh->requested + 1) % refresh->primaries.count;
+        zone->awaits_notifier = false;
         zone->needs_refresh = true;
     }
     if (zone->needs_refresh) {
@@ -465,11 +494,10 @@ static void handle_result(struct hm_module_ctx *ctx, void *argument)
         struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
         hm_ms now = hm_module_now(ctx);
         (void)pthread_join(running->thread, NULL);
-        for (size_t i = 0; i < REFRESHES_MAX; i++) {
-            if (secondary->running[i] == running) {
-                secondary->running[i] = NULL;
-            }
-        }
+        struct refresh_job **slot =
+            HM_FIND(secondary->running, secondary->running_count, one, *one == running);
+        HM_ASSERT(slot);
+        *slot = secondary->running[--secondary->running_count];
         secondary->results[refresh->result]++;
         struct zone *zone = find_zone(dns, HM_DNS_NAME_TEXT(&refresh->zone));
         if (zone && zone->running == running) {
@@ -498,8 +526,7 @@ static bool find_key(const struct hm_dns *dns, const struct hm_dns_name *name,
     return name->size == 0 || (dns->server && hm_dns_server_find_key(dns->server, name, out));
 }
 
-static void start_refresh(struct hm_dns *dns, struct zone *zone, struct refresh_job **slot,
-                          hm_ms now)
+static void start_refresh(struct hm_dns *dns, struct zone *zone, hm_ms now)
 {
     struct hm_dns_refresh *refresh = hm_alloc(1, sizeof *refresh);
     refresh->zone = apex_of(zone);
@@ -514,11 +541,12 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, struct refresh_
     }
     refresh->stop_fd = dns->secondary_zones->stop_fd;
     struct refresh_job *running = hm_alloc(1, sizeof *running);
-    *running = (struct refresh_job){.refresh = refresh, .ctx = dns->ctx};
+    *running = (struct refresh_job){
+        .refresh = refresh, .ctx = dns->ctx, .primaries_hash = zone->primaries_hash};
     bool started = find_key(dns, &refresh->primaries.key, &refresh->key) &&
                    hm_thread_start(&running->thread, NULL, run_refresh, running) == 0;
     if (started) {
-        *slot = running;
+        dns->secondary_zones->running[dns->secondary_zones->running_count++] = running;
         zone->started_at = now;
         zone->running = running;
         return;
@@ -535,10 +563,19 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, struct refresh_
     hm_free(running);
 }
 
-/* Finds a free slot for a refresh. Returns NULL if all are in use. */
-static struct refresh_job **free_slot(struct hm_dns_secondary_zones *secondary)
+static bool can_start_refresh(const struct hm_dns_secondary_zones *secondary,
+                              const struct zone *zone)
 {
-    return HM_FIND(secondary->running, REFRESHES_MAX, slot, !*slot);
+    if (zone->running || secondary->running_count == REFRESHES_MAX) {
+        return false;
+    }
+    size_t same_primaries = HM_SUM(secondary->running, secondary->running_count, job,
+                                   (*job)->primaries_hash == zone->primaries_hash);
+    if (same_primaries == 0) {
+        return true;
+    }
+    return same_primaries < REFRESHES_PER_PRIMARY_MAX &&
+           secondary->running_count < REFRESHES_MAX / 2;
 }
 
 static void expire_zone(struct hm_dns *dns, struct zone *zone)
@@ -554,15 +591,14 @@ static void check_zones(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     HM_EACH(secondary->zones, secondary->count, zone) {
-        struct refresh_job **slot;
         if (now >= zone->expire_at) {
             expire_zone(dns, zone);
         }
         if (now >= zone->persist_at) {
             persist_zone(dns, zone, now);
         }
-        if (now >= zone->refresh_at && !zone->running && (slot = free_slot(secondary))) {
-            start_refresh(dns, zone, slot, now);
+        if (now >= zone->refresh_at && can_start_refresh(secondary, zone)) {
+            start_refresh(dns, zone, now);
         }
     }
 }
@@ -571,11 +607,10 @@ static hm_ms zones_deadline(const struct hm_dns *dns)
 {
     struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     hm_ms next = HM_NEVER;
-    bool has_slot = free_slot(secondary) != NULL;
     HM_EACH(secondary->zones, secondary->count, zone) {
         next = hm_min(next, hm_min(zone->expire_at, zone->persist_at));
-        if (!zone->running && has_slot) {
-            next = hm_min(next, zone->refresh_at);
+        if (zone->refresh_at < next && can_start_refresh(secondary, zone)) {
+            next = zone->refresh_at;
         }
     }
     return next;
@@ -601,6 +636,7 @@ static void on_notify_posted(struct hm_module_ctx *ctx, void *argument)
                       zone->name, HM_IP_TEXT(&notification->refused));
     } else if (zone) {
         zone->first = notification->primary;
+        zone->awaits_notifier = true;
         zone->needs_refresh = zone->running != NULL;
         zone->refresh_at = hm_max(zone->started_at + NOTIFIED_MS, hm_module_now(ctx));
         hm_module_wake(ctx, hm_module_now(ctx));
@@ -829,10 +865,9 @@ static void end_all(struct hm_dns *dns)
     struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     uint64_t one = 1;
     (void)!write(secondary->stop_fd, &one, sizeof one);
-    for (size_t i = 0; i < REFRESHES_MAX; i++) {
-        if (secondary->running[i]) { /* freed by handle_result, which the thread has posted */
-            (void)pthread_join(secondary->running[i]->thread, NULL);
-        }
+    /* The jobs are freed by handle_result, which each thread has posted. */
+    HM_EACH(secondary->running, secondary->running_count, job) {
+        (void)pthread_join((*job)->thread, NULL);
     }
     HM_EACH(secondary->zones, secondary->count, zone) {
         if (zone->persist_at != HM_NEVER) {

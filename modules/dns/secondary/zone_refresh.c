@@ -91,7 +91,11 @@ static bool transfer_zone(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind 
 static bool is_newer(struct hm_dns_refresh *refresh, uint32_t serial)
 {
     uint32_t own = hm_dns_image_serial(refresh->image);
+    if (refresh->requested == refresh->first) {
+        refresh->has_first_responded = true;
+    }
     if (hm_dns_serial_before(own, serial)) {
+        refresh->has_newer_serial = true;
         return true;
     }
     if (serial == own) {

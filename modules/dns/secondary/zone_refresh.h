@@ -26,9 +26,11 @@ struct hm_dns_refresh {
     int stop_fd; /* becomes readable to cancel the refresh */
 
     enum hm_dns_refresh_result result;
-    size_t requested;  /* index of the primary that responded */
-    bool is_earlier;   /* a primary reported an older serial */
-    struct hm_buf why; /* errors from the primaries that were tried */
+    size_t requested;         /* index of the primary that responded */
+    bool is_earlier;          /* a primary reported an older serial */
+    bool has_newer_serial;    /* a primary reported a newer serial, even if its transfer failed */
+    bool has_first_responded; /* the primary `first` reported its serial */
+    struct hm_buf why;        /* errors from the primaries that were tried */
 };
 
 /* Runs the refresh. Blocks until it completes. */
