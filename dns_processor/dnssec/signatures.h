@@ -10,6 +10,8 @@
 #include "dns_processor/records/zone_image.h"
 
 #define HM_DNSSEC_DAY_S 86400u
+/* The validity that remains when a signature is renewed. */
+#define HM_DNSSEC_VALIDITY_MIN_S (14 * HM_DNSSEC_DAY_S)
 
 /* Returns the inception time of an RRset's signature for the zone signing time `time`. All times
  * are Unix seconds. */

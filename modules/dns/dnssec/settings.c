@@ -1,7 +1,9 @@
-/* The zone setting `dnssec`. */
+#include "modules/dns/dnssec/settings.h"
+
 #include "core/base/memory.h"
 #include "dns_processor/dnssec/key.h"
 #include "dns_processor/dnssec/p256.h"
+#include "dns_processor/dnssec/signatures.h"
 #include "dns_processor/plugins.h"
 
 #include <string.h>
@@ -52,6 +54,23 @@ void hm_dns_dnssec_option(const struct hm_conf_node *zone, struct hm_buf *value,
             hm_conf_error(errors, &hm_conf_get(dnssec, "denial")->origin,
                           "denial: secondaries cannot sign, so a zone with `transfer` needs "
                           "`denial: nsec`");
+        }
+    }
+}
+
+void hm_dns_dnssec_warn_of_expiry(struct hm_dns *dns, const struct hm_conf_node *section,
+                                  struct hm_conf_errors *)
+{
+    for (const struct hm_conf_node *zone = hm_conf_first(section, "zones"); zone;
+         zone = zone->next) {
+        hm_ms expire_ms = hm_conf_duration(hm_conf_get(zone, "soa"), "expire");
+        if (hm_conf_is_set(zone, "dnssec") && hm_conf_is_set(zone, "transfer") &&
+            expire_ms >= HM_DNSSEC_VALIDITY_MIN_S * 1000ull) {
+            hm_module_log(
+                dns->ctx, HM_LOG_WARN, "SOA expire time outlasts the signatures",
+                "zone=%s reason=\"a disconnected secondary would serve expired signatures, "
+                "which resolvers reject\" next=\"set soa.expire below %ud\"",
+                hm_conf_text(zone, "name"), HM_DNSSEC_VALIDITY_MIN_S / HM_DNSSEC_DAY_S);
         }
     }
 }

@@ -10,6 +10,7 @@
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
 #include "modules/dns/dnssec/rollover_stages.h"
+#include "modules/dns/dnssec/settings.h"
 #include "modules/dns/keystore/sealed_keys.h"
 
 #include <hivemind/system.h>
@@ -843,6 +844,7 @@ static void end_signing(struct hm_dns *dns)
 
 const struct hm_dns_subsystem hm_dns_subsystem_signing_keys = {
     .keeps = HM_DNS_STATE(signing_keys),
+    .configure = hm_dns_dnssec_warn_of_expiry,
     .changed = on_change,
     .requested = handle_request,
     .written = on_written,
