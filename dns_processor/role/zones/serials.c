@@ -1,15 +1,26 @@
 /* Serials of zones. The serial is a count of events, which is the same for all zones, plus a base
  * of the zone. The base is committed when images of the zone are first needed, so that the serial
  * starts at Unix time. `hivemind dns serial` raises it above serials that secondaries know from a
- * previous server. */
-#include "dns_processor/role/subsystems.h"
+ * previous server. A restore or a recreated zone can lower the serial, so the serial is also raised
+ * when a secondary reports a higher one. */
+#include "dns_processor/role/zones/serials.h"
+
+#include "core/base/memory.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_settings.h"
 
 #include <time.h>
 
+/* A serial that a secondary has, and that the zone's serial must exceed. */
+struct higher_serial {
+    char *zone;
+    uint32_t serial;
+};
+
 struct hm_dns_serials {
+    struct higher_serial *higher;
+    size_t higher_count;
     uint64_t write;      /* the pending write of a zone's base; 0: none */
     hm_ms next_check_at; /* next time to check whether a zone needs a base */
 };
@@ -41,6 +52,51 @@ static void write_serial(struct hm_dns *dns, const char *zone, uint32_t serial,
 
 /* --- Bases of zones --------------------------------------------------------------------------- */
 
+static uint32_t serial_of(const struct hm_dns *dns, const char *zone)
+{
+    return dns->serial + hm_dns_serial_base(hm_module_records(dns->ctx), zone);
+}
+
+bool hm_dns_serials_is_started(const struct hm_dns *dns, const char *zone)
+{
+    const struct hm_dns_configured_zone *configured =
+        hm_dns_zones_find(&dns->zones, hm_bytes_of_text(zone));
+    struct hm_bytes base;
+    return dns->complete && configured && configured->sources != HM_DNS_SOURCES_SECONDARY &&
+           hm_dns_zone_option(hm_module_records(dns->ctx), zone, HM_DNS_OPTION_SERIAL, &base);
+}
+
+void hm_dns_serials_overtake(struct hm_dns *dns, const char *zone, uint32_t serial)
+{
+    struct hm_dns_serials *serials = dns->serials;
+    if (!hm_dns_serial_before(serial_of(dns, zone), serial)) {
+        return;
+    }
+    hm_module_log(dns->ctx, HM_LOG_INFO, "raising the serial",
+                  "zone=%s serial=%u secondary_serial=%u", zone, serial_of(dns, zone), serial);
+    HM_APPEND(serials->higher, serials->higher_count) =
+        (struct higher_serial){hm_copy_text(zone), serial};
+    serials->next_check_at = 0;
+    hm_module_wake(dns->ctx, hm_module_now(dns->ctx));
+}
+
+/* Starts the write for one zone whose serial is not yet above the serial of a secondary. */
+static void overtake_secondaries(struct hm_dns *dns, hm_ms now)
+{
+    struct hm_dns_serials *serials = dns->serials;
+    while (serials->higher_count > 0) {
+        struct higher_serial *last = &serials->higher[serials->higher_count - 1];
+        if (hm_dns_serials_is_started(dns, last->zone) &&
+            !hm_dns_serial_before(last->serial, serial_of(dns, last->zone))) {
+            serials->next_check_at = now + HM_DNS_WRITE_AGAIN_MS;
+            write_serial(dns, last->zone, last->serial + 1, NULL, HM_NEVER);
+            return;
+        }
+        hm_free(last->zone);
+        serials->higher_count--;
+    }
+}
+
 /* Commits a base for zones that need images for the first time, so that their serials start at
  * the Unix time. A node with a skewed clock does not write, because a serial cannot be lowered
  * again. */
@@ -49,6 +105,7 @@ static void commit_serial_bases(struct hm_dns *dns, hm_ms now)
     struct hm_dns_serials *serials = dns->serials;
     const struct hm_records *records = hm_module_records(dns->ctx);
     serials->next_check_at = HM_NEVER;
+    overtake_secondaries(dns, now);
     for (size_t i = 0; i < dns->zones.count && !serials->write; i++) {
         const struct hm_dns_configured_zone *zone = &dns->zones.items[i];
         struct hm_bytes base = {0};
@@ -87,7 +144,7 @@ static void raise_serial(struct hm_dns *dns, const struct hm_role_request *reque
     struct hm_bytes base, words;
     enum hm_dns_sources sources;
     bool has_base = hm_dns_zone_option(records, name, HM_DNS_OPTION_SERIAL, &base);
-    uint32_t present = dns->serial + hm_dns_serial_base(records, name);
+    uint32_t present = serial_of(dns, name);
     if (!hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, parameters->zone)) {
         hm_dns_reply(dns, request->token, HM_NOT_FOUND,
                      "zone %.255s does not exist. Run `hivemind dns zones` to list the zones",
@@ -138,6 +195,14 @@ static void schedule_check(struct hm_dns *dns)
     dns->serials->next_check_at = 0;
 }
 
+static void end_serials(struct hm_dns *dns)
+{
+    HM_EACH(dns->serials->higher, dns->serials->higher_count, higher) {
+        hm_free(higher->zone);
+    }
+    hm_free(dns->serials->higher);
+}
+
 const struct hm_dns_subsystem hm_dns_subsystem_serials = {
     .keeps = HM_DNS_STATE(serials),
     .configured = schedule_check,
@@ -146,4 +211,5 @@ const struct hm_dns_subsystem hm_dns_subsystem_serials = {
     .written = handle_reply,
     .tick = commit_serial_bases,
     .deadline = check_deadline,
+    .fini = end_serials,
 };

@@ -3,13 +3,17 @@
  *
  * Every DNS node sends NOTIFY as soon as it has applied the change. The node that the secondary
  * then queries has the new version, and the failure of one node causes no delay. The message
- * contains the serial, so duplicates cause no query if the secondary is up to date. */
+ * contains the serial, so duplicates cause no query if the secondary is up to date.
+ *
+ * A secondary ignores a serial that is lower than its own. When the zone's serial may have gone
+ * backward, each secondary that acknowledges a NOTIFY is therefore asked once for its serial. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "dns_processor/records/ldns_records.h"
 #include "dns_processor/role/peers.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
+#include "dns_processor/role/zones/serials.h"
 #include "dns_processor/server/socket.h"
 #include "dns_processor/wire/tsig.h"
 #include "modules/dns/keystore/sealed_keys.h"
@@ -32,6 +36,7 @@
 #define MESSAGE_MAX 1024u /* maximum size of a NOTIFY message without its signature */
 
 #define FLAG_QR       0x8000
+#define FLAG_AA       0x0400
 #define FLAG_OPCODE   0x7800
 #define OPCODE_NOTIFY 0x2000
 
@@ -46,9 +51,10 @@ struct target {
     int fd;
     struct hm_module_watch *watch;
     uint16_t id;
-    size_t key;     /* index of the TSIG key to sign with */
-    unsigned tries; /* number of tries since the last change, or since the last answer */
-    bool is_repeat; /* the NOTIFY was acknowledged, and is being repeated once */
+    size_t key;               /* index of the TSIG key to sign with */
+    unsigned tries;           /* number of tries since the last change, or since the last answer */
+    bool is_repeat;           /* the NOTIFY was acknowledged, and is being repeated once */
+    bool has_reported_serial; /* since the zone's serial last may have gone backward */
     hm_ms sent_at;
     hm_ms silent_since; /* time of the first unacknowledged NOTIFY; 0: none */
     hm_ms answered_at;  /* time of the acknowledgment; 0: none since the last change */
@@ -101,6 +107,49 @@ static void end_tries(struct target *target, enum result result)
     end_wait(target);
 }
 
+/* Reads the serial from the authoritative response to an SOA query. */
+static bool read_serial(struct hm_bytes response, uint32_t *serial)
+{
+    if (!(hm_dns_get16(response.data + 2) & FLAG_AA) || hm_dns_get16(response.data + 6) == 0) {
+        return false;
+    }
+    size_t question_end = hm_dns_packet_skip_name(response, HM_DNS_HEADER_SIZE);
+    size_t at = question_end ? hm_dns_packet_skip_name(response, question_end + 4) : 0;
+    if (at == 0 || at + HM_DNS_RR_FIXED > response.size ||
+        hm_dns_get16(response.data + at) != HM_DNS_SOA) {
+        return false;
+    }
+    struct hm_bytes soa = {response.data + at + HM_DNS_RR_FIXED,
+                           hm_dns_get16(response.data + at + 8)};
+    if (soa.size < HM_DNS_SOA_NUMBERS_SIZE || soa.size > response.size - at - HM_DNS_RR_FIXED) {
+        return false;
+    }
+    *serial = hm_dns_soa_serial(soa);
+    return true;
+}
+
+/* Handles the response to the SOA query. The response is not authenticated: a forged serial causes
+ * one full transfer. */
+static void handle_serial(void *user, int)
+{
+    struct target *target = user;
+    uint8_t response[MESSAGE_MAX];
+    ssize_t size = recv(target->fd, response, sizeof response, MSG_DONTWAIT);
+    uint32_t serial;
+    if (size < HM_DNS_HEADER_SIZE || hm_dns_get16(response) != target->id ||
+        (hm_dns_get16(response + 2) & (FLAG_QR | FLAG_OPCODE)) != FLAG_QR) {
+        return;
+    }
+    end_wait(target);
+    target->has_reported_serial = true;
+    if (read_serial((struct hm_bytes){response, (size_t)size}, &serial)) {
+        hm_dns_serials_overtake(target->dns, hm_dns_transfers_zone(target->dns, &target->apex),
+                                serial);
+    }
+}
+
+static void query_serial(struct target *target);
+
 /* Handles a response. The response is not authenticated: if a forged one stops the retries, the
  * secondary still polls within a minute. */
 static void handle_reply(void *user, int)
@@ -125,6 +174,7 @@ static void handle_reply(void *user, int)
             target->is_repeat = true;
             target->tries = 0;
             target->at = hm_module_now(target->dns->ctx) + REPEAT_AFTER_ACK_MS;
+            query_serial(target);
         }
     } else if (secondaries && target->key + 1 < secondaries->key_count) {
         target->key++; /* the secondary may have only one of the keys */
@@ -180,13 +230,47 @@ static int open_socket(const struct hm_dns *dns, const struct hm_addr *to)
                : -1;
 }
 
+/* Sends a message from a new socket, which calls `on_response` until end_wait closes it. */
+static void send_message(struct target *target, const uint8_t *message, size_t size,
+                         void (*on_response)(void *user, int events))
+{
+    target->fd = open_socket(target->dns, &target->to);
+    if (target->fd >= 0) {
+        const struct hm_module_io *io = hm_module_io(target->dns->ctx);
+        target->watch = io->watch(io->context, target->fd, HM_WATCH_READ, on_response, target);
+        (void)send(target->fd, message, size,
+                   MSG_DONTWAIT | MSG_NOSIGNAL); /* errors cause a retry */
+    }
+}
+
+static void choose_message_id(struct target *target)
+{
+    ssize_t random = getrandom(&target->id, sizeof target->id, 0);
+    HM_ASSERT(random == sizeof target->id);
+}
+
+/* Asks the secondary for its serial, if necessary. The repeated NOTIFY ends the wait, and the next
+ * change of the zone repeats an unanswered query. */
+static void query_serial(struct target *target)
+{
+    const char *zone = hm_dns_transfers_zone(target->dns, &target->apex);
+    uint8_t message[MESSAGE_MAX];
+    if (target->has_reported_serial || !hm_dns_serials_is_started(target->dns, zone)) {
+        return;
+    }
+    choose_message_id(target);
+    const struct hm_dns_zone_request query = {
+        .id = target->id, .zone = &target->apex, .type = HM_DNS_SOA};
+    send_message(target, message, hm_ldns_write_request(&query, message, sizeof message),
+                 handle_serial);
+}
+
 static void send_notification(struct target *target, const struct hm_dns_name *key,
                               const struct hm_dns_image *image)
 {
     struct hm_dns *dns = target->dns;
     uint8_t message[MESSAGE_MAX + HM_DNS_TSIG_BYTES_MAX];
-    ssize_t random = getrandom(&target->id, sizeof target->id, 0);
-    HM_ASSERT(random == sizeof target->id);
+    choose_message_id(target);
     size_t size = write_notification(image, target->id, message);
     end_wait(target);
     if (!sign_notify(dns, key, message, &size)) {
@@ -196,13 +280,7 @@ static void send_notification(struct target *target, const struct hm_dns_name *k
     if (target->problem == no_key) {
         target->problem = NULL;
     }
-    target->fd = open_socket(dns, &target->to);
-    if (target->fd >= 0) {
-        const struct hm_module_io *io = hm_module_io(dns->ctx);
-        target->watch = io->watch(io->context, target->fd, HM_WATCH_READ, handle_reply, target);
-        (void)send(target->fd, message, size,
-                   MSG_DONTWAIT | MSG_NOSIGNAL); /* after an error it is tried again */
-    }
+    send_message(target, message, size, handle_reply);
 }
 
 /* ---- scheduling ---- */
@@ -297,16 +375,29 @@ static void notify_change(struct hm_dns *dns, const char *, const struct hm_dns_
     }
 }
 
-/* Retries notifications that failed because of a missing key. */
+/* Returns true if the state was replaced, as by a restore, or if a zone was deleted. */
+static bool may_lower_serials(const struct hm_dns *dns, const struct hm_change_note *note)
+{
+    if (note->kind == HM_CHANGE_ALL) {
+        return true;
+    }
+    return note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, HM_DNS_SCOPE_ZONES) &&
+           !hm_dns_record_find(hm_module_records(dns->ctx), HM_DNS_SCOPE_ZONES, note->key);
+}
+
 static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
-    for (size_t i = 0; note->kind == HM_CHANGE_RECORD &&
-                       hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS) && i < dns->notify_sender->count;
-         i++) {
-        struct target *target = dns->notify_sender->targets[i];
-        if (target->problem == no_key) {
-            target->tries = 0;
-            target->at = hm_module_now(dns->ctx);
+    bool is_key = note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS);
+    bool has_lower_serials = may_lower_serials(dns, note);
+    if (!is_key && !has_lower_serials) {
+        return;
+    }
+    HM_EACH(dns->notify_sender->targets, dns->notify_sender->count, target) {
+        if (has_lower_serials) {
+            (*target)->has_reported_serial = false;
+        } else if ((*target)->problem == no_key) { /* the missing key may have arrived */
+            (*target)->tries = 0;
+            (*target)->at = hm_module_now(dns->ctx);
         }
     }
 }

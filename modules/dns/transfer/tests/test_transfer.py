@@ -9,8 +9,11 @@ import shutil
 import signal
 import socket
 import sqlite3
+import struct
 import subprocess
 import sys
+
+import pytest
 
 import cluster as system
 import metrics_table
@@ -468,3 +471,51 @@ def test_after_a_standstill():
         node.signal(signal.SIGCONT)
         until("it is back", lambda: "d1" in first.members())
         until("it is transferred again", lambda: transferred(dns), seconds=8)
+
+
+@pytest.mark.parametrize("lead", [0, 1000])
+def test_the_serial_is_raised_only_above_a_secondary_that_is_ahead(lead):
+    """After a restore, a secondary can have a serial that the cluster has not reached yet."""
+    with Cluster() as cluster, socket.socket(type=socket.SOCK_DGRAM) as secondary:
+        secondary.bind(("127.0.0.1", 0))
+        secondary.settimeout(system.DEADLINE_S)
+        port, dns = free_ports(2)
+        server = "127.0.0.1", dns
+        node = cluster.add("n1", port, "control, dns", f"""control: {{bootstrap: true}}
+dns:
+  listen: ['127.0.0.1:{dns}']
+  zones: [{{name: {ZONE}, transfer: {{to: [127.0.0.1], notify: ['127.0.0.1:{secondary.getsockname()[1]}']}}}}]
+""").start()
+
+        def acknowledge_notification():
+            """Returns the message and its sender if it is a query instead."""
+            message, sender = secondary.recvfrom(2000)
+            if message[2] & 0x78 == 0:
+                return message, sender
+            secondary.sendto(message[:2] + bytes([message[2] | 0x80]) + message[3:], sender)
+            return None
+
+        question, sender = until("the secondary is asked for its serial", acknowledge_notification)
+        own_serial = serial(server, ZONE) + lead
+        soa = b"\0\0" + struct.pack("!5I", own_serial, 60, 60, 60, 60)
+        secondary.sendto(question[:2] + struct.pack("!5H", 0x8400, 1, 1, 0, 0) + question[12:] +
+                         struct.pack("!3HIH", 0xc00c, SOA, 1, 60, len(soa)) + soa, sender)
+        assert acknowledge_notification() is None, "the secondary is asked only once"
+        assert bool(node.logged("raising the serial")) == (lead > 0)
+        if lead:
+            until("the serial is higher", lambda: serial(server, ZONE) > own_serial)
+
+
+def test_an_expire_time_that_outlasts_the_signatures_causes_a_warning():
+    with Cluster() as cluster:
+        port, dns = free_ports(2)
+        node = cluster.add("n1", port, "control, dns", f"""control: {{bootstrap: true}}
+dns:
+  listen: ['127.0.0.1:{dns}']
+  zones:
+    - {{name: long.example, dnssec: {{}}, transfer: {{to: [127.0.0.1]}}, soa: {{expire: 21d}}}}
+    - {{name: default.example, dnssec: {{}}, transfer: {{to: [127.0.0.1]}}}}
+    - {{name: unsigned.example, transfer: {{to: [127.0.0.1]}}, soa: {{expire: 21d}}}}
+""").start()
+        until("the node is ready", node.is_healthy)
+        assert re.findall(r"outlasts the signatures.* zone=(\S+)", node.log.read_text()) == ["long.example"]
