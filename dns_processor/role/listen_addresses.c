@@ -102,7 +102,7 @@ static size_t wanted_addresses(const struct hm_dns *dns, struct hm_addr **out)
     }
     if (!hm_addr_is_loopback(own)) {
         const struct hm_link_list *machine = hm_address_cache_list(dns->listen_addresses->machine);
-        size_t count = hm_dns_machine_addresses(machine, HM_DNS_PORT, out);
+        size_t count = hm_dns_machine_addresses(machine, own, HM_DNS_PORT, out);
         struct hm_addr required = *own;
         required.port = HM_DNS_PORT;
         if (is_at_address_limit(dns) && !is_among(*out, count, &required)) {

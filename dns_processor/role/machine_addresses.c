@@ -24,15 +24,53 @@ static bool is_on_loopback(const struct hm_link_addr *link)
     return strcmp(link->interface, "lo") == 0;
 }
 
-size_t hm_dns_machine_addresses(const struct hm_link_list *machine, uint16_t port,
-                                struct hm_addr **out)
+static bool interface_has(const struct hm_link_list *machine, const struct hm_link_addr *link,
+                          const struct hm_addr *addr)
 {
+    return HM_FIND(machine->items, machine->count, one,
+                   hm_addr_same_ip(&one->addr, addr) &&
+                       strcmp(one->interface, link->interface) == 0) != NULL;
+}
+
+/* Returns true for an address on a bridge that does not have the node's address. */
+static bool is_other_bridge(const struct hm_link_list *machine, const struct hm_link_addr *link,
+                            const struct hm_addr *own)
+{
+    return link->is_bridge && !interface_has(machine, link, own);
+}
+
+/* The source addresses of the default routes; zero without such a route. */
+struct default_sources {
+    struct hm_addr ipv4, ipv6;
+};
+
+/* Returns true for the address of a bridge that leads only to local containers or virtual machines.
+ * Their engine runs its own DNS server at that address. */
+static bool is_guest_gateway(const struct hm_link_list *machine, const struct hm_link_addr *link,
+                             const struct hm_addr *own, const struct default_sources *defaults)
+{
+    if (!link->is_virtual || link->is_floating || !is_other_bridge(machine, link, own)) {
+        return false;
+    }
+    return !interface_has(machine, link, &defaults->ipv4) &&
+           !interface_has(machine, link, &defaults->ipv6);
+}
+
+size_t hm_dns_machine_addresses(const struct hm_link_list *machine, const struct hm_addr *own,
+                                uint16_t port, struct hm_addr **out)
+{
+    struct default_sources defaults = {0};
     size_t count = 0;
+    if (HM_FIND(machine->items, machine->count, link, link->is_bridge)) {
+        (void)hm_route_default_source(4, &defaults.ipv4);
+        (void)hm_route_default_source(6, &defaults.ipv6);
+    }
     *out = hm_alloc(machine->count + 1, sizeof **out);
     HM_EACH(machine->items, machine->count, link) {
-        (*out)[count] = link->addr;
-        (*out)[count].port = port;
-        count += !is_on_loopback(link);
+        if (!is_on_loopback(link) && !is_guest_gateway(machine, link, own, &defaults)) {
+            (*out)[count] = link->addr;
+            (*out)[count++].port = port;
+        }
     }
     return sort_unique(*out, count);
 }
@@ -44,16 +82,6 @@ bool hm_dns_machine_has(const struct hm_addr *addr)
 }
 
 /* --- Addresses at which other machines reach a server ----------------------------------------- */
-
-/* Returns true for a bridge to local virtual machines or containers. A bridge that has the
- * node's address is treated as a regular interface. */
-static bool is_local_guest_bridge(const struct hm_link_list *machine,
-                                  const struct hm_link_addr *link, const struct hm_addr *own)
-{
-    return link->is_bridge && !HM_FIND(machine->items, machine->count, one,
-                                       strcmp(one->interface, link->interface) == 0 &&
-                                           hm_addr_same_ip(&one->addr, own));
-}
 
 struct address_list {
     struct hm_addr *list;
@@ -81,7 +109,7 @@ static void add_machine(struct address_list *reached, const struct hm_link_list 
         bool matches = addr.family == at->family && (wildcard || hm_addr_same_ip(&addr, at));
         bool is_permanent = !links[i].is_transient && !links[i].is_floating;
         if (matches && is_permanent && !is_on_loopback(&links[i]) &&
-            !is_local_guest_bridge(machine, &links[i], own)) {
+            !is_other_bridge(machine, &links[i], own)) {
             add_reached(reached, &addr, own);
         }
     }

@@ -5,10 +5,11 @@
 #include "core/io/os/address_cache.h"
 
 /* Lists the addresses of this machine's interfaces that are up, sorted, IPv4 first, each once, with
- * `port`. Without link-local addresses and those of the interface `lo`. Returns their number, at
- * most HM_ROUTE_LINK_ADDRS_MAX; the caller frees `out` with hm_free. */
-size_t hm_dns_machine_addresses(const struct hm_link_list *machine, uint16_t port,
-                                struct hm_addr **out);
+ * `port`. Omits link-local addresses, the interface `lo`, and bridges without a physical, bond or
+ * VLAN port, unless they have the default route or the node's address `own`. Returns their number,
+ * at most HM_ROUTE_LINK_ADDRS_MAX; the caller frees `out` with hm_free. */
+size_t hm_dns_machine_addresses(const struct hm_link_list *machine, const struct hm_addr *own,
+                                uint16_t port, struct hm_addr **out);
 /* Finds the addresses at which other machines reach the DNS server of a node with the address
  * `own`. They are sorted, unique, and have no port. Returns their number; the caller frees `out`
  * with hm_free.
