@@ -13,6 +13,7 @@
 #include <time.h>
 
 #define FALLBACK_CERTIFICATE_DAYS 3650
+#define CHAIN_CERTIFICATES_MAX    16 /* limits the signatures that are verified */
 
 /* ---- reading ---- */
 
@@ -56,6 +57,84 @@ enum hm_status hm_certificate_read(struct hm_bytes text, struct hm_certificate *
     }
     *out = read;
     return HM_OK;
+}
+
+static int count_occurrences(struct hm_bytes text, const char *word)
+{
+    const uint8_t *end = text.data + text.size;
+    int count = 0;
+    for (const uint8_t *at = text.data; (at = memmem(at, (size_t)(end - at), word, strlen(word)));
+         at++) {
+        count++;
+    }
+    return count;
+}
+
+/* Returns false if the chain has certificates that the subject names as its issuer, but none of
+ * them has signed the subject. */
+static bool has_valid_signature(X509 *subject, STACK_OF(X509) * chain)
+{
+    bool has_issuer = false;
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        X509 *issuer = sk_X509_value(chain, i);
+        if (X509_check_issued(issuer, subject) != X509_V_OK) {
+            continue;
+        }
+        EVP_PKEY *key = X509_get0_pubkey(issuer);
+        if (key && X509_verify(subject, key) == 1) {
+            return true;
+        }
+        has_issuer = true;
+    }
+    return !has_issuer;
+}
+
+static bool is_chain_intact(struct hm_bytes text, const struct hm_certificate *certificate)
+{
+    /* OpenSSL stops at a damaged certificate, and skips a certificate without its first line. */
+    int count = 1 + sk_X509_num(certificate->chain);
+    if (count_occurrences(text, "-BEGIN CERTIFICATE-") > count ||
+        count_occurrences(text, "-END CERTIFICATE-") > count) {
+        return false;
+    }
+    for (int i = 0; i < sk_X509_num(certificate->chain); i++) {
+        if (!has_valid_signature(sk_X509_value(certificate->chain, i), certificate->chain)) {
+            return false;
+        }
+    }
+    return has_valid_signature(certificate->leaf, certificate->chain);
+}
+
+bool hm_certificate_is_servable(struct hm_bytes text, const struct hm_certificate *certificate,
+                                struct hm_buf *why)
+{
+    if (sk_X509_num(certificate->chain) > CHAIN_CERTIFICATES_MAX) {
+        hm_buf_printf(why,
+                      "the file has more than %d intermediate certificates. Add only the chain "
+                      "that the CA has issued",
+                      CHAIN_CERTIFICATES_MAX);
+        return false;
+    }
+    bool is_servable = is_chain_intact(text, certificate);
+    if (!is_servable) {
+        hm_buf_append_text(why,
+                           "the chain is damaged: a certificate cannot be read, or was not signed "
+                           "by its issuer in the file. Copy the chain from the CA again");
+    }
+    ERR_clear_error();
+    SSL_CTX *trial = is_servable ? SSL_CTX_new(TLS_server_method()) : NULL;
+    if (trial && SSL_CTX_use_cert_and_key(trial, certificate->leaf, certificate->key,
+                                          certificate->chain, 1) != 1) {
+        const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+        hm_buf_printf(why,
+                      "OpenSSL refuses to serve this certificate or its chain (%s). Get a "
+                      "certificate with a stronger key or signature",
+                      reason ? reason : "unknown reason");
+        is_servable = false;
+    }
+    SSL_CTX_free(trial);
+    ERR_clear_error();
+    return is_servable;
 }
 
 void hm_certificate_fini(struct hm_certificate *certificate)

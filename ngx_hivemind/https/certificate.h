@@ -25,6 +25,11 @@ struct hm_certificate {
  * HM_BAD_ARGUMENT, with a message in `why`, if a part is missing or the key does not match. */
 HM_MUST_USE enum hm_status hm_certificate_read(struct hm_bytes text, struct hm_certificate *out,
                                                struct hm_buf *why);
+/* Returns true if `certificate`, which was read from `text`, has an intact chain, and OpenSSL's
+ * security level permits serving it. Otherwise appends the reason to `why`. */
+HM_MUST_USE bool hm_certificate_is_servable(struct hm_bytes text,
+                                            const struct hm_certificate *certificate,
+                                            struct hm_buf *why);
 /* Creates an untrusted fallback certificate for clients that request no known site. Returns
  * false if out of memory. */
 HM_MUST_USE bool hm_certificate_make(struct hm_certificate *out);

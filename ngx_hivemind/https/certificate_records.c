@@ -428,7 +428,8 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     char until[HM_TIME_TEXT_BYTES];
     if (!https->secret.is_ready || !hm_https_open(https, sealed, &text)) {
         hm_buf_append_text(reply_text, HM_HTTPS_NOT_READABLE);
-    } else if (hm_certificate_read(hm_buf_view(&text), &certificate, reply_text) == HM_OK) {
+    } else if (hm_certificate_read(hm_buf_view(&text), &certificate, reply_text) == HM_OK &&
+               hm_certificate_is_servable(hm_buf_view(&text), &certificate, reply_text)) {
         hm_certificate_names(&certificate, &names);
         hm_https_seal(https, hm_buf_view(&text), &from_scratch);
     }

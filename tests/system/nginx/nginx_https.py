@@ -5,10 +5,12 @@ import json
 import os
 import pathlib
 import signal
+import ssl
 import subprocess
 import sys
 
 import requirements
+from cluster import corrupt_byte
 from nginx import CONFIG, Nginx, expect, free_ports, node_pid, until
 
 SERVERS = """
@@ -70,6 +72,14 @@ class Authority:
                  "-days", days, "-extfile", "names", "-out", f"{file}.crt")
         path = self.dir / f"{file}.pem"
         path.write_text((self.dir / f"{file}.crt").read_text() + (self.dir / f"{file}.key").read_text())
+        return path
+
+    def append_chain(self, file, digest="sha256", damage=lambda lines: lines):
+        """Returns the path of a copy of FILE.pem with a further CA certificate, whose lines `damage` can change."""
+        self.run("req", "-x509", *self.key("middle"), "-CA", "root.pem", "-CAkey", "root.key", f"-{digest}", "-subj", "/CN=middle",
+                 "-out", "middle.crt")
+        path = self.dir / "chain.pem"
+        path.write_text((self.dir / f"{file}.pem").read_text() + "".join(damage((self.dir / "middle.crt").read_text().splitlines(True))))
         return path
 
     def postdate(self, file, start):
@@ -147,6 +157,12 @@ def check_certificates(hivemind, nginx, cluster, ports):
                                             for one in both))
     assert "expired on 20" in https("add", authority.make("old", "shop.example", days="-1"), code=2)
     assert "is not valid before 2090-01-01" in https("add", authority.postdate("shop", "20900101000000Z"), code=2)
+    assert "OpenSSL refuses to serve" in https("add", authority.append_chain("shop", digest="sha1"), code=2)
+    for damage in (lambda lines: lines[:4] + lines[5:]), (lambda lines: lines[1:]), (lambda lines: lines[:-1]):
+        assert "the chain is damaged" in https("add", authority.append_chain("shop", damage=damage), code=2)
+    forged = ssl.DER_cert_to_PEM_cert(corrupt_byte(ssl.PEM_cert_to_DER_cert((authority.dir / "shop.crt").read_text()), -1))
+    (authority.dir / "forged.pem").write_text(forged + (authority.dir / "root.pem").read_text())
+    assert "the chain is damaged" in https("add", authority.dir / "forged.pem", authority.dir / "shop.key", code=2)
     assert "does not match" in https("add", authority.dir / "shop.crt", authority.dir / "wiki.key", code=2)
     assert "no unencrypted private key" in https("add", authority.dir / "shop.crt", code=2)
     assert "no DNS names" in https("add", authority.dir / "root.pem", authority.dir / "root.key", code=2)
