@@ -4,10 +4,13 @@
 #include <hivemind/admin.h>
 #include <hivemind/json.h>
 
+#include <poll.h>
 #include <sys/stat.h>
 
 /* Request timeout; long, because the role waits for the commit of each change. */
-#define COMMIT_MS 10000
+#define COMMIT_MS         10000
+#define CONFLICT_PAUSE_MS 100
+#define CONFLICTS_MAX     50u
 
 #define BACKUP_DIRECTORY "/var/backups/hivemind" /* directory of `hivemind backup` */
 #define GZIP_EMPTY_BYTES 20
@@ -55,11 +58,24 @@ static void check_empty_datasets(struct hm_admin_call *call)
 static void remove_replicas(struct hm_admin_call *call)
 {
     struct hm_cli_reply reply;
-    do { /* HM_BAD_ARGUMENT: the dataset was changed concurrently */
+    unsigned conflicts = 0;
+    do {
         (void)hm_admin_request(call, HM_STORE_REQUEST_MANAGE, NULL, 0, COMMIT_MS, &reply);
-    } while (reply.status == HM_OK || reply.status == HM_BAD_ARGUMENT);
+        if (reply.status == HM_OK) {
+            conflicts = 0;
+        } else if (reply.status == HM_BAD_ARGUMENT) { /* the dataset was changed concurrently */
+            conflicts++;
+            (void)poll(NULL, 0, CONFLICT_PAUSE_MS);
+        } else {
+            break;
+        }
+    } while (conflicts < CONFLICTS_MAX);
     if (reply.status == HM_NOT_READY) {
         hm_admin_problem(call, "%s", reply.reason);
+    } else if (reply.status == HM_BAD_ARGUMENT) {
+        hm_admin_problem(
+            call, "cannot remove this node's replicas after %u attempts: %s. Repeat the command",
+            conflicts, reply.reason);
     }
 }
 
