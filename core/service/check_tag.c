@@ -141,3 +141,14 @@ void hm_check_tag_write(const struct hm_check_tag *check, struct hm_buf *out)
     }
     write_name_field(check, out);
 }
+
+const char *hm_check_tcp_warning(uint32_t port)
+{
+    enum { MYSQL_PORT = 3306 };
+    if (port != MYSQL_PORT) {
+        return NULL;
+    }
+    return "MySQL and MariaDB block an address after 100 TCP checks, which also locks out the "
+           "applications on this machine. Remove the TCP check, because the default check does not "
+           "connect";
+}

@@ -40,6 +40,9 @@ struct hm_check_tag {
     char server_name[HM_TAG_BYTES_MAX + 1];
 };
 
+/* Returns a static warning about a TCP check of this port, or NULL if none is needed. */
+const char *hm_check_tcp_warning(uint32_t port);
+
 /* Parses a check without the prefix of its tag, such as "tcp:8008". Returns false if the text is
  * not a valid check. */
 HM_MUST_USE bool hm_check_tag_read_value(const char *text, struct hm_check_tag *out);

@@ -318,6 +318,12 @@ struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_pl
     if (plan->reported) {
         check->next_at = ttl_expiry(check);
     }
+    bool connects = plan->every_ms && !plan->reported && !plan->listens && !plan->command;
+    const char *warning = connects ? hm_check_tcp_warning(check->addr.port) : NULL;
+    if (warning && !hm_addr_is_loopback(&check->addr)) {
+        hm_module_log(checks->ctx, HM_LOG_WARN, "harmful health check", "service=%s reason=\"%s\"",
+                      name->text, warning);
+    }
     checks->first = check;
     check->next_of_service =
         plan->next ? hm_check_new(checks, plan->next, name, addr, health) : NULL;

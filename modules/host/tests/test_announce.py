@@ -180,3 +180,10 @@ def test_host_with_the_token_of_another_role():
         assert control.cli("allow", "h1", "host").returncode == 0
         until("the advice disappears", lambda: host.json("status")["summary"] == "healthy")
         assert control.json("services", "web")
+
+
+def test_a_tcp_check_of_mysql_causes_a_warning():
+    with single_node() as node, socket.create_server(("127.0.0.1", 0)) as server:
+        port = server.getsockname()[1]
+        assert "MySQL" not in node.cli("announce", "db", port, "--check", "tcp").stderr
+        assert "MySQL" in node.cli("announce", "db", port, "--check", "tcp:3306").stderr

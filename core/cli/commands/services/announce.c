@@ -525,12 +525,28 @@ static int write_label(const struct arguments *own)
     return fwrite(bytes.data, 1, bytes.size, stdout) == bytes.size ? EXIT_OK : EXIT_FAILED;
 }
 
+static void warn_harmful_check(const struct hm_announce *announce)
+{
+    char tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag);) {
+        struct hm_check_tag check;
+        if (!hm_check_tag_read(tag, &check) || check.kind != HM_CHECK_TCP) {
+            continue;
+        }
+        const char *warning = hm_check_tcp_warning(check.port ? check.port : announce->port);
+        if (warning) {
+            hm_print_error("warning: %s", warning);
+        }
+    }
+}
+
 /* Prints the warnings and hints that need further queries. `before` may be NULL. */
 static void print_advice(struct hm_invocation *invocation, const struct hm_announce *announce,
                          const struct hm_instance_view *before,
                          const struct hm_change_report *report)
 {
     hm_inherited_routes_print(&invocation->client, announce, report->index);
+    warn_harmful_check(announce);
     hm_warn_closed_port(&announce->service, &report->addr);
     warn_mixed(invocation, announce, &report->addr);
     if (has_role(report, "dns")) {
