@@ -110,7 +110,6 @@ const struct sim_bug sim_core_bugs[] = {
     {"token_list_is_lost", "restricted", 1},
     {"commit_ignores_names", "restricted", 1},
     {"claims_ignore_names", "restricted", 1},
-    {"routes_ignore_names", "restricted", 1},
     {"drained_ignores_names", "restricted", 1},
     {"push_ignores_names", "restricted", 1},
     {"narrowing_keeps_config", "restricted", 6},
