@@ -1,6 +1,7 @@
 /* Membership rules: the requests to bootstrap or recover a cluster, to join and to leave. A refusal
  * has a status and states a fact. The node that made the request adds the advice. */
 #include "core/state/authorization_rules.h"
+#include "core/state/control_release.h"
 #include "core/state/feature_hold.h"
 #include "core/state/outage_rules.h"
 #include "core/state/scopes.h"
@@ -165,6 +166,11 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
         hm_state_refuse(out, HM_WRONG_FEATURE,
                         "the cluster requires feature level %u, but node %s has level %u",
                         state->feature, requester->name.text, requester->feature);
+    } else if (hm_member_is_control_of_1_3(requester) && !hm_control_plane_runs_1_3(members)) {
+        hm_state_refuse(out, HM_WRONG_FEATURE,
+                        "control nodes of releases 1.3 and 2.0 cannot form one control plane, and "
+                        "node %s still runs release 1.3",
+                        requester->name.text);
     } else if (!hm_name_is_label(&requester->name) || hm_addr_is_none(&requester->addr) ||
                hm_id_is_none(&requester->id)) {
         hm_state_refuse(

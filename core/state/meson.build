@@ -3,6 +3,7 @@ state_sources = files('allowed_vhosts.c', 'removal_brake.c', 'claim_table.c', 'c
   'authorization.c', 'authorization_rules.c', 'admission_rules.c', 'name_lists.c', 'name_list_rules.c', 'revoke_rules.c', 'pause_history.c', 'retained_rules.c', 'rule_sets.c')
 state_sources += files('outage_records.c', 'outage_rules.c', 'unrecorded_losses.c')
 state_sources += files('declared_sites.c', 'site_changes.c', 'site_batch.c', 'obsolete_rules.c', 'waiting_claims.c')
+state_sources += files('control_release.c')
 state_lib = static_library('hm_state', state_sources,
   dependencies: [log, gossip, push])
 state = declare_dependency(link_with: state_lib, dependencies: [log, gossip, push, conf])

@@ -68,7 +68,7 @@ struct hm_disk_source *hm_disk_source_new(const char *directory);
 /* Accepts NULL. */
 void hm_disk_source_free(struct hm_disk_source *source);
 
-/* Moves the journal, snapshots and identity of a stopped node into a new subdirectory
+/* Moves the journal, snapshots, format and identity of a stopped node into a new subdirectory
  * `quarantine-NUMBER`, and appends its path to `where`. The old identity also remains as
  * HM_NODE_REJOIN_FILE. After a failure, `error` has a message and the call can be repeated;
  * until it succeeds, the node refuses to start from the remaining files. */

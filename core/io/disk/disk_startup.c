@@ -490,7 +490,8 @@ static bool move_durably(int from, int to, const char *file)
 }
 
 /* Moves the identity first: a journal without an identity is refused at the next start, so an
- * interrupted move is noticed. The marker of a fenced node is moved last. */
+ * interrupted move is noticed. The file `format` must outlast the journal, and the marker of a
+ * fenced node is moved last. */
 static bool move_all(int from, int to)
 {
     bool moved = mark_rejoin(from) && move_durably(from, to, "identity");
@@ -502,7 +503,8 @@ static bool move_all(int from, int to)
         }
     }
     moved = moved && files && fsync(to) == 0 && fsync(from) == 0;
-    return moved && move_durably(from, to, HM_NODE_FENCED_FILE);
+    return moved && move_durably(from, to, HM_NODE_FORMAT_FILE) &&
+           move_durably(from, to, HM_NODE_FENCED_FILE);
 }
 
 enum hm_status hm_disk_quarantine(const char *directory, struct hm_buf *where, struct hm_buf *error)

@@ -470,6 +470,7 @@ static void propose_bootstrap(struct hm_node *node)
      * level. Once they are members, the level stays there until they are upgraded. */
     if (cluster_bootstrap->feature) {
         first_member.feature = cluster_bootstrap->feature;
+        first_member.feeds |= HM_MEMBER_HOLDS_LEVEL; /* this node is not of the older release */
         hm_event_log_defer_start(node);
         cluster_bootstrap->feature_at = node->now + OLDER_JOIN_MS;
     }

@@ -447,11 +447,18 @@ static bool check_sender(struct hm_node *node, const struct hm_sender *sender,
            is_from_participant(node, &sender->peer, message);
 }
 
+/* A node without a log accepts entries only after it has adopted a digest. A leader of release 1.3
+ * admits this node although this node then rejects the digest. */
+static bool awaits_digest(const struct hm_node *node)
+{
+    return node->phase == HM_PHASE_JOINING && !hm_recovery_has_log(node);
+}
+
 void hm_event_log_on_message(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message)
 {
-    bool accepts_log_messages =
-        node->control.logs && node->phase != HM_PHASE_FENCED && !awaits_identity(node);
+    bool accepts_log_messages = node->control.logs && node->phase != HM_PHASE_FENCED &&
+                                !awaits_identity(node) && !awaits_digest(node);
     if (!accepts_log_messages || !check_sender(node, sender, message) ||
         hm_logs_input(node->control.logs, node->now, &sender->peer, message) != HM_OK) {
         node->dropped++;

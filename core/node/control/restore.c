@@ -2,6 +2,7 @@
 
 #include "core/crypto/node_key.h"
 #include "core/log/format_file.h"
+#include "core/node/control/upgrade_hold.h"
 #include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/data_format.h"
@@ -9,6 +10,7 @@
 #include "core/service/lost_check.h"
 #include "core/service/lost_instance.h"
 #include "core/state/authorization.h"
+#include "core/state/control_release.h"
 #include "core/state/feature_hold.h"
 
 #include <stdio.h>
@@ -424,7 +426,7 @@ static enum hm_status begin_restore(const struct restore_job *restoring, uint64_
                              .controls = (struct hm_address *)restoring->config->former_controls,
                              .controls_count = restoring->config->former_control_count});
     /* The node raises the format when it applies the log. */
-    hm_format_file_put(HM_FEATURE_OLDEST, &format);
+    hm_format_file_put(HM_FEATURE_2_0, &format);
     enum hm_status status = write_file(restoring, HM_NODE_FORMAT_FILE, &format);
     if (status == HM_OK) {
         status = write_file(restoring, HM_RESTORE_BEGUN, &bytes);
@@ -453,6 +455,11 @@ enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_back
                                         hm_restore_epoch(&check->file.head, config->known_epoch)};
     restoring.generation = restoring.epoch << 32 | chance;
     restoring.survivor = config->self;
+    /* Without the hold, a machine of release 1.3 that is switched off might be unable to return. */
+    if (hm_control_plane_runs_1_3(&hm_state_view(check->state)->members)) {
+        struct hm_voter self = {.id = config->self.id, .addr = config->self.addr, .voting = true};
+        hm_upgrade_hold_add_to_backup(check, &self, restoring.generation);
+    }
     hm_feature_hold_lower_level(check->state, &restoring.survivor);
     restoring.logs = hm_logs_new(&(struct hm_logs_config){
         .self = {config->self.id, config->self.addr}, .secret = config->seed, .durable = true});

@@ -2,6 +2,7 @@
 
 #include "core/node/log_management/log_records.h"
 #include "core/node/log_management/named_logs.h"
+#include "core/state/control_release.h"
 
 static bool lists_log(const struct hm_backup_head *head, uint32_t log, const struct hm_name *name)
 {
@@ -58,6 +59,20 @@ static enum hm_status check_log(const struct hm_backup_check *check,
     return fits ? HM_OK : HM_DAMAGED;
 }
 
+static enum hm_status check_level(const struct hm_state *state, struct hm_buf *error)
+{
+    uint32_t level = hm_state_feature(state);
+    if (level >= HM_FEATURE_1_3) {
+        return HM_OK;
+    }
+    hm_buf_printf(error,
+                  "the backup has feature level %u, but this release requires level %u: upgrade "
+                  "all nodes to release 1.3, run `hivemind upgrade finalize`, and make a new "
+                  "backup. " HM_UPGRADE_HELP,
+                  level, HM_FEATURE_1_3);
+    return HM_WRONG_FEATURE;
+}
+
 enum hm_status hm_backup_check(struct hm_backup_check *check, bool keeps, hm_backup_source *source,
                                void *context, struct hm_buf *error)
 {
@@ -75,7 +90,7 @@ enum hm_status hm_backup_check(struct hm_backup_check *check, bool keeps, hm_bac
         }
     }
     hm_backup_close(&check->file);
-    return status;
+    return status == HM_OK ? check_level(check->state, error) : status;
 }
 
 void hm_backup_check_fini(struct hm_backup_check *check)

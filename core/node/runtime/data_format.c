@@ -4,6 +4,7 @@
 #include "core/log/format_file.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/node_struct.h"
+#include "core/state/control_release.h"
 
 #include <string.h>
 
@@ -13,7 +14,14 @@ struct hm_data_format {
 
 const struct hm_subsystem hm_subsystem_data_format = {.size = sizeof(struct hm_data_format)};
 
-static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
+/* Returns the lowest format of a directory with a journal. Neither release 1.3 nor release 2.0 may
+ * replay the journal of the other release, even while the feature level is held. */
+static uint32_t journal_format(const struct hm_node *node)
+{
+    return node->config.feature >= HM_FEATURE_2_0 ? HM_FEATURE_2_0 : HM_FEATURE_OLDEST;
+}
+
+static enum hm_status check_text(struct hm_node *node, struct hm_bytes content, bool has_journal,
                                  struct hm_buf *error)
 {
     struct hm_format_file file;
@@ -31,6 +39,15 @@ static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
                       file.release, file.format, node->config.feature, file.release);
         return HM_WRONG_FEATURE;
     }
+    if (has_journal && file.format < journal_format(node)) {
+        hm_buf_printf(error,
+                      "the data directory has the Raft log of hivemind %s, which this release "
+                      "cannot replay. The log is unchanged. Stop all control nodes, restore a "
+                      "backup on one of them with `hivemind control restore --replace`, and run "
+                      "`hivemind control rejoin` on the others. " HM_UPGRADE_HELP,
+                      file.release);
+        return HM_WRONG_FEATURE;
+    }
 
     node->data_format->number = file.format;
     return HM_OK;
@@ -41,14 +58,14 @@ enum hm_status hm_data_format_check(struct hm_node *node, const struct hm_disk_f
 {
     const struct hm_disk_file *found =
         HM_FIND(files, count, file, strcmp(file->name, HM_NODE_FORMAT_FILE) == 0);
-    return found ? check_text(node, found->content, error) : HM_OK;
+    bool has_journal = HM_FIND(files, count, file, strncmp(file->name, "journal-", 8) == 0);
+    return found ? check_text(node, found->content, has_journal, error) : HM_OK;
 }
 
 void hm_data_format_update(struct hm_node *node)
 {
     uint32_t level = node->control.state ? hm_state_feature(node->control.state) : 0;
-
-    uint32_t format = hm_max(level, HM_FEATURE_OLDEST);
+    uint32_t format = node->is_control ? hm_max(level, journal_format(node)) : HM_FEATURE_OLDEST;
     if (format <= node->data_format->number) {
         return;
     }

@@ -351,7 +351,8 @@ def test_a_log_of_long_ago():
         first.process.wait(0.1)  # `hivemind join` is to start it again
         until("c is the control plane", lambda: last.is_healthy() and last.members() == ["b", "c"])
         assert host.stop() == 0
-        for file in (host.data / "quarantine-1").glob("journal-*"):
+        quarantine = host.data / "quarantine-1"
+        for file in quarantine / "format", *quarantine.glob("journal-*"):
             file.rename(host.data / file.name)
         host.start()
         until("b is a host again", lambda: host.log.read_text().count("control role removed") == 2 and host.is_healthy())

@@ -4,6 +4,7 @@ unit_tests += [
   ['broken_links', files('test_broken_links.c'), [node_cluster]],
   ['catalog', files('test_catalog.c'), [node, wire_random]],
   ['cluster_bootstrap', files('test_cluster_bootstrap.c'), [node_cluster]],
+  ['control_release', files('test_control_release.c'), [node_cluster]],
   ['feature_gate', files('test_feature_gate.c'), [node_cluster]],
   ['consumer_costs', files('test_consumer_costs.c'), [node_cluster]],
   ['generations', files('test_generations.c'), [node_cluster]],

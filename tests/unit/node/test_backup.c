@@ -7,6 +7,7 @@
 #include "core/node/log_management/named_logs.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/node/runtime/node_struct.h"
+#include "core/state/feature_hold.h"
 #include "tests/authorized_joins.h"
 #include "tests/node_inside.h"
 #include "tests/test_keys.h"
@@ -58,16 +59,18 @@ static void join(struct hm_replica *replica, struct hm_member member)
 }
 
 /* Two control nodes, a host, and the record of log `audit` with number 1. */
-static void fill_events(struct hm_replica *replica)
+static void fill_events(struct hm_replica *replica, uint32_t control_level)
 {
+    struct hm_member controls[] = {member_of(1, "c1", &control_role),
+                                   member_of(2, "c2", &control_role)};
+    controls[0].feature = controls[1].feature = control_level;
     struct hm_buf record = {0};
     struct hm_voter voters[] = {{.id = id_of(1), .voting = true}, {.id = id_of(2), .voting = true}};
-    apply(replica, &(struct hm_message){
-                       .kind = HM_MSG_request_bootstrap,
-                       .request_bootstrap = {.cluster = CLUSTER,
-                                             .history = id_of(99),
-                                             .first_member = member_of(1, "c1", &control_role)}});
-    join(replica, member_of(2, "c2", &control_role));
+    apply(replica, &(struct hm_message){.kind = HM_MSG_request_bootstrap,
+                                        .request_bootstrap = {.cluster = CLUSTER,
+                                                              .history = id_of(99),
+                                                              .first_member = controls[0]}});
+    join(replica, controls[1]);
     join(replica, member_of(3, "h1", &host_role));
     hm_message_encode(&record, &(struct hm_message){.kind = HM_MSG_log_record,
                                                     .log_record = {.id = 1,
@@ -81,6 +84,11 @@ static void fill_events(struct hm_replica *replica)
                                .value = hm_buf_view(&record)};
     apply(replica, &(struct hm_message){.kind = HM_MSG_request_write,
                                         .request_write = {.changes = &change, .changes_count = 1}});
+    hm_buf_clear(&record);
+    hm_put_u32(&record, 2);
+    change = (struct hm_change){hm_name_of(HM_SCOPE_LOG_IDS), hm_bytes_of_text("next"), true,
+                                hm_buf_view(&record)};
+    apply(replica, &HM_MSG(request_write, .changes = &change, .changes_count = 1));
     hm_buf_fini(&record);
 }
 
@@ -92,13 +100,13 @@ struct source {
     struct hm_log_name names[3]; /* the third is not in the event log */
 };
 
-static void make_source(struct source *source)
+static void make_source_of_level(struct source *source, uint32_t control_level)
 {
     struct hm_replica events;
     struct hm_replica audit;
     *source = (struct source){.state = hm_state_new()};
     hm_replica_init(&events, &hm_state_machine, source->state);
-    fill_events(&events);
+    fill_events(&events, control_level);
     hm_replica_snapshot(&events, true, &source->events);
     source->index = hm_state_view(source->state)->index;
     hm_replica_init(&audit, &hm_list_machine, NULL);
@@ -114,6 +122,11 @@ static void make_source(struct source *source)
     source->names[0] = (struct hm_log_name){0, hm_name_of("events")};
     source->names[1] = (struct hm_log_name){1, hm_name_of("audit")};
     source->names[2] = (struct hm_log_name){2, hm_name_of("more")};
+}
+
+static void make_source(struct source *source)
+{
+    make_source_of_level(source, HM_FEATURE_LEVEL);
 }
 
 static void end_source(struct source *source)
@@ -616,6 +629,46 @@ TEST(test_a_restored_node_continues)
     end_disk(&disk);
     hm_buf_fini(&file);
     end_source(&source);
+}
+
+TEST(test_a_backup_from_before_1_3_is_refused)
+{
+    struct source source;
+    struct hm_buf file = {0};
+    struct hm_buf error = {0};
+    struct hm_backup_check check;
+    make_source_of_level(&source, HM_FEATURE_1_3 - 1);
+    make_file(&source, &file);
+    assert_int_equal(check_file(&check, hm_buf_view(&file), &error), HM_WRONG_FEATURE);
+    assert_true(says(&error, "upgrade all nodes to release 1.3"));
+    hm_backup_check_fini(&check);
+    end_all(&source, &file, &error);
+}
+
+/* No member of release 1.3 remains after this restore, so only the hold keeps the level. */
+TEST(test_restoring_a_backup_of_1_3_sets_the_hold)
+{
+    const struct hm_name hold = hm_name_of(HM_HOLD_LOG);
+    for (uint32_t level = HM_FEATURE_1_3; level <= HM_FEATURE_2_0; level++) {
+        struct source source;
+        struct hm_buf file = {0};
+        struct disk disk = {0};
+        struct running running;
+        make_source_of_level(&source, level);
+        make_file(&source, &file);
+        assert_int_equal(restore(&disk, hm_buf_view(&file)), HM_OK);
+        run_restored(&disk, 1 + HM_EPOCH_RECOVERY, source.index);
+        start_as(&running, &disk, "c1", 1);
+        assert_int_equal(hm_state_feature(running.node->control.state), level);
+        const struct hm_named_log *log = hm_named_logs_find(running.node, &hold);
+        assert_int_equal(log != NULL, level == HM_FEATURE_1_3);
+        /* A log without a leader would make every backup fail. */
+        assert_true(!log || hm_raft_role(log->maintenance.raft) == HM_RAFT_LEADER);
+        end_restored(&running);
+        end_disk(&disk);
+        hm_buf_fini(&file);
+        end_source(&source);
+    }
 }
 
 /* A host in the backup restores the cluster, at its old address or at a new address. */
