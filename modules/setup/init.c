@@ -6,6 +6,7 @@
 #include "core/io/disk/key_file.h"
 #include "modules/control/backup_restore/backup_reader.h"
 #include "modules/control/backup_restore/control_restore.h"
+#include "modules/control/backup_restore/upgrade_findings.h"
 #include "modules/lib/provisioning/plan.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/script_runner.h"
@@ -31,6 +32,7 @@ enum {
     KEY_DRY_RUN,
     KEY_RESTORE,
     KEY_REPLACE,
+    KEY_FORCE,
     KEY_KEY
 };
 
@@ -52,6 +54,7 @@ static const struct argp_option options[] = {
     {"no-resolver", KEY_NO_RESOLVER, NULL, 0, HM_SETUP_NO_RESOLVER_HELP},
     {"dry-run", KEY_DRY_RUN, NULL, 0, "Print the files without changing anything"},
     {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
+    {"force", KEY_FORCE, NULL, 0, HM_FINDINGS_FORCE_HELP},
     {"key", KEY_KEY, "KEYFILE|-", 0,
      "File with the cluster key for a restore, or - to be prompted. Backups do not contain the key "
      "(default: " HM_SETUP_KEY ")"},
@@ -110,6 +113,10 @@ static void check_init_options(struct hm_invocation *invocation, struct argp_sta
     if (hm_invocation_option(invocation, KEY_REPLACE) &&
         !hm_invocation_option(invocation, KEY_RESTORE)) {
         argp_error(state, "--replace requires --restore");
+    }
+    if (hm_invocation_option(invocation, KEY_FORCE) &&
+        !hm_invocation_option(invocation, KEY_RESTORE)) {
+        argp_error(state, "--force requires --restore");
     }
 }
 
@@ -215,6 +222,10 @@ static int read_backup(struct hm_invocation *invocation)
         file = hm_buf_text(&path);
     }
     int code = hm_backup_reader_load(file, true, &init->backup);
+    bool is_forced = hm_invocation_option(invocation, KEY_FORCE) != NULL;
+    if (code == EXIT_OK && !hm_upgrade_findings_permit_restore(init->backup.state, is_forced)) {
+        code = EXIT_FAILED;
+    }
     if (code == EXIT_OK) {
         code = read_key(init, hm_invocation_option(invocation, KEY_KEY), file);
     }

@@ -67,7 +67,7 @@ static const struct hm_column log_columns[] = {
     {"BYTES", "bytes", HM_AT(backup_log, bytes)}, {0}};
 static const struct hm_rows logs = {log_columns, sizeof(struct hm_backup_log), NULL};
 
-static void print_table(const struct hm_backup_check *check)
+void hm_backup_reader_print(const struct hm_backup_check *check)
 {
     const struct hm_backup_head *head = &check->file.head;
     const struct hm_view *view = hm_state_view(check->state);
@@ -87,28 +87,19 @@ static void print_table(const struct hm_backup_check *check)
     hm_text_table_print(&table);
 }
 
-static void print_json(const struct hm_backup_check *check)
+json_t *hm_backup_reader_json(const struct hm_backup_check *check)
 {
     const struct hm_backup_head *head = &check->file.head;
     const struct hm_view *view = hm_state_view(check->state);
-    hm_json_print(json_pack(
-        "{s:o, s:o, s:o, s:b, s:s, s:I, s:I, s:I, s:I, s:I, s:o}", "cluster",
-        json_sprintf("%016llx", (unsigned long long)head->cluster), "key",
-        json_sprintf("%08x", head->key), "node", hm_json_name(&head->node), "local", head->local,
-        "time", HM_TIME_TEXT(head->time_ms), "epoch", (json_int_t)head->epoch, "next_epoch",
-        (json_int_t)hm_restore_epoch(head, 0), "members", (json_int_t)view->members.count, "hosts",
-        (json_int_t)hm_backup_check_records(check, HM_SCOPE_HOSTS), "records",
-        (json_int_t)view->records.count, "logs",
-        hm_rows_json(&logs, check->logs, check->file.log_count)));
-}
-
-void hm_backup_reader_print(const struct hm_backup_check *check, bool json)
-{
-    if (json) {
-        print_json(check);
-    } else {
-        print_table(check);
-    }
+    return json_pack("{s:o, s:o, s:o, s:b, s:s, s:I, s:I, s:I, s:I, s:I, s:o}", "cluster",
+                     json_sprintf("%016llx", (unsigned long long)head->cluster), "key",
+                     json_sprintf("%08x", head->key), "node", hm_json_name(&head->node), "local",
+                     head->local, "time", HM_TIME_TEXT(head->time_ms), "epoch",
+                     (json_int_t)head->epoch, "next_epoch", (json_int_t)hm_restore_epoch(head, 0),
+                     "members", (json_int_t)view->members.count, "hosts",
+                     (json_int_t)hm_backup_check_records(check, HM_SCOPE_HOSTS), "records",
+                     (json_int_t)view->records.count, "logs",
+                     hm_rows_json(&logs, check->logs, check->file.log_count));
 }
 
 void hm_backup_reader_describe_splits(const struct hm_backup_check *check, struct hm_buf *out)

@@ -1,6 +1,7 @@
 /* `hivemind control backup`: writes a backup of the control plane to a file, or checks one. */
 #include "core/local_system/generated_file.h"
 #include "modules/control/backup_restore/backup_reader.h"
+#include "modules/control/backup_restore/upgrade_findings.h"
 #include "modules/control/commands.h"
 
 #include <errno.h>
@@ -13,11 +14,13 @@
 /* A node reports after 5 s that it finds no leader; wait a little longer. */
 #define LEADER_MS 6000u
 
-enum { KEY_CHECK = 0x400, KEY_LOCAL = 'l' };
+enum { KEY_CHECK = 0x400, KEY_FORCE, KEY_LOCAL = 'l' };
 
 static const struct argp_option options[] = {
     {"check", KEY_CHECK, NULL, 0,
-     "Verify and describe the existing backup FILE instead of writing a backup"},
+     "Verify and describe the existing backup FILE instead of writing a backup. For a backup of "
+     "release 1.3, also list what this release would serve differently"},
+    {"force", KEY_FORCE, NULL, 0, HM_FINDINGS_FORCE_HELP " (with --check)"},
     {"local", KEY_LOCAL, NULL, 0,
      "Back up this node's copy of the data, which may be out of date. Works without quorum. Only "
      "logs that this node does not store are fetched from other nodes"},
@@ -184,10 +187,21 @@ static int check_backup(const struct hm_invocation *invocation)
 {
     HM_LOCAL(hm_backup_check, found);
     int code = hm_backup_reader_load(invocation->words[0], false, &found);
-    if (code == EXIT_OK) {
-        hm_backup_reader_print(&found, invocation->options.json);
+    if (code != EXIT_OK) {
+        return code;
     }
-    return code;
+    HM_LOCAL(hm_upgrade_findings, findings);
+    hm_upgrade_findings_find(found.state, &findings);
+    if (invocation->options.json) {
+        json_t *report = hm_backup_reader_json(&found);
+        json_object_set_new(report, "findings", hm_upgrade_findings_json(&findings));
+        hm_json_print(report);
+    } else {
+        hm_backup_reader_print(&found);
+        hm_upgrade_findings_print(&findings);
+    }
+    bool is_forced = hm_invocation_option(invocation, KEY_FORCE) != NULL;
+    return hm_upgrade_findings_accept(&findings, is_forced) ? EXIT_OK : EXIT_FAILED;
 }
 
 static int run_backup(struct hm_invocation *invocation)
@@ -195,6 +209,10 @@ static int run_backup(struct hm_invocation *invocation)
     const char *file = invocation->words[0];
     if (hm_invocation_option(invocation, KEY_CHECK)) {
         return check_backup(invocation);
+    }
+    if (hm_invocation_option(invocation, KEY_FORCE)) {
+        hm_print_error("--force requires --check");
+        return EXIT_USAGE;
     }
     if (strcmp(file, "-") == 0 && isatty(STDOUT_FILENO)) {
         hm_print_error(

@@ -1,15 +1,26 @@
 /* `hivemind control recover`, `rejoin` and `bootstrap`: the commands for a control plane that
  * has permanently lost its quorum, or has never reached one. */
+#include "core/cli/framework/installation.h"
+#include "modules/control/backup_restore/stopped_rejoin.h"
 #include "modules/control/commands.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 /* Limit of the wait for the first commit of the new epoch: 10 s, enough for a slow disk. */
 #define COMMIT_TRIES   200
 #define COMMIT_STEP_MS 50
 
 static const struct argp_option options[] = {
+    {"yes", 'y', NULL, 0, "Do not ask for confirmation, for use in scripts"},
+    {0},
+};
+
+static const struct argp_option rejoin_options[] = {
+    {"config", 'c', "CONFIG", 0,
+     "Configuration file of the node, which may be stopped (default: " HM_SETUP_FILE ")"},
     {"yes", 'y', NULL, 0, "Do not ask for confirmation, for use in scripts"},
     {0},
 };
@@ -125,11 +136,61 @@ static int confirm_and_report(struct hm_invocation *invocation, struct hm_messag
     return code;
 }
 
-static int run_rejoin(struct hm_invocation *invocation)
+static int rejoin_running_node(struct hm_invocation *invocation, const struct hm_options *node)
 {
     struct hm_message request = HM_MSG(rejoin);
-    return confirm_and_report(invocation, &request, &request.rejoin.now, "rejoins",
-                              "the node is rejoining as a new member");
+    int code = hm_client_open(&invocation->client, node);
+    if (code == EXIT_OK) {
+        code = confirm_and_report(invocation, &request, &request.rejoin.now, "rejoins",
+                                  "the node is rejoining as a new member");
+        hm_client_close(&invocation->client);
+    }
+    return code;
+}
+
+static bool is_stopped(const char *socket)
+{
+    HM_LOCAL(hm_buf, error);
+    struct hm_control_client client;
+    enum hm_status status = hm_control_connect(socket, &client, &error);
+    if (status == HM_OK) {
+        hm_control_close(&client);
+    }
+    return status == HM_UNREACHABLE;
+}
+
+static int rejoin_configured_node(struct hm_invocation *invocation, const char *file)
+{
+    HM_LOCAL(hm_loader, loader);
+    HM_LOCAL(hm_settings, settings);
+    HM_AUTO(hm_node_paths_fini) struct hm_node_location location = {0};
+    struct hm_buf error = {0};
+    enum hm_status status = hm_settings_read(file, &loader, &settings, &error);
+    if (status == HM_OK) {
+        status = hm_node_paths_find(&settings, &location, &error);
+    }
+    if (!hm_succeeded_or_report(status, &error)) {
+        return EXIT_USAGE;
+    }
+    struct hm_options node = invocation->options;
+    node.socket = (const char *)location.control.data;
+    if (is_stopped(node.socket)) {
+        return hm_rejoin_stopped_node(&location, invocation);
+    }
+    return rejoin_running_node(invocation, &node);
+}
+
+static int run_rejoin(struct hm_invocation *invocation)
+{
+    const char *file = hm_invocation_option(invocation, 'c');
+    if (file) {
+        return rejoin_configured_node(invocation, file);
+    }
+    bool selects_socket = invocation->options.socket || getenv("HIVEMIND_SOCKET");
+    if (!selects_socket && access(HM_SETUP_FILE, R_OK) == 0) {
+        return rejoin_configured_node(invocation, HM_SETUP_FILE);
+    }
+    return rejoin_running_node(invocation, &invocation->options);
 }
 
 static int run_bootstrap(struct hm_invocation *invocation)
@@ -154,13 +215,16 @@ const struct hm_command hm_command_control_recover = {
 
 const struct hm_command hm_command_control_rejoin = {
     .name = "rejoin",
-    .help = "rejoin the cluster with a fenced control node",
+    .help = "rejoin the cluster with a fenced or stopped control node",
     .doc = "Rejoin the cluster with a fenced control node. A control node is fenced when the "
            "control plane was recovered without it. The node moves its control data to a "
            "quarantine directory and joins with a new ID. A node that has quorum is never fenced "
            "automatically. If `hivemind status` on such a node reports another control plane, this "
-           "command makes the node abandon its own control plane and join the other.",
-    .options = options,
+           "command makes the node abandon its own control plane and join the other.\v"
+           "On a stopped node, the command always quarantines the control data, and the node joins "
+           "at its next start. Use this during the upgrade from release 1.3.",
+    .connects_late = true,
+    .options = rejoin_options,
     .run = run_rejoin,
 };
 

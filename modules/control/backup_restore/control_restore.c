@@ -11,14 +11,15 @@
 #include "core/node/runtime/data_directory.h"
 #include "core/service/lost_check.h"
 #include "core/state/authorization.h"
+#include "core/state/control_release.h"
 #include "modules/control/backup_restore/backup_reader.h"
+#include "modules/control/backup_restore/locked_directory.h"
+#include "modules/control/backup_restore/upgrade_findings.h"
 #include "modules/control/commands.h"
 #include "modules/lib/common/connection_probe.h"
 
 #include <hivemind/sites.h>
 
-#include <errno.h>
-#include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
@@ -28,7 +29,7 @@
 /* The root keys that rotations have replaced. The daily backup writes this file. */
 #define PREVIOUS_ROOT_KEYS_FILE "previous-root.keys"
 
-enum { KEY_CHECK = 0x500, KEY_OTHER_KEY, KEY_REPLACE };
+enum { KEY_CHECK = 0x500, KEY_OTHER_KEY, KEY_REPLACE, KEY_FORCE };
 
 static const struct argp_option options[] = {
     {"config", 'c', "CONFIG", 0,
@@ -40,6 +41,7 @@ static const struct argp_option options[] = {
      "Allow a cluster key that differs from the backup's key, to create a copy that is isolated "
      "from the original cluster, or to restore a backup from before a key rotation"},
     {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
+    {"force", KEY_FORCE, NULL, 0, HM_FINDINGS_FORCE_HELP},
     {0},
 };
 
@@ -88,14 +90,9 @@ struct restore {
     struct hm_restore_config config;
     /* The member in the backup that this node replaces, or NULL. */
     const struct hm_member *replaced_member;
-    int lock;                   /* lock of the directory; -1: not locked yet */
-    struct hm_disk_file *files; /* the files that the directory contained when it was locked */
-    size_t file_count;
+    struct hm_locked_directory directory;
     bool replaces;        /* existing control data will be quarantined */
-    int opened;           /* descriptor of the directory if root runs the restore; otherwise -1 */
-    const char *path;     /* the path for all file operations; refers to `opened` if set */
     struct hm_buf *notes; /* follow-up steps, which are printed after the result */
-    char opened_path[sizeof "/proc/self/fd/-2147483648"];
 };
 
 static void describe_self(struct restore *restore, const struct hm_backup_check *check)
@@ -231,49 +228,25 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
     return status;
 }
 
-/* Replaces the /proc/self/fd path in an error with the directory's real path. */
-static void name_directory(const struct restore *restore, struct hm_buf *error)
-{
-    HM_AUTO_FREE char *text = hm_copy_text(hm_buf_text(error));
-    const char *at = strstr(text, restore->path);
-    if (at) {
-        error->size = (size_t)(at - text);
-        hm_buf_printf(error, "%s%s", restore->target->directory, at + strlen(restore->path));
-    }
-}
-
-/* Locks the directory, so that no node can start in it, and checks that its content permits a
- * restore. Root follows no symlink that the node's user may create, even during the restore. */
+/* Locks the directory, and checks that its content permits a restore. */
 static enum hm_status inspect_directory(struct restore *restore, const struct hm_backup_head *head,
                                         struct hm_buf *error)
 {
     const char *directory = restore->target->directory;
-    if (geteuid() == 0 && (restore->opened = hm_disk_open(AT_FDCWD, directory, true)) < 0) {
-        hm_buf_printf(error,
-                      "cannot open %s: %s. If this is a symbolic link, remove it, or set "
-                      "`data_dir` to its target",
-                      directory, strerror(errno));
-        return HM_IO;
-    }
-    snprintf(restore->opened_path, sizeof restore->opened_path, "/proc/self/fd/%d",
-             restore->opened);
-    restore->path = restore->opened >= 0 ? restore->opened_path : directory;
-    enum hm_status status = hm_disk_lock(restore->path, &restore->lock, error);
-    if (status == HM_OK) {
-        status = hm_disk_load(restore->path, &restore->files, &restore->file_count, error);
-    }
-    name_directory(restore, error);
+    enum hm_status status = hm_locked_directory_open(&restore->directory, directory, error);
+    const struct hm_disk_file *files = restore->directory.files;
+    size_t count = restore->directory.file_count;
     if (status == HM_OK) {
         hm_buf_printf(error, "%s: ", directory);
-        restore->replaces = restore->target->replaces &&
-                            hm_restore_has_control_data(head, restore->files, restore->file_count);
+        restore->replaces =
+            restore->target->replaces && hm_restore_has_control_data(head, files, count);
         if (!restore->replaces) {
-            status = hm_restore_check_directory(head, restore->files, restore->file_count, error);
+            status = hm_restore_check_directory(head, files, count, error);
         }
-        for (size_t i = 0; i < restore->file_count; i++) {
+        for (size_t i = 0; i < count; i++) {
             restore->config.has_announcements |=
-                strcmp(restore->files[i].name, HM_RESTORE_ANNOUNCEMENTS) == 0;
-            restore->config.has_drains |= strcmp(restore->files[i].name, HM_RESTORE_DRAINS) == 0;
+                strcmp(files[i].name, HM_RESTORE_ANNOUNCEMENTS) == 0;
+            restore->config.has_drains |= strcmp(files[i].name, HM_RESTORE_DRAINS) == 0;
         }
     }
     return status;
@@ -294,7 +267,7 @@ static enum hm_status hand_over(const char *directory, bool made, struct hm_buf 
 static enum hm_status write_ops(void *context, const struct hm_disk_op *ops, size_t count)
 {
     const struct restore *restore = context;
-    return hm_disk_run_ops(restore->path, ops, count);
+    return hm_disk_run_ops(restore->directory.path, ops, count);
 }
 
 /* Lists the services that the configuration declares. Only role host has this key. */
@@ -316,14 +289,25 @@ static enum hm_status clear_directory(struct restore *restore)
     HM_LOCAL(hm_buf, where);
     HM_LOCAL(hm_buf, error);
     if (!restore->replaces) {
-        return hm_restore_clean(restore->files, restore->file_count, write_ops, restore);
+        return hm_restore_clean(restore->directory.files, restore->directory.file_count, write_ops,
+                                restore);
     }
-    enum hm_status status = hm_disk_quarantine(restore->path, &where, &error);
+    enum hm_status status = hm_locked_directory_quarantine(&restore->directory, &where, &error);
     if (status == HM_OK) {
-        name_directory(restore, &where);
         printf("  moved the previous control data to %s\n", hm_buf_text(&where));
     }
     return status;
+}
+
+static void note_upgrade(const struct restore *restore, const struct hm_backup_check *check)
+{
+    if (hm_control_plane_runs_1_3(&hm_state_view(check->state)->members)) {
+        hm_buf_append_text(restore->notes,
+                           "  - The backup is from release 1.3, so the upgrade hold is set. "
+                           "Upgrade the other control nodes, and run `hivemind control rejoin` "
+                           "there. Then upgrade the remaining machines, and run `hivemind upgrade "
+                           "finalize`. " HM_UPGRADE_HELP ".\n");
+    }
 }
 
 static void note_lost_checks(const struct restore *restore, const struct hm_backup_check *check)
@@ -408,6 +392,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
             "files: restrictions that you added after the backup are lost.\n"
             "  - If a control node was stolen or compromised, rotate both keys: see "
             "`hivemind help compromised-control-node`.\n");
+        note_upgrade(restore, check);
         note_lost_checks(restore, check);
         note_drains(restore, check);
         hm_backup_reader_describe_splits(check, restore->notes);
@@ -426,7 +411,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
 static void print_plan(const struct restore *restore, const struct hm_backup_check *check)
 {
     const struct hm_restore_target *target = restore->target;
-    hm_backup_reader_print(check, false);
+    hm_backup_reader_print(check);
     printf("\n"
            "The backup will be restored to node %s in %s, as the only voter of the control plane:\n"
            "  epoch %llu replaces epoch %llu; changes committed after event %llu are lost\n"
@@ -482,7 +467,7 @@ static enum hm_status restore_all(struct restore *restore, struct hm_backup_chec
 
 int hm_restore_check(const struct hm_restore_target *target, const struct hm_backup_check *check)
 {
-    struct restore restore = {.target = target, .lock = -1};
+    struct restore restore = {.target = target};
     struct hm_buf error = {0};
     describe_self(&restore, check);
     enum hm_status status = check_backup(&restore, check, &error);
@@ -492,7 +477,7 @@ int hm_restore_check(const struct hm_restore_target *target, const struct hm_bac
 int hm_restore_into(const struct hm_restore_target *target, struct hm_backup_check *check,
                     const struct hm_invocation *invocation, struct hm_buf *notes)
 {
-    struct restore restore = {.target = target, .lock = -1, .opened = -1, .notes = notes};
+    struct restore restore = {.target = target, .notes = notes};
     struct hm_buf error = {0};
     bool done = false;
     describe_self(&restore, check);
@@ -507,9 +492,7 @@ int hm_restore_into(const struct hm_restore_target *target, struct hm_backup_che
                (unsigned long long)hm_restore_epoch(&check->file.head, restore.config.known_epoch),
                target->name.text);
     }
-    hm_close(restore.lock);
-    hm_close(restore.opened);
-    hm_disk_files_free(restore.files, restore.file_count);
+    hm_locked_directory_fini(&restore.directory);
     return code;
 }
 
@@ -592,6 +575,10 @@ static int run_restore(struct hm_invocation *invocation)
         hm_settings_read(file ? file : HM_SETUP_FILE, &loader, &settings, &error) != HM_OK) {
         fwrite(error.data, 1, error.size, stderr);
         code = EXIT_USAGE;
+    }
+    bool is_forced = hm_invocation_option(invocation, KEY_FORCE) != NULL;
+    if (code == EXIT_OK && !hm_upgrade_findings_permit_restore(check.state, is_forced)) {
+        code = EXIT_FAILED;
     }
     if (code == EXIT_OK) {
         code = restore_node(&settings, &check, invocation);
