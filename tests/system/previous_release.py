@@ -1,10 +1,12 @@
 """Builds the previous release from the git history, for the tests of the compatibility promise. The build is in a
-folder of the build directory, and is made only once. Run this file to make the build before the tests need it."""
+folder of the build directory, and is made only once. Run this file to make the build before the tests need it. To use an
+existing build of that release instead, set HIVEMIND_PREVIOUS_BUILD to its directory, which must be inside its source tree."""
 
 import contextlib
 import fcntl
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 
@@ -12,9 +14,9 @@ from cluster import BUILD
 from paths import ROOT
 from requirements import require, skip
 
-VERSION = "1.2.0"
-COMMIT = "b988ea093f656831196b066b95b33db0c90d2a11"
-FEATURE_LEVEL = 9
+VERSION = "1.3.0"
+COMMIT = "be9f07da4b6a0b1de78b128158dc9a5e5a5b83d7"
+FEATURE_LEVEL = 10
 
 
 def read_build_option(name):
@@ -48,6 +50,11 @@ def lock_tree():
 
 def build():
     """Returns the build directory of the previous release. Skips the calling test if the git history lacks the release."""
+    existing = os.environ.get("HIVEMIND_PREVIOUS_BUILD")
+    return pathlib.Path(existing).resolve() if existing else build_from_history()
+
+
+def build_from_history():
     with lock_tree() as tree:
         if not (tree / "complete").exists():
             unpack_sources(tree)
@@ -61,7 +68,7 @@ def build():
 
 def build_packages():
     """Returns a directory with the Debian packages of the previous release, which are made by that release's own rules."""
-    directory = build()
+    directory = build_from_history()  # the rules reconfigure the build
     packages, incomplete = directory / "deb", directory / "deb.new"
     with lock_tree() as tree:
         if not packages.exists():

@@ -74,6 +74,7 @@ def test_no_data_center_responds_for_another():
         assert read_column(ber, "state")["sto"] == "unreachable"
 
 
+@pytest.mark.full
 @pytest.mark.plain
 def test_federation_with_the_previous_release():
     """Each release invites the other, approves a change by the other, and stores the other's offers."""

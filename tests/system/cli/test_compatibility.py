@@ -12,7 +12,7 @@ import previous_release
 from cluster import BUILD
 from paths import ROOT
 
-pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
 
 def run_program(build, name, *arguments):

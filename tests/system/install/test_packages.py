@@ -313,7 +313,6 @@ def test_new_release():
         until("three vote", lambda: votes(hosts[0]) == 3)
         recipe.run(hosts[0])  # the backup
         recipe.run(hosts[0])  # the hold
-        recipe.next("sh")  # the equivalent command of release 1.2
 
         make_repository(hosts[0].root / "srv/packages", "+1")
         with urllib.request.urlopen(f"http://{hosts[0].address}:8081/hivemind.sources", timeout=20) as sources:

@@ -14,12 +14,13 @@ import machine
 import previous_release
 from cluster import until
 from dnsquery import A, NOERROR, lookup
+from manual_blocks import read_blocks
 from paths import ROOT
 
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 PACKAGES = machine.BUILD / "deb"
-UPGRADE, RESTORE, ROTATION = "how-to/rolling-upgrade.md", "how-to/backup-and-restore.md", "security/rotate-cluster-key.md"
+UPGRADE, RESTORE, ROTATION = "how-to/upgrade-from-1.3.md", "how-to/backup-and-restore.md", "security/rotate-cluster-key.md"
 ZONE = "home.arpa"
 NGINX_SITES = "/etc/nginx/conf.d/hivemind.conf"
 COMMAND_S = 300
@@ -36,22 +37,6 @@ def boot_fixture():
 
 
 # ---- the manual ----
-
-def read_blocks(page, heading):
-    """Returns the code blocks below a heading. A test unpacks the list, and so fails if the section gains a block."""
-    text = (ROOT / "docs" / page).read_text(encoding="utf-8")
-    section = re.search(rf"^(#+) {re.escape(heading)}\n(.*?)(?=^(?!\1#)#+ |\Z)", text, re.M | re.S)[2]
-    blocks = []
-    in_list = False
-    for paragraph in section.strip("\n").split("\n\n"):
-        if fenced := re.fullmatch(r" *```sh\n(.*)\n *```", paragraph, re.S):
-            blocks.append(fenced[1])
-        elif paragraph.startswith(" " * (8 if in_list else 4)):
-            blocks.append(paragraph)
-        elif not paragraph.startswith(" "):
-            in_list = bool(re.match(r"\d+\. |- ", paragraph))
-    return [textwrap.dedent(block) for block in blocks]
-
 
 def run_block(block, *hosts, text=None):
     """Runs the block on each machine in turn, and returns the output of the last machine."""
@@ -166,41 +151,30 @@ def check_mixed_packages(host):
     host.run("dpkg -P hivemind-lite")
 
 
-def roll_back_after_commit(controls, workers):
-    """The first control node has the backup."""
-    save, stop, downgrade, move_log, restore, start, import_rows = read_blocks(UPGRADE, "After the new feature level is committed")
-    first = controls[0]
-    run_block(save.replace("DATASET", "newer"), first)
-    run_block(stop, *controls)
-    run_block(downgrade, *controls, *workers)
-    run_block(move_log, *controls)
+def upgrade_control_nodes(controls):
+    """Returns the machine that has restored the backup."""
+    stop, install_daemon = read_blocks(UPGRADE, "Step 4: Upgrade all control nodes except the leader")
+    back_up, check, stop_leader, restore = read_blocks(UPGRADE, "Step 5: Restore a backup on one upgraded node")
+    rejoin, = read_blocks(UPGRADE, "Step 6: Rejoin the other control nodes")
+    leader, = (host for host in controls if host.name == read_status(controls[0])["control.leader"])
+    first, second = (host for host in controls if host is not leader)
+    run_block(stop, first, second)
+    run_block(install_daemon, first, second)
+    run_block(re.sub("scp .*", "", back_up), leader)  # the machines have no SSH server
+    first.put(leader.root / "root/upgrade.backup", "/root/upgrade.backup")
+    run_block(check, first)
+    run_block(stop_leader, leader)
     run_block(restore, first)
-    run_block(start, *controls)
-    until("the restored split excludes the running version", lambda: "v1" in first.run("hivemind split", check=False).stdout, SETTLE_S)
-    until("all nodes have one epoch", lambda: len(read_epochs(*controls, *workers)) == 1, SETTLE_S)
-    assert "v2" in first.read("/root/splits.txt")
-    set_split = re.search("`(hivemind split SERVICE v2.*?)`", (ROOT / "docs" / UPGRADE).read_text(encoding="utf-8"))[1]
-    run_block(set_split.replace("SERVICE", "canary"), first)
-    await_cluster(controls, workers)
-    assert proxies(first, "www-canary")
-    run_block(import_rows.replace("DATASET", "newer"), first)
-    await_dataset(first, "newer")
+    run_block(rejoin, second, leader)
+    return first
 
 
-def deploy_version(host, tag):
-    host.run(f"hivemind announce canary 8080 --tag {tag} --vhost www-canary.{ZONE} && hivemind split canary {tag}=100")
-
-
-def install_on_all(block, controls, workers):
-    for host in controls + workers:
-        run_block(block, host)
-        await_cluster(controls, workers)
-
-
-def test_upgrade_and_rollback(boot):
+def test_upgrade_from_1_3_and_rollback(boot):
     old_packages = previous_release.build_packages()
-    back_up, hold, hold_from_1_2, upgrade, verify, finalize = read_blocks(UPGRADE, "Upgrade the cluster")
-    downgrade, = read_blocks(UPGRADE, "Before the new feature level is committed")
+    download, check = read_blocks(UPGRADE, "Step 3: Check a backup with release 2.0")
+    upgrade, = read_blocks(UPGRADE, "Step 7: Upgrade DNS servers and nginx")
+    finalize, = read_blocks(UPGRADE, "Step 8: Upgrade the hosts, and finalize")
+    downgrade, stop, restore, start = read_blocks(UPGRADE, "After the restore")
     hosts = [boot(number) for number in (1, 2, 3, 4)]
     controls, workers, first = hosts[:3], hosts[3:], hosts[0]
     for host in hosts:
@@ -208,63 +182,34 @@ def test_upgrade_and_rollback(boot):
         add_repository(host)
     create_cluster(controls, workers)
     installed = list_packages(first)
-    deploy_version(first, "v1")
 
-    run_block(back_up, controls[-1])  # no other node lists this node under `join`
-    run_block(hold_from_1_2, first)
-    install_on_all(upgrade, controls, workers)
+    run_block(download, *hosts)
+    # APT does not copy the packages of a local repository to its cache.
+    run_block(check.replace("/var/cache/apt/archives", "/srv/packages"), first)
+    refusal = first.run("apt-get install -y --only-upgrade hivemind", check=False, timeout=COMMAND_S)
+    assert refusal.returncode != 0 and "a control node is running" in refusal.stdout, refusal
+    assert list_packages(first) == installed
+
+    restored = upgrade_control_nodes(controls)
+    await_cluster(controls, workers)
+    for host in hosts:
+        run_block(upgrade, host)
+        await_cluster(controls, workers)
     until("all machines run this release", lambda: previous_release.VERSION not in read_releases(*hosts), SETTLE_S)
-    assert "hivemind upgrade finalize" in run_block(verify, *hosts)
-    first.run(f"hivemind dns add {ZONE} trial 1h A 192.0.2.27")
-    deploy_version(first, "v2")
-    install_on_all(downgrade, controls, workers)
-    until("all machines run the previous release", lambda: read_releases(*hosts) == {previous_release.VERSION}, SETTLE_S)
-    assert all(resolves(host, "trial") and proxies(host, "www-canary") for host in hosts)
-
-    install_on_all(upgrade, controls, workers)
-    run_block(hold, first)
     run_block(finalize, first)
     until("the new level is committed", lambda: int(read_status(first)["control.feature"]) > previous_release.FEATURE_LEVEL, SETTLE_S)
-    await_cluster(controls, workers)
-    run_block(verify, *hosts)
     check_mixed_packages(first)
     first.run(f"hivemind dns add {ZONE} newer 1h A 192.0.2.26")
-    create_dataset(first, "newer")
-    replica_file = first.run("ls /var/lib/hivemind/*/store/newer-*.db").stdout.strip()
 
-    roll_back_after_commit(controls[::-1], workers)
-    assert replica_file in first.run("hivemind doctor", check=False).stdout
-    first.run(f"rm {replica_file}")
+    run_block(stop, *controls)
+    run_block(downgrade, *workers)
+    run_block(restore, restored)
+    run_block(start, restored, *(host for host in controls if host is not restored))
+    await_cluster(controls, workers)
     assert read_releases(*hosts) == {previous_release.VERSION}
     assert {list_packages(host) for host in hosts} == {installed}
     until("the change after the backup is gone", lambda: not any(resolves(host, "newer") for host in hosts), SETTLE_S)
-    run_block(verify, *hosts)
-
-
-def test_generated_nginx_files_permit_a_rollback(boot):
-    """The second machine has no daemon, and joins during the hold."""
-    old_packages = previous_release.build_packages()
-    _, _, hold, upgrade, _, finalize = read_blocks(UPGRADE, "Upgrade the cluster")
-    downgrade, = read_blocks(UPGRADE, "Before the new feature level is committed")
-    control, proxy = hosts = boot(1), boot(2)
-    install(control, old_packages, "/root/old-packages")
-    install(proxy, PACKAGES, "/srv/packages")
-    proxy.put(old_packages, "/root/old-packages")
-    for host in hosts:
-        add_repository(host)
-    run_block(f"hivemind init\n{hold}\n{upgrade}\nhivemind init", control)
-    run_block("hivemind join " + control.run("hivemind token create --roles nginx").stdout, proxy)
-    assert not any("close=unresponsive" in host.read(NGINX_SITES) for host in hosts)
-
-    for block in downgrade, upgrade:
-        run_block(block.replace("hivemind status", "nginx -t"), proxy)
-        read_status(proxy, "-nginx")
-    until("no member is older", lambda: "control.older" not in read_status(control), SETTLE_S)
-    run_block(finalize, control)
-    until("the proxy knows that the hold has ended", lambda: "upgrade_hold" not in read_status(proxy, "-nginx"), SETTLE_S)
-    run_block("hivemind init", control)
-    run_block("hivemind join " + control.run("hivemind token create --roles nginx").stdout, proxy)
-    assert all("close=unresponsive" in host.read(NGINX_SITES) for host in hosts)
+    run_block("hivemind doctor", *hosts)
 
 
 def test_backup_sandbox_permits_every_destination(boot):

@@ -9,7 +9,6 @@ import subprocess
 import pytest
 
 import dnsquery
-import previous_release
 from cluster import HIVEMIND, Cluster, free_ports, hivemind, until
 from nginx_acme import Authority, add_nginx, https
 from secure import Secure, run_ok
@@ -259,18 +258,6 @@ def test_crash_new_nginx_lost_quorum_and_restore():
         assert responses(own, "shop", "/admin") == {"403"}
         assert responses(own, "admin") == {"404"}
         assert "3 of 3" in until("nginx confirms again", lambda: try_apply(control, site("shop", allow=[OFFICE])).stdout)
-
-
-@pytest.mark.full
-def test_older_members_are_named():
-    with Cluster(previous_release.build() / "bin" / "hivemind") as cluster:
-        ports = free_ports(2)
-        control = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n").start()
-        until("the old host has joined", cluster.add("elder", ports[1], "host", f"join: ['127.0.0.1:{ports[0]}']\n").start().is_healthy)
-        control.stop()
-        control.program = HIVEMIND
-        control.start()
-        until("the refusal names the host", lambda: "elder runs an older release" in try_apply(control, site("shop")).stderr)
 
 
 @pytest.mark.full

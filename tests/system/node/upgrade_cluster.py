@@ -1,21 +1,25 @@
 """A cluster in which each node runs either the previous release or this release. Every machine has its own loopback
 address. The previous release creates all keys and tokens."""
 
+import contextlib
+import http.client
 import http.server
-import re
 import shutil
 import signal
+import socket
 import subprocess
 import threading
 
+import dnsquery
 import previous_release
 import requirements
 from cluster import BUILD, DEADLINE_S, Cluster, Node, free_ports, until
-from secure import run_ok, voters
+from secure import voters
 
 ZONE = "home.arpa"
 SITE = f"shop.{ZONE}"
-API_TOKEN = "0123456789abcdef-upgrade"
+OFFICE, OUTSIDE = "127.0.0.2", "127.0.0.3"  # the addresses of clients
+SETTLE_S = 3 * DEADLINE_S
 NGINX_CONFIG = """
 load_module {module};
 daemon off; user root; pid {dir}/pid; error_log {log} notice;
@@ -28,17 +32,24 @@ http {{
     access_log off;
     client_body_temp_path {dir}/temp; proxy_temp_path {dir}/temp; fastcgi_temp_path {dir}/temp;
     uwsgi_temp_path {dir}/temp; scgi_temp_path {dir}/temp;
-    upstream sites {{ hivemind vhost=$host; }}
-    server {{ listen {address}:{http_port}; location / {{ proxy_pass http://sites; }} }}
+    upstream sites {{ hivemind vhost=$host wait=10s; }}
+    server {{
+        listen {address}:{http_port};
+        location / {{ if ($hivemind_vhost = "") {{ return 404; }} proxy_pass http://sites; }}
+    }}
 }}
 """
 
 
 class Backend(http.server.BaseHTTPRequestHandler):
+    """Responds with the name of its application and the path."""
+
     def do_GET(self):
+        body = f"{self.server.application} {self.path}".encode()
         self.send_response(200)
-        self.send_header("Content-Length", "0")
+        self.send_header("Content-Length", str(len(body)))
         self.end_headers()
+        self.wfile.write(body)
 
     def log_message(self, *arguments):
         pass
@@ -50,6 +61,7 @@ class Proxy(Node):
     def __init__(self, cluster, host):
         super().__init__(cluster, f"{host.name}-nginx", free_ports(1)[0], "nginx", "", admitted=False)
         self.host = host
+        self.program = host.program
 
     def start(self, env=None):
         config = self.dir / "nginx.conf"
@@ -75,55 +87,90 @@ class UpgradeCluster(Cluster):
     def __init__(self):
         self.old_build = previous_release.build()
         super().__init__(program=self.old_build / "bin" / "hivemind")
-        self.node_port, self.dns_port, self.api_port, self.backend_port, self.http_port = free_ports(5)
+        self.node_port, self.dns_port, self.http_port = free_ports(3)
         self.join = [f"127.0.0.{number}:{self.node_port}" for number in (11, 12, 13)]
-        self.controls, self.dns_servers, self.hosts, self.replicas, self.proxies = [], [], [], [], []
+        self.controls, self.dns_servers = [], []
+        self.proxies = {}  # by the daemon of their machine
+        self.cleanup = contextlib.ExitStack()
+
+    def __exit__(self, *exception):
+        self.cleanup.close()
+        super().__exit__(*exception)
 
     def add_machine(self, name, roles, text=""):
-        """ADDRESS in `text` stands for the machine's address."""
-        address = f"127.0.0.{11 + len(self.nodes)}"
-        text = f"join: {self.join}\n{text.replace('ADDRESS', address)}\n"
-        node = self.add(name, self.node_port, roles, text, host=address)
+        """Returns the machine's daemon, which is not started. The role nginx stands for a host with nginx. ADDRESS in `text`
+        stands for the machine's address."""
+        address = f"127.0.0.{11 + len(self.nodes) - len(self.proxies)}"
+        lines = [f"join: {self.join}", text]
+        if "control" in roles:
+            lines.append("control: {bootstrap: true}")
+        if "dns" in roles:
+            lines.append(f"dns: {{listen: ['ADDRESS:{self.dns_port}'], zones: [{{name: {ZONE}}}],\n"
+                         f"  vhosts_allow: [{ZONE}, '*.test.{ZONE}', '*.preview.{ZONE}']}}")
+        if "nginx" in roles:
+            lines.append(f"services: [{{name: nginx-sites, port: {self.http_port}}}]")
+        node = self.add(name, self.node_port, roles.replace("nginx", "host"), "\n".join([*lines, ""]).replace("ADDRESS", address),
+                        host=address)
         node.address = address
+        if "dns" in roles:
+            self.dns_servers.append(node)
+        if "nginx" in roles:
+            self.proxies[node] = self.nodes[f"{name}-nginx"] = Proxy(self, node)
         return node
 
-    def write_secret(self, name, text):
-        path = self.dir / name
-        path.touch(mode=0o600)
-        path.write_text(text)
-        return path
+    def add_controls(self, count, roles="control"):
+        self.join = self.join[:count]
+        self.controls = [self.add_machine(f"c{number + 1}", roles) for number in range(count)]
+        return self.controls
 
-    def create_join_token(self, name):
-        """Returns the file of a single-use token that the running cluster has created."""
-        output = run_ok(self.controls[0], "token create", "--roles", "host", "--name", name)
-        return self.write_secret(f"{name}.token", re.search(r"hm1-[^\s@]+", output)[0])
-
-    def start_previous_release(self):
-        api_tokens = self.write_secret("api-tokens", f"{API_TOKEN} admin\n")
-        dns = f"dns: {{listen: ['ADDRESS:{self.dns_port}'], zones: [{{name: {ZONE}}}]}}"
-        api = f"http: {{listen: 'ADDRESS:{self.api_port}', tokens: {api_tokens}}}"
-        sites = f"services: [{{name: nginx-sites, port: {self.http_port}}}]"
-        self.controls = [self.add_machine(name, "control", "control: {bootstrap: true}") for name in ("c1", "c2", "c3")]
-        self.dns_servers = [self.add_machine(name, "dns", dns) for name in ("d1", "d2")]
-        self.hosts = [self.add_machine(name, "host", sites) for name in ("h1", "h2")]
-        self.replicas = [self.add_machine(name, "store, http", api) for name in ("s1", "s2", "s3")]
-        self.proxies = [Proxy(self, host) for host in self.hosts]
-        self.nodes.update({proxy.name: proxy for proxy in self.proxies})
+    def start_all(self):
         for node in self.nodes.values():
             node.start()
-        for node in self.nodes.values():
-            until(f"{node.name} is healthy", node.is_healthy, 3 * DEADLINE_S)
-        until("three control nodes vote", lambda: len(voters(self.controls[0])) == 3)
-        for host in self.hosts:
-            backend = http.server.ThreadingHTTPServer((host.address, self.backend_port), Backend)
-            threading.Thread(target=backend.serve_forever, daemon=True).start()
-            run_ok(host, "announce", "web", self.backend_port, "--vhost", SITE)
+        self.await_health()
+
+    def await_health(self):
+        """Waits until all running nodes are healthy and follow one control plane, in which all control nodes vote."""
+        running = [node for node in self.nodes.values() if node.alive()]
+        for node in running:
+            until(f"{node.name} is healthy", node.is_healthy, SETTLE_S)
+        until("all nodes have one epoch", lambda: len({node.facts().get("epoch") for node in running}) == 1, SETTLE_S)
+        until("all control nodes vote", lambda: len(voters(self.controls[0])) == len(self.controls), SETTLE_S)
+
+    def find_leader(self):
+        return self.nodes[until("there is a leader", self.controls[0].leader)]
 
     def start_build(self, node, build):
         """Starts a stopped node with the programs of `build`, and waits until the node is healthy."""
         node.program = build / "bin" / "hivemind"
-        until(f"{node.name} is healthy", node.start().is_healthy, 3 * DEADLINE_S)
+        until(f"{node.name} is healthy", node.start().is_healthy, SETTLE_S)
         assert (node.facts()["release"] == previous_release.VERSION) == (build != BUILD), node.facts()
 
     def read_feature_levels(self):
         return {int(node.facts()["control.feature"]) for node in self.controls}
+
+    def start_application(self, name, *addresses):
+        """Starts a backend at each address, and returns their port."""
+        port, = free_ports(1)
+        for address in addresses:
+            server = self.cleanup.enter_context(http.server.ThreadingHTTPServer((address, port), Backend))
+            server.application = name
+            threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+            self.cleanup.callback(server.shutdown)
+        return port
+
+    def resolve(self, servers, name):
+        """Like a resolver, fails over after a timeout or SERVFAIL, and accepts any other answer."""
+        for server in servers:
+            reply = dnsquery.lookup((server.address, self.dns_port), name, dnsquery.A)
+            if reply and reply[0] != dnsquery.SERVFAIL:
+                return sorted(socket.inet_ntoa(data) for kind, _, data in reply[1] if kind == dnsquery.A)
+        return None
+
+    def fetch(self, address, url, client=OFFICE):
+        """Requests NAME/PATH from the nginx at `address`. Returns the backend's response, or nginx's status."""
+        name, _, path = url.partition("/")
+        connection = http.client.HTTPConnection(address, self.http_port, timeout=DEADLINE_S, source_address=(client, 0))
+        with contextlib.closing(connection):
+            connection.request("GET", f"/{path}", headers={"Host": f"{name}.{ZONE}"})
+            response = connection.getresponse()
+            return response.read().decode() if response.status == 200 else response.status

@@ -16,7 +16,7 @@ import pytest
 
 import namespaces
 import previous_release
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from secure import Secure
 
 PORT = 9610
@@ -118,21 +118,24 @@ def enroll_with_program(program, machine, token, *options):
     return result.stderr
 
 
+@pytest.mark.full
 @pytest.mark.plain
 @pytest.mark.needs("root", "mounts")
 @pytest.mark.namespaces("net")
-def test_enrollment_with_the_previous_release():
+def test_a_machine_of_the_previous_release_enrolls():
     """The host and the control node also accept each other's greetings."""
     old_program = previous_release.build() / "bin" / "hivemind"
-    for upgraded, other_program in ("c1", old_program), ("h1", HIVEMIND):
-        with network(old_program) as (cluster, _, machine):
-            node = cluster.nodes[upgraded]
-            node.kill()
-            node.program = HIVEMIND
-            until(f"{upgraded} is upgraded", node.start().is_healthy)
-            until("the host commits a service", lambda: cluster.nodes["h1"].cli("announce", "web", "80").returncode == 0)
-            enroll_with_program(other_program, machine, create(cluster.nodes["c1"]), "--roles", "host")
-            assert [node.facts().get("net.forged", "0") for node in cluster.nodes.values()] == ["0", "0"]
+    with network(old_program) as (cluster, _, machine):
+        control = cluster.nodes["c1"]
+        backup = cluster.dir / "control.backup"
+        assert control.cli("control backup", backup).returncode == 0
+        control.kill()
+        assert hivemind("control", "restore", backup, "--replace", "--yes", "-c", control.file).returncode == 0
+        control.program = HIVEMIND
+        until("the control node is upgraded", control.start().is_healthy)
+        until("the host commits a service", lambda: cluster.nodes["h1"].cli("announce", "web", "80").returncode == 0)
+        enroll_with_program(old_program, machine, create(control), "--roles", "host")
+        assert [node.facts().get("net.forged", "0") for node in cluster.nodes.values()] == ["0", "0"]
 
 
 @pytest.mark.needs("root", "mounts")
