@@ -41,7 +41,6 @@ cli_files_without_main = files(
   'commands/services/setting_warnings.c',
   'commands/status.c',
   'commands/version.c',
-  'deprecated_symbols.c',
   'framework/command_line.c',
   'framework/common_options.c',
   'framework/completion.c',

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The interface of modules is what the headers of hivemind/ say, comments aside. For each number that it
-ever had, tests/abi/NUMBER has them as they were.
+"""The interface of modules is what the headers of hivemind/ say, comments aside. For each number that a
+node still loads, tests/abi/NUMBER has them as they were.
 
   abi.py HEADER..         fails when these are others than those of their number: part of every build
   abi.py --freeze         keeps the headers under a new number

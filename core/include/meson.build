@@ -11,7 +11,6 @@ plugin_headers = files(
   'hivemind/command.h',
   'hivemind/conf.h',
   'hivemind/control.h',
-  'hivemind/deprecated.h',
   'hivemind/dns.h',
   'hivemind/dns_records.h',
   'hivemind/dns_requests.h',
@@ -26,11 +25,15 @@ plugin_headers = files(
   'hivemind/ordered_request.h',
   'hivemind/pending_requests.h',
   'hivemind/records.h',
+  'hivemind/removed.h',
   'hivemind/sites.h',
   'hivemind/system.h',
   'hivemind/types.h',
 )
 install_headers(plugin_headers, subdir: 'hivemind')
+# The public headers of libhivemind, besides status.h.
+library_headers = files('hivemind/log.h', 'hivemind/names.h')
+install_headers(library_headers, subdir: 'hivemind')
 # Fails the build if the headers have changed without a new ABI number.
 abi = custom_target('abi', output: 'abi.checked', capture: true, build_by_default: true,
-  input: ['abi.py', plugin_headers], command: [find_program('python3'), '@INPUT@'])
+  input: ['abi.py', plugin_headers, library_headers], command: [find_program('python3'), '@INPUT@'])

@@ -2,12 +2,11 @@
 # single object that hides all other symbols.
 embed_lib = static_library('hm_embed',
   'client_requests.c', 'leader_requests.c', 'frames.c', 'event_loop.c', 'name_registry.c', 'participant_lifecycle.c', 'entry_delivery.c', 'server.c',
-  'deprecated_symbols.c',
   include_directories: [root, public_headers], dependencies: [names, sodium, uv])
 below_embed = [io_lib, names_lib, log_lib, effects_lib, crypto_lib, service_lib, wire_lib, base_lib]
 export_map = meson.current_source_dir() / 'export.map'
 libhivemind = shared_library('hivemind', link_whole: embed_lib, link_with: below_embed,
-  dependencies: [sodium, uv, dependency('threads')], version: '1.3.0',
+  dependencies: [sodium, uv, dependency('threads')], version: '2.0.0',
   # Packed relocations need libc 2.36, which dpkg-shlibdeps does not write into the package.
   link_args: ['-Wl,--version-script=' + export_map,
     meson.get_compiler('c').get_supported_link_arguments('-Wl,-z,nopack-relative-relocs')],

@@ -37,7 +37,7 @@ def test_packages(tmp_path):
     for package in (BUILD / "deb").rglob("*.deb"):
         output("dpkg-deb", "--extract", package, tmp_path)
     files = [path for path in tmp_path.rglob("*") if path.is_file() and path.suffix != ".debug" and path.read_bytes().startswith(b"\x7fELF")]
-    assert {"hivemind", "hivemind-lite", "dns.so", "libhivemind.so.1"} <= {path.name for path in files}
+    assert {"hivemind", "hivemind-lite", "dns.so", "libhivemind.so.2"} <= {path.name for path in files}
     for path in files:
         build_id = re.search(r"Build ID: (\w+)", output("readelf", "--notes", path))[1]
         check_file(path, tmp_path / f"usr/lib/debug/.build-id/{build_id[:2]}/{build_id[2:]}.debug")

@@ -132,14 +132,14 @@ def test_installation_is_complete():
     with tempfile.TemporaryDirectory() as directory:
         stage = Stage(directory)
         header = "".join((stage.include / "hivemind" / file).read_text()
-                         for file in ("log.h", "names.h", "deprecated.h"))
+                         for file in ("log.h", "names.h"))
         assert '#include "' not in header
         plain = re.sub(r"(?<=hm_status)\n(?=hivemind_)", " ", header.replace("HM_MUST_USE ", ""))
         declared = set(re.findall(r"^(?:[\w ]+ \**|\w+ )(hivemind_\w+)\(", plain, re.M))
         declared -= set(re.findall(r"^typedef \w+ (hivemind_\w+)\(", header, re.M))
         library = next(stage.lib.glob("libhivemind.so.*.*.*"))
         exported = {line.split()[-1].split("@")[0] for line in
-                    run("nm", "-D", "--defined-only", library).splitlines()} - {"HIVEMIND_1"}
+                    run("nm", "-D", "--defined-only", library).splitlines()} - {"HIVEMIND_2"}
         statuses = {"hm_status_text", "hm_status_name", "hm_status_exit_code"}
         assert exported == declared | statuses, exported ^ (declared | statuses)
         hidden = {line.split()[-1] for line in

@@ -19,7 +19,12 @@ NOW = [f"-I{ROOT}/core/include", f"-I{BUILD}/core/include"]
 GROWS = {"hm_module", "hm_module_event", "hm_module_instance", "hm_module_host", "hm_role_request",
          "hm_module_io", "hm_conf_node", "hm_cli_reply", "hm_dns_exchange", "hm_dns_filter",
          "hm_dns_filter_environment"}
-GROWS |= {"hm_admin"}  # the field that 1.1 appended is read only from modules of the current ABI
+GROWS |= {"hm_admin"}  # its last field is read only from modules of the current ABI
+REMOVED = dict(re.findall(r'^#define (\w+) +HM_REMOVED_NAME\("(.*)"\)', (ROOT / "core/include/hivemind/removed.h").read_text(), re.M))
+
+
+def list_kept_headers(directory):
+    return sorted(path for path in directory.glob("*.h") if path.name not in ("deprecated.h", "removed.h"))
 
 
 def numbers():
@@ -39,9 +44,9 @@ def members(text):
 
 def layout(headers, flags):
     """Where each field of these headers is, by what the compiler makes of `flags`."""
-    lines = [f"#include <hivemind/{header.name}>" for header in sorted(headers.glob("*.h"))]
+    lines = [f"#include <hivemind/{header.name}>" for header in list_kept_headers(headers)]
     lines += ["#include <stdio.h>", "int main(void) {"]
-    for header in sorted(headers.glob("*.h")):
+    for header in list_kept_headers(headers):
         for name, fields in members(header.read_text()):
             for field in fields:
                 lines.append(f'printf("{name}.{field} %zu %zu\\n", offsetof(struct {name}, {field}), '
@@ -79,7 +84,7 @@ def test_functions_stay():
     exported = {line.split()[-1] for line in exported.splitlines()}
     for number in numbers():
         every = set()
-        for header in (number / "hivemind").glob("*.h"):
+        for header in list_kept_headers(number / "hivemind"):
             text = re.sub(r'/\*.*?\*/|^#.*?$|^extern "C" \{|^(?:HM_MUST_USE )?static inline.*?^\}|^typedef.*?;', " ",
                           header.read_text().replace("\\\n", ""), flags=re.S | re.M)
             text = re.sub(r"\{[^{}]*(\{[^{}]*\}[^{}]*)*\}", " ", text)
@@ -92,16 +97,24 @@ def test_functions_stay():
 def test_old_names_compile():
     """Source code that uses the functions and macros of an older version compiles without warnings."""
     for number in numbers():
-        headers = sorted((number / "hivemind").glob("*.h"))
+        headers = list_kept_headers(number / "hivemind")
         text = re.sub(r"/\*.*?\*/", " ", "".join(header.read_text() for header in headers), flags=re.S)
         macros = set(re.findall(r"^#define (HM_\w+)", text, re.M)) - set(re.findall(r"^#undef (\w+)", text, re.M))
-        functions = set(re.findall(r"^(?!typedef)\w[\w *]*[ *](hm_\w+)\(", text, re.M))
-        assert "HM_EXPOSED" in macros and "hm_bytes_begin" in functions
+        functions = set(re.findall(r"^(?!typedef)\w[\w *]*[ *]((?:hm|hivemind)_\w+)\(", text, re.M))
+        assert "HM_ROLE_DNS" in macros and {"hm_bytes_has_prefix", "hivemind_report_disconnect"} <= functions
         lines = [f"#include <hivemind/{header.name}>" for header in headers]
         lines += [f"#ifndef {name}\n#error {name} is missing\n#endif" for name in macros]
         lines += ["void use_functions(void) {", *(f"(void){name};" for name in functions), "}"]
         subprocess.run(["cc", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", *NOW, "-fsyntax-only", "-x", "c", "-"],
                        input="\n".join(lines), text=True, check=True)
+
+
+def test_a_removed_name_is_an_error_that_names_its_replacement():
+    deprecated = (ABI / "15/hivemind/deprecated.h").read_text()
+    assert set(REMOVED) == set(re.findall(r"^#define (HM_\w+)", deprecated, re.M) + re.findall(r"\b(h\w+)\(", deprecated))
+    for name, error in REMOVED.items():
+        done = subprocess.run(["cc", *NOW, "-E", "-x", "c", "-"], input=f"#include <hivemind/log.h>\n{name};\n", text=True, capture_output=True)
+        assert done.returncode != 0 and f"error: {error}" in done.stderr, done.stderr
 
 
 def test_an_old_module_runs():

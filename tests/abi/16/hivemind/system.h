@@ -49,15 +49,21 @@ static inline uint64_t hm_thread_cpu_us(void)
 
 /* ---- threads and processes ---- */
 
-/* Starts a thread with all signals blocked, because the main thread handles them. A NULL `name`
- * inherits the caller's thread name. Returns 0 or an errno value. */
+/* Starts a thread with signals blocked, because the main thread handles them. The signals of the
+ * thread's own faults are not blocked, so that a crash is logged. A NULL `name` inherits the
+ * caller's thread name. Returns 0 or an errno value. */
 static inline int hm_thread_start(pthread_t *thread, const char *name, void *(*run)(void *),
                                   void *context)
 {
-    sigset_t all;
+    sigset_t blocked;
     sigset_t before;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    (void)sigfillset(&blocked);
+    (void)sigdelset(&blocked, SIGBUS);
+    (void)sigdelset(&blocked, SIGFPE);
+    (void)sigdelset(&blocked, SIGILL);
+    (void)sigdelset(&blocked, SIGSEGV);
+    (void)sigdelset(&blocked, SIGTRAP);
+    (void)pthread_sigmask(SIG_SETMASK, &blocked, &before);
     int code = pthread_create(thread, NULL, run, context);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (code == 0 && name) {
