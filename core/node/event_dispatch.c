@@ -18,7 +18,6 @@
 #include "core/node/metrics.h"
 #include "core/node/modules.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/state/unrecorded_losses.h"
 
 static void refresh_host(struct hm_node *node, const struct hm_id *host)
 {
@@ -69,14 +68,6 @@ static void on_member_updated(struct hm_node *node, const struct hm_member *memb
     refresh_host(node, &member->id);
 }
 
-/* From feature level 10, the state machine records the services of a failed host. */
-static void note_failure(struct hm_node *node, const struct hm_id *host)
-{
-    if (node->catalog && hm_feature_level(node) < HM_FEATURE_1_3) {
-        hm_catalog_fail(node->catalog, host, node->view->time_ms);
-    }
-}
-
 static void on_member_removed(struct hm_node *node, const struct hm_member *member,
                               enum hm_message_kind kind)
 {
@@ -85,25 +76,9 @@ static void on_member_removed(struct hm_node *node, const struct hm_member *memb
     hm_member_removal_forget_member(node, id);
     if (kind == HM_MSG_member_left) {
         hm_named_logs_note_left(node, id);
-    } else {
-        note_failure(node, id);
     }
     hm_feature_level_on_member(node, member, true);
     refresh_host(node, id);
-}
-
-/* Handles `hivemind forget` for the outages that are not records, because they began below feature
- * level 10. */
-static void forget_host(struct hm_node *node, const struct hm_user_event *event)
-{
-    struct hm_name host;
-    if (node->catalog && hm_bytes_equal(event->name, hm_bytes_of_text(HM_FORGET_EVENT)) &&
-        hm_name_set(&host, (const char *)event->data.data, event->data.size)) {
-        hm_catalog_forget_lost(node->catalog, &host);
-        if (hm_feature_level(node) < HM_FEATURE_1_3) {
-            hm_catalog_forget_lost_sites(node->catalog, &host);
-        }
-    }
 }
 
 void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *event)
@@ -141,9 +116,6 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
         notify_record(node, &body.lite_kept.lite.id);
         break;
     case HM_MSG_lite_gone:
-        if (body.lite_gone.expired) {
-            note_failure(node, &body.lite_gone.id);
-        }
         hm_lite_hosts_on_event(node, &body);
         notify_record(node, &body.lite_gone.id);
         break;
@@ -156,7 +128,6 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
         record_changed(node, &body.record_changed.change);
         break;
     case HM_MSG_user_event:
-        forget_host(node, &body.user_event);
         hm_local_services_on_user_event(node, &body.user_event);
         if (hm_text_is(body.user_event.name, HM_KEYS_EVENT)) {
             hm_trust_sync_on_event(node, event);
@@ -192,19 +163,6 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
     }
 }
 
-/* The failures that a snapshot covers are not dispatched as events. */
-static void load_unrecorded_losses(struct hm_node *node)
-{
-    if (!node->catalog || !node->control.state || hm_feature_level(node) >= HM_FEATURE_1_3) {
-        return;
-    }
-    HM_LOCAL(hm_unrecorded_losses, losses);
-    hm_unrecorded_losses_find(node->control.state, &losses);
-    HM_EACH(losses.items, losses.count, lost) {
-        hm_catalog_add_lost(node->catalog, lost);
-    }
-}
-
 void hm_event_dispatch_on_replaced(struct hm_node *node)
 {
     hm_trust_mark_outdated(node);
@@ -213,7 +171,6 @@ void hm_event_dispatch_on_replaced(struct hm_node *node)
     hm_member_removal_on_state_replaced(node);
     hm_lite_hosts_reload(node);
     hm_initial_sync_reload_catalog(node);
-    load_unrecorded_losses(node);
 }
 
 void hm_event_dispatch_on_fenced(struct hm_node *node)

@@ -2,7 +2,6 @@ node_sources = files(
   'catalog/catalog.c',
   'catalog/host_table.c',
   'catalog/instances.c',
-  'catalog/lost_services.c',
   'catalog/lost_sites.c',
   'catalog/module_hosts.c',
   'catalog/outages.c',

@@ -306,7 +306,7 @@ static size_t report_outages(struct hm_node *node)
     HM_LOCAL(hm_outages, outages);
     size_t service_count = 0;
     size_t site_count = 0;
-    hm_outages_collect(node->catalog, node->now + node->wall_offset, &outages);
+    hm_outages_collect(node->catalog, &outages);
     HM_FILTER(outages.items, outages.count, outage, outage->alerts);
     HM_EACH(outages.items, outages.count, outage) {
         if (outage->vhost.size == 0 && service_count++ < DOWN_MAX) {
@@ -335,7 +335,7 @@ static size_t report_services(struct hm_node *node)
     static const struct hm_metric instances = {"hivemind_instances", "Number of service instances",
                                                HM_METRIC_GAUGE, 0};
     struct hm_service_counts_tally tally;
-    hm_service_counts_tally(node->catalog, node->now + node->wall_offset, &tally);
+    hm_service_counts_tally(node->catalog, &tally);
     report_labeled(node, &services, "state", "up", tally.services - tally.services_down);
     report_labeled(node, &services, "state", "down", tally.services_down);
     for (size_t i = 0; i < HM_INSTANCE_STATES; i++) {

@@ -16,7 +16,6 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/roles.h"
-#include "core/private_api/feature_gate.h"
 #include "core/private_api/host_calls.h"
 #include "core/service/host_config.h"
 #include "core/wire/role_request.h"
@@ -143,17 +142,6 @@ void hm_modules_close(struct hm_node *node)
     }
     hm_free(node->modules);
     node->modules = NULL;
-}
-
-enum hm_status hm_node_validate_reload(struct hm_node *node, const struct hm_conf_node *root,
-                                       struct hm_buf *error)
-{
-    HM_EACH(node->modules, node->config.module_count, ctx) {
-        if (ctx->validate_reload && !ctx->validate_reload(ctx, root, error)) {
-            return HM_BAD_CONFIG;
-        }
-    }
-    return HM_OK;
 }
 
 void hm_node_reload(struct hm_node *node, hm_ms now, const struct hm_conf_node *const *sections,
@@ -405,12 +393,6 @@ uint32_t hm_module_feature(const struct hm_module_ctx *ctx)
     return level;
 }
 
-bool hm_module_refuses_feature(const struct hm_module_ctx *ctx, uint32_t level, const char *what,
-                               struct hm_buf *why)
-{
-    return hm_node_refuses_feature(ctx->node, level, what, why);
-}
-
 const struct hm_name *hm_module_name(const struct hm_module_ctx *ctx)
 {
     return &ctx->node->config.name;
@@ -436,11 +418,6 @@ static void saved_socket_name(const struct hm_module_ctx *ctx, const char *file,
 void hm_module_watch_rejections(struct hm_module_ctx *ctx, hm_rejection_handler *handler)
 {
     ctx->on_rejections = handler;
-}
-
-void hm_module_validate_reloads(struct hm_module_ctx *ctx, hm_reload_validator *validator)
-{
-    ctx->validate_reload = validator;
 }
 
 void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token,

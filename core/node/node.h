@@ -294,11 +294,6 @@ void hm_node_stop(struct hm_node *node, hm_ms now);
 /* Sets the node's monotonic clock and wall clock. Timers that are due run only in
  * hm_node_tick(). */
 void hm_node_set_wall(struct hm_node *node, hm_ms now, uint64_t wall_ms);
-/* Returns HM_BAD_CONFIG, and appends the reason to `error`, if a configuration is valid by itself,
- * but the cluster does not support it yet. Changes nothing. */
-HM_MUST_USE enum hm_status hm_node_validate_reload(struct hm_node *node,
-                                                   const struct hm_conf_node *root,
-                                                   struct hm_buf *error);
 /* Passes a reloaded configuration to the modules. Only keys that are marked live may differ.
  * `sections` and `root` must remain valid, and the previous values are no longer used. */
 void hm_node_reload(struct hm_node *node, hm_ms now, const struct hm_conf_node *const *sections,

@@ -6,7 +6,6 @@
 #include "core/service/availability_text.h"
 #include "core/service/name_list.h"
 #include "core/service/tags.h"
-#include "core/wire/node_conditions.h"
 
 #include <strings.h>
 #include <time.h>
@@ -214,12 +213,6 @@ static json_t *status_fields_json(const void *row, const void *)
         HM_LOCAL(hm_buf, key);
         hm_buf_append(&key, status_field->key.data, status_field->key.size);
         json_object_set_new(json, hm_buf_text(&key), hm_json_text(status_field->value));
-    }
-    /* Scripts also need the conditions of a node of release 1.1, which lacks the field. */
-    HM_LOCAL(hm_buf, conditions);
-    hm_node_conditions_print(hm_node_conditions_read(reply), &conditions);
-    if (conditions.size) {
-        json_object_set_new(json, HM_NODE_CONDITIONS_FIELD, json_string(hm_buf_text(&conditions)));
     }
     return json;
 }

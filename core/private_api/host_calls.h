@@ -42,13 +42,6 @@ typedef void hm_rejection_handler(struct hm_module_ctx *ctx, struct hm_bytes ref
 /* Sets the handler for rejected virtual hosts. Call it from the `init` hook. */
 void hm_module_watch_rejections(struct hm_module_ctx *ctx, hm_rejection_handler *handler);
 
-/* Called before a reload with the new configuration, which is valid by itself. To refuse the whole
- * reload, appends a line with the reason to `error`, and returns false. */
-typedef bool hm_reload_validator(struct hm_module_ctx *ctx, const struct hm_conf_node *root,
-                                 struct hm_buf *error);
-/* Sets the validator of reloads. Call it from the `init` hook. */
-void hm_module_validate_reloads(struct hm_module_ctx *ctx, hm_reload_validator *validator);
-
 /* Return the boot number, which increases with every start of the node, and the previous boot
  * number (from any release; 0 on the first start). */
 uint64_t hm_module_boot(const struct hm_module_ctx *ctx);

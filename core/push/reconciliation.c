@@ -57,9 +57,9 @@ static bool find_host(const struct hm_reconcile *reconcile, const struct hm_id *
     return reconcile->hosts.find(reconcile->hosts.context, id, out);
 }
 
-static bool is_compared(const struct hm_reconcile *reconcile, const struct hm_reconcile_host *host)
+static bool is_compared(const struct hm_reconcile_host *host)
 {
-    return host->shared && (!host->committed || reconcile->compares_committed);
+    return host->shared && !host->committed;
 }
 
 static struct hm_reconcile_tracked_host *find_tracked(const struct hm_reconcile *reconcile,
@@ -118,8 +118,7 @@ static void collect_hosts(struct hm_reconcile *reconcile, struct comparison *out
 {
     for (uint32_t slot = (uint32_t)reconcile->tracked_count; slot-- > 0;) {
         struct hm_reconcile_host host;
-        if (!find_host(reconcile, &reconcile->tracked[slot].id, &host) ||
-            !is_compared(reconcile, &host)) {
+        if (!find_host(reconcile, &reconcile->tracked[slot].id, &host) || !is_compared(&host)) {
             untrack_host(reconcile, slot);
             continue;
         }
@@ -224,7 +223,7 @@ static void restart_rounds(struct hm_reconcile *reconcile, hm_ms now)
 {
     struct hm_reconcile_host host;
     for (size_t cursor = 0; reconcile->hosts.next(reconcile->hosts.context, &cursor, &host);) {
-        if (is_compared(reconcile, &host)) {
+        if (is_compared(&host)) {
             (void)track_host(reconcile, &host.id);
         }
     }
@@ -238,14 +237,6 @@ void hm_reconcile_reload(struct hm_reconcile *reconcile, hm_ms now)
         retry_held(reconcile, now, &reconcile->held[i]);
     }
     restart_rounds(reconcile, now);
-}
-
-void hm_reconcile_compare_committed(struct hm_reconcile *reconcile, hm_ms now, bool compares)
-{
-    if (compares != reconcile->compares_committed) {
-        reconcile->compares_committed = compares;
-        restart_rounds(reconcile, now);
-    }
 }
 
 void hm_reconcile_drop_other_boots(struct hm_reconcile *reconcile,
@@ -331,16 +322,14 @@ static void send_versions(struct hm_reconcile *reconcile, const struct hm_peer *
     hm_free(out->versions);
 }
 
-/* Returns true if the peer has a newer config, or a config that this node must share to make the
- * summaries equal. */
+/* Returns true if the peer has a newer config. */
 static bool lacks_any(const struct hm_reconcile *reconcile,
                       const struct hm_reconcile_versions *versions)
 {
     HM_EACH(versions->versions, versions->versions_count, theirs) {
         struct hm_reconcile_host ours;
         if (!find_host(reconcile, &theirs->host, &ours) ||
-            hm_version_is_newer(&theirs->version, &ours.version) ||
-            (!ours.shared && reconcile->compares_committed)) {
+            hm_version_is_newer(&theirs->version, &ours.version)) {
             return true;
         }
     }

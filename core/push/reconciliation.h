@@ -61,8 +61,7 @@ struct hm_reconcile {
     struct hm_index tracked_by_id;
     struct hm_id *fresh; /* hosts whose config was accepted since the last forwarding */
     size_t fresh_count;
-    bool compares_committed; /* see hm_reconcile_compare_committed */
-    struct hm_peer *peers;   /* the successor, then the others in random order */
+    struct hm_peer *peers; /* the successor, then the others in random order */
     size_t peer_count;
     size_t turn;         /* index in `peers` of the next summary's recipient */
     uint32_t pulls_left; /* rounds in which even an empty summary is sent */
@@ -99,10 +98,6 @@ void hm_reconcile_drop_other_boots(struct hm_reconcile *reconcile,
  * of all consumers. Copied. */
 void hm_reconcile_set_peers(struct hm_reconcile *reconcile, const struct hm_peer *peers,
                             size_t count);
-
-/* Sets whether shared configs are compared even if they are committed. Consumers of release 1.0
- * compare these configs, and would resend them in every round to a peer that omits them. */
-void hm_reconcile_compare_committed(struct hm_reconcile *reconcile, hm_ms now, bool compares);
 
 /* Handles a push, reconcile_summary, reconcile_versions or reconcile_deltas. Returns as
  * hm_reconcile_offer does, or HM_BAD_ARGUMENT for other messages. Callers may ignore the status. */

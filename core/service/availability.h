@@ -48,7 +48,6 @@ enum hm_rank {
     HM_RANK_BACKUP,
     HM_RANK_LAST_RESORT, /* suspect, braked or failing */
     HM_RANK_NONE,
-    HM_RANK_UNKNOWN, /* only in a listing from a node of release 1.1 */
 };
 
 /* The lists are borrowed. */
@@ -79,8 +78,7 @@ enum hm_rank hm_instance_rank(const struct hm_instance_facts *facts, const struc
 /* ---- one service or site ---- */
 
 enum hm_verdict {
-    HM_VERDICT_UNKNOWN, /* only in a listing from a node of release 1.1 */
-    HM_VERDICT_AVAILABLE,
+    HM_VERDICT_AVAILABLE = 1,
     HM_VERDICT_FALLBACK, /* works, but a share is empty, or no primary instance is left */
     HM_VERDICT_UNAVAILABLE,
 };

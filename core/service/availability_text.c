@@ -1,7 +1,5 @@
 #include "core/service/availability_text.h"
 
-#include "core/wire/legacy_phrases.h"
-
 #define UNKNOWN "unknown"
 
 static const struct {
@@ -9,12 +7,12 @@ static const struct {
     const char *text;
 } conditions[] = {
     [HM_CONDITION_HEALTHY] = {"healthy", ""},
-    [HM_CONDITION_SUSPECT] = {"suspect", HM_PHRASE_SUSPECT},
-    [HM_CONDITION_BRAKED] = {"braked", HM_PHRASE_BRAKED},
-    [HM_CONDITION_FAILING] = {"failing", HM_PHRASE_FAILING},
-    [HM_CONDITION_CLOSED] = {"closed", HM_PHRASE_CLOSED},
-    [HM_CONDITION_WAITING] = {"waiting", HM_PHRASE_WAITING},
-    [HM_CONDITION_DRAINING] = {"draining", HM_PHRASE_DRAINING},
+    [HM_CONDITION_SUSPECT] = {"suspect", "suspect"},
+    [HM_CONDITION_BRAKED] = {"braked", "host failed, retained by the removal brake"},
+    [HM_CONDITION_FAILING] = {"failing", "failing its health check"},
+    [HM_CONDITION_CLOSED] = {"closed", "nothing listens on its port"},
+    [HM_CONDITION_WAITING] = {"waiting", "waiting for its health check to pass"},
+    [HM_CONDITION_DRAINING] = {"draining", "draining"},
 };
 
 static const struct {

@@ -8,12 +8,13 @@
 struct hm_message hm_instance_pager_next_query(const struct hm_instance_pager *pager,
                                                const struct hm_instances_page_query *filter)
 {
-    struct hm_message query = HM_MSG(ranked_page_query, .page = *filter);
-    query.ranked_page_query.page.cursor = hm_buf_view(&pager->cursor);
+    struct hm_message query = {.kind = HM_MSG_instances_page_query,
+                               .instances_page_query = *filter};
+    query.instances_page_query.cursor = hm_buf_view(&pager->cursor);
     return query;
 }
 
-size_t hm_instance_pager_count(const struct hm_instances_page *page)
+static size_t count_instances(const struct hm_instances_page *page)
 {
     return HM_SUM(page->instances, page->instances_count, entry, 1 + entry->further_count);
 }
@@ -22,7 +23,7 @@ struct hm_instances_reply hm_instance_pager_expand(const struct hm_instances_pag
                                                    struct hm_arena *arena)
 {
     struct hm_instances_reply reply = {.status = page->status, .reason = page->reason};
-    reply.instances = hm_arena_alloc(arena, hm_instance_pager_count(page), sizeof *reply.instances);
+    reply.instances = hm_arena_alloc(arena, count_instances(page), sizeof *reply.instances);
     HM_EACH(page->instances, page->instances_count, entry) {
         reply.instances[reply.instances_count++] = entry->view;
         HM_EACH(entry->further, entry->further_count, address) {
@@ -42,27 +43,10 @@ make_error(struct hm_arena *arena, enum hm_status status, const char *format, ..
                   .reason = hm_arena_copy(arena, hm_bytes_of_text(reason)));
 }
 
-static struct hm_message accept_unpaged_reply(const struct hm_instance_pager *pager,
-                                              const struct hm_message *reply,
-                                              struct hm_arena *arena)
-{
-    if (pager->page_count > 0) {
-        return make_error(arena, HM_BUSY,
-                          "cannot continue the listing on a node of release 1.0: try again");
-    }
-    if (reply->instances_reply.instances_count >= HM_UNPAGED_INSTANCES_MAX) {
-        return make_error(arena, HM_TOO_LARGE, HM_UNPAGED_REFUSAL, HM_UNPAGED_INSTANCES_MAX);
-    }
-    return *reply;
-}
-
 struct hm_message hm_instance_pager_accept(struct hm_instance_pager *pager,
                                            const struct hm_message *reply, struct hm_arena *arena)
 {
     pager->is_done = true;
-    if (reply->kind == HM_MSG_instances_reply) {
-        return accept_unpaged_reply(pager, reply, arena);
-    }
     if (reply->kind != HM_MSG_instances_page) {
         return *reply;
     }

@@ -7,7 +7,6 @@ service_sources = files(
   'host_config.c',
   'instance_key.c',
   'instance_pager.c',
-  'legacy_listing.c',
   'lost_check.c',
   'name_list.c',
   'request_path.c',

@@ -7,7 +7,7 @@
  * searchable. */
 #define HM_TAG_BYTES_MAX 255u
 
-/* The prefix of the tags that carry the settings of release 1.1 and later. */
+/* The prefix of the tags that carry the settings. */
 #define HM_RESERVED_TAG_PREFIX "hivemind."
 
 /* Returns true if `tag` is 1 to HM_TAG_BYTES_MAX bytes of text without control characters. */

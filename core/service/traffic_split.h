@@ -16,7 +16,7 @@ enum hm_split_request {
     /* Body: the line "SERVICE WAIT_MS", followed by the new value, which is empty to end the split.
      * Returns the JSON of PUT /splits/{name} after the commit, when every nginx applies the split
      * or WAIT_MS have passed. The word "force" after WAIT_MS permits versions that disagree on
-     * the protocol (split_protocols.h); release 1.1 ignores the word. */
+     * the protocol (split_protocols.h). */
     HM_SPLIT_REQUEST_SET = 1,
     HM_SPLIT_REQUEST_LIST, /* returns the JSON of GET /splits */
     /* Body: the key of a record. Returns its value, which is empty if there is no split. */

@@ -119,7 +119,6 @@ bool hm_state_refuses_lapse(const struct hm_state *state, const struct hm_reques
  *   HM_BAD_CONFIG    the key is bound to another name
  *   HM_NAME_TAKEN    the name belongs to another machine, which the token cannot replace; or the
  *                    name is not in the token's name list
- *   HM_WRONG_FEATURE the token has a name list, and a member runs release 1.0
  *   HM_EXISTS        the token can replace that machine once the member is removed
  *   HM_STALE         the enrollment request lacks a current challenge
  *   HM_FULL          a table is full

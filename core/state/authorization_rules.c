@@ -178,7 +178,7 @@ void hm_state_note_authorization(struct hm_state *state, const struct hm_member 
     }
     if (machine.is_control && !is_control) {
         HM_FILTER(roles.items, roles.count, role, !hm_name_is(&role->name, "control"));
-        if (!has_left && hm_state_feature(state) >= HM_FEATURE_1_1) {
+        if (!has_left) {
             hm_state_invalidate_named_tokens(state, &machine.name, out);
         }
     }
@@ -415,7 +415,7 @@ static void change_roles(struct hm_state *state, const struct hm_request_allow *
                         used->name.text);
         return;
     }
-    if (request->undo && hm_state_feature(state) >= HM_FEATURE_1_1) {
+    if (request->undo) {
         invalidate_tokens(state, request, &machine, out);
     }
     hm_role_set_add(&roles, machine.roles, machine.roles_count);
@@ -488,7 +488,7 @@ static bool refuses_allow_names(const struct hm_state *state,
         &state->view, hm_authorization_path("node", &allow->name), &arena, &machine);
     bool is_control = hm_authorization_allows(&machine, "control") ||
                       hm_roles_have(allow->roles, allow->roles_count, "control");
-    if (hm_state_refuses_name_list(state, request->names, out)) {
+    if (hm_state_refuses_name_list(request->names, out)) {
         return true;
     }
     if (allow->undo) {

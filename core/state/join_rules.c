@@ -139,7 +139,7 @@ static bool has_its_name(const struct hm_view *view, const struct hm_member *req
  * reports the held level, and must not be mistaken for an older release. */
 static struct hm_member read_joiner(const struct hm_state *state, const struct hm_member *joiner)
 {
-    if (state->feature >= HM_FEATURE_1_3 && joiner->feature < state->feature) {
+    if (joiner->feature < state->feature) {
         return hm_feature_hold_strip(joiner);
     }
     return *joiner;
@@ -164,8 +164,10 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
                         (unsigned long long)state->view.cluster);
     } else if (requester->feature < state->feature) {
         hm_state_refuse(out, HM_WRONG_FEATURE,
-                        "the cluster requires feature level %u, but node %s has level %u",
-                        state->feature, requester->name.text, requester->feature);
+                        "the cluster requires feature level %u (release %s), but node %s has level "
+                        "%u (release %s)",
+                        state->feature, hm_feature_release(state->feature), requester->name.text,
+                        requester->feature, hm_feature_release(requester->feature));
     } else if (hm_member_is_control_of_1_3(requester) && !hm_control_plane_runs_1_3(members)) {
         hm_state_refuse(out, HM_WRONG_FEATURE,
                         "control nodes of releases 1.3 and 2.0 cannot form one control plane, and "

@@ -28,6 +28,6 @@ bool hm_view_token(const struct hm_view *view, uint32_t id, struct hm_arena *are
 void hm_view_tokens(const struct hm_view *view, uint64_t time_ms, struct hm_arena *arena,
                     struct hm_tokens_reply *out);
 /* Invalidates all tokens that have been issued for the name of this machine or of its nginx
- * instance, so that no such token restores a removed role. Requires level HM_FEATURE_1_1. */
+ * instance, so that no such token restores a removed role. */
 void hm_state_invalidate_named_tokens(struct hm_state *state, const struct hm_name *name,
                                       struct hm_outcome *out);

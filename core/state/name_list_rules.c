@@ -3,7 +3,6 @@
 #include "core/service/host_config.h"
 #include "core/service/service_rules.h"
 #include "core/state/authorization_rules.h"
-#include "core/state/feature_gate.h"
 #include "core/state/join_token_rules.h"
 #include "core/state/state_internal.h"
 #include "core/wire/legacy_phrases.h"
@@ -35,13 +34,10 @@ bool hm_state_refuses_names(const struct hm_state *state, struct hm_announcer ho
     return true;
 }
 
-bool hm_state_refuses_name_list(const struct hm_state *state, struct hm_bytes names,
-                                struct hm_outcome *out)
+bool hm_state_refuses_name_list(struct hm_bytes names, struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, why);
-    if (hm_state_refuses_feature(state, HM_FEATURE_1_1, "a name list", &why)) {
-        hm_state_refuse(out, HM_WRONG_FEATURE, "%s", hm_buf_text(&why));
-    } else if (!hm_names_are_valid(names, &why)) {
+    if (!hm_names_are_valid(names, &why)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "%s", hm_buf_text(&why));
     }
     return why.size > 0;
@@ -51,7 +47,7 @@ bool hm_state_refuses_host_list(const struct hm_state *state, struct hm_bytes na
                                 struct hm_outcome *out)
 {
     const struct hm_view *view = &state->view;
-    if (hm_state_refuses_name_list(state, names, out)) {
+    if (hm_state_refuses_name_list(names, out)) {
         return true;
     }
     if (!hm_names_are_restricted(names) || !hm_authorization_allows_all_lites(view) ||

@@ -16,10 +16,8 @@ struct hm_announcer {
 bool hm_state_refuses_names(const struct hm_state *state, struct hm_announcer host,
                             const struct hm_bytes *config, const struct hm_claim *claims,
                             uint32_t count, struct hm_outcome *out);
-/* Returns true, with the refusal in `out`, if `names` is malformed, or if a member does not support
- * name lists. */
-bool hm_state_refuses_name_list(const struct hm_state *state, struct hm_bytes names,
-                                struct hm_outcome *out);
+/* Returns true, with the refusal in `out`, if `names` is malformed. */
+bool hm_state_refuses_name_list(struct hm_bytes names, struct hm_outcome *out);
 
 /* Every host has the cluster key, and so can register as an anonymous lite client. No host may
  * therefore have a list while those clients are admitted without a list. The next two functions

@@ -1,4 +1,4 @@
-/* The records from which all nodes derive the same outages, from feature level 10. outage_rules.c
+/* The records from which all nodes derive the same outages. outage_rules.c
  * writes these records. */
 #pragma once
 

@@ -7,7 +7,6 @@
 #include "core/state/declared_sites.h"
 #include "core/state/outage_records.h"
 #include "core/state/state_internal.h"
-#include "core/state/unrecorded_losses.h"
 
 #define EVENT_CHANGES_MAX 256u /* capacity of the message records_changed */
 /* Limits the changes of lost services in one request. The leader repeats the request. */
@@ -124,11 +123,6 @@ void hm_outage_rules_apply_sites(struct hm_state *state, const struct hm_change 
 
 /* ---- hosts ---- */
 
-static bool is_enabled(const struct hm_state *state)
-{
-    return hm_state_feature(state) >= HM_FEATURE_1_3;
-}
-
 static size_t count_records(const struct hm_state *state, const char *scope)
 {
     struct hm_range all = hm_records_range(&state->view.records, scope);
@@ -147,30 +141,9 @@ static struct hm_host_config read_config(const struct hm_state *state, const str
     return config;
 }
 
-void hm_outage_rules_adopt_losses(struct hm_state *state, struct hm_outcome *out)
-{
-    if (!is_enabled(state)) {
-        return;
-    }
-    HM_LOCAL(change_batch, batch);
-    HM_LOCAL(hm_unrecorded_losses, losses);
-    hm_unrecorded_losses_find(state, &losses);
-    size_t known_count = count_records(state, HM_SCOPE_LOST_SERVICES);
-    HM_EACH(losses.items, losses.count, lost) {
-        if (lost->until_ms > state->time_ms && known_count + batch.count < HM_LOST_SERVICES_MAX) {
-            const struct hm_name key = hm_name_lower(&lost->name);
-            put_lost_service(&batch, hm_name_bytes(&key), lost);
-        }
-    }
-    emit_batch(state, &batch, out);
-}
-
 void hm_outage_rules_fail_host(struct hm_state *state, const struct hm_id *host,
                                const struct hm_name *name, struct hm_outcome *out)
 {
-    if (!is_enabled(state)) {
-        return;
-    }
     HM_LOCAL(change_batch, batch);
     struct hm_host_config config = read_config(state, host, &batch.arena);
     /* A recovery has the log time of the backup, which can be more than a day old. */
@@ -199,7 +172,7 @@ static bool may_config_change_records(const struct hm_state *state)
 void hm_outage_rules_apply_config(struct hm_state *state, const struct hm_id *host,
                                   struct hm_outcome *out)
 {
-    if (!is_enabled(state) || !may_config_change_records(state)) {
+    if (!may_config_change_records(state)) {
         return;
     }
     HM_LOCAL(change_batch, batch);
@@ -320,9 +293,6 @@ static void dismiss_services(const struct hm_state *state, const char *scope,
 void hm_outage_rules_forget(struct hm_state *state, const struct hm_name *name,
                             struct hm_outcome *out)
 {
-    if (!is_enabled(state)) {
-        return;
-    }
     const struct hm_records *records = &state->view.records;
     HM_LOCAL(change_batch, batch);
     dismiss_sites(state, name, &batch);
@@ -389,7 +359,7 @@ static void evict_oldest(struct hm_state *state, const char *scope, struct hm_ou
 
 void hm_outage_rules_expire(struct hm_state *state, uint64_t until_ms, struct hm_outcome *out)
 {
-    if (!is_enabled(state) || until_ms == 0) { /* 0: the leader does not know the time yet */
+    if (until_ms == 0) { /* 0: the leader does not know the time yet */
         return;
     }
     const struct hm_records *records = &state->view.records;

@@ -8,9 +8,6 @@
 
 #include "core/state/state.h"
 
-/* Records the services that were lost at a lower level. Call this after each request that began
- * below feature level 10. */
-void hm_outage_rules_adopt_losses(struct hm_state *state, struct hm_outcome *out);
 /* Records the services that only this failed host has. Call this before its config is removed. */
 void hm_outage_rules_fail_host(struct hm_state *state, const struct hm_id *host,
                                const struct hm_name *name, struct hm_outcome *out);

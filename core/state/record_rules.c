@@ -52,7 +52,7 @@ bool hm_state_refuses_config(const struct hm_state *state, const struct hm_host_
                              uint32_t count, struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, why);
-    if (hm_state_feature(state) >= HM_FEATURE_1_1 && hm_service_rules_reject(next->config, &why)) {
+    if (hm_service_rules_reject(next->config, &why)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "%s", hm_buf_text(&why));
         return true;
     }
@@ -130,28 +130,33 @@ static bool conditions_hold(const struct hm_state *state, const struct hm_reques
     return true;
 }
 
-static bool is_core_scope(const struct hm_state *state, const struct hm_name *scope)
+static bool is_core_scope(const struct hm_name *scope)
 {
-    static const char *const since_1_3[] = {
-        HM_SCOPE_LOST_SERVICES, HM_SCOPE_DISMISSED_SITES,   HM_SCOPE_SITES,
-        HM_SCOPE_SITE_USES,     HM_SCOPE_DEPLOYED_SERVICES, HM_SCOPE_EXPIRED_SERVICES,
-        HM_SCOPE_EXPIRED_SITES};
-    if (HM_FIND(since_1_3, HM_COUNT(since_1_3), name, hm_name_is(scope, *name))) {
-        return hm_state_feature(state) >= HM_FEATURE_1_3;
-    }
-    static const char *const scopes[] = {
-        HM_SCOPE_HOST_ADDRESSES, HM_SCOPE_RESERVED, HM_SCOPE_TOKENS,
-        HM_SCOPE_HOSTS,          HM_SCOPE_VHOSTS,   HM_SCOPE_CONSUMERS,
-        HM_SCOPE_LITES,          HM_SCOPE_BRAKED,   HM_SCOPE_PERMITS};
+    static const char *const scopes[] = {HM_SCOPE_HOST_ADDRESSES,
+                                         HM_SCOPE_RESERVED,
+                                         HM_SCOPE_TOKENS,
+                                         HM_SCOPE_HOSTS,
+                                         HM_SCOPE_VHOSTS,
+                                         HM_SCOPE_CONSUMERS,
+                                         HM_SCOPE_LITES,
+                                         HM_SCOPE_BRAKED,
+                                         HM_SCOPE_PERMITS,
+
+                                         HM_SCOPE_LOST_SERVICES,
+                                         HM_SCOPE_DISMISSED_SITES,
+                                         HM_SCOPE_SITES,
+                                         HM_SCOPE_SITE_USES,
+                                         HM_SCOPE_DEPLOYED_SERVICES,
+                                         HM_SCOPE_EXPIRED_SERVICES,
+                                         HM_SCOPE_EXPIRED_SITES};
     return HM_FIND(scopes, HM_COUNT(scopes), name, hm_name_is(scope, *name)) != NULL;
 }
 
 /* Returns true if a request_write may make this change. The core's scopes change only through
  * dedicated requests. */
-static bool may_write(const struct hm_state *state, const struct hm_change *change,
-                      struct hm_outcome *out)
+static bool may_write(const struct hm_change *change, struct hm_outcome *out)
 {
-    if (is_core_scope(state, &change->scope) || hm_scope_has_obsolete_rules(&change->scope) ||
+    if (is_core_scope(&change->scope) || hm_scope_has_obsolete_rules(&change->scope) ||
         change->scope.size == 0) {
         hm_state_refuse(out, HM_DENIED, "scope '%s' cannot be written directly",
                         change->scope.text);
@@ -311,7 +316,7 @@ void hm_decide_write(struct hm_state *state, const struct hm_request_write *requ
     }
     size_t scopes = state->view.records.scope_count;
     for (uint32_t i = 0; i < request->changes_count; i++) {
-        if (!may_write(state, &request->changes[i], out)) {
+        if (!may_write(&request->changes[i], out)) {
             return;
         }
         scopes += opens_scope(state, request, i);
@@ -338,10 +343,9 @@ static bool is_printable(struct hm_bytes text)
     return !HM_FIND(text.data, text.size, character, *character < ' ' || *character == 0x7f);
 }
 
-static bool is_reserved_event(const struct hm_state *state, struct hm_bytes name)
+static bool is_reserved_event(struct hm_bytes name)
 {
-    return hm_text_is(name, HM_KEYS_EVENT) ||
-           (hm_state_feature(state) >= HM_FEATURE_1_1 && hm_text_is(name, HM_NAMES_EVENT));
+    return hm_text_is(name, HM_KEYS_EVENT) || hm_text_is(name, HM_NAMES_EVENT);
 }
 
 void hm_decide_emit(struct hm_state *state, const struct hm_request_emit *request,
@@ -356,7 +360,7 @@ void hm_decide_emit(struct hm_state *state, const struct hm_request_emit *reques
                         HM_USER_EVENT_NAME_BYTES_MAX, request->name.size);
     } else if (!is_printable(request->name)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "an event name must not contain control characters");
-    } else if (is_reserved_event(state, request->name)) {
+    } else if (is_reserved_event(request->name)) {
         hm_state_refuse(out, HM_DENIED, "the event name %.*s is reserved: choose another name",
                         HM_TEXT(request->name));
     } else if (request->data.size > HM_USER_EVENT_DATA_BYTES_MAX) {

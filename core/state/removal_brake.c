@@ -298,10 +298,7 @@ void hm_decide_fail(struct hm_state *state, const struct hm_request_fail *reques
     }
     bool may_brake = request->brake_ms &&
                      state->recent_failures_count - state->recent_failures_expired >= HOSTS_MIN;
-    uint32_t count =
-        hm_state_feature(state) >= HM_FEATURE_1_1
-            ? hm_view_count_removals(&state->view, request->nodes, request->nodes_count)
-            : request->nodes_count;
+    uint32_t count = hm_view_count_removals(&state->view, request->nodes, request->nodes_count);
     for (uint32_t i = 0; i < count && out->events < FAIL_EVENTS_MAX; i++) {
         enum hm_removal_reason how = i < request->stopped ? HM_REMOVAL_STOPPED : HM_REMOVAL_FAILED;
         remove_one(state, may_brake, &request->nodes[i].id, how, until_ms, out);
@@ -358,24 +355,21 @@ static bool release_if_due(struct hm_state *state, struct hm_id host, uint64_t u
     if (!hm_view_braked(&state->view, &host, &braked) || braked.until_ms > until_ms) {
         return true;
     }
-    if (hm_state_feature(state) >= HM_FEATURE_1_1 &&
-        !hm_view_add_removal(&state->view, &host, batch)) {
+    if (!hm_view_add_removal(&state->view, &host, batch)) {
         return false;
     }
     release_host(state, &host, &braked.name, out);
     return true;
 }
 
-/* From HM_FEATURE_1_3, hosts are released in the order of their failures, because a site keeps the
+/* Hosts are released in the order of their failures, because a site keeps the
  * routes of its last host. Hosts that are no longer among the recent failures follow by ID. */
 static void release_due_hosts(struct hm_state *state, uint64_t until_ms, struct hm_outcome *out)
 {
     struct hm_removal_batch batch = {0};
-    if (hm_state_feature(state) >= HM_FEATURE_1_3) {
-        HM_EACH(state->recent_failures, state->recent_failures_count, failure) {
-            if (failure->held && !release_if_due(state, failure->id, until_ms, &batch, out)) {
-                return;
-            }
+    HM_EACH(state->recent_failures, state->recent_failures_count, failure) {
+        if (failure->held && !release_if_due(state, failure->id, until_ms, &batch, out)) {
+            return;
         }
     }
     struct hm_id host = {{0}};
@@ -445,8 +439,7 @@ static void dismiss_reports(struct hm_state *state, const struct hm_member *orig
                             struct hm_bytes text, struct hm_outcome *out)
 {
     struct hm_name name;
-    if (hm_state_feature(state) < HM_FEATURE_1_3 || text.size == 0 ||
-        !hm_name_set(&name, (const char *)text.data, text.size)) {
+    if (text.size == 0 || !hm_name_set(&name, (const char *)text.data, text.size)) {
         return;
     }
     hm_outage_rules_forget(state, &name, out);
@@ -478,8 +471,7 @@ void hm_decide_forget(struct hm_state *state, const struct hm_member *origin,
 {
     struct hm_id host = {{0}};
     struct hm_braked braked = {0};
-    bool is_held = hm_state_feature(state) >= HM_FEATURE_1_2 &&
-                   find_held_host(state, request->data, &host, &braked);
+    bool is_held = find_held_host(state, request->data, &host, &braked);
     if (is_held && !may_release(state, origin, &host)) {
         hm_state_refuse(out, HM_DENIED,
                         "cannot forget %.*s: this machine may not change its instances. Run the "

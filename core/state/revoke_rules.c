@@ -171,12 +171,10 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
         note_roles(&authorization, report);
         hm_authorization_remove_key(state, authorization.key.id, HM_KEY_DENIED, out);
     } else {
-        /* A node that has the record must have removed the services of both machines. Without
-         * `is_bound`, only NAME-nginx is a machine. */
-        bool defers_record = !is_bound || hm_state_feature(state) >= HM_FEATURE_1_2;
-        revoke_machine(state, name, defers_record, report, out);
+        /* A node that has the record must have removed the services of both machines. */
+        revoke_machine(state, name, true, report, out);
         revoke_machine(state, &nginx, false, report, out);
-        if (defers_record && report->result.node_total) {
+        if (report->result.node_total) {
             record_revocation(state, name, out);
         }
     }
@@ -219,10 +217,9 @@ static void revoke_by_token(struct hm_state *state, uint32_t token, struct repor
 /* Returns true if the members must refresh their lists of trusted nodes. These lists contain only
  * nodes that replicate the records, so the revocation of a plain host need not make every member
  * query the control plane. */
-static bool changes_trusted_nodes(const struct hm_state *state, const struct hm_revocation *result)
+static bool changes_trusted_nodes(const struct hm_revocation *result)
 {
-    return result->node_total && !result->is_lite &&
-           (result->had || hm_state_feature(state) < HM_FEATURE_1_1);
+    return result->node_total && !result->is_lite && result->had;
 }
 
 void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *request,
@@ -246,7 +243,7 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     report.result.held_roles = report.held.items;
     report.result.held_roles_count = report.held.count;
     list_lost_services(&state->view, &report);
-    if (changes_trusted_nodes(state, &report.result)) {
+    if (changes_trusted_nodes(&report.result)) {
         hm_authorization_notify_members(state, &report.nodes[0].name, "is revoked", out);
     }
     hm_state_set_result(

@@ -1,6 +1,5 @@
 #include "core/state/site_batch.h"
 
-#include "core/state/feature_gate.h"
 #include "core/state/state_internal.h"
 
 #include <string.h>
@@ -257,11 +256,7 @@ static bool check_name_count(struct hm_site_batch *batch, size_t count_max)
 bool hm_site_batch_make(struct hm_site_batch *batch, const struct hm_state *state,
                         const struct hm_request_sites *request)
 {
-    HM_LOCAL(hm_buf, why);
     const struct hm_records *records = &state->view.records;
-    if (hm_state_refuses_feature(state, HM_FEATURE_1_3, "changing a site", &why)) {
-        return hm_site_batch_refuse(batch, REFUSAL(FEATURE, 0, no_name), "%s", hm_buf_text(&why));
-    }
     for (uint32_t i = 0; i < request->changes_count; i++) {
         /* Until merge_names, a name can have both a deletion and a declaration. */
         if (!add_change(batch, records, &request->changes[i], i) ||

@@ -266,11 +266,7 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
     } else if (is_of_revoked(state, message.kind)) {
         hm_state_refuse(out, HM_REMOVED, "the requesting node was revoked");
     } else {
-        uint32_t earlier_feature = state->feature;
         hm_state_decide(state, &message, out);
-        if (earlier_feature < HM_FEATURE_1_3) {
-            hm_outage_rules_adopt_losses(state, out);
-        }
         hm_state_write_host_addresses(state, out);
     }
 }

@@ -56,7 +56,7 @@ bool hm_view_braked(const struct hm_view *view, const struct hm_id *host, struct
  * starts as the zero ID. Returns false at the end. */
 bool hm_view_next_braked(const struct hm_view *view, struct hm_id *host, struct hm_braked *out);
 
-/* The hosts that one log entry removes or releases, from feature level 8. Every node applies an
+/* The hosts that one log entry removes or releases. Every node applies an
  * entry without a pause, so a larger batch could cause an election. A zeroed struct is empty. */
 struct hm_removal_batch {
     uint32_t hosts;

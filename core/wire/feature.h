@@ -18,8 +18,11 @@
 
 /* The highest level that this release supports. */
 #define HM_FEATURE_LEVEL HM_FEATURE_2_0
-/* The lowest level that this release accepts; lower levels belong to releases 0.x. A data directory
- * below this level is refused, and no cluster is bootstrapped below it. */
+/* The lowest level of a member, which is the level of the previous release. No cluster is
+ * bootstrapped or restored below this level. */
+#define HM_FEATURE_PEER_OLDEST HM_FEATURE_1_3
+/* The lowest format of a data directory; lower formats belong to releases 0.x. The data directories
+ * of hosts still have this format. */
 #define HM_FEATURE_OLDEST HM_FEATURE_1_0
 
 /* Returns the name of the release that introduced `level`, such as "1.3", as a static string. A

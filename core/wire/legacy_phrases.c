@@ -1,7 +1,5 @@
 #include "core/wire/legacy_phrases.h"
 
-#include "core/wire/node_conditions.h"
-
 #include <string.h>
 
 static bool contains_phrase(struct hm_bytes text, const char *phrase)
@@ -43,39 +41,6 @@ bool hm_phrase_reports_running_order(struct hm_bytes record)
 
 /* ---- the status of a node ---- */
 
-static bool begins_with_phrase(struct hm_bytes text, const char *phrase)
-{
-    return hm_bytes_has_prefix(text, hm_bytes_of_text(phrase));
-}
-
-unsigned hm_phrase_decode_conditions(struct hm_bytes phase, struct hm_bytes summary)
-{
-    const struct {
-        unsigned condition;
-        bool holds;
-    } rows[] = {
-        {HM_NODE_IS_MEMBER, begins_with_phrase(phase, HM_PHRASE_READY)},
-        {HM_NODE_IS_MEMBER, begins_with_phrase(phase, HM_PHRASE_MEMBER)},
-        {HM_NODE_IS_JOINING, begins_with_phrase(phase, HM_PHRASE_JOINING)},
-        {HM_NODE_LACKS_ADDRESS, begins_with_phrase(phase, HM_PHRASE_NO_ADDRESS)},
-        {HM_NODE_HAS_WARNING, begins_with_phrase(summary, HM_PHRASE_WARNING)},
-        {HM_NODE_IS_PARTITIONED, begins_with_phrase(summary, HM_PHRASE_PARTITIONED)},
-        {HM_NODE_HAS_EPOCH_CONFLICT, begins_with_phrase(summary, HM_PHRASE_EPOCH_CONFLICT)},
-        {HM_NODE_IS_UNAUTHORIZED, contains_phrase(summary, HM_PHRASE_NOT_AUTHORIZED)},
-        {HM_NODE_MISSED_RESTORE, contains_phrase(summary, HM_PHRASE_MISSED_RESTORE)},
-        {HM_NODE_REVOKED_IN_RESTORE, contains_phrase(summary, HM_PHRASE_REVOKED_IN_RESTORE)},
-        {HM_NODE_NEEDS_ALLOW, contains_phrase(summary, HM_PHRASE_RUN_ALLOW)},
-        {HM_NODE_NEEDS_TOKEN, contains_phrase(summary, HM_PHRASE_CREATE_TOKEN)},
-        {HM_NODE_NEEDS_JOIN, contains_phrase(summary, HM_PHRASE_RUN_JOIN)},
-        {HM_NODE_NEEDS_UPGRADE, contains_phrase(summary, HM_PHRASE_UPGRADE)},
-    };
-    unsigned conditions = 0;
-    for (size_t i = 0; i < HM_COUNT(rows); i++) {
-        conditions |= rows[i].holds ? rows[i].condition : 0;
-    }
-    return conditions;
-}
-
 bool hm_phrase_lists_instance(const char *list, const char *service, uint16_t port, const char *ip)
 {
     HM_LOCAL(hm_buf, items);
@@ -116,16 +81,4 @@ enum hm_claim_obstacle hm_phrase_decode_claim_obstacle(struct hm_bytes reason)
     }
     return contains_phrase(reason, " " HM_PHRASE_SITE_FILE) ? HM_CLAIM_OBSTACLE_UNDECLARED
                                                             : HM_CLAIM_OBSTACLE_OTHER;
-}
-
-/* ---- the list of certificates ---- */
-
-bool hm_phrase_reports_missing_uacme(const char *fix)
-{
-    return contains_phrase(hm_bytes_of_text(fix), HM_PHRASE_INSTALL_UACME);
-}
-
-bool hm_phrase_reports_unreadable_certificate(const char *state)
-{
-    return contains_phrase(hm_bytes_of_text(state), HM_PHRASE_NOT_READABLE);
 }

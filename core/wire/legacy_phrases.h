@@ -1,4 +1,4 @@
-/* Phrases that are wire format: nodes or commands of release 1.1 send them without a code, or
+/* Phrases that are wire format: nodes or commands of release 1.3 send them without a code, or
  * search for them. They must not change while such a release is supported, and
  * tests/unit/wire/test_legacy_phrases.c pins them.
  *
@@ -19,10 +19,6 @@
     "a node with this identity is already running at %s; if this machine is a clone of that " \
     "machine, give the clone a different `name` and an empty data directory"
 
-/* Commands of release 1.1 search the status summary of a joining node for these phrases. */
-#define HM_PHRASE_NOT_AUTHORIZED "this node is not authorized"
-#define HM_PHRASE_UNVERIFIED     "reason given, without proof of its origin: "
-
 /* Returns true if `reason` refuses a clone. The caller must authenticate the sender. */
 bool hm_phrase_refuses_clone(struct hm_bytes reason);
 /* Returns true if `reason` refuses a clone of the node at the address `original`. */
@@ -39,17 +35,6 @@ static inline bool hm_phrase_advises_on_name(const char *reason)
 {
     return strstr(reason, HM_PHRASE_NAME_OPTION) != NULL;
 }
-
-/* ---- listings of instances ---- */
-
-/* The field `reason` of a legacy_instance_view begins with the condition of the instance. The
- * decoder is hm_legacy_listing_decode. */
-#define HM_PHRASE_SUSPECT  "suspect"
-#define HM_PHRASE_BRAKED   "host failed, retained by the removal brake"
-#define HM_PHRASE_FAILING  "failing its health check"
-#define HM_PHRASE_CLOSED   "nothing listens on its port"
-#define HM_PHRASE_WAITING  "waiting for its health check to pass"
-#define HM_PHRASE_DRAINING "draining"
 
 /* ---- DNS records ---- */
 
@@ -68,25 +53,6 @@ bool hm_phrase_reports_generated_name(struct hm_bytes lines);
 bool hm_phrase_reports_running_order(struct hm_bytes record);
 
 /* ---- the status of a node ---- */
-
-/* A node of release 1.1 reports no conditions. Its field `phase` or its summary begins with: */
-#define HM_PHRASE_READY          "ready"
-#define HM_PHRASE_MEMBER         "member"
-#define HM_PHRASE_JOINING        "joining"
-#define HM_PHRASE_NO_ADDRESS     "waiting for an address"
-#define HM_PHRASE_WARNING        "healthy, but"
-#define HM_PHRASE_PARTITIONED    "cut off"
-#define HM_PHRASE_EPOCH_CONFLICT "fenced: another restore or recovery has the same epoch"
-/* Its summary contains: */
-#define HM_PHRASE_MISSED_RESTORE     "the control plane was restored there"
-#define HM_PHRASE_REVOKED_IN_RESTORE "the control plane was restored at"
-#define HM_PHRASE_RUN_ALLOW          "hivemind allow "
-#define HM_PHRASE_CREATE_TOKEN       "`hivemind token create "
-#define HM_PHRASE_RUN_JOIN           "`hivemind join TOKEN`"
-#define HM_PHRASE_UPGRADE            "upgrade it"
-
-/* Returns a mask of enum hm_node_condition. Only for hm_node_conditions_read. */
-unsigned hm_phrase_decode_conditions(struct hm_bytes phase, struct hm_bytes summary);
 
 /* The key of a status field that lists "NAME:PORT" or "NAME:PORT at IP", separated by ", ". */
 #define HM_PHRASE_UNDRAIN_PENDING  "undrain pending"
@@ -109,16 +75,6 @@ const char *hm_phrase_find_key_removal_time(const char *value);
 
 bool hm_phrase_reports_revoked_voter(struct hm_bytes summary, const char *address);
 
-/* ---- lost services ---- */
-
-/* The field `reason` of a successful instances_reply for all services lists the services whose last
- * host failed, separated by ", ". Further names after HM_LOST_SERVICES_BYTES_MAX bytes are only
- * counted, in words that are not valid service names. Release 1.2 reads the list. */
-#define HM_PHRASE_LOST_SERVICES         "services that lost their last host: "
-#define HM_PHRASE_LOST_SERVICES_END     "."
-#define HM_PHRASE_LOST_SERVICES_OMITTED " (%zu more)"
-#define HM_LOST_SERVICES_BYTES_MAX      3500u
-
 /* ---- refused virtual hosts ---- */
 
 /* The field `reason` of a claim_refusal names what resolves the refusal. */
@@ -132,15 +88,6 @@ enum hm_claim_obstacle {
 };
 
 enum hm_claim_obstacle hm_phrase_decode_claim_obstacle(struct hm_bytes reason);
-
-/* ---- the list of certificates ---- */
-
-/* An nginx of release 1.1 reports no `details`. These phrases are part of `fix` and `state`. */
-#define HM_PHRASE_INSTALL_UACME "install uacme"
-#define HM_PHRASE_NOT_READABLE  "not readable"
-
-bool hm_phrase_reports_missing_uacme(const char *fix);
-bool hm_phrase_reports_unreadable_certificate(const char *state);
 
 /* ---- shell scripts ---- */
 

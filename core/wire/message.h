@@ -125,5 +125,5 @@ void hm_message_generate(struct hm_random *random, enum hm_message_kind kind,
 enum hm_message_kind hm_message_kind_after(enum hm_message_kind kind);
 
 /* A further value of service.health: like HM_HEALTH_FAILING, for a check that gets no response.
- * Only published configurations have this value, from feature level 10 on. */
+ * Only published configurations have this value. */
 #define HM_HEALTH_TIMED_OUT 4

@@ -1,7 +1,5 @@
 #include "core/wire/node_conditions.h"
 
-#include "core/wire/legacy_phrases.h"
-
 /* The commands of the next release read these names. */
 static const struct {
     unsigned condition;
@@ -44,17 +42,9 @@ static unsigned parse_names(struct hm_bytes list)
     return conditions;
 }
 
-static const struct hm_pair *find_field(const struct hm_status_reply *reply, const char *key)
-{
-    return HM_FIND(reply->details, reply->details_count, field, hm_text_is(field->key, key));
-}
-
 unsigned hm_node_conditions_read(const struct hm_status_reply *reply)
 {
-    const struct hm_pair *list = find_field(reply, HM_NODE_CONDITIONS_FIELD);
-    if (list) {
-        return parse_names(list->value);
-    }
-    const struct hm_pair *phase = find_field(reply, "phase");
-    return phase ? hm_phrase_decode_conditions(phase->value, reply->verdict) : 0;
+    const struct hm_pair *list = HM_FIND(reply->details, reply->details_count, field,
+                                         hm_text_is(field->key, HM_NODE_CONDITIONS_FIELD));
+    return list ? parse_names(list->value) : 0;
 }

@@ -27,7 +27,5 @@ enum hm_node_condition {
 
 /* Appends the value of the status field. */
 void hm_node_conditions_print(unsigned conditions, struct hm_buf *out);
-/* Returns the conditions that a node reports, and 0 for a zeroed reply. Ignores unknown names. For
- * a node of release 1.1, the conditions are decoded from its text, which can quote other nodes. Use
- * them for diagnosis, and never as a reason to discard data. */
+/* Returns the conditions that a node reports, and 0 for a zeroed reply. Ignores unknown names. */
 unsigned hm_node_conditions_read(const struct hm_status_reply *reply);

@@ -1,5 +1,5 @@
 /* Requests to the role `control` about the HTTP traffic of the last minute. The control node
- * queries all nginx nodes on demand. A control node of release 1.1 replies HM_WRONG_FEATURE. */
+ * queries all nginx nodes on demand. */
 #pragma once
 
 /* How long a control node waits for the nginx nodes. */
@@ -10,8 +10,6 @@
 
 /* The error ratio from which a service or version is failing, in the cluster or on one nginx. */
 #define HM_TRAFFIC_FAILING_PERCENT 5u
-
-#define HM_TRAFFIC_UNSUPPORTED_TEXT "traffic figures require release 1.2: upgrade the control nodes"
 
 /* Numbered apart from the other requests of the role. */
 enum hm_traffic_request {

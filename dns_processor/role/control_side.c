@@ -83,10 +83,6 @@ static void report_unserved_zones(struct hm_bytes reply, struct hm_problem_list 
     json_array_foreach(unserved, i, name) {
         report_zone(json_is_string(name) ? json_string_value(name) : "", list);
     }
-    /* A server of release 1.2 names only the first zone. */
-    if (!unserved && strcmp(hm_json_text_at(first, "has"), "none") == 0) {
-        report_zone(hm_json_text_at(first, "zone"), list);
-    }
 }
 
 static const struct hm_problem_source problems = {

@@ -1,5 +1,4 @@
-/* `hivemind upgrade hold` and `finalize` (core/state/feature_hold.h). The commands use only
- * messages of release 1.2, so the leader may run either release. */
+/* `hivemind upgrade hold` and `finalize` (core/state/feature_hold.h). */
 #include "core/state/feature_gate.h"
 #include "core/state/feature_hold.h"
 #include "modules/control/commands.h"
@@ -173,8 +172,7 @@ static const struct hm_command hold = {
     .help = "hold the feature level, so that an upgrade can be undone",
     .doc = "Hold the cluster's feature level. Run the command before you upgrade the last machine. "
            "During the hold, a rollback is only the installation of the old packages, and the "
-           "features that require the new level are refused.\vRelease 1.2 lacks this command. "
-           "There, run `hivemind log create " HM_HOLD_LOG "`, which has the same effect.",
+           "features that require the new level are refused.",
     .run = run_hold,
 };
 

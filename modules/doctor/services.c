@@ -107,8 +107,10 @@ static bool probe_instances(struct hm_doctor *doctor, bool is_nginx)
     struct hm_message reply;
     const struct hm_instances_reply *all = &reply.instances_reply;
     const struct hm_name sites = hm_name_of(HM_SITES_SERVICE);
-    const struct hm_message query = is_nginx ? HM_MSG(instances_query, .service = sites)
-                                             : HM_MSG(instances_page_query, .with_vhosts = true);
+    const struct hm_message query =
+        is_nginx ? HM_MSG(instances_page_query, .services = &(struct hm_label){sites},
+                          .services_count = 1)
+                 : HM_MSG(instances_page_query, .with_vhosts = true);
     size_t tried = 0;
     if (!hm_doctor_query(doctor, &query, HM_MSG_instances_reply, &reply)) {
         return true;
@@ -174,9 +176,6 @@ static bool is_drained(const struct hm_instance_view *instance)
 
 static const char *describe_replacement(const struct hm_instance_view *drained)
 {
-    if (drained->verdict == HM_VERDICT_UNKNOWN) {
-        return "";
-    }
     bool has_outage = drained->verdict == HM_VERDICT_UNAVAILABLE ||
                       HM_FIND(drained->sites, drained->sites_count, site,
                               site->verdict == HM_VERDICT_UNAVAILABLE);

@@ -10,7 +10,7 @@ static void note_review(struct hm_doctor *doctor, uint32_t number, struct hm_byt
     struct hm_message reply;
     struct hm_bytes line;
     if (!doctor->has_control || !hm_doctor_query(doctor, &query, HM_MSG_answer, &reply)) {
-        return; /* other checks report a control plane that is unavailable or runs release 1.1 */
+        return; /* other checks report a control plane that is unavailable */
     }
     while (hm_text_line(&reply.answer.data, &line)) {
         hm_doctor_note(doctor, "%.*s", HM_TEXT(line));

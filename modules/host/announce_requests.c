@@ -100,10 +100,6 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
         *status = HM_BAD_ARGUMENT;
         return NULL;
     }
-    if (hm_host_refuses_feature(host, service, why)) {
-        *status = HM_WRONG_FEATURE;
-        return NULL;
-    }
     struct hm_name_list list;
     if (hm_module_name_list(host->ctx, &list) &&
         hm_name_list_forbids_service(&list, service, why)) {

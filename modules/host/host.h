@@ -29,9 +29,6 @@ struct hm_host {
      * known whether this node is still the same member. Set only at the start: a change report
      * relies on `version` being 0 while this flag is set. */
     bool undecided;
-    /* When to publish again because the feature level may have changed; HM_NEVER: no service
-     * depends on a change. */
-    hm_ms feature_poll_at;
     uint64_t version; /* version of the host config that was published last; 0: none yet */
 };
 
@@ -116,20 +113,6 @@ void hm_host_free_health_waits(struct hm_host *host);
 /* Returns the service's custom address, or else the host's first address, with the service's
  * port. */
 struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service);
-
-/* Returns true, and appends the error to `why`, if the service has a setting that some members
- * would ignore because they run an older release. */
-HM_MUST_USE bool hm_host_refuses_feature(const struct hm_host *host,
-                                         const struct hm_service *service, struct hm_buf *why);
-/* Returns true if the host must not publish the service for that reason. */
-bool hm_host_is_withheld(const struct hm_host *host, const struct hm_service *service);
-/* Returns true if a service has such a setting, and its feature level is not confirmed yet. */
-bool hm_host_awaits_feature(const struct hm_host *host);
-/* The hm_reload_validator that refuses a configuration with such a service. */
-bool hm_host_validate_reload(struct hm_module_ctx *ctx, const struct hm_conf_node *root,
-                             struct hm_buf *error);
-/* Adds a status field for each withheld service. */
-void hm_host_report_withheld(const struct hm_host *host);
 
 /* Handles the requests announce, withdraw and drain; HM_NOT_FOUND for others. */
 enum hm_status hm_host_request(struct hm_module_ctx *ctx, const struct hm_request *request);

@@ -21,9 +21,6 @@
 /* Polling interval while it is unknown whether the restarted node is still the same member. */
 #define UNDECIDED_MS 50u
 
-/* Polling interval while a service depends on a feature level that is not confirmed. */
-#define FEATURE_POLL_MS 500u
-
 #define FIRST_VERSION 1u /* version of the host config, after each start of the node */
 
 struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service)
@@ -50,8 +47,7 @@ bool hm_host_is_selected(const struct hm_host *host, const struct hm_host_servic
 }
 
 /* Returns the service with its current health. The result borrows the service's lists. */
-static struct hm_service describe_service(const struct hm_host *host,
-                                          const struct hm_host_service *own)
+static struct hm_service describe_service(const struct hm_host_service *own)
 {
     struct hm_service service = own->service;
     service.health = own->check ? (uint8_t)hm_check_health(own->check) : HM_HEALTH_UNKNOWN;
@@ -64,8 +60,7 @@ static struct hm_service describe_service(const struct hm_host *host,
     if (service.health == HM_HEALTH_FAILING && hm_service_has_lost_check(&service)) {
         service.health = HM_HEALTH_UNKNOWN;
     }
-    if (service.health == HM_HEALTH_FAILING && hm_check_is_timed_out(own->check) &&
-        hm_module_feature(host->ctx) >= HM_FEATURE_1_3) {
+    if (service.health == HM_HEALTH_FAILING && hm_check_is_timed_out(own->check)) {
         service.health = HM_HEALTH_TIMED_OUT;
     }
     service.draining = own->service.draining || hm_check_waits(own->check);
@@ -97,11 +92,8 @@ static uint32_t describe_services(const struct hm_host *host, struct hm_arena *a
     const struct hm_host_services *services = &host->settings.services;
     uint32_t count = 0;
     HM_EACH(services->items, services->count, own) {
-        if (hm_host_is_withheld(host, &(*own)->service)) {
-            continue;
-        }
         struct hm_service *service = &list[count++];
-        *service = describe_service(host, *own);
+        *service = describe_service(*own);
         if ((*own)->ttl_s) {
             hm_ttl_tag_append(service, (*own)->ttl_s, arena);
         }
@@ -124,8 +116,6 @@ uint64_t hm_host_publish(struct hm_host *host)
     HM_AUTO_FREE struct hm_service *list = hm_alloc(services->count + 1, sizeof *list);
     HM_LOCAL(hm_arena, arena);
     uint32_t count = describe_services(host, &arena, list);
-    host->feature_poll_at =
-        hm_host_awaits_feature(host) ? hm_module_now(host->ctx) + FEATURE_POLL_MS : HM_NEVER;
     struct hm_message config =
         HM_MSG(host_config, .addresses = host->settings.addresses,
                .addresses_count = host->settings.addresses_count, .tags = host->settings.tags,
@@ -140,7 +130,6 @@ void hm_host_wake(struct hm_host *host)
 {
     hm_ms soonest = hm_checks_deadline(&host->checks);
     soonest = hm_min(hm_host_health_waits_deadline(host), soonest);
-    soonest = hm_min(host->feature_poll_at, soonest);
     if (host->undecided) {
         soonest = hm_min(hm_module_now(host->ctx) + UNDECIDED_MS, soonest);
     }
@@ -181,9 +170,7 @@ static enum hm_status init_host(struct hm_module_ctx *ctx, const struct hm_conf_
     struct hm_host *host = hm_module_state(ctx);
     hm_module_watch_rejections(ctx, handle_rejections);
     hm_module_provide_services(ctx, read_service);
-    hm_module_validate_reloads(ctx, hm_host_validate_reload);
     host->ctx = ctx;
-    host->feature_poll_at = HM_NEVER;
     hm_checks_init(&host->checks, ctx);
     read_settings(root, host);
     return HM_OK;
@@ -231,8 +218,6 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
     warn_of_addresses(host);
     hm_host_load_check_states(host);
     hm_host_load_temporary(host);
-    /* Only the join shows whether older members exist. */
-    host->undecided = host->undecided || hm_host_awaits_feature(host);
     hm_checks_tick(&host->checks, hm_module_now(ctx));
     if (hm_host_restore_check_states(host)) {
         hm_host_publish(host);
@@ -315,7 +300,7 @@ static void reload_config(struct hm_module_ctx *ctx, const struct hm_conf_node *
 static void run_timers(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_host *host = hm_module_state(ctx);
-    bool changed = host->undecided || now >= host->feature_poll_at;
+    bool changed = host->undecided;
     changed = hm_checks_tick(&host->checks, now) || changed;
     changed = hm_host_expire(host, now) || changed;
     if (hm_host_restore_check_states(host) && changed) {
@@ -532,7 +517,6 @@ static void report_status(struct hm_module_ctx *ctx)
     }
     report_removed_tags(host);
     report_lost_checks(host);
-    hm_host_report_withheld(host);
     report_name_list(host);
     report_refusals(host);
 }

@@ -6,7 +6,6 @@ module = {
     'announcement_store.c',
     'drained_services.c',
     'extension.c',
-    'gated_services.c',
     'health_checks/check.c',
     'health_checks/check_command.c',
     'health_checks/check_grpc.c',

@@ -94,7 +94,7 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
         return;
     } else if (name && hm_http_listing_is_unknown(&outcome)) {
         call->own = (void *)(uintptr_t)outcome.instances_reply.reason.data;
-        hm_http_query(call, &HM_MSG(ranked_page_query), 0);
+        hm_http_query(call, &HM_MSG(instances_page_query), 0);
     } else if (!hm_http_refused(call, &outcome, HM_MSG_instances_reply)) {
         hm_http_listing_respond_items(call);
     }

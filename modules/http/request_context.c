@@ -5,7 +5,6 @@
 #include "core/base/memory.h"
 #include "core/base/utf8.h"
 #include "core/output/request_builder.h"
-#include "core/service/legacy_listing.h"
 #include "modules/http/api.h"
 #include "modules/http/listing.h"
 #include "modules/http/router.h"
@@ -632,8 +631,7 @@ static bool is_listing(struct hm_bytes reply)
 {
     struct hm_reader in = hm_reader_of(reply);
     uint64_t kind = hm_get_varint(&in);
-    return kind == HM_MSG_instances_page || kind == HM_MSG_legacy_instances_page ||
-           kind == HM_MSG_members_reply;
+    return kind == HM_MSG_instances_page || kind == HM_MSG_members_reply;
 }
 
 /* Calls the handler with the node's answer: a message, or a status and perhaps the data of a
@@ -658,7 +656,6 @@ static void resume_handler(struct hm_http_call *call)
                 "cannot decode the node's response; check that all nodes run the same release"));
     }
     hm_message_make_plain(&reply, arena); /* escapes control characters */
-    reply = hm_legacy_listing_decode(&reply, arena);
     if (may_still_read(call)) {
         run_handler(call, &reply);
     }

@@ -5,10 +5,6 @@
 
 static void respond_figures(struct hm_http_call *call, const struct hm_message *reply)
 {
-    if (reply->kind == HM_MSG_answer && reply->answer.status == HM_WRONG_FEATURE) {
-        hm_http_refuse(call, 501, HM_TRAFFIC_UNSUPPORTED_TEXT);
-        return;
-    }
     if (hm_http_refused(call, reply, HM_MSG_answer)) {
         return;
     }
@@ -66,9 +62,9 @@ const struct hm_http_route hm_http_get_traffic = {
         "nginx nodes. An unknown figure is null. `unserved` counts the errors for which nginx had "
         "no instance, and `omitted` the services beyond the limit. `instances_with_errors` counts "
         "the instances that failed at least 5% of the attempts of an nginx. The `state` of an "
-        "nginx is `ok`, `starting`, `unsupported` (release 1.1), `unreachable` or `failed`. "
+        "nginx is `ok`, `starting`, `unreachable` or `failed`. "
         "`complete` is false if a state is not `ok`, or if `overflow` reports too many services or "
-        "instances to count. The status is 501 if the control node runs release 1.1",
+        "instances to count",
     .parameters = {keys, 1, "The list."},
     .handle = get_traffic,
     .example = "$URL/traffic",

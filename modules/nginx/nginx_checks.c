@@ -6,7 +6,6 @@
 #include "core/io/os/text_file.h"
 #include "core/local_system/generated_file.h"
 #include "core/local_system/program.h"
-#include "core/wire/legacy_phrases.h"
 #include "core/wire/message.h"
 #include "modules/lib/installed_software/nginx_includes.h"
 #include "modules/lib/installed_software/nginx_install.h"
@@ -329,7 +328,8 @@ static const char compare_certificates_script[] = {
 static void probe_certificates(struct hm_doctor *doctor, const json_t *sites)
 {
     const struct hm_message query =
-        HM_MSG(instances_query, .service = hm_name_of(HM_SITES_SERVICE));
+        HM_MSG(instances_page_query, .services = &(struct hm_label){hm_name_of(HM_SITES_SERVICE)},
+               .services_count = 1);
     char path[HM_PROGRAM_PATH_BYTES], wanted[PROBES_MAX][350];
     const char *command[PROBES_MAX + 6] = {"sh", "-c", compare_certificates_script,
                                            "compare_certificates"};
@@ -394,19 +394,16 @@ static void probe_certificates(struct hm_doctor *doctor, const json_t *sites)
     }
 }
 
-/* An nginx of release 1.1 reports no `details`. */
 static bool lacks_uacme(const json_t *site)
 {
     const json_t *details = json_object_get(site, "details");
-    return details ? json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_LACKS_UACME))
-                   : hm_phrase_reports_missing_uacme(hm_json_text_at(site, "fix"));
+    return json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_LACKS_UACME));
 }
 
 static bool is_certificate_unreadable(const json_t *site)
 {
     const json_t *details = json_object_get(site, "details");
-    return details ? json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_UNREADABLE))
-                   : hm_phrase_reports_unreadable_certificate(hm_json_text_at(site, "state"));
+    return json_is_true(json_object_get(details, HM_CERTIFICATE_KEY_UNREADABLE));
 }
 
 static void suggest_certificate_fix(struct hm_doctor *doctor, const json_t *site)

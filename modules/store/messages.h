@@ -20,14 +20,13 @@ enum hm_store_request {
     HM_STORE_REQUEST_STATUS, /* no body, or store_manage to select one dataset */
     HM_STORE_REQUEST_PUSH,   /* body: store_push; the reply is sent when the changes are on disk */
     HM_STORE_REQUEST_PULL,   /* body: store_pull; the reply is store_pulled */
-    /* An untagged store_forward: a client's request that a node passes on to a replica. */
-    HM_STORE_FORWARDED_WRITE,
-    HM_STORE_FORWARDED_READ,
+    /* An untagged store_forward: a client's request that a node passes on to a replica. The number
+     * before this one is retired. */
+    HM_STORE_FORWARDED_READ = HM_STORE_REQUEST_PULL + 2,
     HM_STORE_FORWARDED_MANAGE,
-    /* An untagged store_ordered_write; the reply is an untagged store_receipt. Since release 1.1.
-     */
+    /* An untagged store_ordered_write; the reply is an untagged store_receipt. */
     HM_STORE_ORDERED_WRITE,
-    /* A store_write in an ordered_request, from a node without the role. Since release 1.1. */
+    /* A store_write in an ordered_request, from a node without the role. */
     HM_STORE_REMOTE_WRITE,
 };
 

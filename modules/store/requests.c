@@ -73,8 +73,7 @@ void hm_store_supersede_attempt(struct hm_module_ctx *ctx, struct hm_store_job *
 /* Returns true if the status of a forwarded write proves that the replica has not applied it. */
 static bool is_refusal(enum hm_status status)
 {
-    return status == HM_NO_SPACE || status == HM_CONFLICT || status == HM_STALE ||
-           status == HM_WRONG_FEATURE;
+    return status == HM_NO_SPACE || status == HM_CONFLICT || status == HM_STALE;
 }
 
 /* Returns the timestamp that no attempt of a client's write may reach. */
@@ -110,7 +109,6 @@ static struct hm_bytes accept_receipt(struct hm_module_ctx *ctx, struct hm_store
         hm_store_supersede_attempt(ctx, job, receipt.time ? hm_min(receipt.time, limit) : limit);
     }
     job->is_out_of_order |= job->status == HM_CONFLICT;
-    job->is_peer_1_0 = job->status == HM_WRONG_FEATURE;
     return receipt.answer;
 }
 
@@ -119,15 +117,13 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
 {
     bool is_write = job->message.kind == HM_KIND_store_write;
     job->status = reply->status;
-    struct hm_bytes answer =
-        is_write && !job->is_peer_1_0 ? accept_receipt(ctx, job, reply->body) : reply->body;
+    struct hm_bytes answer = is_write ? accept_receipt(ctx, job, reply->body) : reply->body;
     if (job->status == HM_STALE && job->receipt.time + HM_STORE_TIME(1) > find_client_limit(job)) {
         job->dataset->answered_last = job->peer; /* the sender repeats the write with a new lease */
         hm_store_end_job(ctx, job);
         return;
     }
-    bool was_probe = (job->samples_clock && reply->index) || job->status == HM_STALE ||
-                     job->status == HM_WRONG_FEATURE;
+    bool was_probe = (job->samples_clock && reply->index) || job->status == HM_STALE;
     job->is_delayed |=
         job->message.kind == HM_KIND_store_read &&
         (job->status == HM_BUSY || (job->status == HM_TIMEOUT && job->message.store_read.sql.size));
@@ -137,7 +133,6 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
     } else {
         job->tries++;
         job->repeats = 0;
-        job->is_peer_1_0 = false;
     }
     /* A reply from a replica is a definitive rejection. Other errors are not: a duplicate of the
      * request may still be in the network. */
@@ -191,7 +186,7 @@ static void forward_to_peer(struct hm_module_ctx *ctx, struct hm_store_job *job,
     bool is_write = job->message.kind == HM_KIND_store_write;
     uint32_t number = HM_STORE_FORWARDED_MANAGE;
     if (is_write) {
-        number = HM_STORE_FORWARDED_WRITE;
+        number = HM_STORE_ORDERED_WRITE;
     } else if (job->message.kind == HM_KIND_store_read) {
         number = HM_STORE_FORWARDED_READ;
     }
@@ -200,8 +195,7 @@ static void forward_to_peer(struct hm_module_ctx *ctx, struct hm_store_job *job,
     forward.deadline_ms = job->ends_at ? job->ends_at + peer->clock_ahead : 0;
     HM_LOCAL(hm_buf, body);
     hm_store_forward_encode(&forward, &body);
-    if (is_write && !job->is_peer_1_0) {
-        number = HM_STORE_ORDERED_WRITE;
+    if (is_write) {
         add_order(job, now, &body);
     }
     hm_store_call(ctx, job, number, hm_buf_view(&body), wait_ms, on_passed);

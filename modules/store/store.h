@@ -131,7 +131,6 @@ struct hm_store_job {
     bool skipped_local;  /* the local replica could not serve the request yet */
     bool is_delayed;     /* a read was refused or has timed out, possibly behind slow queries */
     uint32_t repeats;    /* number of times that the request was repeated to the current replica */
-    bool is_peer_1_0;    /* the current replica does not support store_ordered_write */
     uint32_t tries;      /* number of replicas tried or skipped */
     bool may_be_applied; /* an unresponsive replica may have applied the write */
     bool samples_clock;  /* the request was sent without a deadline, to sample the peer's clock */

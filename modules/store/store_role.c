@@ -41,7 +41,7 @@ static struct hm_store_job *create_request_job(struct hm_module_ctx *ctx,
 {
     struct hm_store_forward forward = {.body = request->body};
     bool is_forwarded =
-        request->number >= HM_STORE_FORWARDED_WRITE && request->number <= HM_STORE_ORDERED_WRITE;
+        request->number >= HM_STORE_FORWARDED_READ && request->number <= HM_STORE_ORDERED_WRITE;
     bool is_ordered = request->number == HM_STORE_ORDERED_WRITE;
     struct hm_store_ordered_write ordered = {.order.limit = UINT64_MAX, .forward = request->body};
     HM_LOCAL(hm_arena, arena);
@@ -212,7 +212,6 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
         [HM_STORE_REQUEST_STATUS] = reply_with_status,
         [HM_STORE_REQUEST_PUSH] = hm_store_on_push,
         [HM_STORE_REQUEST_PULL] = hm_store_on_pull,
-        [HM_STORE_FORWARDED_WRITE] = hm_store_on_write,
         [HM_STORE_FORWARDED_READ] = hm_store_on_read,
         [HM_STORE_FORWARDED_MANAGE] = hm_store_on_manage,
         [HM_STORE_ORDERED_WRITE] = hm_store_on_write,
@@ -480,7 +479,6 @@ static const struct hm_request_type requests[] = {
     {HM_STORE_REQUEST_STATUS, "status", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_STORE_REQUEST_PUSH, "push", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_STORE_REQUEST_PULL, "pull", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
-    {HM_STORE_FORWARDED_WRITE, "forwarded write", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_STORE_FORWARDED_READ, "forwarded read", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_STORE_FORWARDED_MANAGE, "forwarded manage", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
     {HM_STORE_ORDERED_WRITE, "ordered write", HM_SENT_BY_MODULE, HM_ACCESS_ANY},

@@ -89,13 +89,9 @@ static size_t load_routes(struct hm_bytes bytes, struct hm_writer *writer)
     while (hm_route_open(&route, (struct hm_bytes){bytes.data + at, bytes.size - at}) &&
            hm_route_has_valid_checksum(&route) &&
            hm_route_key_set(&key, route.kind, hm_route_name(&route))) {
-        HM_LOCAL(hm_buf, upgraded);
-        struct hm_bytes current = hm_route_upgrade(&route, &upgraded)
-                                      ? hm_buf_view(&upgraded)
-                                      : (struct hm_bytes){route.data, route.size};
         if (route.gone) {
             hm_writer_remove(writer, &key);
-        } else if (hm_writer_put(writer, current) != HM_OK) {
+        } else if (hm_writer_put(writer, (struct hm_bytes){route.data, route.size}) != HM_OK) {
             break;
         }
         at += route.size;

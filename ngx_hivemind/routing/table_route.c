@@ -15,8 +15,8 @@
  * the endpoints; of a certificate its text. Zeros fill the last word.
  *
  * A service's route ends with its index, whose offset takes the place of a virtual host's service.
- * Release 1.0 ignores both, and so can load a saved table after a rollback. Only that release reads
- * ENDPOINT_BEFORE and `has_other_sites`. */
+ * ENDPOINT_BEFORE and `has_other_sites` are never read. They remain because release 1.3 and this
+ * release load each other's saved tables. */
 enum { WORD = 4 };
 
 enum route_word {
@@ -507,27 +507,4 @@ bool hm_route_open_index(const struct hm_route *route, struct hm_endpoint_index 
            hm_endpoint_index_open(out,
                                   (struct hm_bytes){route->data + offset, route->size - offset},
                                   route->endpoint_count);
-}
-
-bool hm_route_upgrade(const struct hm_route *route, struct hm_buf *out)
-{
-    struct hm_bytes text = hm_route_name(route);
-    struct hm_name name;
-    if (route->kind != HM_ROUTE_SERVICE || route->gone || route->service_size != 0 ||
-        !hm_name_set(&name, (const char *)text.data, text.size)) {
-        return false;
-    }
-    struct hm_route_draft draft = {.rules = hm_route_rules(route)};
-    struct hm_table_endpoint endpoint;
-    size_t sites_bytes = 0;
-    for (uint32_t i = 0; hm_route_endpoint(route, i, &endpoint); i++) {
-        sites_bytes += endpoint.sites.size;
-        if (sites_bytes > route->size) { /* corrupt: endpoints share their text */
-            break;
-        }
-        hm_route_draft_add(&draft, &endpoint);
-    }
-    hm_route_put_service(out, &name, &draft);
-    hm_route_draft_fini(&draft);
-    return true;
 }

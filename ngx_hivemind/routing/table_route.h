@@ -154,9 +154,5 @@ HM_MUST_USE bool hm_route_find(const struct hm_route *route, const struct hm_add
 /* Reads only the address of endpoint `number`, which is less than `endpoint_count`. */
 struct hm_addr hm_route_address(const struct hm_route *route, uint32_t number);
 
-/* Opens the index of a service's route. Returns false if the index is invalid, or if release 1.0
- * wrote the route. */
+/* Opens the index of a service's route. Returns false if the index is invalid. */
 HM_MUST_USE bool hm_route_open_index(const struct hm_route *route, struct hm_endpoint_index *out);
-/* Appends a service's route from release 1.0 in the current format. `out` is as for
- * hm_route_put_service. Returns false, and appends nothing, for any other route. */
-HM_MUST_USE bool hm_route_upgrade(const struct hm_route *route, struct hm_buf *out);

@@ -363,7 +363,7 @@ static size_t list_instances(struct crowd_node *node)
     do {
         HM_LOCAL(hm_arena, arena);
         struct hm_message reply;
-        if (!run_command(node, &HM_MSG(ranked_page_query, .page.cursor = hm_buf_view(&cursor)),
+        if (!run_command(node, &HM_MSG(instances_page_query, .cursor = hm_buf_view(&cursor)),
                          HM_MSG_instances_page, &arena, &reply)) {
             break;
         }

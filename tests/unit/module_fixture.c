@@ -89,24 +89,8 @@ uint32_t hm_module_feature(const struct hm_module_ctx *ctx)
     return ctx->feature;
 }
 
-bool hm_module_refuses_feature(const struct hm_module_ctx *ctx, uint32_t level, const char *what,
-                               struct hm_buf *why)
-{
-    const struct hm_outdated_members older = {1, 1, {{hm_name_of("old")}}};
-    bool refuses = ctx->feature != 0 && ctx->feature < level;
-    if (refuses) {
-        hm_outdated_members_explain(&older, level, what, why);
-    }
-    return refuses;
-}
-
 void hm_module_provide_services(struct hm_module_ctx *, hm_service_reader *)
 {
-}
-
-void hm_module_validate_reloads(struct hm_module_ctx *ctx, hm_reload_validator *validator)
-{
-    ctx->validate_reload = validator;
 }
 
 void hm_module_watch_rejections(struct hm_module_ctx *ctx, hm_rejection_handler *handler)

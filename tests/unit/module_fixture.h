@@ -7,7 +7,6 @@
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/module_internal.h"
-#include "core/private_api/feature_gate.h"
 #include "core/private_api/host_calls.h"
 #include "core/state/feature_gate.h"
 
@@ -38,7 +37,6 @@ struct hm_module_ctx {
     struct hm_buf details;     /* key=value, a line each */
     struct hm_buf published;   /* encoded */
     hm_rejection_handler *on_rejections;
-    hm_reload_validator *validate_reload;
     uint64_t seq;         /* sequence number of the published config */
     struct hm_buf answer; /* the last answer, printed; "report SEQ ADDR" for a report of a change */
     struct hm_buf saved_file;

@@ -227,20 +227,6 @@ static void list_keys(const struct hm_conf_diff *diff, bool taken, struct hm_buf
     }
 }
 
-/* Reads the configuration for a reload. On failure, appends the reason to `error`, and `out` needs
- * no cleanup. */
-static enum hm_status read_for_reload(struct run *run, const char *file, struct hm_settings *out,
-                                      struct hm_buf *error)
-{
-    struct hm_node *node = hm_address_monitor_node(run->address_monitor);
-    enum hm_status status = hm_settings_read(file, &run->loader, out, error);
-    if (status == HM_OK && node && hm_node_validate_reload(node, out->root, error) != HM_OK) {
-        hm_settings_fini(out);
-        return HM_BAD_CONFIG;
-    }
-    return status;
-}
-
 /* Compares the file with the running configuration, for `hivemind check-config`. */
 static enum hm_status list_restarts(void *context, struct hm_bytes file, struct hm_buf *out)
 {
@@ -251,7 +237,7 @@ static enum hm_status list_restarts(void *context, struct hm_bytes file, struct 
     if (!realpath(run->options->file, own) || !hm_bytes_equal(file, hm_bytes_of_text(own))) {
         return HM_NOT_FOUND;
     }
-    enum hm_status status = read_for_reload(run, own, &fresh, out);
+    enum hm_status status = hm_settings_read(own, &run->loader, &fresh, out);
     if (status == HM_OK) {
         hm_conf_diff(run->settings.root, fresh.root, &diff);
         list_keys(&diff, hm_settings_revert_restart_keys(&fresh, &run->settings, &diff), out);
@@ -277,7 +263,7 @@ static void reload_config(struct run *run)
     /* Changes since the first settings, which `fresh` may point into. */
     HM_LOCAL(hm_conf_diff, all);
     uint64_t read_ms = hm_wall_ms(); /* before reading, so that later changes are newer */
-    enum hm_status status = read_for_reload(run, run->options->file, &fresh, &error);
+    enum hm_status status = hm_settings_read(run->options->file, &run->loader, &fresh, &error);
     if (status != HM_OK) {
         log_lines(run, "invalid configuration, reload skipped", &error);
         hm_put_u8(&error, 0);

@@ -7,7 +7,6 @@
 #include "core/output/service_errors.h"
 #include "core/service/availability_text.h"
 #include "core/state/authorization.h"
-#include "core/wire/feature.h"
 #include "core/wire/node_conditions.h"
 #include "core/wire/setting_review.h"
 
@@ -321,18 +320,13 @@ static void check_lost_service(struct report *report, json_t *seen, const struct
     }
 }
 
-/* The list of outages decides which services are lost, and the event log adds their hosts. Below
- * feature level 10, that list lacks the failures from before its node started. */
+/* The list of outages decides which services are lost, and the event log adds their hosts. */
 static void check_lost_services(struct report *report, json_t *seen)
 {
     const struct hm_cluster_survey *survey = report->survey;
-    bool is_list_partial = HM_FIND(survey->members.members, survey->members.members_count, view,
-                                   view->member.feature < HM_FEATURE_1_3) != NULL;
     HM_EACH(report->failed, report->failed_count, node) {
         HM_EACH((*node)->services, (*node)->service_count, service) {
-            bool may_be_lost = is_list_partial || (*node)->predates_records ||
-                               hm_service_survey_has_outage(&survey->services, service);
-            if (may_be_lost &&
+            if (hm_service_survey_has_outage(&survey->services, service) &&
                 !hm_node_history_is_service_updated(&survey->history, *node, service)) {
                 check_lost_service(report, seen, service, *node);
             }
@@ -435,13 +429,7 @@ static void check_splits(struct report *report)
     json_array_foreach(splits, i, split) {
         const char *service = hm_json_text_at(split, "service");
         if (json_is_true(json_object_get(split, "excludes_all"))) {
-            /* The listing of a node with release 1.1 has no splits. */
-            struct hm_name name;
-            if (hm_name_set(&name, service, strlen(service)) &&
-                hm_service_survey_cause(&report->survey->services, &name) == HM_CAUSE_NONE) {
-                report_exclusion(report, HM_PROBLEM_SERVICE_DOWN, service, service);
-            }
-            continue;
+            continue; /* the service is down, which is reported separately */
         }
         json_array_foreach(json_object_get(split, "excluded_vhosts"), j, vhost) {
             report_exclusion(report, HM_PROBLEM_SPLIT_DEGRADED, service,

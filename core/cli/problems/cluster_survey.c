@@ -241,16 +241,12 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
         survey->short_lived_tokens = hm_arena_copy(&survey->arena, reply->answer.data);
         break;
     case HM_SURVEY_SPLITS:
-        /* A control node of release 1.0 accepts no role requests, and its cluster has no splits. */
-        if (reply->answer.status != HM_NOT_FOUND &&
-            check_status(survey, reply->answer.status, reply->answer.reason)) {
+        if (check_status(survey, reply->answer.status, reply->answer.reason)) {
             survey->splits = hm_arena_copy(&survey->arena, reply->answer.data);
         }
         break;
     case HM_SURVEY_TRAFFIC:
-        /* A control node of release 1.1 collects no traffic. */
-        if (reply->answer.status != HM_WRONG_FEATURE &&
-            check_status(survey, reply->answer.status, reply->answer.reason)) {
+        if (check_status(survey, reply->answer.status, reply->answer.reason)) {
             survey->service_errors = hm_arena_copy(&survey->arena, reply->answer.data);
         }
         break;

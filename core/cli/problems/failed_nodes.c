@@ -3,7 +3,6 @@
 #include "core/base/hash.h"
 #include "core/base/words.h"
 #include "core/state/members.h"
-#include "core/wire/feature.h"
 #include "core/wire/limits.h"
 
 #define REPORTED_MS 86400000u
@@ -148,7 +147,6 @@ static void apply_event(struct hm_node_history *history, const struct hm_event *
     case HM_MSG_member_failed:
     case HM_MSG_member_stopped:
         node->was_stopped = body->kind == HM_MSG_member_stopped;
-        node->predates_records = hm_event_member(body)->feature < HM_FEATURE_1_3;
         record_roles(history, node, hm_event_member(body));
         node->index = event->index;
         node->time_ms = event->time_ms;

@@ -12,7 +12,6 @@ struct hm_failed_node {
     uint64_t index;   /* index of the event that removed the node; 0: the node has not failed */
     uint64_t time_ms; /* time of that event, in Unix milliseconds */
     bool was_stopped; /* the node had announced a graceful stop */
-    bool predates_records; /* the node had a feature level at which lost services are not records */
     struct hm_label *roles; /* the node's roles; empty for a lite client */
     uint32_t role_count;
     /* The node's last committed services; empty if that event is no longer retained. */

@@ -70,7 +70,6 @@ void hm_control_free(struct hm_control_server *control);
 struct hm_control_client {
     int fd;
     uint64_t calls; /* number of the last hm_control_request call */
-    uint32_t level; /* the node's feature level; 0 until the first listing */
 };
 
 /* Connects to a node. Returns HM_UNREACHABLE if no node listens at `path`, or HM_DENIED without
@@ -97,10 +96,8 @@ HM_MUST_USE enum hm_status hm_control_receive(struct hm_control_client *client, 
  * HM_BAD_BYTES if the response's kind is not `want`. `answer->kind` is HM_MSG_NONE if no valid
  * response was received.
  *
- * The response to an instances_query or an instances_page_query is one instances_reply with the
- * instances of all pages (core/service/instance_pager.h). `timeout` then applies to each page.
- * Queries for instances and outages also work with an older node (core/service/legacy_listing.h).
- */
+ * For an instances_page_query, `want` may be HM_MSG_instances_reply. The response then has the
+ * instances of all pages (core/service/instance_pager.h), and `timeout` applies to each page. */
 HM_MUST_USE enum hm_status hm_control_request(struct hm_control_client *client,
                                               const struct hm_message *question, hm_ms timeout,
                                               enum hm_message_kind want, struct hm_arena *arena,

@@ -4,7 +4,6 @@
 #include "core/io/os/port_lookup.h"
 #include "core/io/os/unix_group.h"
 #include "core/service/instance_pager.h"
-#include "core/service/legacy_listing.h"
 
 #include <hivemind/system.h>
 
@@ -191,55 +190,6 @@ static enum hm_status exchange_messages(struct hm_control_client *client,
     return HM_OK;
 }
 
-static bool runs_release(const struct hm_message *reply, const char *prefix)
-{
-    return reply->kind == HM_MSG_status_reply &&
-           HM_FIND(reply->status_reply.details, reply->status_reply.details_count, field,
-                   hm_text_is(field->key, "release") &&
-                       hm_bytes_has_prefix(field->value, hm_bytes_of_text(prefix)));
-}
-
-static uint32_t read_level(const struct hm_message *status_reply)
-{
-    for (uint32_t level = HM_FEATURE_1_0; level < HM_FEATURE_LEVEL; level++) {
-        char prefix[16];
-        snprintf(prefix, sizeof prefix, "%s.", hm_feature_release(level));
-        if (runs_release(status_reply, prefix)) {
-            return level;
-        }
-    }
-    return HM_FEATURE_LEVEL;
-}
-
-/* A node keeps running its release after a package upgrade until it is restarted, and does not
- * respond to a message that it does not know. */
-static enum hm_status query_level(struct hm_control_client *client, hm_ms timeout)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_message reply;
-    enum hm_status status =
-        exchange_messages(client, &HM_MSG(status_query), timeout, &arena, &reply);
-    if (status == HM_OK) {
-        client->level = read_level(&reply);
-    }
-    return status;
-}
-
-/* Like exchange_messages, for a query that an older node knows only in another form. */
-static enum hm_status exchange_listing(struct hm_control_client *client,
-                                       const struct hm_message *query, hm_ms timeout,
-                                       struct hm_arena *arena, struct hm_message *answer)
-{
-    enum hm_status status = client->level ? HM_OK : query_level(client, timeout);
-    struct hm_message reply = {.kind = HM_MSG_NONE};
-    if (status == HM_OK) {
-        const struct hm_message supported = hm_legacy_listing_query(query, client->level);
-        status = exchange_messages(client, &supported, timeout, arena, &reply);
-    }
-    *answer = hm_legacy_listing_decode(&reply, arena);
-    return status;
-}
-
 /* Requests all pages of a listing, and joins them in one instances_reply. */
 static enum hm_status collect_instances(struct hm_control_client *client,
                                         const struct hm_instances_page_query *filter, hm_ms timeout,
@@ -252,7 +202,7 @@ static enum hm_status collect_instances(struct hm_control_client *client,
     while (status == HM_OK && !pager.is_done) {
         struct hm_message reply;
         const struct hm_message query = hm_instance_pager_next_query(&pager, filter);
-        status = exchange_listing(client, &query, timeout, arena, &reply);
+        status = exchange_messages(client, &query, timeout, arena, &reply);
         *answer = hm_instance_pager_accept(&pager, &reply, arena);
         const struct hm_instances_reply *page = &answer->instances_reply;
         if (answer->kind != HM_MSG_instances_reply || page->status != HM_OK) {
@@ -274,37 +224,17 @@ static enum hm_status collect_instances(struct hm_control_client *client,
     return status;
 }
 
-static enum hm_status request_response(struct hm_control_client *client,
-                                       const struct hm_message *request, hm_ms timeout,
-                                       struct hm_arena *arena, struct hm_message *answer)
-{
-    const struct hm_instances_query *unpaged = &request->instances_query;
-    if (request->kind == HM_MSG_instances_page_query) {
-        return collect_instances(client, &request->instances_page_query, timeout, arena, answer);
-    }
-    if (request->kind == HM_MSG_own_instances_query || request->kind == HM_MSG_outages_query) {
-        return exchange_listing(client, request, timeout, arena, answer);
-    }
-    if (request->kind == HM_MSG_instances_query && unpaged->own) {
-        return exchange_listing(client, &HM_MSG(own_instances_query, .service = unpaged->service),
-                                timeout, arena, answer);
-    }
-    if (request->kind == HM_MSG_instances_query) {
-        const struct hm_instances_page_query filter = {.tag = unpaged->tag,
-                                                       .services =
-                                                           &(struct hm_label){unpaged->service},
-                                                       .services_count = unpaged->service.size > 0};
-        return collect_instances(client, &filter, timeout, arena, answer);
-    }
-    return exchange_messages(client, request, timeout, arena, answer);
-}
-
 enum hm_status hm_control_request(struct hm_control_client *client,
                                   const struct hm_message *request, hm_ms timeout,
                                   enum hm_message_kind want, struct hm_arena *arena,
                                   struct hm_message *answer)
 {
-    enum hm_status status = request_response(client, request, timeout, arena, answer);
+    bool wants_all_pages =
+        request->kind == HM_MSG_instances_page_query && want == HM_MSG_instances_reply;
+    enum hm_status status =
+        wants_all_pages
+            ? collect_instances(client, &request->instances_page_query, timeout, arena, answer)
+            : exchange_messages(client, request, timeout, arena, answer);
     return status == HM_OK && answer->kind != want ? HM_BAD_BYTES : status;
 }
 

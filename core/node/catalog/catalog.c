@@ -2,11 +2,11 @@
  * (apply_committed). The newer version takes precedence, regardless of the order of arrival. */
 #include "core/node/catalog/catalog.h"
 #include "core/state/declared_sites.h"
+#include "core/state/outage_records.h"
 
 #include "core/base/memory.h"
 #include "core/crypto/signatures.h"
 #include "core/node/catalog/host_table.h"
-#include "core/node/catalog/lost_services.h"
 #include "core/node/catalog/packed_services.h"
 #include "core/node/catalog/pending_rules.h"
 #include "core/node/catalog/service_changes.h"
@@ -41,7 +41,6 @@ struct hm_catalog {
     struct hm_catalog_entries entries;
     size_t held_bytes; /* total size of all configs */
     struct hm_pending_table pending;
-    struct hm_lost_services lost;
     struct hm_lost_sites *lost_sites;  /* a cache that readers fill */
     struct withdrawn_vhost *withdrawn; /* ordered by expiry */
     size_t withdrawn_count;
@@ -102,12 +101,6 @@ static void serve_host(struct hm_catalog *catalog, struct hm_catalog_entry *entr
     catalog->held_bytes += entry->held.bytes - old.bytes;
     entry->host.config = held && !entry->ended ? &entry->held.config : NULL;
     hm_host_table_reindex(&catalog->entries, entry, &before);
-    if (entry->host.config) {
-        hm_lost_services_remove(&catalog->lost, entry->host.config);
-    } else if (before.config && entry->failed_at) {
-        hm_lost_services_add(&catalog->lost, &entry->host.name, before.config,
-                             &catalog->entries.service_index, entry->failed_at);
-    }
     if (before.config || entry->host.config) {
         notify_differences(catalog, &before, &entry->host, false);
     }
@@ -261,9 +254,6 @@ void hm_catalog_refresh(struct hm_catalog *catalog, const struct hm_id *host)
             entry = hm_host_table_add(&catalog->entries, host);
         }
         entry->seen = true;
-        if (member != &was) {
-            entry->failed_at = 0;
-        }
         set_suspicion(catalog, entry, member == &was, entry->host.suspect_until);
         update_member(catalog, entry, member);
         apply_committed(catalog, entry);
@@ -295,7 +285,6 @@ void hm_catalog_refresh_lite(struct hm_catalog *catalog, const struct hm_name *n
     }
     struct hm_braked braked;
     entry->seen = true;
-    entry->failed_at = 0;
     entry->host.lease_holder = lite.lease_holder;
     set_suspicion(catalog, entry, hm_view_braked(catalog->view, &lite.id, &braked),
                   entry->host.suspect_until);
@@ -414,15 +403,6 @@ void hm_catalog_disown(struct hm_catalog *catalog, const struct hm_id *host)
     if (entry) {
         entry->pushed = (struct hm_version){0};
         entry->shared = false;
-    }
-}
-
-void hm_catalog_fail(struct hm_catalog *catalog, const struct hm_id *host, uint64_t unix_ms)
-{
-    struct hm_catalog_entry *entry = hm_host_table_find(&catalog->entries, host);
-    if (entry) {
-        entry->failed_at = unix_ms;
-        hm_lost_sites_note_host(catalog->lost_sites, host, &entry->host.name);
     }
 }
 
@@ -697,7 +677,6 @@ void hm_catalog_free(struct hm_catalog *catalog)
     hm_free(catalog->withdrawn);
     hm_host_table_fini(&catalog->entries);
     hm_records_fini(&catalog->pending.records);
-    hm_lost_services_fini(&catalog->lost);
     hm_lost_sites_fini(catalog->lost_sites);
     hm_free(catalog->lost_sites);
     hm_free(catalog);
@@ -764,23 +743,8 @@ struct hm_lost_site_list hm_catalog_lost_sites(const struct hm_catalog *catalog,
     return hm_lost_sites_find(catalog->lost_sites, catalog->view, service);
 }
 
-void hm_catalog_add_lost(struct hm_catalog *catalog, const struct hm_lost_service *service)
-{
-    hm_lost_services_put(&catalog->lost, service, hm_catalog_offers(catalog));
-}
-
-void hm_catalog_forget_lost(struct hm_catalog *catalog, const struct hm_name *host)
-{
-    hm_lost_services_forget(&catalog->lost, host);
-}
-
-void hm_catalog_forget_lost_sites(struct hm_catalog *catalog, const struct hm_name *host)
-{
-    hm_lost_sites_forget(catalog->lost_sites, catalog->view, host);
-}
-
-bool hm_catalog_next_lost_service(const struct hm_catalog *catalog, uint64_t unix_ms,
-                                  size_t *cursor, struct hm_name *out)
+bool hm_catalog_next_lost_service(const struct hm_catalog *catalog, size_t *cursor,
+                                  struct hm_name *out)
 {
     const struct hm_records *records = &catalog->view->records;
     const struct hm_range committed = hm_records_range(records, HM_SCOPE_LOST_SERVICES);
@@ -792,13 +756,6 @@ bool hm_catalog_next_lost_service(const struct hm_catalog *catalog, uint64_t uni
         if (hm_lost_service_read(record->value, &lost) &&
             !hm_service_index_find(hm_catalog_offers(catalog), &lost.name)) {
             *out = lost.name;
-            return true;
-        }
-    }
-    while (*cursor - committed_count < catalog->lost.count) {
-        const struct hm_lost_service *lost = &catalog->lost.items[(*cursor)++ - committed_count];
-        if (unix_ms < lost->until_ms && !hm_lost_service_find(records, &lost->name)) {
-            *out = lost->name;
             return true;
         }
     }

@@ -62,12 +62,6 @@ HM_MUST_USE enum hm_status hm_catalog_push(struct hm_catalog *catalog,
  * on only its committed config is valid, and the host is no longer shared with other consumers. */
 void hm_catalog_disown(struct hm_catalog *catalog, const struct hm_id *host);
 
-/* Records that the host was removed because it failed or its lease expired. Must be called
- * before hm_catalog_refresh(). Services that only this host provided are then listed as lost.
- * `unix_ms` is the log time of the event, which may be replayed much later. From feature level 10,
- * the records list the lost services, and this function is not called. */
-void hm_catalog_fail(struct hm_catalog *catalog, const struct hm_id *host, uint64_t unix_ms);
-
 /* The versions that are shared with other consumers. These functions implement the host table of
  * core/push/reconciliation.h. */
 bool hm_catalog_find_version(const struct hm_catalog *catalog, const struct hm_id *host,
@@ -127,18 +121,12 @@ struct hm_lost_site_list hm_catalog_lost_sites(const struct hm_catalog *catalog,
 /* Iterates over the lost services: services whose last host failed within the last day,
  * and that no host has provided since. hm_catalog_next_service() does not return them. Start
  * with `*cursor` 0. Returns false at the end. */
-bool hm_catalog_next_lost_service(const struct hm_catalog *catalog, uint64_t unix_ms,
-                                  size_t *cursor, struct hm_name *out);
+bool hm_catalog_next_lost_service(const struct hm_catalog *catalog, size_t *cursor,
+                                  struct hm_name *out);
 /* Iterates in the same way over the absent services: the deployed services of declared sites that
  * have no instance, and are not lost. */
 bool hm_catalog_next_absent_service(const struct hm_catalog *catalog, size_t *cursor,
                                     struct hm_name *out);
-/* Adds a service that was lost below feature level 10 to this node's memory. */
-struct hm_lost_service;
-void hm_catalog_add_lost(struct hm_catalog *catalog, const struct hm_lost_service *service);
-/* Dismiss the lost services, or the lost sites, of a host or service in this node's memory. */
-void hm_catalog_forget_lost_sites(struct hm_catalog *catalog, const struct hm_name *host);
-void hm_catalog_forget_lost(struct hm_catalog *catalog, const struct hm_name *host);
 
 /* Calls `each` for every instance of a service, once for each address of a host, ordered by host
  * name. The instance is valid only during the call. The cost depends only on the number of these

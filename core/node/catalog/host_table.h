@@ -20,11 +20,10 @@ struct hm_catalog_entry {
     struct hm_label *roles;
     size_t role_count;
     uint32_t slot;
-    bool ended;         /* a lite client that has ended; its services are not served */
-    bool shared;        /* the host has pushed since it joined, and is included in reconciliation */
-    bool seen;          /* during a reload: the host is in the new view */
-    hm_ms grace_until;  /* served until then even if the view lacks it; 0: no grace period */
-    uint64_t failed_at; /* Unix time in ms of the removal as failed; 0: not failed */
+    bool ended;        /* a lite client that has ended; its services are not served */
+    bool shared;       /* the host has pushed since it joined, and is included in reconciliation */
+    bool seen;         /* during a reload: the host is in the new view */
+    hm_ms grace_until; /* served until then even if the view lacks it; 0: no grace period */
 };
 
 /* A zeroed struct is an empty table. */

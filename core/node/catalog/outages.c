@@ -48,14 +48,14 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_indexe
     }
 }
 
-void hm_outages_collect(const struct hm_catalog *catalog, uint64_t unix_ms, struct hm_outages *out)
+void hm_outages_collect(const struct hm_catalog *catalog, struct hm_outages *out)
 {
     const struct hm_service_index *offers = hm_catalog_offers(catalog);
     HM_EACH(offers->items, offers->count, offer) {
         add_service(catalog, offer, out);
     }
     struct hm_name lost;
-    for (size_t cursor = 0; hm_catalog_next_lost_service(catalog, unix_ms, &cursor, &lost);) {
+    for (size_t cursor = 0; hm_catalog_next_lost_service(catalog, &cursor, &lost);) {
         HM_APPEND(out->items, out->count) =
             (struct hm_outage){.service = lost, .cause = HM_CAUSE_HOST_FAILED, .alerts = true};
     }

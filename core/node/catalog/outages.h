@@ -13,5 +13,5 @@ struct hm_outages {
 
 /* Fills the empty list `out`. The sites of an unavailable service are omitted. Reads only the
  * instances of services that have changed. */
-void hm_outages_collect(const struct hm_catalog *catalog, uint64_t unix_ms, struct hm_outages *out);
+void hm_outages_collect(const struct hm_catalog *catalog, struct hm_outages *out);
 void hm_outages_fini(struct hm_outages *outages);

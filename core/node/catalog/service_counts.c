@@ -10,8 +10,7 @@ const char *const hm_instance_state_names[HM_INSTANCE_STATES] = {
     [HM_INSTANCE_DRAINING] = "draining",
 };
 
-void hm_service_counts_tally(const struct hm_catalog *catalog, uint64_t unix_ms,
-                             struct hm_service_counts_tally *out)
+void hm_service_counts_tally(const struct hm_catalog *catalog, struct hm_service_counts_tally *out)
 {
     const struct hm_service_index *offers = hm_catalog_offers(catalog);
     *out = (struct hm_service_counts_tally){.services = offers->count};
@@ -21,7 +20,7 @@ void hm_service_counts_tally(const struct hm_catalog *catalog, uint64_t unix_ms,
             !hm_instance_set_has_passing(&hm_catalog_availability(catalog, offer)->all);
     }
     struct hm_name lost;
-    for (size_t cursor = 0; hm_catalog_next_lost_service(catalog, unix_ms, &cursor, &lost);) {
+    for (size_t cursor = 0; hm_catalog_next_lost_service(catalog, &cursor, &lost);) {
         out->services++;
         out->services_down++;
     }

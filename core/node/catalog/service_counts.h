@@ -13,5 +13,4 @@ struct hm_service_counts_tally {
 };
 
 /* Counts all services and instances. Reads only the instances of services that have changed. */
-void hm_service_counts_tally(const struct hm_catalog *catalog, uint64_t unix_ms,
-                             struct hm_service_counts_tally *out);
+void hm_service_counts_tally(const struct hm_catalog *catalog, struct hm_service_counts_tally *out);

@@ -359,7 +359,8 @@ void hm_cluster_bootstrap_on_message(struct hm_node *node, const struct hm_sende
 void hm_cluster_bootstrap_on_joiner(struct hm_node *node, const struct hm_join *join)
 {
     struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
-    if (join->member.feature >= HM_FEATURE_OLDEST && join->member.feature < node->config.feature) {
+    if (join->member.feature >= HM_FEATURE_PEER_OLDEST &&
+        join->member.feature < node->config.feature) {
         cluster_bootstrap->feature = join->member.feature;
     }
 }

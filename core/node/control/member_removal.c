@@ -378,8 +378,7 @@ static bool is_reservation_due(struct hm_node *node, uint64_t time_ms)
         return false;
     }
     bool due = hm_view_reserved_until(node->view) <= time_ms ||
-               (hm_state_feature(node->control.state) >= HM_FEATURE_1_3 &&
-                hm_lost_services_are_due(&node->view->records, time_ms));
+               hm_lost_services_are_due(&node->view->records, time_ms);
     node->member_removal->reserved_at = due ? node->now : node->now + RESERVED_EVERY_MS;
     return due;
 }

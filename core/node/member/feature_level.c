@@ -1,12 +1,12 @@
 #include "core/node/member/feature_level.h"
 
 #include "core/node/runtime/io_queue.h"
+#include "core/state/feature_gate.h"
 #include "core/state/feature_hold.h"
 
 /* Pause between two queries, with up to 100% jitter. All members poll until the level is raised. */
 #define REQUEST_MS 20000u
-/* The pause while the level is unknown, because a DNS server then has no committed zones. Also
- * the first pause after the members have changed; the pause then doubles, up to REQUEST_MS. */
+/* The pause while the level is unknown. Afterwards, the pause doubles up to REQUEST_MS. */
 #define QUERY_FIRST_MS 500u
 
 uint32_t hm_feature_level(const struct hm_node *node)
@@ -48,59 +48,22 @@ static void tick_level(struct hm_node *node)
     }
 }
 
-/* Returns the older members that a control node has reported, or else those in this node's view. A
- * control node of release 1.0 reports none, but is itself in every view. */
-static struct hm_outdated_members list_older_members(const struct hm_node *node, uint32_t level)
-{
-    bool has_report = !node->control.state && node->outdated_members.names_count > 0;
-    if (!has_report) {
-        return hm_outdated_members_find(&node->view->members, level);
-    }
-    struct hm_outdated_members older = node->outdated_members;
-    older.is_held = hm_feature_hold_find_member(&node->view->members) != NULL;
-    return older;
-}
-
-bool hm_node_refuses_feature(const struct hm_node *node, uint32_t level, const char *what,
-                             struct hm_buf *why)
-{
-    uint32_t committed = hm_feature_level(node);
-    if (committed >= level) {
-        return false;
-    }
-    struct hm_outdated_members older = list_older_members(node, level);
-    if (committed == 0 && older.total == 0 && !older.is_held) {
-        return false;
-    }
-    hm_outdated_members_explain(&older, level, what, why);
-    return true;
-}
-
-/* Brings the next query forward if no hold and no older member remain. All members reach that point
- * together, so the queries are spread over one millisecond per member. */
-static void query_if_upgraded(struct hm_node *node, hm_ms delay_ms)
-{
-    if (!hm_feature_hold_find_member(&node->view->members) &&
-        list_older_members(node, node->config.feature).total == 0) {
-        hm_ms jitter_ms = hm_random_below(&node->random, node->view->total + 1);
-        node->level_at = hm_min(node->level_at, node->now + delay_ms + jitter_ms);
-    }
-}
-
 void hm_feature_level_on_member(struct hm_node *node, const struct hm_member *member,
                                 bool is_removed)
 {
     if (!needs_query(node) || node->level == 0) {
         return;
     }
-    /* DNS zones wait for the level, and only a few nodes follow feed `state`. */
-    if (node->carries_state && node->level_pause_ms > 0) {
-        node->level_pause_ms = 0;
-        node->level_at = node->now + hm_random_below(&node->random, QUERY_FIRST_MS);
+    if (!is_removed && hm_member_supported_level(member) < node->config.feature) {
+        return;
     }
-    if (is_removed || hm_member_supported_level(member) >= node->config.feature) {
-        hm_outdated_members_remove(&node->outdated_members, &member->name);
-        query_if_upgraded(node, 0);
+    /* The upgrade may be complete. All members reach that point together, so the queries are spread
+     * over one millisecond per member. */
+    const struct hm_members *members = &node->view->members;
+    if (!hm_feature_hold_find_member(members) &&
+        hm_outdated_members_find(members, node->config.feature).total == 0) {
+        hm_ms jitter_ms = hm_random_below(&node->random, node->view->total + 1);
+        node->level_at = hm_min(node->level_at, node->now + QUERY_FIRST_MS + jitter_ms);
     }
 }
 
@@ -108,40 +71,6 @@ void hm_feature_level_on_member(struct hm_node *node, const struct hm_member *me
 static hm_ms level_deadline(const struct hm_node *node)
 {
     return needs_query(node) ? node->level_at : HM_NEVER;
-}
-
-static void answer_query(struct hm_node *node, const struct hm_peer *peer)
-{
-    const struct hm_view *view = node->view;
-    const struct hm_member *member = hm_members_find(&view->members, &peer->id);
-    uint32_t level = hm_feature_level(node);
-    hm_io_queue_send(node, peer, &HM_MSG(level_reply, .level = level));
-    if (level >= node->config.feature || !member || member->feature < HM_FEATURE_1_1) {
-        return;
-    }
-    struct hm_outdated_members *older = &node->outdated_members;
-    if (node->outdated_position != view->members_position) {
-        node->outdated_position = view->members_position;
-        *older = hm_outdated_members_find(&view->members, node->config.feature);
-    }
-    hm_io_queue_send(node, peer,
-                     &HM_MSG(older_members, .unnamed = older->total - older->names_count,
-                             .names = older->names, .names_count = older->names_count));
-}
-
-static void remember_older_members(struct hm_node *node, const struct hm_older_members *report)
-{
-    struct hm_outdated_members *older = &node->outdated_members;
-    *older = (struct hm_outdated_members){0};
-    HM_EACH(report->names, report->names_count, label) {
-        /* The control node may not have applied the latest upgrade yet. */
-        const struct hm_member *known = hm_members_find_name(&node->view->members, &label->name);
-        if (!known || hm_member_supported_level(known) < node->config.feature) {
-            older->names[older->names_count++] = *label;
-        }
-    }
-    older->total = older->names_count + hm_min(report->unnamed, UINT32_MAX - HM_OLDER_NAMES_MAX);
-    query_if_upgraded(node, QUERY_FIRST_MS);
 }
 
 static void remember_level(struct hm_node *node, uint32_t level)
@@ -157,10 +86,9 @@ void hm_feature_level_on_message(struct hm_node *node, const struct hm_sender *s
 {
     if (message->kind == HM_MSG_level_reply) {
         remember_level(node, message->level_reply.level);
-    } else if (message->kind == HM_MSG_older_members && needs_query(node)) {
-        remember_older_members(node, &message->older_members);
     } else if (message->kind == HM_MSG_level_query && node->control.state) {
-        answer_query(node, &sender->peer);
+        hm_io_queue_send(node, &sender->peer,
+                         &HM_MSG(level_reply, .level = hm_feature_level(node)));
     }
 }
 

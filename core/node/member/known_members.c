@@ -227,11 +227,6 @@ void hm_known_members_apply_digest(struct hm_node *node, const struct hm_joined 
 
 /* ---- updating the engines ---- */
 
-static bool is_of_release_1_0(const struct hm_node *node, const struct hm_id *id)
-{
-    return hm_members_find(&node->view->members, id)->feature < HM_FEATURE_1_1;
-}
-
 /* Updates the lists of consumers: the peers for reconciling pushed configs, if this node is a
  * consumer, and the targets for this node's own pushes. */
 static void refresh_consumers(struct hm_node *node)
@@ -241,10 +236,7 @@ static void refresh_consumers(struct hm_node *node)
     if (node->is_consumer) {
         peers = hm_alloc(members->state_rings.count, sizeof *peers);
         size_t count = hm_peers_consumers(node, &node->id, peers, members->state_rings.count);
-        bool has_old_consumer = node->config.feature < HM_FEATURE_1_1 ||
-                                HM_FIND(peers, count, peer, is_of_release_1_0(node, &peer->id));
         hm_reconcile_set_peers(&node->reconcile, peers, count);
-        hm_reconcile_compare_committed(&node->reconcile, node->now, has_old_consumer);
     }
     size_t cursor = 0;
     size_t role_number = 0;

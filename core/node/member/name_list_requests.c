@@ -1,30 +1,15 @@
 #include "core/node/member/name_list_requests.h"
 
 #include "core/node/control/key_commands.h"
-#include "core/node/member/feature_level.h"
 #include "core/node/member/joining/join_tokens.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/state/name_lists.h"
 
-/* Returns true after it has refused the request, because a member runs release 1.0. Other nodes
- * than control nodes refuse these commands for a more relevant reason. */
-static bool refuses_feature(struct hm_node *node, const struct hm_request *request)
-{
-    HM_LOCAL(hm_buf, why);
-    bool refuses =
-        node->control.raft && hm_node_refuses_feature(node, HM_FEATURE_1_1, "a name list", &why);
-    if (refuses) {
-        hm_incoming_answer_status(node, request->token, HM_WRONG_FEATURE, "%s", hm_buf_text(&why));
-    }
-    return refuses;
-}
-
 void hm_name_list_requests_on_allow(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_names_command *command = &request->message->names_command;
-    if (!refuses_feature(node, request) &&
-        hm_key_commands_reach_leader(node, request, &command->request.allow.name,
+    if (hm_key_commands_reach_leader(node, request, &command->request.allow.name,
                                      command->timeout_ms)) {
         hm_outgoing_command(
             node, request->token, HM_CALL_COMMAND,
@@ -36,24 +21,21 @@ void hm_name_list_requests_on_allow(struct hm_node *node, const struct hm_reques
 void hm_name_list_requests_on_token(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_restricted_token_change *change = &request->message->restricted_token_change;
-    if (!refuses_feature(node, request)) {
-        hm_join_tokens_submit(node, request, HM_CALL_TOKEN,
-                              &HM_MSG(request_restricted_token, change->token, change->terms,
-                                      change->lasts_ms, change->names),
-                              change->timeout_ms);
-    }
+    hm_join_tokens_submit(node, request, HM_CALL_TOKEN,
+                          &HM_MSG(request_restricted_token, change->token, change->terms,
+                                  change->lasts_ms, change->names),
+                          change->timeout_ms);
 }
 
 void hm_name_list_requests_on_query(struct hm_node *node, const struct hm_request *request)
 {
-    HM_LOCAL(hm_arena, arena);
-    struct hm_message reply = HM_MSG(name_lists_reply);
-    if (node->control.raft) {
-        hm_view_name_lists(node->view, &request->message->name_lists_query, &arena,
-                           &reply.name_lists_reply);
-    } else if (hm_feature_level(node) != HM_FEATURE_1_0) { /* at that level, no list exists */
+    if (!node->control.raft) {
         hm_outgoing_forward(node, request->token, request->message);
         return;
     }
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message reply = HM_MSG(name_lists_reply);
+    hm_view_name_lists(node->view, &request->message->name_lists_query, &arena,
+                       &reply.name_lists_reply);
     hm_incoming_answer(node, request->token, &reply);
 }

@@ -1,5 +1,4 @@
-/* The commands that set and list name lists (core/state/name_lists.h). A node of release 1.0 cannot
- * decode these commands, so they are forwarded only when all members support them. */
+/* The commands that set and list name lists (core/state/name_lists.h). */
 #pragma once
 
 #include "core/node/runtime/node_struct.h"

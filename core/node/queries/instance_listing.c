@@ -3,16 +3,12 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/catalog/outages.h"
 #include "core/node/consumer/initial_sync.h"
-#include "core/node/member/feature_level.h"
 #include "core/node/queries/instance_pages.h"
 #include "core/node/queries/listing_queue.h"
 #include "core/node/queries/member_listing.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/service/instance_pager.h"
-#include "core/service/legacy_listing.h"
-#include "core/wire/feature.h"
-#include "core/wire/legacy_phrases.h"
 
 /* Timeout for a forwarded query; less than the local call's timeout. */
 #define FORWARD_WAIT_MS 2000u
@@ -21,7 +17,9 @@
 #define PAGE_ENTRIES_MAX 2048u
 #define PAGE_BYTES_MAX   (1u << 20)
 
-#define DOWN_SERVICES_MAX 65536u /* capacity of the list `down` in legacy_instances_reply */
+#define DOWN_SERVICES_MAX 65536u /* their share of the list `outages` in instances_reply */
+/* Further names of lost services are only counted. */
+#define LOST_NAMES_BYTES_MAX 3500u
 
 /* ---- forwarding ---- */
 
@@ -48,41 +46,13 @@ static const char *who_knows_more(const struct hm_node *node)
     return NULL;
 }
 
-static uint32_t find_lowest_level(const struct hm_node *node, const char *role)
-{
-    uint32_t level = HM_FEATURE_LEVEL;
-    struct hm_members_walk walk = {0};
-    const struct hm_member *member;
-    while (role && (member = hm_members_next(&node->view->members, role, &walk))) {
-        level = hm_min(level, (uint32_t)member->feature);
-    }
-    return level;
-}
-
-/* Returns a feature level that every node supports which may receive a query for `role`. A query
- * for a role can also go to a control node. `role` may be NULL. */
-static uint32_t find_receiver_level(const struct hm_node *node, const char *role)
-{
-    uint32_t committed = hm_feature_level(node);
-    if (committed >= HM_FEATURE_1_2 ||
-        hm_members_count_role(&node->view->members, "control") == 0) {
-        return committed;
-    }
-    uint32_t of_control = find_lowest_level(node, "control");
-    uint32_t of_role = find_lowest_level(node, role);
-    uint32_t lowest = hm_min(of_control, of_role);
-    return hm_max(committed, lowest);
-}
-
 /* Forwards the query to a node with `role`, or to a control node if `role` is NULL. The timeout is
  * short, so that the requester receives the reason if no node responds. */
 static void forward_query(struct hm_node *node, const struct hm_request *request, const char *role)
 {
     const struct hm_recipient recipient = {.role = hm_name_of(role ? role : ""),
                                            .wait_ms = FORWARD_WAIT_MS};
-    const struct hm_message query =
-        hm_legacy_listing_query(request->message, find_receiver_level(node, role));
-    hm_outgoing_forward_to_recipient(node, request->token, &recipient, &query);
+    hm_outgoing_forward_to_recipient(node, request->token, &recipient, request->message);
 }
 
 /* ---- the status and the reason of a response ---- */
@@ -104,9 +74,8 @@ static struct hm_bytes explain_absence(const struct hm_node *node, const struct 
                 service->text, HM_TEXT(records->items[i]->key));
         }
     }
-    uint64_t unix_ms = node->now + node->wall_offset;
     struct hm_name lost;
-    for (size_t cursor = 0; hm_catalog_next_lost_service(node->catalog, unix_ms, &cursor, &lost);) {
+    for (size_t cursor = 0; hm_catalog_next_lost_service(node->catalog, &cursor, &lost);) {
         if (hm_name_equal_nocase(&lost, service)) {
             return hm_node_format_text(
                 arena,
@@ -123,25 +92,22 @@ static struct hm_bytes explain_absence(const struct hm_node *node, const struct 
 /* Lists the services whose last host failed. Returns an empty text if there are none. */
 static struct hm_bytes describe_lost_services(const struct hm_node *node, struct hm_arena *arena)
 {
-    uint64_t unix_ms = node->now + node->wall_offset;
     struct hm_name lost;
     size_t omitted_count = 0;
     HM_LOCAL(hm_buf, names);
-    for (size_t cursor = 0; hm_catalog_next_lost_service(node->catalog, unix_ms, &cursor, &lost);) {
-        if (names.size < HM_LOST_SERVICES_BYTES_MAX) {
+    for (size_t cursor = 0; hm_catalog_next_lost_service(node->catalog, &cursor, &lost);) {
+        if (names.size < LOST_NAMES_BYTES_MAX) {
             hm_buf_printf(&names, "%s%s", names.size ? ", " : "", lost.text);
         } else {
             omitted_count++;
         }
     }
     if (omitted_count > 0) {
-        hm_buf_printf(&names, HM_PHRASE_LOST_SERVICES_OMITTED, omitted_count);
+        hm_buf_printf(&names, " (%zu more)", omitted_count);
     }
-    return names.size
-               ? hm_node_format_text(arena,
-                                     HM_PHRASE_LOST_SERVICES "%s" HM_PHRASE_LOST_SERVICES_END,
-                                     hm_buf_text(&names))
-               : (struct hm_bytes){0};
+    return names.size ? hm_node_format_text(arena, "services that lost their last host: %s.",
+                                            hm_buf_text(&names))
+                      : (struct hm_bytes){0};
 }
 
 /* Returns true, with an error in `status` and `reason`, if an empty catalog would be misleading. */
@@ -189,24 +155,11 @@ static struct hm_instances_page list_instances(const struct hm_node *node,
     return reply;
 }
 
-/* Responds in the format of the release that defined the query. */
-static void send_listing(struct hm_node *node, const struct hm_request *request,
-                         const struct hm_message *reply)
-{
-    HM_LOCAL(hm_arena, arena);
-    enum hm_message_kind kind = request->message->kind;
-    bool is_legacy = kind == HM_MSG_instances_query || kind == HM_MSG_instances_page_query;
-    struct hm_message response = is_legacy ? hm_legacy_listing_encode(reply, &arena) : *reply;
-    hm_incoming_answer(node, request->token, &response);
-}
-
 /* ---- paged queries ---- */
 
 static size_t answer_page_query(struct hm_node *node, const struct hm_request *request)
 {
-    const struct hm_instances_page_query *query = request->message->kind == HM_MSG_ranked_page_query
-                                                      ? &request->message->ranked_page_query.page
-                                                      : &request->message->instances_page_query;
+    const struct hm_instances_page_query *query = &request->message->instances_page_query;
     const struct hm_instance_page_limits limits = {
         .count = query->max_count ? hm_min(query->max_count, PAGE_ENTRIES_MAX) : PAGE_ENTRIES_MAX,
         .bytes = PAGE_BYTES_MAX,
@@ -231,63 +184,29 @@ static size_t answer_page_query(struct hm_node *node, const struct hm_request *r
         hm_instance_position_encode(&page.next, &next);
         reply.instances_page.next = hm_buf_view(&next);
     }
-    send_listing(node, request, &reply);
+    hm_incoming_answer(node, request->token, &reply);
     return page.work;
 }
 
 /* ---- unpaged queries ---- */
 
-/* Returns a response that points into the page. */
-static struct hm_instances_reply list_unpaged(const struct hm_node *node,
-                                              const struct hm_instances_query *query,
-                                              const struct hm_id *requester,
-                                              struct hm_instance_page *page)
+/* Lists the instances of the node that was queried first, which may have forwarded the query. The
+ * limits of a host bound the response. */
+static size_t answer_own_query(struct hm_node *node, const struct hm_request *request)
 {
     static const struct hm_instance_page_limits limits = {
-        .count = HM_UNPAGED_INSTANCES_MAX, .bytes = SIZE_MAX, .work = SIZE_MAX};
-    const struct hm_label service = {query->service};
-    const struct hm_instance_selection selection = {
-        .tag = query->tag,
-        .host = query->own ? hm_catalog_host(node->catalog, requester) : NULL,
-        .services = &service,
-        .service_count = query->service.size > 0};
-    const struct hm_instances_page listed =
-        list_instances(node, &selection, query->own, &limits, page);
-    if (hm_instance_pager_count(&listed) < HM_UNPAGED_INSTANCES_MAX) {
-        return hm_instance_pager_expand(&listed, &page->arena);
-    }
-    return (struct hm_instances_reply){
-        .status = HM_TOO_LARGE,
-        .reason = hm_node_format_text(&page->arena, HM_UNPAGED_REFUSAL, HM_UNPAGED_INSTANCES_MAX)};
-}
-
-static size_t answer_instances_query(struct hm_node *node, const struct hm_request *request)
-{
-    /* `own` refers to the node that was queried first, which may have forwarded the query. */
+        .count = HM_LISTED_SERVICES_MAX, .bytes = SIZE_MAX, .work = SIZE_MAX};
     const struct hm_id *requester = hm_id_is_none(&request->from) ? &node->id : &request->from;
+    const struct hm_label service = {request->message->own_instances_query.service};
+    const struct hm_instance_selection selection = {.host =
+                                                        hm_catalog_host(node->catalog, requester),
+                                                    .services = &service,
+                                                    .service_count = service.name.size > 0};
     HM_LOCAL(hm_instance_page, page);
+    const struct hm_instances_page listed = list_instances(node, &selection, true, &limits, &page);
     struct hm_message reply = HM_MSG(instances_reply);
-    const struct hm_message query = hm_legacy_listing_query(request->message, HM_FEATURE_1_1);
-    reply.instances_reply = list_unpaged(node, &query.instances_query, requester, &page);
-    send_listing(node, request, &reply);
-    return page.work;
-}
-
-static size_t answer_services_query(struct hm_node *node, const struct hm_request *request)
-{
-    const struct hm_instances_query query = {.service = request->message->services_query.service};
-    HM_LOCAL(hm_instance_page, page);
-    const struct hm_instances_reply all = list_unpaged(node, &query, &node->id, &page);
-    struct hm_instance *instances =
-        hm_arena_alloc(&page.arena, all.instances_count, sizeof *instances);
-    for (uint32_t i = 0; i < all.instances_count; i++) {
-        const struct hm_instance_view *view = &all.instances[i];
-        instances[i] = (struct hm_instance){view->service, view->host,   view->addr,  view->weight,
-                                            view->health,  view->served, view->reason};
-    }
-    hm_incoming_answer(node, request->token,
-                       &HM_MSG(services_reply, .status = all.status, .reason = all.reason,
-                               .instances = instances, .instances_count = all.instances_count));
+    reply.instances_reply = hm_instance_pager_expand(&listed, &page.arena);
+    hm_incoming_answer(node, request->token, &reply);
     return page.work;
 }
 
@@ -296,12 +215,6 @@ static bool is_catalog_outdated(const struct hm_node *node)
 {
     return !node->is_control &&
            (node->stale || !hm_initial_sync_is_done(node) || hm_initial_sync_is_running(node));
-}
-
-/* Below feature level 10, only the control nodes receive the events of a failure in order. */
-static bool may_lack_lost_services(const struct hm_node *node)
-{
-    return !node->is_control && hm_feature_level(node) < HM_FEATURE_1_3;
 }
 
 /* Returns true if the requester may have received a newer list from another node. */
@@ -328,7 +241,7 @@ static size_t answer_outages_query(struct hm_node *node, const struct hm_request
             hm_node_format_text(&arena, "node %s has not loaded the current service catalog yet",
                                 node->config.name.text);
     } else if (!lacks_catalog(node, &arena, &out->status, &out->reason)) {
-        hm_outages_collect(node->catalog, node->now + node->wall_offset, &outages);
+        hm_outages_collect(node->catalog, &outages);
         if (may_lack_outages(node, request)) {
             out->status = HM_STALE;
             out->reason = hm_bytes_of_text("the control plane has no quorum");
@@ -342,7 +255,7 @@ static size_t answer_outages_query(struct hm_node *node, const struct hm_request
         out->outages = outages.items;
         out->outages_count = (uint32_t)outages.count;
     }
-    send_listing(node, request, &reply);
+    hm_incoming_answer(node, request->token, &reply);
     return outages.work + outages.count * HM_LISTING_ITEM_WORK;
 }
 
@@ -350,24 +263,17 @@ static hm_listing_handler *choose_handler(const struct hm_message *query)
 {
     switch ((int)query->kind) {
     case HM_MSG_own_instances_query:
-        return answer_instances_query;
+        return answer_own_query;
     case HM_MSG_outages_query:
         return answer_outages_query;
-    case HM_MSG_ranked_page_query:
-    case HM_MSG_instances_page_query:
-        return answer_page_query;
-    case HM_MSG_services_query:
-        return answer_services_query;
     default:
-        return query->instances_query.down ? answer_outages_query : answer_instances_query;
+        return answer_page_query;
     }
 }
 
 void hm_instance_listing_on_query(struct hm_node *node, const struct hm_request *request)
 {
-    bool needs_control = request->message->kind == HM_MSG_outages_query &&
-                         hm_id_is_none(&request->from) && may_lack_lost_services(node);
-    bool has_catalog = node->catalog && !hm_member_listing_is_loading(node) && !needs_control;
+    bool has_catalog = node->catalog && !hm_member_listing_is_loading(node);
     const char *role = has_catalog ? who_knows_more(node) : NULL;
     if (has_catalog && !role) {
         hm_listing_queue_add(node, request, choose_handler(request->message));

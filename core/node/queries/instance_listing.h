@@ -3,6 +3,5 @@
 
 #include "core/node/runtime/node_struct.h"
 
-/* Handles the queries for instances and outages, including those of older releases. An unpaged
- * query whose response would not fit into one message fails with HM_TOO_LARGE. */
+/* Handles the messages instances_page_query, own_instances_query and outages_query. */
 void hm_instance_listing_on_query(struct hm_node *node, const struct hm_request *request);

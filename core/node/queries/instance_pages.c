@@ -109,8 +109,7 @@ static void put_waiting(const struct hm_node *node, const struct hm_service *ser
     }
 }
 
-/* Describes what the service's traffic split means for an instance. The web UI of release 1.1 reads
- * the shares from this text. */
+/* Describes what the service's traffic split means for an instance. */
 static void put_shares(const struct hm_split *split, const struct hm_service *service,
                        struct hm_buf *out)
 {

@@ -39,8 +39,7 @@ struct hm_module_ctx {
     uint32_t pending_request_count; /* number of pending requests to roles */
     struct hm_buf denial;           /* why the module's last denied write was denied */
     hm_ms denied_at;
-    hm_rejection_handler *on_rejections;  /* set only by the host role */
-    hm_reload_validator *validate_reload; /* set only by the host role */
+    hm_rejection_handler *on_rejections; /* set only by the host role */
 };
 
 /* The logs of a control node. */
@@ -125,10 +124,6 @@ struct hm_node {
     uint32_t level;          /* committed feature level; 0: unknown, or read from the local state */
     hm_ms level_at;          /* when to query the level again */
     uint32_t level_pause_ms; /* pause after the next query; 0: the minimum */
-    /* The members that lack this node's feature level, as a control node last reported them. A
-     * control node caches its report here, as of `outdated_position` in feed `members`. */
-    struct hm_outdated_members outdated_members;
-    uint64_t outdated_position;
     struct hm_feed feeds[HM_FEED_COUNT];
     struct hm_reconcile reconcile; /* used by consumers */
     struct hm_pusher pusher;

@@ -39,8 +39,6 @@ void hm_phase_enter(struct hm_node *node, enum hm_node_phase phase, const char *
         node->level = 0; /* unknown until a cluster admits the node */
         node->level_at = 0;
         node->level_pause_ms = 0;
-        node->outdated_members = (struct hm_outdated_members){0};
-        node->outdated_position = 0;
         node->callbacks->joins(node);
     } else if (phase == HM_PHASE_FENCED) {
         node->callbacks->fenced(node);

@@ -6,8 +6,6 @@
 
 #define LEASE_MS     1000u
 #define ATTEMPTS_MAX 32u
-/* Replaces the limit in a call whose receiver runs release 1.0, and needs the plain request. */
-#define NO_ENVELOPE UINT64_MAX
 /* The keys of the marks of scope 0, which apply to all data. */
 #define KEY_FAILED  0u         /* bounds the timestamps of the attempts of failed calls */
 #define KEY_EVICTED UINT64_MAX /* stands for all evicted marks */
@@ -127,13 +125,6 @@ bool hm_store_order_build_attempt(struct hm_store_order *order, hm_ms now, struc
         return false;
     }
     struct hm_role_call sent = header;
-    if (request.limit == NO_ENVELOPE) {
-        sent.number = HM_NODE_STORE_WRITE;
-        sent.body = request.body;
-        hm_message_encode(out, &(struct hm_message){.kind = HM_MSG_role_call, .role_call = sent});
-        *target = sent.node;
-        return true;
-    }
     if (request.limit) { /* the previous attempt may have been applied */
         request.after = hm_max(request.after, request.limit);
         order->lease_until = 0;
@@ -161,19 +152,11 @@ enum hm_order_action hm_store_order_accept(struct hm_store_order *order, hm_ms n
     }
     bool has_envelope = hm_ordered_reply_decode(answer->data, &arena, &reply) &&
                         request.attempt - reply.attempt < call->attempt;
-    if (has_envelope && (reply.attempt != request.attempt || request.limit == NO_ENVELOPE)) {
+    if (has_envelope && reply.attempt != request.attempt) {
         return HM_ORDER_IGNORE;
-    }
-    if (request.limit == NO_ENVELOPE) {
-        return HM_ORDER_DELIVER;
     }
     bool may_repeat = call->attempt < ATTEMPTS_MAX;
     order->lease_until = 0;
-    if (!has_envelope && answer->status == HM_WRONG_FEATURE) {
-        request.limit = NO_ENVELOPE;
-        encode_call(header, &request, &call->message);
-        return HM_ORDER_REPEAT;
-    }
     if (!has_envelope) {
         bool has_lost_receiver = request.limit && answer->status == HM_UNREACHABLE;
         if (has_lost_receiver && may_repeat) {

@@ -117,7 +117,7 @@ TEST(every_request_is_a_line)
     struct hm_module_ctx ctx;
     set_up(&ctx, &hm_log_module);
     assert_int_equal(send_request(&ctx, 2, HM_MSG_join), HM_OK);
-    assert_int_equal(send_request(&ctx, 9, HM_MSG_services_query), HM_OK);
+    assert_int_equal(send_request(&ctx, 9, HM_MSG_members_query), HM_OK);
     struct hm_message announce = {.kind = HM_MSG_announce};
     announce.announce.service = hm_name_of("web");
     assert_int_equal(fixture_request(&ctx, NULL, &announce), HM_OK);
@@ -126,7 +126,7 @@ TEST(every_request_is_a_line)
     assert_int_equal(fixture_request(&ctx, NULL, &announce), HM_OK);
     assert_string_equal(fixture_text(&ctx.logs),
                         "info: request kind=join from=dns\n"
-                        "debug: request kind=services_query "
+                        "debug: request kind=members_query "
                         "from=09000000000000000000000000000000\n"
                         "info: request kind=announce from=control-socket subject=web\n"
                         "info: request kind=announce from=control-socket\n");

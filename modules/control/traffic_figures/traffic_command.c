@@ -114,7 +114,6 @@ static const char *describe_state(const char *state)
         const char *code, *text;
     } states[] = {
         {"starting", "is starting"},
-        {"unsupported", "runs release 1.1, which reports no traffic"},
         {"unreachable", "is unreachable"},
         {"failed", "has failed or was stopped"},
     };
@@ -191,9 +190,7 @@ static int run_traffic(struct hm_cli *cli)
     int code = hm_cli_request(cli, HM_TRAFFIC_REQUEST_FIGURES, body.data, body.size,
                               HM_TRAFFIC_WAIT_MS, &reply);
     if (code != EXIT_OK) {
-        return reply.status == HM_WRONG_FEATURE
-                   ? hm_cli_error(cli, reply.status, HM_TRAFFIC_UNSUPPORTED_TEXT)
-                   : code;
+        return code;
     }
     json_auto_t *report = json_loadb((const char *)reply.body, reply.size, 0, NULL);
     if (!report) {

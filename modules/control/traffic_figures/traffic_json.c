@@ -195,7 +195,6 @@ static void add_sources(const struct listing *listing, json_t *out)
 {
     static const char *const states[] = {[HM_TRAFFIC_UNREACHABLE] = "unreachable",
                                          [HM_TRAFFIC_STARTING] = "starting",
-                                         [HM_TRAFFIC_UNSUPPORTED] = "unsupported",
                                          [HM_TRAFFIC_OK] = "ok"};
     const struct hm_traffic_round *round = listing->round;
     json_auto_t *failed = hm_nginx_list_failed(listing->ctx);

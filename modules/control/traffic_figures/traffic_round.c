@@ -34,9 +34,6 @@ bool hm_traffic_round_take_reply(struct hm_traffic_round *round, uint64_t id,
     if (reply->status == HM_OK) {
         hm_buf_set(&source->reply, reply->body);
         target->is_done = true;
-    } else if (reply->status == HM_WRONG_FEATURE) {
-        source->state = HM_TRAFFIC_UNSUPPORTED;
-        target->is_done = true;
     } else if (reply->status == HM_NOT_READY || reply->status == HM_NOT_LEADER) {
         source->state = HM_TRAFFIC_STARTING;
     }

@@ -7,7 +7,6 @@
 enum hm_traffic_source_state {
     HM_TRAFFIC_UNREACHABLE, /* no valid reply */
     HM_TRAFFIC_STARTING,    /* the node is not ready, or its window is still short */
-    HM_TRAFFIC_UNSUPPORTED, /* the node runs release 1.1 */
     HM_TRAFFIC_OK,
 };
 

@@ -3,7 +3,6 @@
 #include "core/base/memory.h"
 #include "core/output/show.h"
 #include "core/private_api/availability_calls.h"
-#include "core/private_api/feature_gate.h"
 #include "core/service/availability.h"
 #include "core/service/traffic_split.h"
 #include "core/wire/feature.h"
@@ -212,9 +211,6 @@ static enum hm_status read_change(struct hm_module_ctx *ctx, struct hm_bytes bod
     change->until = hm_module_now(ctx) + hm_min(wait_ms, (uint64_t)HM_SPLIT_WAIT_MS_MAX);
     if (!hm_split_read(body, &change->split, why)) {
         return HM_BAD_ARGUMENT;
-    }
-    if (hm_module_refuses_feature(ctx, HM_FEATURE_1_1, "a traffic split", why)) {
-        return HM_WRONG_FEATURE;
     }
     bool is_forced = hm_text_is(hm_text_word(&line), "force");
     if (!is_forced &&

@@ -97,46 +97,6 @@ TEST(refuses_what_cannot_be_served)
     fixture_fini(&ctx);
 }
 
-#define WITH_BACKUP                                           \
-    NEEDED "services:\n"                                      \
-           "- {name: web, port: 80, tags: [hivemind.team]}\n" \
-           "- {name: spare, port: 81, tags: [hivemind.backup]}\n"
-
-TEST(refuses_new_settings_until_all_members_are_upgraded)
-{
-    struct hm_module_ctx ctx;
-    HM_LOCAL(hm_buf, error);
-    struct hm_label tags[] = {{hm_name_of("hivemind.backup")}};
-    const struct hm_message request =
-        HM_MSG(announce, .service = hm_name_of("api"), .port = 82, .tags = tags, .tags_count = 1);
-    fixture_init(&ctx, &hm_host_module, true);
-    ctx.feature = 0;
-    ctx.joined = 0;
-    assert_int_equal(fixture_start(&ctx, WITH_BACKUP, &error), HM_OK);
-    assert_int_equal(ctx.seq, 0);
-    ctx.feature = HM_FEATURE_1_0;
-    ctx.joined = 1;
-    fixture_advance(&ctx, ctx.now + 100);
-    expect_services(&ctx, "web:80");
-    hm_host_module.status(&ctx);
-    assert_non_null(strstr(fixture_text(&ctx.details),
-                           "failing setting of spare=port 81 is not announced: a backup instance "
-                           "requires release 1.1 on all members, but old runs an older release; # "
-                           "upgrade that node first"));
-    assert_int_equal(fixture_request(&ctx, NULL, &request), HM_OK);
-    assert_non_null(strstr(fixture_text(&ctx.answer), "WRONG_FEATURE: a backup instance requires"));
-    assert_false(ctx.validate_reload(&ctx, fixture_conf(&ctx, WITH_BACKUP), &error));
-    assert_non_null(strstr(fixture_text(&error), "a.yaml:5: service 'spare': a backup instance"));
-    assert_true(ctx.validate_reload(&ctx, fixture_conf(&ctx, NEEDED), &error));
-
-    ctx.feature = HM_FEATURE_1_1;
-    fixture_advance(&ctx, ctx.now + 1000);
-    expect_services(&ctx, "web:80, spare:81");
-    assert_int_equal(fixture_request(&ctx, NULL, &request), HM_OK);
-    expect_services(&ctx, "web:80, spare:81, api:82");
-    fixture_fini(&ctx);
-}
-
 TEST(announces_with_reasons)
 {
     struct hm_module_ctx ctx;

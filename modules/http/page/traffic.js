@@ -9,7 +9,7 @@ const FIGURES = [
     {key: "error_ratio", label: "Errors", factor: 100, unit: "%", least: .1},
     {key: "mean_response_ms", label: "Mean time", factor: 1, unit: " ms", least: 10},
 ];
-const NGINX_STATES = {starting: "is starting", unsupported: "runs release 1.1", unreachable: "is unreachable", failed: "has failed or was stopped"};
+const NGINX_STATES = {starting: "is starting", unreachable: "is unreachable", failed: "has failed or was stopped"};
 
 const traffic = {
     report: null,        // the last response of GET /traffic; null: the request failed, or was not sent

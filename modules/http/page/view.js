@@ -32,8 +32,7 @@ function deriveServices(missed) {
         service.sites = sitesOf.get(service.name) || [];
         service.total = instances.length + gone.length;
         const {availability, cause} = instances[0]?.status || {};
-        /* A node of release 1.1 reports conditions, but no availability. */
-        const isDrained = availability === "unknown" ? instances.every(one => one.status.condition === "draining") : cause === "drained";
+        const isDrained = cause === "drained";
         service.isUnavailable = availability === "unavailable" || served === 0;
         if (service.isUnavailable) service.state = isDrained && !gone.length ? "rest" : "bad";
         else if (availability === "fallback" || service.hasUnavailableSite) service.state = "doubt";

@@ -33,11 +33,10 @@ static unsigned requested;
 static enum hm_message_kind answer_to(struct hm_bytes body)
 {
     static const enum hm_message_kind pairs[][2] = {
-        {HM_MSG_services_query, HM_MSG_services_reply},
         {HM_MSG_members_query, HM_MSG_members_reply},
         {HM_MSG_own_instances_query, HM_MSG_instances_reply},
         {HM_MSG_outages_query, HM_MSG_instances_reply},
-        {HM_MSG_ranked_page_query, HM_MSG_instances_page},
+        {HM_MSG_instances_page_query, HM_MSG_instances_page},
         {HM_MSG_events_query, HM_MSG_events_reply},
         {HM_MSG_status_query, HM_MSG_status_reply},
         {HM_MSG_metrics_query, HM_MSG_metrics_reply},

@@ -1,6 +1,6 @@
 /* Determines which cluster keys other nodes have loaded. A node answers a hello datagram
  * (core/crypto/peer_seal.h) only if it accepts the hello's key, and encrypts the answer with its
- * own first key. The probe works with every 1.x release, needs no running node on this machine, and
+ * own first key. The probe works with every release, needs no running node on this machine, and
  * changes no state of the probed nodes. */
 #pragma once
 

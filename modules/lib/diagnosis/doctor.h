@@ -101,7 +101,7 @@ struct hm_doctor {
     struct hm_control_reply control;
     bool has_control; /* `control` is set */
     struct hm_paths paths;
-    /* The instances of this node, if it is a host. Release 1.0 adds those of other hosts. */
+    /* The instances of this node, if it is a host. */
     struct hm_instances_reply services;
 
     const char *nginx_fault; /* why nginx rejects its configuration; NULL: valid, or not tested */

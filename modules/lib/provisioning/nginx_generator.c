@@ -225,16 +225,14 @@ void hm_setup_write_nginx_snippet(const struct hm_setup_plan *plan, struct hm_bu
 void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, uint32_t level,
                                 struct hm_buf *out)
 {
-    hm_buf_printf(
-        out,
-        "# Proxies the virtual hosts registered with `hivemind announce NAME PORT --vhost "
-        "HOSTNAME`.\n"
-        "upstream hivemind_sites { hivemind vhost=$host wait=10s websocket_timeout=1h%s; "
-        "keepalive 64; keepalive_timeout 1s; }\n"
-        "map $hivemind_upgrade $hivemind_connection { default upgrade; '' ''; }  # WebSocket\n"
-        "\n"
-        "server {\n",
-        level >= HM_FEATURE_1_3 ? " close=unresponsive" : "");
+    hm_buf_append_text(
+        out, "# Proxies the virtual hosts registered with `hivemind announce NAME PORT --vhost "
+             "HOSTNAME`.\n"
+             "upstream hivemind_sites { hivemind vhost=$host wait=10s websocket_timeout=1h "
+             "close=unresponsive; keepalive 64; keepalive_timeout 1s; }\n"
+             "map $hivemind_upgrade $hivemind_connection { default upgrade; '' ''; }  # WebSocket\n"
+             "\n"
+             "server {\n");
     write_listeners(plan, out);
     hm_buf_append_text(out, "    # The zones and their subdomains. Regular expressions keep "
                             "`certbot --nginx` from editing this block.\n"

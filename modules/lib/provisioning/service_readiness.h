@@ -27,7 +27,7 @@ enum hm_status hm_setup_query_nginx(const struct hm_setup_plan *plan, struct hm_
 /* Like hm_setup_query_nginx, for the nginx node on this machine, whatever its name. */
 enum hm_status hm_setup_query_any_nginx(struct hm_buf *why);
 /* Returns true only if the nginx node on this machine reports that a control node has refused it as
- * a clone. A node that does not respond, or that runs release 1.1, reports no such proof. */
+ * a clone. A node that does not respond reports no such proof. */
 bool hm_setup_is_nginx_clone(void);
 /* Waits until nginx has the complete routing table. `any`: until it answers at all. */
 bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t timeout_ms);

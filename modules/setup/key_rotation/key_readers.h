@@ -55,7 +55,7 @@ struct hm_key_reader_status {
     bool responds;
     bool is_healthy;
     struct hm_id id;        /* of the node; zero: unknown */
-    uint32_t key_id;        /* 0: unknown, because the node runs release 1.0 or does not respond */
+    uint32_t key_id;        /* 0: unknown, because the node does not respond */
     uint32_t second_key_id; /* 0: the node has one key */
     char summary[512];      /* the first line of `hivemind status` */
 };

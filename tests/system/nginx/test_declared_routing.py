@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 import dnsquery
-from cluster import HIVEMIND, Cluster, free_ports, hivemind, until
+from cluster import hivemind, until
 from nginx_acme import Authority, add_nginx, https
 from secure import Secure, run_ok
 from site_cluster import GeneratedProxy, Sites, start_application

@@ -175,7 +175,7 @@ static void check_catalog(const struct hm_catalog *catalog)
         expected.services += from_configs.size > 0;
         expected.services_down += from_configs.size > 0 && !is_up;
     }
-    hm_service_counts_tally(catalog, UINT64_MAX, &tally); /* at that time no service is lost */
+    hm_service_counts_tally(catalog, &tally);
     assert_memory_equal(tally.instances, expected.instances, sizeof tally.instances);
     assert_int_equal(tally.services, expected.services);
     assert_int_equal(tally.services_down, expected.services_down);

@@ -147,7 +147,7 @@ static enum hm_cause find_outage(struct proxy *proxy)
 {
     HM_LOCAL(hm_outages, outages);
     publish(proxy);
-    hm_outages_collect(proxy->catalog, 0, &outages);
+    hm_outages_collect(proxy->catalog, &outages);
     return outages.count ? (enum hm_cause)outages.items->cause : HM_CAUSE_NONE;
 }
 

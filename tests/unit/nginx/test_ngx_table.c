@@ -484,39 +484,6 @@ TEST(the_file_has_the_last_change, set_up, tear_down)
     hm_table_close(&other);
 }
 
-/* Release 1.0.0 saved this table on a little-endian machine. The service web has the rule "sticky",
- * and two endpoints, of which 10.0.0.2:80 claims the site with the id 7. */
-static const char table_of_1_0[] =
-    "hmtable2\214\0\0\0\0\0\0\0\0\65ef\214\0\0\0\0\0\3\0\2\0\0\0\0\0\0\0\0\0\0\0\2\0\0\0\0\0\0"
-    "\0\0\0\0\0\12\0\0\1\0\0\0\0\0\0\0\0\0\0\0\0P\0\204\0\1\0\0\0\0\0\0\0w\0\0\0\1\0\0\0\12\0\0"
-    "\2\0\0\0\0\0\0\0\0\0\0\0\0P\0\204\0\1\0\0\0\1\0\0\0\200\0\0\0\1\0\0\0web\12sticky\0h\11\0"
-    "\0\0\11\0\0\0h\11\0\0\0\7\0\0\0\0\0\0";
-
-TEST(a_file_of_release_1_0_is_loaded, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    static struct hm_failure_cache known;
-    static struct hm_balance balance;
-    struct hm_table_file file = {.path = fixture->path};
-    struct hm_balance_target target = {.service = hm_name_of("web"), .site = 7};
-    struct hm_balance_tries tries = {0};
-    struct hm_table_endpoint endpoint;
-    struct hm_route route;
-    int fd = open(fixture->path, O_WRONLY | O_CREAT, 0600);
-    assert_int_equal(write(fd, table_of_1_0, sizeof table_of_1_0 - 1), sizeof table_of_1_0 - 1);
-    close(fd);
-    assert_int_equal(hm_table_file_read(&file, &fixture->writer), HM_OK);
-    hm_table_file_close(&file);
-    assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "web", &route));
-    assert_int_equal(route.endpoint_count, 2);
-    assert_true(hm_text_is(hm_route_rules(&route), "\nsticky"));
-    hm_balance_init(&balance, &known, 1);
-    assert_int_equal(hm_balance_choose(&balance, &fixture->table, &target, &tries, 1, &endpoint),
-                     HM_OK);
-    assert_string_equal(HM_ADDR_TEXT(&endpoint.addr), "10.0.0.2:80");
-    assert_false(tries.has_untried);
-}
-
 TEST(a_corrupt_file_yields_its_valid_entries, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;

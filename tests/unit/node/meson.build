@@ -5,7 +5,7 @@ unit_tests += [
   ['catalog', files('test_catalog.c'), [node, wire_random]],
   ['cluster_bootstrap', files('test_cluster_bootstrap.c'), [node_cluster]],
   ['control_release', files('test_control_release.c'), [node_cluster]],
-  ['feature_gate', files('test_feature_gate.c'), [node_cluster]],
+  ['feature_level', files('test_feature_level.c'), [node_cluster]],
   ['consumer_costs', files('test_consumer_costs.c'), [node_cluster]],
   ['generations', files('test_generations.c'), [node_cluster]],
   ['listings', files('test_listings.c'), [node_cluster]],

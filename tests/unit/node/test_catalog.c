@@ -333,10 +333,10 @@ TEST(all_are_counted, set_up, tear_down)
     assert_int_equal(push(fixture, 2, 1, 1, &config.config), HM_OK);
     struct hm_id id = id_of(1);
     hm_catalog_suspect(fixture->catalog, &id, 100);
-    hm_service_counts_tally(fixture->catalog, 0, &tally);
+    hm_service_counts_tally(fixture->catalog, &tally);
     assert_int_equal(tally.services, 2);
     assert_int_equal(tally.services_down, 1);
-    hm_outages_collect(fixture->catalog, 0, &outages);
+    hm_outages_collect(fixture->catalog, &outages);
     assert_string_equal(outages.items[0].service.text, "api");
     const uint64_t expected[HM_INSTANCE_STATES] = {
         [HM_INSTANCE_SUSPECT] = 1,
@@ -345,45 +345,6 @@ TEST(all_are_counted, set_up, tear_down)
         [HM_INSTANCE_DRAINING] = 1,
     };
     assert_memory_equal(tally.instances, expected, sizeof expected);
-}
-
-/* The names of services that are down, one after the other. */
-static void expect_down(struct fixture *fixture, hm_ms now, const char *expected)
-{
-    HM_LOCAL(hm_outages, outages);
-    struct hm_buf names = {0};
-    hm_outages_collect(fixture->catalog, now, &outages);
-    HM_EACH(outages.items, outages.count, outage) {
-        if (outage->alerts) {
-            hm_buf_printf(&names, " %s", outage->service.text);
-        }
-    }
-    hm_put_u8(&names, 0);
-    assert_string_equal(names.data, expected);
-    hm_buf_fini(&names);
-}
-
-/* A service that was not withdrawn is down until a host offers it again, or for a day. */
-TEST(what_the_last_host_took_along_is_down, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    struct config config;
-    struct hm_id failed = id_of(1);
-    for (uint8_t i = 1; i <= 3; i++) {
-        join(fixture, i, (char[]){(char)('a' + i), 0});
-    }
-    assert_int_equal(push(fixture, 1, 1, 1, config_of(&config, "web", "db")), HM_OK);
-    assert_int_equal(push(fixture, 2, 1, 1, config_of(&config, "web", NULL)), HM_OK);
-    hm_catalog_fail(fixture->catalog, &failed, 5);
-    leave(fixture, 1);
-    expect_down(fixture, 5, " db");
-    expect_down(fixture, 5 + 86400000, "");
-    leave(fixture, 2); /* by itself */
-    expect_down(fixture, 6, " db");
-    assert_int_equal(push(fixture, 3, 1, 1, config_of(&config, "DB", NULL)), HM_OK);
-    expect_down(fixture, 7, "");
-    leave(fixture, 3);
-    expect_down(fixture, 8, "");
 }
 
 TEST(bad_config_changes_nothing, set_up, tear_down)

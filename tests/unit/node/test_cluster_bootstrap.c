@@ -166,16 +166,16 @@ TEST(test_the_bootstrap_node_is_not_under_join)
  * older node does not. */
 TEST(test_older_nodes_wait)
 {
-    for (uint32_t level = HM_FEATURE_OLDEST - 1; level <= HM_FEATURE_OLDEST; level++) {
+    for (uint32_t level = HM_FEATURE_PEER_OLDEST - 1; level <= HM_FEATURE_PEER_OLDEST; level++) {
         struct cluster cluster = {0};
-        cluster.feature = HM_FEATURE_OLDEST + 1;
+        cluster.feature = HM_FEATURE_PEER_OLDEST + 1;
         start(&cluster, "c1", &control_module, false);
         cluster.feature = level;
         start(&cluster, "h1", &host_module, false);
         run_for(&cluster, 3000);
         send_command(&cluster, 0, &found);
         run_for(&cluster, 10000);
-        assert_int_equal(members(&cluster, 0), level < HM_FEATURE_OLDEST ? 1 : 2);
+        assert_int_equal(members(&cluster, 0), level < HM_FEATURE_PEER_OLDEST ? 1 : 2);
         finish(&cluster);
     }
 }

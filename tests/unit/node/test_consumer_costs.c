@@ -122,26 +122,6 @@ TEST(test_a_restarted_consumer_gets_an_uncommitted_config_from_its_peers)
     finish(&cluster);
 }
 
-TEST(test_committed_configs_are_compared_while_a_consumer_runs_1_0)
-{
-    struct cluster cluster = {.feature = HM_FEATURE_1_0};
-    start_seven(&cluster);
-    cluster.configs[DNS].feature = HM_FEATURE_1_1;
-    restart(&cluster, DNS);
-    run_for(&cluster, 10000);
-    assert_int_equal(cluster.nodes[DNS]->reconcile.tracked_count, 2);
-    struct traffic mixed = record_traffic(&cluster, 5000);
-    assert_true(mixed.of_kind[HM_MSG_reconcile_summary] > 0);
-    assert_int_equal(count_reconciliation(&mixed), mixed.of_kind[HM_MSG_reconcile_summary]);
-
-    cluster.configs[OTHER_DNS].feature = HM_FEATURE_1_1;
-    restart(&cluster, OTHER_DNS);
-    run_for(&cluster, 10000);
-    struct traffic upgraded = record_traffic(&cluster, 5000);
-    assert_int_equal(count_reconciliation(&upgraded), 0);
-    finish(&cluster);
-}
-
 TEST(test_consumers_need_no_digest_after_a_failure)
 {
     struct cluster cluster;
@@ -216,15 +196,5 @@ TEST(test_only_the_revocation_of_a_trusted_node_makes_members_query)
     assert_int_equal(count_queries_after_revoking(&cluster, OTHER_DNS), 4); /* once each */
     assert_null(hm_trust_find_id(cluster.nodes[OTHER], &revoked));
     assert_null(hm_trust_find_id(cluster.nodes[DNS], &revoked));
-    finish(&cluster);
-}
-
-/* Control nodes of 1.0 emit the event for every revocation, and all replicas must agree. */
-TEST(test_every_revocation_notifies_at_the_level_of_1_0)
-{
-    struct cluster cluster = {.feature = HM_FEATURE_1_0, .as_owner = true};
-    start_seven(&cluster);
-    run_for(&cluster, 5000);
-    assert_int_equal(count_queries_after_revoking(&cluster, HOST), 3);
     finish(&cluster);
 }

@@ -2,8 +2,6 @@
 #include "core/node/queries/listing_queue.h"
 #include "core/service/availability.h"
 #include "core/service/instance_pager.h"
-#include "core/service/legacy_listing.h"
-#include "core/wire/legacy_phrases.h"
 #include "tests/publish_config.h"
 #include "tests/unit/secure_world.h"
 
@@ -69,7 +67,7 @@ static struct hm_message request_reply(struct cluster *cluster, size_t number,
     await_reply(cluster);
     struct hm_bytes bytes = hm_arena_copy(arena, hm_buf_view(&cluster->reply));
     assert_int_equal(hm_message_decode_first(bytes, arena, &reply), HM_OK);
-    return hm_legacy_listing_decode(&reply, arena);
+    return reply;
 }
 
 /* A listing in progress. */
@@ -132,14 +130,12 @@ static size_t count_lines(struct listing *listing, const char *prefix)
 
 TEST(test_pages_of_any_size_add_up_to_the_listing)
 {
-    HM_LOCAL(hm_arena, arena);
     HM_LOCAL(listing, unpaged);
     struct cluster cluster;
     begin(&cluster);
     publish_offer(&cluster, HOST, (struct offer){"s", 0, 12, 2, 3, "blue"});
     publish_offer(&cluster, OTHER, (struct offer){"S", 8, 12, 1, 0, NULL, "a.example.org", true});
-    struct hm_message reply = request_reply(&cluster, DNS, &HM_MSG(instances_query), &arena);
-    add_lines(&unpaged, &reply);
+    read_page(&cluster, DNS, &unpaged);
     assert_int_equal(unpaged.count, 12 * 2 * 3 + 12);
 
     const size_t nodes[] = {leader_of(&cluster), DNS, HOST};
@@ -198,7 +194,7 @@ TEST(test_changes_between_pages_do_not_affect_other_instances)
     finish(&cluster);
 }
 
-TEST(test_a_listing_beyond_one_message_is_complete_or_fails)
+TEST(test_a_listing_beyond_one_message_is_complete)
 {
     HM_LOCAL(hm_arena, arena);
     struct cluster cluster;
@@ -210,73 +206,10 @@ TEST(test_a_listing_beyond_one_message_is_complete_or_fails)
     publish_offer(&cluster, OTHER, largest);
     publish_offer(&cluster, third, (struct offer){"z", 0, 1, 1, 0, NULL});
     assert_int_equal(count_instances(&cluster, (struct hm_instances_page_query){0}),
-                     HM_UNPAGED_INSTANCES_MAX + 1);
-    assert_int_equal(
-        request_reply(&cluster, HOST, &HM_MSG(instances_query), &arena).instances_reply.status,
-        HM_TOO_LARGE);
-    assert_int_equal(
-        request_reply(&cluster, HOST, &HM_MSG(services_query), &arena).services_reply.status,
-        HM_TOO_LARGE);
+                     2 * HOST_SERVICES_MAX * HOST_ADDRESSES_MAX + 1);
+    struct hm_message own = request_reply(&cluster, HOST, &HM_MSG(own_instances_query), &arena);
+    assert_int_equal(own.instances_reply.instances_count, HOST_SERVICES_MAX * HOST_ADDRESSES_MAX);
     finish(&cluster);
-}
-
-TEST(test_control_nodes_of_release_1_0_get_the_unpaged_query)
-{
-    HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(listing, listing);
-    struct cluster cluster = {.feature = HM_FEATURE_1_0};
-    start_seven(&cluster);
-    cluster.feature = HM_FEATURE_1_1;
-    size_t upgraded = start(&cluster, "upgraded", &host_module, false);
-    run_for(&cluster, 3000);
-    listing.filter.max_count = 1;
-    read_page(&cluster, upgraded, &listing);
-    assert_true(listing.pager.is_done);
-    assert_int_equal(listing.count, 3);
-    finish(&cluster);
-
-    HM_LOCAL(hm_instance_pager, pager);
-    const struct hm_message cut =
-        HM_MSG(instances_reply, .instances_count = HM_UNPAGED_INSTANCES_MAX);
-    assert_int_equal(hm_instance_pager_accept(&pager, &cut, &arena).instances_reply.status,
-                     HM_TOO_LARGE);
-    /* The control node is rolled back after the first page. */
-    (void)hm_instance_pager_accept(&pager, &HM_MSG(instances_page, .next = hm_bytes_of_text("x")),
-                                   &arena);
-    assert_int_equal(
-        hm_instance_pager_accept(&pager, &HM_MSG(instances_reply), &arena).instances_reply.status,
-        HM_BUSY);
-}
-
-TEST(test_conditions_are_recovered_from_release_1_1)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct cluster cluster = {.feature = HM_FEATURE_1_1};
-    start_seven(&cluster);
-    cluster.feature = HM_FEATURE_1_2;
-    size_t upgraded = start(&cluster, "upgraded", &host_module, false);
-    run_for(&cluster, 3000);
-    struct hm_message reply = request_reply(&cluster, upgraded, &HM_MSG(ranked_page_query), &arena);
-    assert_int_equal(reply.instances_page.instances_count, 3);
-    assert_int_equal(reply.instances_page.instances->view.verdict, HM_VERDICT_UNKNOWN);
-    finish(&cluster);
-
-    static const char *const reasons[] = {
-        [HM_CONDITION_HEALTHY] = "split: draining gets 100%",
-        [HM_CONDITION_SUSPECT] = "suspect, backup",
-        [HM_CONDITION_BRAKED] = "host failed, retained by the removal brake",
-        [HM_CONDITION_FAILING] = "failing its health check, but no other instance is healthy",
-        [HM_CONDITION_CLOSED] = "nothing listens on its port",
-        [HM_CONDITION_WAITING] = "waiting for its health check to pass",
-        [HM_CONDITION_DRAINING] = "draining",
-    };
-    for (size_t i = 0; i < HM_COUNT(reasons); i++) {
-        struct hm_legacy_instance_view view = {.reason = hm_bytes_of_text(reasons[i]),
-                                               .passing = i <= HM_CONDITION_BRAKED};
-        reply = hm_legacy_listing_decode(
-            &HM_MSG(legacy_instances_reply, .instances = &view, .instances_count = 1), &arena);
-        assert_int_equal(reply.instances_reply.instances->condition, i);
-    }
 }
 
 TEST(test_a_listing_without_an_end_fails)
@@ -314,8 +247,9 @@ TEST(test_the_work_of_a_listing_grows_only_with_its_result)
     begin(&cluster);
     const struct hm_message all = HM_MSG(instances_page_query);
     const struct hm_message selections[] = {
-        HM_MSG(instances_query, .own = true),
-        HM_MSG(instances_query, .service = hm_name_of("web0")),
+        HM_MSG(own_instances_query),
+        HM_MSG(instances_page_query, .services = &(struct hm_label){hm_name_of("web0")},
+               .services_count = 1),
         HM_MSG(instances_page_query, .host = cluster.configs[OTHER].name)};
     uint64_t small_work[HM_COUNT(selections)];
     publish_offer(&cluster, OTHER, (struct offer){"web", 0, 3, 1, 0, NULL});
@@ -391,7 +325,7 @@ TEST(test_all_lost_services_are_counted)
     publish_offer(&cluster, HOST, (struct offer){"service-", 0, 1000, 1, 0, NULL});
     cluster.dead[HOST] = true;
     run_for(&cluster, 60000);
-    const struct hm_message down = HM_MSG(instances_query, .down = true);
+    const struct hm_message down = HM_MSG(outages_query);
     assert_int_equal(request_reply(&cluster, DNS, &down, &arena).instances_reply.outages_count,
                      1000);
 
@@ -399,8 +333,7 @@ TEST(test_all_lost_services_are_counted)
         request_reply(&cluster, DNS, &HM_MSG(instances_page_query), &arena).instances_page.reason;
     const char *text = (const char *)hm_arena_copy(&arena, note).data;
     size_t omitted_count = 0;
-    assert_int_equal(
-        sscanf(strrchr(text, '(') - 1, HM_PHRASE_LOST_SERVICES_OMITTED, &omitted_count), 1);
+    assert_int_equal(sscanf(strrchr(text, '(') - 1, " (%zu more)", &omitted_count), 1);
     assert_int_equal(HM_SUM(text, note.size, character, *character == ',') + 1 + omitted_count,
                      1000);
     finish(&cluster);

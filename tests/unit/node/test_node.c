@@ -501,13 +501,13 @@ TEST(test_without_quorum_a_change_is_pushed)
     assert_int_equal(instances(&cluster, 4, "api"), 1);
     /* A control node, whose log lacks the service, queries a consumer that received the push. */
     send_command(&cluster, 0,
-                 &(struct hm_message){.kind = HM_MSG_services_query,
-                                      .services_query = {.service = hm_name_of("api")}});
+                 &HM_MSG(instances_page_query, .services = &(struct hm_label){hm_name_of("api")},
+                         .services_count = 1));
     await_reply(&cluster);
-    assert_int_equal(hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_services_reply,
+    assert_int_equal(hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_instances_page,
                                             &arena, &message),
                      HM_OK);
-    assert_int_equal(message.services_reply.instances_count, 1);
+    assert_int_equal(message.instances_page.instances_count, 1);
     hm_arena_fini(&arena);
     finish(&cluster);
 }

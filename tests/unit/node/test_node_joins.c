@@ -4,7 +4,6 @@
 #include "core/node/member/joining/joining.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/outgoing_requests.h"
-#include "core/wire/legacy_phrases.h"
 #include "core/wire/node_conditions.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
@@ -42,8 +41,10 @@ static void expect_refused(struct cluster *cluster, size_t number, const char *w
         send_query(cluster, number, HM_MSG_status_query, HM_MSG_status_reply, &arena);
     struct hm_bytes summary = reply.status_reply.verdict;
     assert_int_equal(reply.status_reply.status, HM_NOT_READY);
-    assert_int_equal(hm_node_conditions_read(&reply.status_reply),
-                     hm_phrase_decode_conditions(hm_bytes_of_text("joining"), summary));
+    unsigned conditions = hm_node_conditions_read(&reply.status_reply);
+    assert_true(conditions & HM_NODE_IS_JOINING);
+    assert_int_equal((conditions & HM_NODE_NEEDS_UPGRADE) != 0,
+                     memmem(summary.data, summary.size, "upgrade it", 10) != NULL);
     if (!memmem(summary.data, summary.size, why, strlen(why))) {
         fail_msg("%.*s", (int)summary.size, (const char *)summary.data);
     }

@@ -347,15 +347,15 @@ TEST(test_a_module_queries_its_node)
     start_seven(&cluster);
     size_t relay = start(&cluster, "r1", &relay_module, false);
     run_for(&cluster, 3000);
-    hm_message_encode(&command, &(struct hm_message){.kind = HM_MSG_services_query});
+    hm_message_encode(&command, &(struct hm_message){.kind = HM_MSG_instances_page_query});
     send_relay_request(&cluster, relay, COMMAND, hm_buf_view(&command));
     expect_answer(&cluster, HM_OK, "");
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_answer, &arena, &message),
         HM_OK);
     struct hm_bytes inner = message.answer.data;
-    assert_int_equal(hm_message_decode_only(inner, HM_MSG_services_reply, &arena, &message), HM_OK);
-    assert_int_equal(message.services_reply.instances_count, 2);
+    assert_int_equal(hm_message_decode_only(inner, HM_MSG_instances_page, &arena, &message), HM_OK);
+    assert_int_equal(message.instances_page.instances_count, 2);
     /* An invalid command gets no reply. A rejected command gets an error. */
     send_role_request(&cluster, relay, COMMAND, "x");
     expect_answer(&cluster, HM_TIMEOUT, "");

@@ -185,20 +185,3 @@ TEST(test_a_host_omits_a_forbidden_service_until_the_list_permits_it)
     assert_true(served->services_count == 1 && served->services[0].port == 81);
     finish(&cluster);
 }
-
-/* A voter of release 1.0 cannot decode the new requests. */
-TEST(test_no_list_enters_the_log_of_a_mixed_cluster)
-{
-    struct cluster cluster = {.as_owner = true, .feature = HM_FEATURE_1_0};
-    start_seven(&cluster);
-    run_for(&cluster, 5000);
-    size_t leader = leader_of(&cluster);
-    const char *old = cluster.configs[HOST].name.text;
-    uint64_t commit = hm_raft_commit(cluster.nodes[leader]->control.raft);
-    send_command(&cluster, leader, &HM_MSG(names_command, .request.allow.name = hm_name_of(old)));
-    expect_answer(&cluster, HM_WRONG_FEATURE, old);
-    send_command(&cluster, leader, &HM_MSG(restricted_token_change, .token = 1));
-    expect_answer(&cluster, HM_WRONG_FEATURE, old);
-    assert_int_equal(hm_raft_commit(cluster.nodes[leader]->control.raft), commit);
-    finish(&cluster);
-}

@@ -305,7 +305,7 @@ TEST(test_no_unauthenticated_peer_chooses_a_command_that_status_shows)
     refuse_join(&cluster, number, HM_NOT_READY, "it is late; wait: `evil`");
     assert_true(status_has(node, "without proof of its origin: it is late, wait"));
     refuse_join(&cluster, number, HM_REMOVED, "");
-    assert_true(status_has(node, HM_PHRASE_NOT_AUTHORIZED));
+    assert_true(status_has(node, "this node is not authorized"));
     refuse_join(&cluster, number, HM_WRONG_FEATURE, "");
     assert_true(status_has(node, "upgrade it"));
     refuse_join(&cluster, number, HM_STALE, "");

@@ -1,12 +1,9 @@
-/* Tests that receivers enforce the rules for a host's services, and that services which release 1.0
- * committed without these rules cannot stall a control node. */
+/* Tests that receivers enforce the rules for a host's services. */
 #include "tests/publish_config.h"
 #include "tests/unit/secure_world.h"
 
 #include <stdio.h>
 #include <time.h>
-
-#define ADDRESS_COUNT 32u
 
 static void publish_config(struct cluster *cluster, struct hm_host_config config)
 {
@@ -100,36 +97,5 @@ TEST(test_receivers_enforce_the_syntax)
                        (struct hm_host_config){.services = services, .services_count = 2});
         expect_instances(&cluster, 0);
     }
-    finish(&cluster);
-}
-
-/* Returns the processor time of a `services` query at the leader. */
-static clock_t measure_query(struct cluster *cluster)
-{
-    clock_t start_time = clock();
-    send_command(cluster, leader_of(cluster), &HM_MSG(services_query));
-    await_reply(cluster);
-    return clock() - start_time;
-}
-
-TEST(test_a_config_of_level_1_0_is_served_and_merged_once_per_entry)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct cluster cluster = {.feature = HM_FEATURE_1_0};
-    struct hm_address addresses[ADDRESS_COUNT];
-    struct hm_host_config config = build_large_config(&arena, 65);
-    start_seven(&cluster);
-    publish_config(&cluster, config);
-    expect_instances(&cluster, 65);
-    clock_t time_with_one_address = measure_query(&cluster);
-
-    for (uint8_t i = 0; i < ADDRESS_COUNT; i++) {
-        addresses[i].addr = (struct hm_addr){.family = 4, .ip = {10, 9, i, 1}};
-    }
-    config.addresses = addresses;
-    config.addresses_count = ADDRESS_COUNT;
-    publish_config(&cluster, config);
-    expect_instances(&cluster, 65 * ADDRESS_COUNT);
-    assert_true(measure_query(&cluster) < 8 * time_with_one_address + CLOCKS_PER_SEC / 20);
     finish(&cluster);
 }

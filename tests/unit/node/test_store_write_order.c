@@ -101,20 +101,6 @@ TEST(test_the_next_call_supersedes_the_attempts_of_a_failed_call)
     }
 }
 
-TEST(test_release_1_0_receives_the_plain_request)
-{
-    struct sender sender = {0};
-    struct hm_answer refusal = {.status = HM_WRONG_FEATURE};
-    begin_write(&sender);
-    assert_int_equal(hm_store_order_accept(&sender.order, 1, &sender.call, &refusal),
-                     HM_ORDER_REPEAT);
-    send_attempt(&sender);
-    assert_true(sender.sent.number == 1 && hm_text_is(sender.sent.body, "write"));
-    assert_int_equal(hm_store_order_accept(&sender.order, 1, &sender.call, &refusal),
-                     HM_ORDER_DELIVER);
-    free_sender(&sender);
-}
-
 TEST(test_evicted_marks_remain_a_condition)
 {
     struct sender sender = {0};

@@ -533,15 +533,11 @@ TEST(test_many_return_under_new_ids)
 }
 
 /* Returns the number of members that one request removes if 200 are listed. */
-static size_t count_removed_at_level(uint32_t feature)
+static size_t count_removed(void)
 {
     struct world world;
     struct hm_node_ref gone[200];
     found(&world, HM_COUNT(gone));
-    world.state->feature = feature;
-    for (size_t i = 0; i < world.state->view.members.count; i++) {
-        world.state->view.members.items[i]->feature = feature;
-    }
     for (size_t i = 0; i < HM_COUNT(gone); i++) {
         gone[i].id = id_of((uint8_t)(11 + i));
     }
@@ -555,10 +551,9 @@ static size_t count_removed_at_level(uint32_t feature)
     return removed;
 }
 
-TEST(test_removal_batches_begin_with_level_8)
+TEST(test_one_request_removes_one_batch)
 {
-    assert_int_equal(count_removed_at_level(HM_FEATURE_1_0), 200);
-    assert_int_equal(count_removed_at_level(HM_FEATURE_1_1), 128);
+    assert_int_equal(count_removed(), 128);
 }
 
 /* ---- random histories ---- */

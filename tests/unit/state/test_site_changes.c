@@ -111,15 +111,6 @@ TEST(one_bad_change_refuses_all)
     assert_int_equal(change_sites(&world, changes, 2, false), HM_SITE_REFUSAL_INVALID);
 }
 
-TEST(an_upgrade_must_be_complete)
-{
-    HM_LOCAL(world, world);
-    world.feature = HM_FEATURE_1_2;
-    begin(&world);
-    assert_int_equal(change_site(&world, declaration_of(&world, SHOP, "shop", "any")),
-                     HM_SITE_REFUSAL_FEATURE);
-}
-
 TEST(a_redirect_moves_only_together_with_its_site)
 {
     HM_LOCAL(world, world);

@@ -161,6 +161,16 @@ TEST(test_a_restore_does_not_outdate_its_node)
     free_state(state);
 }
 
+TEST(test_the_refusal_of_an_old_node_names_both_releases)
+{
+    struct hm_state *state = founded();
+    struct hm_outcome refused = join_with(state, 2, "old", HM_FEATURE_1_2);
+    assert_int_equal(refused.status, HM_WRONG_FEATURE);
+    assert_non_null(
+        strstr(refused.reason, "(release 2.0), but node old has level 9 (release 1.2)"));
+    free_state(state);
+}
+
 TEST(test_the_feature_level_rises_when_all_support_it)
 {
     struct hm_state *state = founded();

@@ -446,24 +446,6 @@ TEST(test_a_demotion_invalidates_earlier_named_tokens)
     assert_int_equal(enroll(&world, 10, 2, "a", NULL), HM_DENIED);
 }
 
-TEST(test_a_role_removal_of_level_1_0_must_be_repeated)
-{
-    HM_LOCAL(world, world);
-    world.feature = HM_FEATURE_1_0;
-    begin(&world);
-    struct hm_token_terms terms = named_terms(&world, 10, "a", "host dns");
-    assert_int_equal(admit(&world, offline(&world, terms), 2, "a", "host"), HM_OK);
-    uint64_t index = view_of(&world)->index;
-    assert_int_equal(allow(&world, "a", "dns", true), HM_OK);
-    assert_int_equal(view_of(&world)->index, index + 1); /* as on a voter of release 1.0 */
-    remove_member(&world, 2);
-
-    world.feature = HM_FEATURE_1_1;
-    assert_int_equal(join(&world, LEADER, "c1", "control"), HM_OK);
-    assert_int_equal(allow(&world, "a", "dns", true), HM_OK);
-    assert_int_equal(admit(&world, offline(&world, terms), 3, "a", "host"), HM_DENIED);
-}
-
 TEST(test_a_restored_node_rebinds_its_name)
 {
     HM_LOCAL(world, world);

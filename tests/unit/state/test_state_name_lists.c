@@ -334,22 +334,6 @@ TEST(test_narrowing_invalidates_the_tokens_for_the_name)
     assert_int_equal(admit(&world, offline(&world, terms), 4, "shop-1", "host"), HM_DENIED);
 }
 
-TEST(test_lists_are_refused_while_a_member_runs_release_1_0)
-{
-    HM_LOCAL(world, world);
-    world.feature = HM_FEATURE_1_0;
-    begin_with_hosts(&world);
-    uint64_t index = view_of(&world)->index;
-    struct hm_outcome outcome = request_names(&world, "shop-1", "", "shop");
-    assert_int_equal(outcome.status, HM_WRONG_FEATURE);
-    assert_non_null(strstr(outcome.reason, "wiki-1"));
-    struct hm_token_terms terms = terms_of(&world, 10, "host", 1);
-    assert_int_equal(create_restricted(&world, terms, "shop*"), HM_WRONG_FEATURE);
-    assert_int_equal(admit(&world, restricted_offline(&world, terms, "shop*"), 4, "shop-2", "host"),
-                     HM_WRONG_FEATURE);
-    assert_int_equal(view_of(&world)->index, index);
-}
-
 TEST(test_the_lists_are_read_in_pages)
 {
     HM_LOCAL(world, world);

@@ -1,7 +1,6 @@
-/* Pins the phrases that release 1.1 sends or expects. The literals are those of release 1.1.0: if a
+/* Pins the phrases that release 1.3 sends or expects. The literals are those of release 1.3.0: if a
  * test fails, restore the phrase. */
 #include "core/wire/legacy_phrases.h"
-#include "core/wire/node_conditions.h"
 #include "tests/unit/test.h"
 
 TEST(test_the_phrases_of_refused_joins_are_unchanged)
@@ -11,8 +10,6 @@ TEST(test_the_phrases_of_refused_joins_are_unchanged)
         HM_PHRASE_CLONE_OF,
         "a node with this identity is already running at %s; if this machine is a clone of "
         "that machine, give the clone a different `name` and an empty data directory");
-    assert_string_equal(HM_PHRASE_NOT_AUTHORIZED, "this node is not authorized");
-    assert_string_equal(HM_PHRASE_UNVERIFIED, "reason given, without proof of its origin: ");
 }
 
 TEST(test_the_refusal_of_a_clone_is_decoded)
@@ -36,16 +33,6 @@ TEST(test_the_advice_for_a_lite_client_is_decoded)
     assert_false(hm_phrase_advises_on_name("name cam is reserved for a node"));
 }
 
-TEST(test_the_phrases_of_listings_are_unchanged)
-{
-    assert_string_equal(HM_PHRASE_SUSPECT, "suspect");
-    assert_string_equal(HM_PHRASE_BRAKED, "host failed, retained by the removal brake");
-    assert_string_equal(HM_PHRASE_FAILING, "failing its health check");
-    assert_string_equal(HM_PHRASE_CLOSED, "nothing listens on its port");
-    assert_string_equal(HM_PHRASE_WAITING, "waiting for its health check to pass");
-    assert_string_equal(HM_PHRASE_DRAINING, "draining");
-}
-
 TEST(test_the_phrase_of_a_generated_name_is_unchanged)
 {
     assert_string_equal(HM_PHRASE_GENERATED_NAME, " of the cluster, which generates ");
@@ -60,54 +47,6 @@ TEST(test_the_phrase_of_a_running_order_is_unchanged)
     assert_true(hm_phrase_reports_running_order(hm_bytes_of_text("9 1 a asks the authority ")));
     assert_false(hm_phrase_reports_running_order(hm_bytes_of_text("9 1 a: b asks the authority ")));
     assert_false(hm_phrase_reports_running_order((struct hm_bytes){0}));
-}
-
-/* `list` is the field `conditions`; NULL: the node has release 1.1. */
-static unsigned read_conditions(const char *phase, const char *summary, const char *list)
-{
-    struct hm_pair fields[] = {
-        {hm_bytes_of_text("phase"), hm_bytes_of_text(phase)},
-        {hm_bytes_of_text("conditions"), hm_bytes_of_text(list ? list : "")},
-    };
-    return hm_node_conditions_read(&(struct hm_status_reply){
-        .verdict = hm_bytes_of_text(summary), .details = fields, .details_count = list ? 2 : 1});
-}
-
-TEST(test_the_status_of_release_1_1_is_decoded)
-{
-    static const struct {
-        const char *phase, *summary, *conditions;
-    } rows[] = {
-        {"starting", "a: starting", ""},
-        {"ready", "healthy, 1 of the 3 monitored nodes suspect", "member"},
-        {"ready", "healthy, but no control node responds", "member warning"},
-        {"ready", "cut off: none of the 2 monitored nodes responds", "member partitioned"},
-        {"ready", "stale: 10.0.0.1:9610 reports that the control plane was restored there, but",
-         "member missed_restore"},
-        {"ready", "stale: the control plane was restored at 10.0.0.1:9610 and lists",
-         "member revoked_in_restore"},
-        {"member, not ready", "On a control node, run: hivemind allow a dns", "member needs_allow"},
-        {"waiting for an address", "a: no route", "no_address"},
-        {"fenced", "fenced: another restore or recovery has the same epoch as this node.",
-         "epoch_conflict"},
-        {"fenced", "fenced: the control plane was recovered without this node", ""},
-        {"joining; no node listed under `join` has responded yet", "a: joining", "joining"},
-        {"joining", "a: joining; not admitted yet: too old: upgrade it", "joining needs_upgrade"},
-        {"joining",
-         "a: joining; not admitted yet: this node is not authorized. Run `hivemind token create "
-         "--name a` on a control node, then run `hivemind join TOKEN` here",
-         "joining unauthorized needs_token needs_join"},
-    };
-    for (size_t i = 0; i < HM_COUNT(rows); i++) {
-        HM_LOCAL(hm_buf, list);
-        unsigned conditions = read_conditions(rows[i].phase, rows[i].summary, NULL);
-        hm_node_conditions_print(conditions, &list);
-        assert_string_equal(hm_buf_text(&list), rows[i].conditions);
-        /* If a node reports conditions, its text is irrelevant. */
-        assert_int_equal(read_conditions("other", "words", rows[i].conditions), conditions);
-        assert_int_equal(read_conditions(rows[i].phase, rows[i].summary, "future_name"), 0);
-    }
-    assert_int_equal(hm_node_conditions_read(&(struct hm_status_reply){0}), 0);
 }
 
 TEST(test_the_phrases_of_status_fields_are_unchanged)
@@ -129,13 +68,6 @@ TEST(test_the_phrases_of_status_fields_are_unchanged)
     assert_false(hm_phrase_reports_revoked_voter(summary, "10.0.0.3:9610"));
 }
 
-TEST(test_the_phrases_of_lost_services_are_unchanged)
-{
-    assert_string_equal(HM_PHRASE_LOST_SERVICES, "services that lost their last host: ");
-    assert_string_equal(HM_PHRASE_LOST_SERVICES_END, ".");
-    assert_string_equal(HM_PHRASE_LOST_SERVICES_OMITTED, " (%zu more)");
-}
-
 TEST(test_the_refusals_of_virtual_hosts_are_decoded)
 {
     static const char *const reasons[] = {
@@ -146,14 +78,6 @@ TEST(test_the_refusals_of_virtual_hosts_are_decoded)
     for (size_t i = 0; i < HM_COUNT(reasons); i++) {
         assert_int_equal(hm_phrase_decode_claim_obstacle(hm_bytes_of_text(reasons[i])), i);
     }
-}
-
-TEST(test_the_problems_of_certificates_are_decoded)
-{
-    assert_true(hm_phrase_reports_missing_uacme("# install uacme on every nginx machine"));
-    assert_false(hm_phrase_reports_missing_uacme("hivemind https add FILE.pem"));
-    assert_true(hm_phrase_reports_unreadable_certificate("not readable: the nodes that could"));
-    assert_false(hm_phrase_reports_unreadable_certificate("has expired"));
 }
 
 TEST(test_the_phrases_of_scripts_are_unchanged)

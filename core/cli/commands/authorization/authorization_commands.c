@@ -212,10 +212,6 @@ static int run_allow(struct hm_invocation *invocation)
         hm_buf_append_text(&text, result.authorization.roles_count ? "\n" : "none\n");
         if (answer.reason.size) {
             hm_buf_printf(&text, "%.*s\n", HM_TEXT(answer.reason));
-        } else if (command->undo) {
-            hm_print_error(
-                "warning: earlier tokens for this name can still restore the role. Repeat "
-                "this command when all nodes run release 1.1");
         }
     } else {
         hm_buf_printf(&text, "Updated the authorization of %s.\n", command->name.text);

@@ -408,8 +408,8 @@ static void put_instances(struct hm_invocation *invocation, const struct hm_id *
                           struct hm_buf *lines)
 {
     struct hm_message reply;
-    if (hm_client_answer(&invocation->client, &HM_MSG(instances_query), 0, HM_MSG_instances_reply,
-                         &reply) != EXIT_OK) {
+    if (hm_client_answer(&invocation->client, &HM_MSG(instances_page_query), 0,
+                         HM_MSG_instances_reply, &reply) != EXIT_OK) {
         return;
     }
     HM_EACH(reply.instances_reply.instances, reply.instances_reply.instances_count, one) {

@@ -18,8 +18,7 @@ static json_t *query_errors(struct hm_error_watch *watch, struct hm_client *clie
                                                HM_MSG_answer, &arena, &reply);
     if (status == HM_OK) {
         status = (enum hm_status)reply.answer.status;
-        reason = status == HM_WRONG_FEATURE ? hm_bytes_of_text(HM_TRAFFIC_UNSUPPORTED_TEXT)
-                                            : reply.answer.reason;
+        reason = reply.answer.reason;
     }
     if (status != HM_OK && !watch->has_warned) {
         if (reason.size == 0) {

@@ -345,7 +345,8 @@ static bool query_quietly(struct hm_invocation *invocation, const struct hm_mess
 static bool is_alone(struct hm_invocation *invocation, const struct hm_name *service)
 {
     struct hm_message reply;
-    const struct hm_message query = HM_MSG(instances_query, .service = *service);
+    const struct hm_message query =
+        HM_MSG(instances_page_query, .services = &(struct hm_label){*service}, .services_count = 1);
     return query_quietly(invocation, &query, HM_MSG_instances_reply, &reply) &&
            reply.instances_reply.instances_count == 1;
 }
@@ -461,7 +462,9 @@ static void warn_mixed(struct hm_invocation *invocation, const struct hm_announc
                        const struct hm_addr *addr)
 {
     struct hm_message reply;
-    const struct hm_message query = HM_MSG(instances_query, .service = announce->service);
+    const struct hm_message query =
+        HM_MSG(instances_page_query, .services = &(struct hm_label){announce->service},
+               .services_count = 1);
     const struct hm_instance_view own = {.vhosts = announce->vhosts,
                                          .vhosts_count = announce->vhosts_count};
     if (own.vhosts_count && query_quietly(invocation, &query, HM_MSG_instances_reply, &reply)) {

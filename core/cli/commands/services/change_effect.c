@@ -11,7 +11,8 @@ static enum hm_message_kind reply_kind_of(const struct hm_message *query)
     if (query->kind == HM_MSG_role_call) {
         return HM_MSG_answer;
     }
-    return query->kind == HM_MSG_ranked_page_query ? HM_MSG_instances_page : HM_MSG_instances_reply;
+    return query->kind == HM_MSG_instances_page_query ? HM_MSG_instances_page
+                                                      : HM_MSG_instances_reply;
 }
 
 static void run_queries(struct hm_change_effect *effect, struct hm_client *client)

@@ -38,10 +38,13 @@ static void append_check_results(struct hm_client *client, struct hm_instances_r
 int hm_run_services(struct hm_invocation *invocation)
 {
     struct hm_client *client = &invocation->client;
-    const struct hm_message *request = invocation->own;
+    const struct hm_message *parameters = invocation->own;
+    struct hm_label service = {parameters->own_instances_query.service};
+    const struct hm_message query =
+        HM_MSG(instances_page_query, .services = &service, .services_count = service.name.size > 0);
     struct hm_message reply;
     struct hm_instances_reply *services = &reply.instances_reply;
-    int code = hm_client_request(client, request, 0, HM_MSG_instances_reply, &reply);
+    int code = hm_client_request(client, &query, 0, HM_MSG_instances_reply, &reply);
     if (code != EXIT_OK) {
         return code;
     }

@@ -104,8 +104,11 @@ static bool warn_other_versions(struct hm_client *client, const struct hm_announ
     struct hm_split split;
     bool has_split = query_node(client, &query, HM_MSG_answer, &reply) &&
                      hm_split_read(reply.answer.data, &split, NULL) && split.count;
-    if (!has_split || !query_node(client, &HM_MSG(instances_query, .service = announce->service),
-                                  HM_MSG_instances_reply, &reply)) {
+    if (!has_split ||
+        !query_node(client,
+                    &HM_MSG(instances_page_query, .services = &(struct hm_label){announce->service},
+                            .services_count = 1),
+                    HM_MSG_instances_reply, &reply)) {
         return false;
     }
     char tag[HM_TAG_BYTES_MAX + 1];
@@ -121,8 +124,7 @@ static void warn_shared_port(struct hm_client *client, const struct hm_announce 
                              uint64_t index)
 {
     struct hm_message reply;
-    if (!query_node(client, &HM_MSG(instances_query, .own = true), HM_MSG_instances_reply,
-                    &reply)) {
+    if (!query_node(client, &HM_MSG(own_instances_query), HM_MSG_instances_reply, &reply)) {
         return;
     }
     const struct hm_instance_view *other =

@@ -3,7 +3,6 @@
 #include "core/base/words.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
-#include "core/wire/legacy_phrases.h"
 #include "core/wire/node_conditions.h"
 
 unsigned hm_join_advice_append_token(const struct hm_node *node, bool needs_new_key,
@@ -57,7 +56,7 @@ void hm_join_advice_quote_reason(struct hm_bytes reason, bool is_proved, struct 
 {
     size_t end = is_proved ? reason.size : hm_text_before_commands(reason).size;
     hm_buf_printf(out, "%s%s", end && out->size ? "; " : "",
-                  end && !is_proved ? HM_PHRASE_UNVERIFIED : "");
+                  end && !is_proved ? HM_UNVERIFIED_REASON : "");
     HM_EACH(reason.data, end, character) {
         hm_put_u8(out, *character == ';' && !is_proved ? ',' : *character);
     }

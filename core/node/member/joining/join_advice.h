@@ -3,6 +3,9 @@
 
 #include "core/node/runtime/node_struct.h"
 
+/* Precedes the reason of a refusal whose sender is not authenticated. */
+#define HM_UNVERIFIED_REASON "reason given, without proof of its origin: "
+
 /* Appends instructions for authorizing this node: with a token, or as the nginx instance of its
  * machine. Returns the instructions as conditions. */
 unsigned hm_join_advice_append_token(const struct hm_node *node, bool needs_new_key,

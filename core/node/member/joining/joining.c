@@ -737,9 +737,9 @@ static void record_refusal_reason(struct hm_node *node, const struct hm_sender *
     const char *obstacle =
         status == HM_DENIED && !is_clone ? NULL : hm_joining_obstacle_of((uint16_t)status);
     if (status == HM_REMOVED) {
-        hm_buf_append_text(&why, HM_PHRASE_NOT_AUTHORIZED);
+        hm_buf_append_text(&why, "this node is not authorized");
     } else if (status == HM_CONFLICT) {
-        hm_buf_append_text(&why, is_proved ? "" : HM_PHRASE_UNVERIFIED);
+        hm_buf_append_text(&why, is_proved ? "" : HM_UNVERIFIED_REASON);
         hm_buf_append_text(&why, "the cluster has revoked the key of this node");
         reason.size = 0;
     }
