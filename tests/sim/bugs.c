@@ -113,6 +113,6 @@ const struct sim_bug sim_core_bugs[] = {
     {"drained_ignores_names", "restricted", 1},
     {"push_ignores_names", "restricted", 1},
     {"narrowing_keeps_config", "restricted", 6},
-    {"narrowing_keeps_push", "restricted", 1},
+    {"narrowing_keeps_push", "restricted", 4},
     {0},
 };
