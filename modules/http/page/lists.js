@@ -93,7 +93,7 @@ function makeCell(label, lines, unset = "–") {
     return make("td", {"data-label": label}, make("div", {}, ...lines.map(parts => make("div", {}, ...parts))));
 }
 
-const RULE_SOURCES = {declared: "declaration", announced: "announcement", lost: "reservation", reserved: "reservation"};
+const SITE_SOURCES = {declared: "site file", announced: "instance", lost: "reserved", reserved: "reserved"};
 const describeNetworks = list => list.replaceAll(",", ", ") || "no client";
 
 function makeSiteCells({site, service, routes, redirect, allowlists, restrictions = [], source, certificate}) {
@@ -107,7 +107,7 @@ function makeSiteCells({site, service, routes, redirect, allowlists, restriction
         makeCell("Routes", routes.map(route => [make("code", {}, name(route.prefix)), " → ", link("service", route.service), route.strip ? " (without the prefix)" : ""])),
         makeCell("Redirect", redirect ? [[name(redirect)]] : []),
         makeCell("Allowlist", networks, "any client"),
-        makeCell("Rules from", [[source]]),
+        makeCell("Source", [[source]]),
         makeCell("Certificate", expiry, "none")];
 }
 
@@ -133,7 +133,7 @@ function showTables() {
     const certificatesByName = new Map();
     for (const one of data.certificates || []) certificatesByName.set(one.site, [...certificatesByName.get(one.site) || [], one]);
     const sites = (data.sites?.sites || []).map(one => ({...one,
-        source: RULE_SOURCES[one.source] || one.source, certificate: describeCertificate(one.site, certificatesByName)}));
+        source: SITE_SOURCES[one.source] || one.source, certificate: describeCertificate(one.site, certificatesByName)}));
     showTable("sites", sorted(sites, one => `${rank(one.certificate?.state || "ok")} ${one.site}`), one => one.site, makeSiteCells,
         data.sites?.omitted ? `, and ${data.sites.omitted.toLocaleString("en")} not listed` : "");
     showTable("vips", sorted(data.vips || [], one => `${one.host ? 1 : 0} ${one.address}`), one => one.address, makeVipCells);

@@ -300,9 +300,9 @@ def test_sites_and_vips(node, browser):
     browser.until("$('sites')?.hidden === false && !$('vips').hidden", 10)
     wildcard, own = (one["until"] for one in node.plugin_lists["/nginx/certificates"])
     assert read_table(browser, "sites") == [
-        ["api.corp.internal", "api", "–", "–", "10.0.0.0/8", "declaration", f"{wildcard} (in 61 days)"],
-        ["shop.corp.internal", "web", "/api → api\n/search → search", "–", "any client", "declaration", f"{wildcard} (in 61 days)"],
-        ["www.shop.corp.internal", "web", "–", "shop.corp.internal", "any client", "declaration", f"{own} (in 47 days)"]]
+        ["api.corp.internal", "api", "–", "–", "10.0.0.0/8", "site file", f"{wildcard} (in 61 days)"],
+        ["shop.corp.internal", "web", "/api → api\n/search → search", "–", "any client", "site file", f"{wildcard} (in 61 days)"],
+        ["www.shop.corp.internal", "web", "–", "shop.corp.internal", "any client", "site file", f"{own} (in 47 days)"]]
     assert read_table(browser, "vips") == [["10.0.2.100", "postgres", "postgres-1"]]
 
     markup = "<img src=x onerror=alert(1)>"
@@ -326,7 +326,7 @@ def test_sites_and_vips(node, browser):
     node.happen("user_event", "web-1", "deploy")
     browser.run("$('find').value = 'private'; $('find').dispatchEvent(new Event('input'))")
     browser.until("$('sites-count').innerText == '1 of 5'")
-    assert [row[4:6] for row in read_table(browser, "sites")] == [["/api: private", "declaration"]]
+    assert [row[4:6] for row in read_table(browser, "sites")] == [["/api: private", "site file"]]
 
 
 @with_page(company_with_sites)

@@ -52,7 +52,7 @@ def test_removed_site_rules_point_to_the_site_file(tmp_path):
     file = tmp_path / "node.yaml"
     for setting in "routes: [/api=api]", *(f"tags: [{tag}]" for tag in tags):
         file.write_text(f"key_file: /k\nroles: [host]\nservices: [{{name: a, port: 1, vhosts: [a.test], {setting}}}]")
-        done = hivemind("check-config", "-c", file)
+        done = hivemind("check-config", file)
         assert done.returncode != 0 and "was removed" in done.stderr and "site file" in done.stderr, done
 
 
