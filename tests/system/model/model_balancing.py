@@ -8,13 +8,14 @@ RANKS = ("primary", "zero_share", "backup", "last_resort", "none")
 
 
 class Pool:
-    """The instances of a service, or of one of its sites. A preview selects a tag, and ignores the split."""
+    """The instances of a service, or those that serve one site or its route to the service. A preview selects a tag, and ignores
+    the split."""
 
     def __init__(self, state, service, site=None, preview=""):
         self.state, self.service, self.site, self.preview = state, service, site, preview
         self.split = {preview: 100} if preview else state.committed.splits.get(service)
-        self.instances = [instance for instance in state.instances(service)
-                          if not site or site in instance.sites or not instance.sites]
+        self.is_routed = bool(site) and state.committed.owners.get(site) != service
+        self.instances = [instance for instance in state.instances(service) if not site or state.committed.serves(instance, site)]
 
     def is_listed(self, instance):
         return not self.split or any(tag in self.split for tag in instance.tags)
@@ -108,14 +109,14 @@ class Pool:
     def uses_https(self):
         return any(instance.https for instance in self.state.instances(self.service) if self.preview or self.is_listed(instance))
 
-    def cookie_name(self, is_routed):
+    def cookie_name(self):
         names = [instance.sticky for instance in self.state.instances(self.service)
                  if instance.sticky is not None and self.is_listed(instance)]
         if not names:
             return None
         if not min(names):
             return f"hivemind_{self.service}"
-        return f"{min(names)}_{self.service}" if is_routed else min(names)
+        return f"{min(names)}_{self.service}" if self.is_routed else min(names)
 
 
 def working_instances(state, service):

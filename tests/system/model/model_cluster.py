@@ -3,7 +3,6 @@ commands, and two nginx instances with the generated configuration. This file kn
 
 import collections
 import contextlib
-import functools
 import http.client
 import json
 import os
@@ -57,12 +56,6 @@ http {
 """
 
 
-@functools.cache
-def is_release_1_2():
-    """The cluster also starts with that release, so that a search can show that it finds the known bugs."""
-    return hivemind("version").stdout.startswith("hivemind 1.2.")
-
-
 def has_firewall():
     return namespaces.is_inside("net") and not requirements.unavailable_reason("nft")
 
@@ -81,17 +74,6 @@ def drop_packets(address=None):
 
 def dns_settings(address, port):
     return f"dns: {{listen: ['{address}:{port}'], zones: [{{name: {ZONE}}}], vhosts_allow: [{ZONE}, '{WILDCARD}']}}\n"
-
-
-def run_site_command(node, verb, *arguments):
-    done = node.cli(f"site {verb}", *arguments, "--timeout=20s")
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
-
-
-def apply_declarations(node, declarations):
-    (node.dir / "sites.json").write_text(format_site_file(declarations))
-    run_site_command(node, "apply", node.dir / "sites.json", "--take-over", "--force")
 
 
 class Proxy(Nginx):
@@ -153,7 +135,7 @@ class AlertCommand:
         self.process = None
 
     def start(self):
-        kinds = "service_down,service_up,site_unavailable,site_available" + ("" if is_release_1_2() else ",problem_started,problem_ended")
+        kinds = "problem_started,problem_ended"
         with (self.node.dir / "alerts").open("a") as output:
             self.process = subprocess.Popen([HIVEMIND, "events", "--follow", "--kind", kinds, "--state", self.node.dir / "alerts.state",
                                              "--format=json", "--socket", self.node.socket],
@@ -261,9 +243,9 @@ class LiveCluster:
         return {name: command.events() for name, command in self.alert_commands.items() if command.node.alive()}
 
     def export_sites(self):
-        """Saves the file that the step site-migrate applies, and returns its declarations."""
-        (self.dir / "export.yaml").write_text(run_site_command(self.control, "export"))
-        return parse_site_file(run_site_command(self.control, "export", "--format=json"))
+        done = self.control.cli("site export", "--format=json")
+        assert done.returncode == 0, done.stderr
+        return parse_site_file(done.stdout)
 
     # ---- steps ----
 
@@ -272,13 +254,21 @@ class LiveCluster:
         node, arguments = self.control, step.arguments
         if host := self.hosts.get(step.actor):
             node, arguments = host.node, host.real_arguments(step)
-            if step.verb == "announce":
+            if step.verb == "announce" and not step.is_refused:
                 host.announcements[tuple(step.words)] = arguments
         arguments = [f"{word}={wait}" if word == "--wait-healthy" else word for word in arguments]
         if step.verb != "forget":
             arguments.append(f"--timeout={wait if step.verb == 'undrain' else '20s'}")
         return hivemind(step.verb, *arguments, timeout=90, env={"HIVEMIND_SOCKET": str(node.socket),
                                                                 "PATH": f"{HIVEMIND.parent}:{ENVIRONMENT['PATH']}"})
+
+    def run_site_command(self, step, *options):
+        """Returns the finished process."""
+        if step.verb == "site-delete":
+            return self.control.cli("site delete", *step.words, *options, "--timeout=20s")
+        text = format_site_file([step.declaration()]) if step.verb == "site-apply" else self.control.cli("site export").stdout
+        (self.dir / "sites.yaml").write_text(text)
+        return self.control.cli("site apply", self.dir / "sites.yaml", "--take-over", *options, "--timeout=20s")
 
     def run_event(self, step):
         if step.actor in HOSTS:
@@ -291,9 +281,6 @@ class LiveCluster:
         else:
             {"restart": lambda: self.restart_node(step.actor),
              "reboot": lambda: self.reboot_node(step.actor),
-             "site-apply": lambda: apply_declarations(self.control, [step.declaration()]),
-             "site-delete": lambda: run_site_command(self.control, "delete", *step.words, "--force"),
-             "site-migrate": lambda: run_site_command(self.control, "apply", self.dir / "export.yaml"),
              "await-alerts": lambda: None,
              "backup": self.save_backup,
              "restore": self.restore,

@@ -79,7 +79,7 @@ class Host:
 
     def expire(self, step):
         """Renews a registration for one last second. The instance can expire before the command has ended."""
-        arguments = [word for word in self.announcements[tuple(step.words)] if word not in ("--wait-healthy", "--public")]
+        arguments = [word for word in self.announcements[tuple(step.words)] if word != "--wait-healthy"]
         self.node.cli("announce", *arguments, "--ttl=1s", "--timeout=3s")
 
     def register_with_consul(self, step):

@@ -1,14 +1,15 @@
 """The invariants. Each check raises AssertionError with a description of the difference.
 
 1. Responses and DNS answers come from the instances that the manual permits.
-2. No client passes an allowlist, and no failure turns a 403 into a 200.
+2. No client passes an allowlist, not even while the cluster settles.
 3. Listings, problems, metrics and alerts agree with the model.
-4. A command that takes a site down, or that opens a path, says so.
+4. A command that takes a site down, or that opens a path, says so. The changes that need --force are refused without it.
 5. A restarted or new nginx behaves like the nginx that kept running.
 6. Between restarts of nginx, the counters of each service equal its proxied and unserved requests.
-7. While an instance announces a site, a request that is not denied reaches the same service as in a new cluster.
-8. Only a site command or a restore changes the access decisions or the target services of a declared site.
-9. An export followed by `site apply` admits no additional client, and changes no target service.
+7. No failure or split sends a request to an instance that rule 1, 2 or 6 excludes, not even while the cluster settles.
+8. Only a site command or a restore changes the allowlist of a name or path, or the target services of a declared site.
+9. Without declarations and --internal, a request reaches the same instances as in release 1.3.
+10. An export has exactly the declarations, and applying it changes nothing.
 
 A model accepts every documented bug, so the checks in the last section use only what they observe.
 model_exemptions.py lists the cases in which a check does not apply."""
@@ -25,10 +26,11 @@ import model_exemptions as exemptions
 import model_reports as reports
 from model_balancing import Pool, dns_instances
 from model_names import BROKEN_PAGE, CLIENTS, DOMAINS, NGINX_ADDRESSES, SERVICES, ZONE, address_of, domain_of, matching_sites
-from model_reference import destination_of, find_destinations, reduce_announcements, reduce_declarations
 from model_routing import Request
+from model_site_file import normalize
 
 NO_QUORUM = ("no_quorum", None)
+STEPS_THAT_CHANGE_RULES = ("site-apply", "site-delete", "restore")
 
 
 def ensure(condition, description):
@@ -57,7 +59,7 @@ def compare_response(proxy, request, response, expectation):
         compare(f"{what}: the backend's request", [response.headers[name] for name in ("x-scheme", "x-path", "x-prefix")],
                 ["https" if pool.uses_https() else "http", expectation.path, expectation.prefix])
         if not request.preview and not exemptions.may_be_cached(request):
-            compare(f"{what}: cookie", response.cookie.partition("=")[0] or None, pool.cookie_name(is_routed=not pool.site))
+            compare(f"{what}: cookie", response.cookie.partition("=")[0] or None, pool.cookie_name())
 
 
 def check_responses(run):
@@ -99,7 +101,7 @@ def check_shares(run):
 def check_sessions(run):
     for request in admitted_requests(run):
         pool = run.expect(request).pool
-        name = pool.cookie_name(is_routed=not pool.site)
+        name = pool.cookie_name()
         if not name:
             continue
         cookies = run.cookies[pool.service]
@@ -164,16 +166,21 @@ def check_dns(run):
                     set(NGINX_ADDRESSES.values()) if run.router.owners.keys() & matching_sites(domain) else set())
 
 
-# ---- 2: access ----
+# ---- 2 and 7: access ----
 
 def check_allowlists(run):
-    """A request that is denied before and after a step must not succeed while the cluster settles either."""
+    """While the cluster settles, a request can succeed only by the rules of one of the states that nginx may have."""
     for (proxy, request), response in run.responses.items():
-        if response.status == 200 and run.previous_router.expect(request).is_denied:
-            is_admitted = (exemptions.is_admitted_by_backup(run, request) or exemptions.is_admitted_after_leave(run, request)
-                           or exemptions.is_admitted_by_last_rules(run, request))
-            ensure(run.expect(request).pool or is_admitted or exemptions.may_pass_while_settling(request),
-                   f"nginx {proxy.name}: {request} passed an allowlist: {response}")
+        if response.status == 200 and not exemptions.may_pass_while_settling(request):
+            ensure(run.possible_pools(request), f"nginx {proxy.name}: {request} passed an allowlist: {response}")
+
+
+def check_exclusions(run):
+    """Health, splits and tags are ignored here, so this check needs no time to settle."""
+    for (proxy, request), response in run.responses.items():
+        if response.endpoint and not exemptions.may_be_cached(request) and not exemptions.may_pass_while_settling(request):
+            endpoints = {instance.endpoint for pool in run.possible_pools(request) for instance in pool.instances}
+            ensure(response.endpoint in endpoints, f"nginx {proxy.name}: {request}: got {response}, but the rules leave only {endpoints}")
 
 
 # ---- 3: reports ----
@@ -234,30 +241,8 @@ def check_metrics(run):
     compare("hivemind_site_unavailable", set(read_metric(text, "hivemind_site_unavailable", "site")), reports.alerted_sites(run.state))
 
 
-def open_alerts(events, subject, begin, end):
-    latest = {event[subject]: event["kind"] for event in events if event["kind"] in (begin, end)}
-    return {name for name, kind in latest.items() if kind == begin}
-
-
 def compare_open_alerts(run, what, alerts, required, permitted):
     ensure(required <= alerts and (alerts <= permitted or exemptions.may_delay_recovery(run)), f"{what}: got {alerts}, expected {required}")
-
-
-def compare_alerts(run, node, events):
-    state = run.state
-    down = reports.down_services(state)
-    compare_open_alerts(run, f"{node}: service_down without service_up", open_alerts(events, "service", "service_down", "service_up"), down, down)
-    compare(f"{node}: site_unavailable for an intended state",
-            [event for event in events if event["kind"] == "site_unavailable" and event["cause"] in reports.INTENDED_CAUSES], [])
-    # An alert stays open while its site is unavailable for any cause, or while the whole service is down.
-    pending = {event["site"] for event in events if event["kind"] == "site_unavailable" and event["service"] in down}
-    compare_open_alerts(run, f"{node}: site_unavailable without site_available", open_alerts(events, "site", "site_unavailable", "site_available"),
-                        reports.alerted_sites(state), pending | reports.unavailable_sites(state).keys())
-
-
-def check_alerts(run):
-    for node, events in run.cluster.alerts().items():
-        compare_alerts(run, node, events)
 
 
 def open_problem_alerts(events):
@@ -291,20 +276,14 @@ def check_problem_alerts(run):
 
 def check_no_false_alert(run):
     """An outage that lasts through a step must not end in between, and a restart or an election must begin no outage."""
-    states = run.previous_router.state, run.state
     is_harmless = run.step.actor == "control" or run.step.verb in ("restart", "reboot")
     for node, events in run.new_alerts().items():
-        for event in events:
-            if problem := event.get("problem"):
-                is_lasting = (problem["kind"], problem.get("subject")) in run.alerted_problems
-                ensure(event["kind"] != "problem_ended" or not is_lasting or run.step.verb == "await-alerts", f"{node}: false recovery: {event}")
-                continue
-            is_down = [event["site"] in reports.alerted_sites(state) if "site" in event else event["service"] in reports.down_services(state)
-                       for state in states]
-            if event["kind"] in ("service_up", "site_available"):
-                ensure(not all(is_down), f"{node}: false recovery: {event}")
-            else:
-                ensure(any(is_down) or not is_harmless, f"{node}: false alert: {event}")
+        for event in filter(lambda event: "problem" in event, events):
+            problem = event["problem"]["kind"], event["problem"].get("subject")
+            if event["kind"] == "problem_ended":
+                ensure(problem not in run.alerted_problems or run.step.verb == "await-alerts", f"{node}: false recovery: {event}")
+            elif is_harmless and problem[0] in reports.PROBLEM_KINDS:
+                ensure(problem in run.past_problems, f"{node}: false alert: {event}")
 
 
 # ---- 4: commands ----
@@ -324,9 +303,23 @@ def check_exit_code(run):
     ensure(run.result.returncode in run.exit_codes, f"exit code {run.result.returncode}, expected {run.exit_codes}: {command_output(run)}")
 
 
+def check_export(run):
+    if run.step.verb.startswith("site-"):
+        compare("site export", sorted(map(normalize, run.cluster.export_sites())), sorted(set(map(normalize, run.router.declared.values()))))
+    if run.step.verb == "site-reapply":
+        ensure(re.search("^0 changed", run.result.stdout, re.M), f"the export changes a site: {command_output(run)}")
+
+
+def check_refusal(run):
+    """A refused command names the option that overrides the refusal, and leaves the declarations as they were."""
+    ensure("--force" in command_output(run), f"the refusal does not name --force: {command_output(run)}")
+    compare("site export after a refusal", sorted(map(normalize, run.cluster.export_sites())),
+            sorted(set(map(normalize, run.previous_router.declared.values()))))
+
+
 def check_losses(run):
     expected = reports.losses(run.previous_router.state, run.state, SERVICES)
-    expected |= reports.route_losses(run.previous_router.state, run.state, run.step.actor)
+    expected |= reports.route_losses(run.previous_router.state, run.state)
     if run.step.options.format == "json" and (expected or run.result.returncode == 0):
         losses = json.loads(run.result.stdout or "{}").get("losses")
         ensure(losses is not None, f"`losses` is missing, expected {expected}: {command_output(run)}")
@@ -352,55 +345,62 @@ def check_counted_service(run):
             compare(f"nginx {proxy.name}: {request}: $hivemind_service", response.headers.get("x-service"), pool.service)
 
 
-# ---- 2, 4, 5, 7, 8 and 9 without the model ----
+# ---- 4, 5, 8 and 9 without the model ----
 
-def check_failure_opens_nothing(run):
+def check_allowlists_stay(run):
+    """Compares with every earlier response since the last site command or restore, so a name can also vanish in between."""
     for (proxy, request), response in run.responses.items():
-        ensure(response.status != 200 or request not in run.denied,
-               f"nginx {proxy.name}: {request} got status 403 before the failure, and now gets {response}")
+        if response.status != 404 and request in run.denials and not exemptions.may_pass_while_settling(request):
+            ensure(run.denials[request] == is_denial(response),
+                   f"nginx {proxy.name}: {request} was {'denied' if run.denials[request] else 'admitted'} earlier, and now gets {response}")
 
 
-def check_new_cluster_agrees(run):
-    if exemptions.is_new_cluster(run):
+def check_routing_of_release_1_3(run):
+    """In 1.3, a name reached the instances of its service that listed the name, or that listed no name. test_saved_scenarios.py
+    also runs this check against that release."""
+    if run.router.declared or any(instance.internal for instance in run.state.instances()):
         return
-    instances, declarations = run.state.instances(), run.router.declared.values()
-    announced = {site for source in (*instances, *declarations) for site in source.sites}
-    destinations = find_destinations(reduce_announcements(instances), reduce_declarations(declarations))
     for (proxy, request), response in run.settled_responses().items():
-        is_announced = request.domain in map(domain_of, announced)
-        if is_announced and response.status not in (400, 403) and not exemptions.may_be_cached(request):
-            compare(f"nginx {proxy.name}: {request}, compared with a new cluster", destination_of(response),
-                    destinations[request.domain, request.path])
+        if response.status == 404 or exemptions.may_be_cached(request):
+            continue
+        site, service = run.router.site_of(request.domain), response.headers.get("x-service")
+        entries = {(host, port): entry for (host, name, port), entry in run.listing.items()
+                   if name == service and (site in entry["vhosts"] or not entry["vhosts"])}
+        working = [endpoint for endpoint, entry in entries.items() if entry["rank"] == "primary" and run.cluster.applications[endpoint].mode == "working"]
+        ensure(response.endpoint in entries or response.status == 502 and (request.preview or len(working) < max(len(entries), 1)),
+               f"nginx {proxy.name}: {request}: got {response}, but release 1.3 uses {list(entries)}")
+
+
+def is_denial(response):
+    return response.status in (400, 403)
+
+
+def destination_of(response):
+    """Returns the service that nginx has selected, the target of a redirect, or else the status."""
+    return response.headers.get("x-service") or response.headers.get("location") or f"status {response.status}"
 
 
 def decision_of(request, response):
-    if response.status in (400, 403):
+    if is_denial(response):
         return "denied"
     return "admitted" if exemptions.may_be_cached(request) else destination_of(response)
 
 
 def changed_decisions(run):
-    """Yields (request, description, new decision)."""
+    """Yields (request, description)."""
     for (proxy, request), response in run.responses.items():
         if previous := run.previous_responses.get((run.cluster.steady, request)):
             before, after = decision_of(request, previous), decision_of(request, response)
             if before != after and not exemptions.is_loading(run, proxy, response):
-                yield request, f"nginx {proxy.name}: {request}: {before} before the step, and now {after}", after
+                yield request, f"nginx {proxy.name}: {request}: {before} before the step, and now {after}"
 
 
 def check_declared_sites_stay(run):
-    if run.step.verb in ("site-apply", "site-delete", "restore"):
+    if run.step.verb in STEPS_THAT_CHANGE_RULES:
         return
     domains = {"", *map(domain_of, run.previous_router.declared)}
-    for request, description, _ in changed_decisions(run):
+    for request, description in changed_decisions(run):
         ensure(not {request.domain, request.forwarded_host} <= domains, description)
-
-
-def check_migration(run):
-    if run.step.verb != "site-migrate":
-        return
-    for request, description, decision in changed_decisions(run):
-        ensure(decision == "denied" and exemptions.may_export_deny(run, request), description)
 
 
 def check_outage_is_named(run):
@@ -418,12 +418,12 @@ def check_outage_is_named(run):
 
 
 def check_opening_is_named(run):
-    if not run.step.is_command:
+    if not run.step.verb.startswith("site-"):
         return
     for (proxy, request), response in run.settled_responses().items():
         previous = run.previous_responses.get((proxy, request))
-        if previous and (previous.status, response.status) == (403, 200) and not exemptions.may_open_silently(run, request):
-            ensure(any(site in run.result.stderr for site in matching_sites(request.domain)),
+        if previous and (previous.status, response.status) == (403, 200) and not request.forwarded_host:
+            ensure(any(site in command_output(run) for site in matching_sites(request.domain)),
                    f"{request} was denied, and now gets {response}, but the command printed: {command_output(run)}")
 
 
@@ -437,16 +437,18 @@ def check_proxies_agree(run):
                     summarize(run.responses[run.cluster.steady, request]))
 
 
-ALWAYS = {"allowlists": check_allowlists, "failure-opens-nothing": check_failure_opens_nothing,
-          "declared-sites-stay": check_declared_sites_stay, "migration": check_migration}
+ALWAYS = {"allowlists": check_allowlists, "exclusions": check_exclusions, "allowlists-stay": check_allowlists_stay,
+          "declared-sites-stay": check_declared_sites_stay}
 # Each group is repeated until it holds.
 SETTLED_REPORTS = {"served": check_served, "availability": check_availability, "splits": check_splits, "metrics": check_metrics,
-                   "dns": check_dns, "problems": check_problems, "alerts": check_alerts, "problem-alerts": check_problem_alerts,
+                   "dns": check_dns, "problems": check_problems, "problem-alerts": check_problem_alerts,
                    "counters": check_counters}
 SETTLED_TRAFFIC = {"responses": check_responses, "proxies-agree": check_proxies_agree, "shares": check_shares,
-                   "sessions": check_sessions, "counted-service": check_counted_service, "new-cluster": check_new_cluster_agrees}
+                   "sessions": check_sessions, "counted-service": check_counted_service, "like-1.3": check_routing_of_release_1_3}
 AFTER_CHANGE = {"outage-is-named": check_outage_is_named, "losses": check_losses}
-AFTER_STEP = {"no-false-alert": check_no_false_alert, "opening-is-named": check_opening_is_named}
+AFTER_STEP = {"no-false-alert": check_no_false_alert, "opening-is-named": check_opening_is_named, "export": check_export}
 AFTER_COMMAND = {"exit-code": check_exit_code}
+AFTER_REFUSAL = {"refusal": check_refusal}
 BROKEN_REQUEST = {"broken-page": check_broken_page}
-NAMES = (*ALWAYS, *SETTLED_REPORTS, *SETTLED_TRAFFIC, *AFTER_CHANGE, *AFTER_STEP, *AFTER_COMMAND, *BROKEN_REQUEST)
+NAMES = (*ALWAYS, *SETTLED_REPORTS, *SETTLED_TRAFFIC, *AFTER_CHANGE, *AFTER_STEP, *AFTER_COMMAND, *AFTER_REFUSAL,
+         *BROKEN_REQUEST)

@@ -2,46 +2,33 @@
 
 from model_balancing import Pool, working_instances
 from model_names import SERVICES, SUBDOMAIN, WILDCARD
-from model_routing import Router, redirect_target
-from model_rules import Route
 
 WORKING = {"healthy", "suspect"}
 INTENDED_CAUSES = ("site_unlisted", "drained")  # a site that is unavailable for these causes raises no alert
 PROBLEM_KINDS = ("service_down", "service_degraded", "site_unavailable", "split_degraded", "route_broken")
 
 
-def is_redirect(state, site):
-    """A redirect needs no instance. A retained redirect applies only while its service owns the canonical name (redirects.md)."""
-    target, owners = redirect_target(state, site), state.committed.owners
-    return bool(target and (state.announcers(site) or owners.get(target) == owners.get(site)))
-
-
 def sites_of(state, service):
-    return [site for site, owner in sorted(state.committed.owners.items()) if owner == service and not is_redirect(state, site)]
+    return [site for site, owner in sorted(state.committed.owners.items()) if owner == service and not state.committed.redirect_target(site)]
 
 
 def listed_sites(state, instance):
     """An instance without virtual hosts lists the declared sites, and the sites that no other instance lists."""
-    return [site for site in sites_of(state, instance.service)
-            if site in instance.sites or not instance.sites and (site in state.committed.declared or not state.announcers(site))]
+    return [site for site in sites_of(state, instance.service) if state.committed.serves(instance, site)
+            and (instance.vhosts or site in state.committed.declared or not state.announcers(site))]
 
 
-def route_sources(state, target):
-    """Returns the services with a route to the target: first those of live instances, then those of retained rules."""
-    live = [rule.service for rule in state.committed.live_rules() if isinstance(rule.value, Route) and rule.value.target == target]
-    retained = [(rule.site, rule.service) for rule in state.committed.retained - state.committed.demoted
-                if isinstance(rule.value, Route) and rule.value.target == target and state.committed.owners.get(rule.site) == rule.service]
-    live += [site.service for site in state.committed.declared.values() if site.service != target and state.instances(site.service)
-             for route in site.routes if route.target == target]
-    return sorted(live) + [service for _, service in sorted(retained)]
+def list_routes(state):
+    """Returns (site, route) for each route that has a target."""
+    return [(site, route) for site in sorted(state.committed.owners) for route in state.committed.rules_of(site).routes if route.target]
 
 
 def cause_of(state, service, site=None):
-    """Returns why a service or site is unavailable, or "none"."""
+    """Returns why a service, a site, or the route of another service's site is unavailable, or "none"."""
     pool = Pool(state, service, site)
     listed = {state.condition(instance) for instance in pool.instances if pool.is_listed(instance)}
     conditions = set(map(state.condition, pool.instances))
-    has_lost_host = (site or service) in state.committed.lost and not conditions
+    has_lost_host = (service if pool.is_routed else site or service) in state.committed.lost and not conditions
     causes = {"none": listed & WORKING,
               "site_unlisted": site and not listed and conditions & (WORKING | {"waiting"}),
               "split_excludes": conditions & WORKING,
@@ -95,31 +82,31 @@ def excluded_sites(state, service):
             and WORKING & set(map(state.condition, Pool(state, service, site).instances))}
 
 
-def has_route_without_public_instance(state, site):
-    router = Router(state)
-    pools = [router.select_pool(site.name, route, "") for route in router.routes(site.name)
-             if route.target != site.service and cause_of(state, route.target) == "none"]
-    return any(WORKING.isdisjoint(map(state.condition, filter(pool.is_listed, pool.instances))) for pool in pools)
+def broken_routes(state):
+    """Returns a set of (the site's service, severity). The problem service_down hides the routes to its service."""
+    owners = state.committed.owners
+    causes = {(owners[site], cause_of(state, route.target, site)) for site, route in list_routes(state)
+              if route.target != owners[site] and state.instances(owners[site]) and not has_outage(state, route.target)}
+    return {(service, "warning" if cause == "drained" else "critical") for service, cause in causes if cause != "none"}
+
+
+def has_outage(state, service):
+    return service in down_services(state) and cause_of(state, service) != "drained"
 
 
 def problems(state):
     """Returns a set of (kind, subject, severity) for PROBLEM_KINDS."""
     found = {("site_unavailable", site, "critical" if site in alerted_sites(state) else "warning")
              for site in unavailable_sites(state)}
-    found |= {("route_broken", site.service, "critical") for site in state.committed.declared.values()
-              if state.instances(site.service) and has_route_without_public_instance(state, site)}
+    found |= {("route_broken", service, severity) for service, severity in broken_routes(state)}
     for service in SERVICES:
         cause = cause_of(state, service)
-        is_down = service in down_services(state) and cause != "drained"
-        if is_down:
+        if has_outage(state, service):
             found.add(("service_down", service, "critical"))
         if working_instances(state, service) and set(map(state.condition, state.instances(service))) & {"failing", "closed"}:
             found.add(("service_degraded", service, "warning"))
         if cause != "split_excludes" and (Pool(state, service).empty_shares() or excluded_sites(state, service)):
             found.add(("split_degraded", service, "warning"))
-        sources = route_sources(state, service)
-        if sources and cause != "none" and not is_down:
-            found.add(("route_broken", sources[0], "warning" if cause == "drained" else "critical"))
     return found
 
 
@@ -137,7 +124,7 @@ def losses(before, after, services):
             if site and not is_gone and cause == "no_instance" and site not in after.committed.declared:
                 cause = "host_failed"  # even if the host is forgotten
             loses_last_resort = Pool(before, service, site).best_rank() != "none" and (is_gone or Pool(after, service, site).best_rank() == "none")
-            if (cause_of(before, service, site) == "none" or loses_last_resort) and cause != "none" and not is_redirect(after, site):
+            if (cause_of(before, service, site) == "none" or loses_last_resort) and cause != "none" and not after.committed.redirect_target(site):
                 found.add((service, site, cause))
         if SUBDOMAIN in sites_of(after, service) and after.announcers(SUBDOMAIN) and not before.announcers(SUBDOMAIN):
             cause, wildcard_owner = cause_of(after, service, SUBDOMAIN), after.committed.owners.get(WILDCARD)
@@ -146,21 +133,13 @@ def losses(before, after, services):
     return found
 
 
-def route_losses(before, after, host):
-    """Returns a set of (target, site with prefix, cause) for the routes that a command on this host breaks."""
-    def announces(state, site, route):
-        return any((own.prefix, own.target) == (route.prefix, route.target)
-                   for instance in state.announcers(site) if instance.host == host for own in instance.routes)
-
-    lost = {service for service, site, _ in losses(before, after, SERVICES) if not site}
+def route_losses(before, after):
+    """Returns a set of (target, site with prefix, cause) for the routes that a command breaks."""
     found = set()
-    for owner in SERVICES:
-        for site in sites_of(after, owner):
-            if not after.announcers(site) and site not in after.committed.declared:
-                continue
-            for route in Router(after).routes(site):
-                cause = cause_of(after, route.target).replace("host_failed", "no_instance")
-                is_new = route.target != owner and announces(after, site, route) and not announces(before, site, route)
-                if cause != "none" and (route.target in lost or is_new):
-                    found.add((route.target, site + route.prefix, cause))
+    for site, route in set(list_routes(before)) & set(list_routes(after)):
+        cause = cause_of(after, route.target, site).replace("host_failed", "no_instance")
+        ranks = [Pool(state, route.target, site).best_rank() for state in (before, after)]
+        loses_last_resort = ranks[0] != "none" and ranks[1] == "none"
+        if cause != "none" and (cause_of(before, route.target, site) == "none" or loses_last_resort):
+            found.add((route.target, site + route.prefix, cause))
     return found

@@ -1,18 +1,16 @@
-"""Registrations and declarations, and the rules that they give to sites. Immutable values."""
+"""Registrations and declarations. Immutable values."""
 
 import typing
 
-# The settings of a site. Each route prefix is a further setting. The redirect of a site that is served directly is None.
-ALLOWLIST, REDIRECT = "allowlist", "redirect"
+# An allowlist is a tuple of addresses and "private".
 PUBLIC, NOBODY = (), ("none",)
-STORED = "stored"  # the allowlist of a failed instance that relied on the stored allowlist of its site
 
 
 class Route(typing.NamedTuple):
     prefix: str
-    target: str  # empty for a declared route that only restricts its prefix
+    target: str  # empty for a route that only controls access to its prefix
     strip: bool = False
-    allowlist: tuple = PUBLIC  # only for a declared route
+    allowlist: typing.Optional[tuple] = None  # None if the route omits `allow`
 
 
 class Declaration(typing.NamedTuple):
@@ -21,11 +19,14 @@ class Declaration(typing.NamedTuple):
     allowlist: tuple = PUBLIC
     routes: tuple = ()
     redirects: tuple = ()
-    exclusive: tuple = ()
 
     @property
     def sites(self):
         return self.name, *self.redirects
+
+    @property
+    def services(self):
+        return {self.service, *(route.target for route in self.routes if route.target)}
 
 
 class Registration(typing.NamedTuple):
@@ -34,10 +35,8 @@ class Registration(typing.NamedTuple):
     service: str
     port: int
     vhosts: tuple = ()
-    redirects: tuple = ()
     tags: tuple = ()
-    routes: tuple = ()
-    allowlist: tuple = PUBLIC  # addresses, and "private"
+    internal: bool = False
     check: str = ""
     address: str = ""
     ttl: str = ""
@@ -57,33 +56,9 @@ class Registration(typing.NamedTuple):
         return self.host, self.port
 
     @property
-    def sites(self):
-        return self.vhosts + self.redirects
-
-    @property
-    def site_settings(self):
-        return self.vhosts, self.redirects, self.routes, self.allowlist
-
-    @property
     def has_active_check(self):
         return self.check not in ("", "none")
 
     @property
     def is_checked(self):
         return self.has_active_check or not (self.check or self.address)
-
-    def rules(self):
-        settings = [(route.prefix, route) for route in self.routes]
-        if self.allowlist:
-            settings.append((ALLOWLIST, self.allowlist))
-        return {Rule(self.host, self.service, site, *setting) for site in self.sites
-                for setting in (*settings, (REDIRECT, self.vhosts[0] if site in self.redirects else None))}
-
-
-class Rule(typing.NamedTuple):
-    """The value that a host gives to one setting of a site."""
-    host: str
-    service: str
-    site: str
-    setting: str
-    value: object

@@ -12,10 +12,11 @@ import model_invariants as invariants
 from model_balancing import Pool, is_split_accepted
 from model_cluster import LiveCluster
 from model_names import CLIENTS, DOMAINS, INTRUDER, PANEL, ROUTED_PATHS, SHOP
-from model_reports import losses
-from model_routing import Request, Router, redirect_target
+from model_refusals import permitted_refusals
+from model_reports import critical_problems, losses
+from model_routing import Request, Router
 from model_state import State
-from model_steps import ImpossibleStep, Step, apply_step, count_control_nodes
+from model_steps import Step, apply_step, count_control_nodes
 
 SAVED_SCENARIOS = sorted(pathlib.Path(__file__).with_name("scenarios").glob("*.txt"))
 FULL_TIER_SCENARIOS = sorted(pathlib.Path(__file__).with_name("scenarios").glob("full/*.txt"))
@@ -36,8 +37,8 @@ def list_requests(router):
     for domain in DOMAINS:
         site = router.site_of(domain)
         paths = ["/"]
-        if site and not redirect_target(router.state, site):
-            paths += ["/admin/users", *(ROUTED_PATHS if router.all_routes(site) else ())]
+        if site and not router.committed.redirect_target(site):
+            paths += ["/admin/users", *(ROUTED_PATHS if router.routes(site) else ())]
             requests += [Request("office", domain, preview="v1"), Request("guest", domain, preview="v2")]
         requests += [Request(client, domain, path) for client in CLIENTS for path in paths]
     if router.site_of(SHOP):
@@ -56,6 +57,10 @@ def will_become_healthy(step, before, after):
 
 
 def permitted_exit_codes(step, before, after):
+    if step.is_refused:
+        return {1}
+    if step.verb in ("site-apply", "site-delete"):
+        return set(map(int, permitted_refusals(before, after, step.words[0], step.declaration())))
     if step.verb == "split" and not step.options.clear:
         return {0} if is_split_accepted(before, step.words[0], step.shares(), step.options.force) else {1}
     if step.options.wait_healthy and not will_become_healthy(step, before, after):
@@ -64,11 +69,11 @@ def permitted_exit_codes(step, before, after):
         return {0, 1, 5}
     if step.verb == "announce" and step.words[0] == INTRUDER:
         return {1}
-    if step.verb == "announce":
-        # The command is applied, but fails, if a site stays restricted although the host has no allowlist for it.
-        sites = {site for instance in after.select(step.actor, step.words[0]) if not instance.allowlist for site in instance.sites}
-        if any(site in after.committed.stored for site in after.committed.undeclared(sites)):
-            return {0, 1}
+    if step.verb == "announce" and not step.options.take_over:
+        # The command is applied, but fails, if the cluster refuses a name of the instance.
+        instance = step.registration()
+        if len(after.committed.claims_of(instance)) < len(instance.vhosts):
+            return {1}
     return {0}
 
 
@@ -80,16 +85,17 @@ class Run:
         self.state = State()
         self.router = self.previous_router = Router(self.state)
         self.expectations = {}
+        self.possible_routers = []  # for each state that an nginx may have during the step
+        self.pools = {}  # request: the result of possible_pools()
         self.lines = []
-        self.verbs = set()  # of all steps so far
         self.step = self.result = self.exit_codes = None
         self.responses = self.previous_responses = {}  # by (proxy, request)
         self.listing = self.previous_listing = {}
         self.previous_alerts = {}
         self.alerted_problems = set()  # the critical problems that have lasted since the step await-alerts
+        self.past_problems = set()  # the critical problems of all steps so far
         self.restored_at = -math.inf
-        self.denied = set()  # the requests that have got status 403 since the last step that may open them
-        self.denied_before_outage = {}  # host: the requests that were denied when the host failed, and after each such step
+        self.denials = {}  # request: whether it was denied, for each response since the last site command or restore
         self.lingering = {}  # site: the time until which nginx may still know the withdrawn site
         self.last_routers = {}  # site: the router of the last earlier step in which the site had an owner
         self.cookies = collections.defaultdict(dict)  # service: {endpoint: the value of its cookie}
@@ -100,6 +106,11 @@ class Run:
         if request not in self.expectations:
             self.expectations[request] = self.router.expect(request)
         return self.expectations[request]
+
+    def possible_pools(self, request):
+        if request not in self.pools:
+            self.pools[request] = [pool for router in self.possible_routers if (pool := router.expect(request).pool)]
+        return self.pools[request]
 
     def current_proxies(self):
         return [proxy for proxy in self.cluster.proxies if not exemptions.is_stale(self, proxy)]
@@ -149,25 +160,16 @@ class Run:
         self.previous_responses, self.previous_listing = self.settled_responses(), self.listing
         self.step, self.state = step, state
         self.lines.append(step.line)
-        self.verbs.add(step.verb)
         self.previous_alerts = self.cluster.alerts()
         self.previous_router, self.router = self.router, Router(self.state)
         self.expectations.clear()
+        self.pools.clear()
+        self.past_problems |= critical_problems(state)
         self.failed_attempts.clear()
 
-    def release_denied_requests(self):
-        if self.step.verb in ("crash", "shut-down"):
-            self.denied_before_outage[self.step.actor] = set(self.denied)
-        if self.step.verb in exemptions.STEPS_THAT_MAY_OPEN:
-            self.denied.clear()
-        self.denied -= exemptions.denied_only_during_outage(self) | exemptions.admitted_by_newer_allowlist(self)
-        self.denied -= exemptions.former_aliases(self) | exemptions.separated_applications(self)
-
-    def note_denied_requests(self):
-        self.denied |= {request for (_, request), response in self.settled_responses().items()
-                        if response.status == 403 and not exemptions.is_denied_as_precaution(self, request)}
-        for requests in self.denied_before_outage.values():
-            requests &= self.denied
+    def note_denials(self):
+        self.denials.update({request: invariants.is_denial(response) for (_, request), response in self.settled_responses().items()
+                             if response.status != 404})
 
     def note_withdrawn_sites(self):
         now = time.monotonic()
@@ -175,6 +177,18 @@ class Run:
         self.last_routers.update(dict.fromkeys(self.previous_router.owners, self.previous_router))
         self.lingering.update(dict.fromkeys(known, now + exemptions.LINGER_S))
         self.lingering = {site: end for site, end in self.lingering.items() if end > now and site not in self.router.owners}
+
+    def list_possible_routers(self):
+        """nginx has the state before or after the step, with or without the withdrawn sites. During a restore, nginx can also have
+        the instances of the backup, until their hosts have announced again."""
+        states = [self.previous_router.state, self.state]
+        if self.step.verb == "restore":
+            states += self.state.states_during_restore()
+        for state in list(states):
+            for site, last in self.last_routers.items():
+                if site in self.lingering and site not in state.committed.owners:
+                    states.append(state.with_withdrawn_site(site, last.committed))
+        return list(map(Router, states))
 
     def request_broken_page(self):
         try:
@@ -185,6 +199,15 @@ class Run:
             self.check_when_settled({"health": invariants.check_health, **invariants.SETTLED_TRAFFIC}, self.send_requests)
             self.request_broken_page()
 
+    def execute_site_command(self, step):
+        self.exit_codes = permitted_exit_codes(step, self.previous_router.state, self.state)
+        self.result = self.cluster.run_site_command(step, *["--force"] * step.is_refused)
+        self.check(invariants.AFTER_COMMAND)
+        if self.result.returncode != 0 and not step.is_refused:
+            self.check(invariants.AFTER_REFUSAL)
+            self.exit_codes, self.result = {0}, self.cluster.run_site_command(step, "--force")
+            self.check(invariants.AFTER_COMMAND)
+
     def execute(self, step):
         if step.is_command:
             self.exit_codes = permitted_exit_codes(step, self.previous_router.state, self.state)
@@ -192,37 +215,36 @@ class Run:
             times_out = is_waiting and not will_become_healthy(step, self.previous_router.state, self.state)
             self.result = self.cluster.run_command(step, "1s" if times_out else "20s")
             self.check(invariants.AFTER_COMMAND)
+            if step.is_refused:
+                self.check(invariants.AFTER_REFUSAL)
+        elif step.verb.startswith("site-"):
+            self.execute_site_command(step)
         elif step.verb == "broken-page":
             self.request_broken_page()
         else:
             self.cluster.run_event(step)
         if step.verb == "restore":
             self.restored_at = time.monotonic()
+        self.note_withdrawn_sites()
+        self.possible_routers = self.list_possible_routers()
         if step.actor == "nginx":
             self.send_requests()  # access rules must hold from the first request
             if self.state.has_quorum and not self.state.is_nginx_disconnected:
                 self.cluster.spare.wait_until_synchronized()
 
     def run_step(self, step):
-        if step.verb == "site-migrate":
-            step.exported = self.cluster.export_sites()
-        try:
-            self.advance_model(step)
-        except ImpossibleStep:
-            if exemptions.may_skip_impossible_step(self):
-                return
-            raise
-        self.release_denied_requests()
+        self.advance_model(step)
+        if step.verb in invariants.STEPS_THAT_CHANGE_RULES:
+            self.denials.clear()
         self.execute(step)
-        self.note_withdrawn_sites()
         health = {"health": invariants.check_health}
         self.check_when_settled(health)
         self.check_when_settled(invariants.SETTLED_TRAFFIC, self.send_requests)
         self.check_when_settled({**health, **invariants.SETTLED_REPORTS})
-        if step.verb in ("announce", "drain", "withdraw", "split"):
+        if step.verb in ("announce", "drain", "withdraw", "split") and not step.is_refused:
             self.check(invariants.AFTER_CHANGE)
         self.check(invariants.AFTER_STEP)
-        self.note_denied_requests()
+        self.note_denials()
 
 
 def find_violation(lines, enabled=invariants.NAMES, settle_s=SETTLE_S, verbose=False):

@@ -3,6 +3,8 @@
 A step costs a millisecond in the model, and hundreds of times as much in a cluster. The machine therefore explores the
 model first, and the cluster runs the scenarios that have reached the most different situations."""
 
+import copy
+
 import hypothesis
 from hypothesis import stateful, strategies
 from hypothesis.stateful import initialize, precondition, rule
@@ -10,9 +12,10 @@ from hypothesis.stateful import initialize, precondition, rule
 from model_balancing import Pool
 from model_names import (BETA, CONSUL_HOSTS, GUEST, HOSTS, INTERNET, INTRUDER, OFFICE, PANEL, SECOND_ADDRESS_PORT, SECOND_ADDRESSES,
                          SHOP, SUBDOMAIN, WATCHED_NODES, WILDCARD, WWW, domain_of)
+from model_refusals import emptied_entries
 from model_reports import cause_of
 from model_routing import Request, Router
-from model_rules import ALLOWLIST, PUBLIC, STORED, Declaration, Registration, Route
+from model_rules import NOBODY, PUBLIC, Declaration, Registration, Route
 from model_state import State
 from model_steps import ImpossibleStep, Step, apply_step, format_announcement, format_declaration, sites_to_take_over
 
@@ -22,45 +25,49 @@ RULES_PER_SCENARIO = 32
 
 # In all of these lists, a repeated value is more likely.
 SERVICE_PORTS = {"web": (8081, 8082, 8082, SECOND_ADDRESS_PORT), "admin": (9000, 9000, 8081)}
-VHOSTS = {"web": ((SHOP,), (SHOP,), (SHOP, BETA), (BETA,), (BETA,), (), (SHOP, WWW), (SHOP, SUBDOMAIN)),
-          "admin": ((PANEL,), (PANEL,), (), (), (PANEL, WILDCARD), (WILDCARD,), (BETA,))}
-ADMIN = Route("/admin", "admin")
-ROUTES = ((ADMIN,), (), (ADMIN, Route("/v1", "web", True)), (ADMIN, Route("/admin/help", "web")), (Route("/admin", "web"),),
-          (ADMIN._replace(strip=True),), (ADMIN, Route("/v1", "admin", True)))
-DECLARED_ROUTES = (*ROUTES, (Route("/admin", ""),), (Route("/admin", ""), Route("/admin/help", "admin"), Route("/v1", "web", True)))
-ALLOWLISTS = ((OFFICE,), ("private",), (OFFICE, INTERNET), PUBLIC, PUBLIC, ("private", INTERNET), (GUEST,))
+VHOSTS = {"web": ((SHOP,), (SHOP,), (SHOP, BETA), (BETA,), (BETA,), (), (), (), (SHOP, WWW), (SUBDOMAIN,), (SHOP, SUBDOMAIN)),
+          "admin": ((PANEL,), (PANEL,), (), (), (), (PANEL, WILDCARD), (WILDCARD,), (BETA,), (SUBDOMAIN,))}
+DECLARED_NAMES = ((SHOP, "web"), (SHOP, "web"), (PANEL, "admin"), (WILDCARD, "web"), (WILDCARD, "admin"), (BETA, "web"))
+ADMIN, HELP, ALIAS = Route("/admin", "admin"), Route("/admin/help", "web"), Route("/v1", "web", True)
+GUARD = ADMIN._replace(target="")
+ROUTES = ((ADMIN,), (ADMIN,), (), (GUARD,), (ADMIN, ALIAS), (GUARD, ALIAS), (ADMIN, HELP), (GUARD, HELP._replace(target="")),
+          (ADMIN._replace(target="web"),), (ADMIN._replace(strip=True),), (ADMIN, ALIAS._replace(target="admin")),
+          (GUARD, HELP._replace(target="admin"), ALIAS), (GUARD, HELP._replace(target="admin"), ALIAS._replace(target="admin")),
+          (ADMIN._replace(strip=True), ALIAS._replace(target="admin")))
+ALLOWLISTS = ((OFFICE,), ("private",), (OFFICE, INTERNET), PUBLIC, PUBLIC, ("private", INTERNET), (GUEST,), NOBODY)
 TAGS = (("v1",), ("v2",), ("v1",), ("v2",), ("v3",), ("v1", "v2"), ())
 CHECKS = ("/health", "/health", "/health", "", "tcp", "none")
 SHARES = ("{0}=100 {1}=0", "{0}=100", "{0}=80 {1}=20", "{0}=100 {1}=0", "{0}=25 {1}=75 {2}=0")
 FORMATS = (" --format=json", " --format=json", "")
 
 
-def situations_of(state, step):
+def situations_of(before, state, step):
     """Returns the combinations of features that a step exercises."""
     router = Router(state)
-    found = {(step.actor in HOSTS, step.verb), *(word for word in step.arguments if word.startswith("--"))}
-    if ADMIN in router.routes(SHOP) and state.instances("admin"):
-        sources = (any((rule.service, rule.setting) == ("admin", ALLOWLIST) for rule in rules)
-                   for rules in (state.committed.live_rules(), state.committed.retained))
-        found.add(("restriction", step.verb, state.is_nginx_disconnected, *sources))
+    found = {(step.actor in HOSTS, step.verb, step.is_refused), *(word for word in step.arguments if word.startswith("--"))}
+    found |= {("emptied", step.verb, site in router.declared, bool(prefix)) for site, prefix in emptied_entries(before, state)}
     for site, service in router.owners.items():
-        pool = Pool(state, service, site)
+        pool, rules = Pool(state, service, site), state.committed.rules_of(site)
         ranks = frozenset(map(pool.rank, pool.instances))
         cause = cause_of(state, service, site)
         found |= {("ranks", ranks, bool(pool.split)), ("causes", cause, cause_of(state, service)),
                   ("step", step.verb, cause), ("shares", len(pool.distribution()), bool(pool.split), bool(pool.empty_shares()))}
         found |= {("instance", state.condition(instance), pool.rank(instance), pool.accepts_connections(instance),
-                   bool(pool.cookie_name(False))) for instance in pool.instances}
-        retained = frozenset(rule.setting for rule in state.committed.retained if rule.site == site and rule.value != STORED)
+                   bool(pool.cookie_name())) for instance in pool.instances}
+        source = site in router.declared, bool(rules.allowlist), bool(rules.routes)
+        found |= {("selection", source, instance.service == service, site in instance.vhosts, bool(instance.vhosts), instance.internal,
+                   state.committed.serves(instance, site)) for target in rules.services for instance in state.instances(target)}
         denied = tuple(router.expect(Request("guest", domain_of(site), path)).is_denied for path in ("/", "/admin"))
-        allowlists = {instance.allowlist for instance in state.announcers(site)} - {PUBLIC}
-        found |= {("access", denied, retained, len(allowlists)), ("retained", step.verb, denied, bool(retained)),
-                  ("routes", denied, *(route[:3] for route in router.all_routes(site))), ("declared", step.verb, site in router.declared)}
+        found |= {("routes", denied, *((*route[:3], route.allowlist is None) for route in rules.routes)), ("rules", step.verb, source)}
     return found
 
 
 def has_instances(machine):
     return machine.state.instances()
+
+
+def has_declarations(machine):
+    return machine.state.committed.declared
 
 
 class Operator(stateful.RuleBasedStateMachine):
@@ -88,28 +95,9 @@ class Operator(stateful.RuleBasedStateMachine):
     def other_host(self, instance):
         return next(host for host in self.hosts() if host != instance.host)
 
-    def restrict_path(self):
-        """Makes /admin depend on the allowlist of a single instance, and returns that instance."""
-        site, target = self.choose_instance("web"), self.choose_instance("admin")
-        if ADMIN not in Router(self.state).routes(SHOP):
-            self.announce(site._replace(vhosts=(SHOP,), routes=(ADMIN,)))
-        if not target.allowlist:
-            self.announce(target._replace(vhosts=(PANEL,), allowlist=(OFFICE,)))
-        for other in self.state.instances("admin"):
-            if other.sites and other.key != target.key:
-                self.announce(other._replace(vhosts=()))
-        return self.state.registrations[target.key]
-
-    def choose_instance_with_rules(self):
-        if self.state.instances("web") and self.state.instances("admin") and self.choose((True, False)):
-            return self.restrict_path()
-        return self.choose([instance for instance in self.state.instances() if instance.routes or instance.allowlist] or self.state.instances())
-
     def next_version(self, instance):
-        """Returns the instance with other rules, as a deployment would announce it."""
-        option = "routes" if instance.service == "web" else "allowlist"
-        others = [value for value in (ROUTES if option == "routes" else ALLOWLISTS) if value != getattr(instance, option)]
-        return instance._replace(**self.choose(({option: self.choose(others)}, {"vhosts": ()})))
+        """Returns the instance with other names, as a deployment would announce it."""
+        return instance if instance.udp else instance._replace(vhosts=self.choose((instance.vhosts, (), *VHOSTS[instance.service][-3:])))
 
     def choose_instance(self, service=None):
         return self.choose(self.state.instances(service) or self.state.instances())
@@ -120,14 +108,16 @@ class Operator(stateful.RuleBasedStateMachine):
         return self.choose([instance for pool in pools for instance in pool.candidates()[0]] + self.state.instances())
 
     def add(self, line):
-        step = Step(line)
+        step, before = Step(line), copy.deepcopy(self.state)
         try:
             apply_step(self.state, step)
         except ImpossibleStep:
             return
         self.lines.append(line)
-        self.situations |= situations_of(self.state, step)
+        self.situations |= situations_of(before, self.state, step)
         self.request_broken_pages()
+        if step.is_refused and step.verb == "announce" and self.choose((True, False)):
+            self.add(f"{line} --force")
 
     def request_broken_pages(self):
         """Requests a broken page whenever a site has a new combination of ranks."""
@@ -138,21 +128,18 @@ class Operator(stateful.RuleBasedStateMachine):
                 self.situations.add(ranks)
                 self.add(f"office: broken-page {domain_of(site)}")
 
-    def announce(self, instance, *flags, origin="command"):
+    def announce(self, instance, origin="command"):
         instance = instance._replace(address=SECOND_ADDRESSES[instance.host] if instance.port == SECOND_ADDRESS_PORT else "", origin=origin)
-        if instance.vhosts[:1] != (SHOP,) or WWW in instance.vhosts:
-            instance = instance._replace(redirects=())
         if not instance.vhosts:
-            instance, flags = instance._replace(routes=(), allowlist=PUBLIC), ()
+            instance = instance._replace(internal=False)
         if instance.udp:
             instance = instance._replace(sticky=None, https=False, check="none")
         if self.state.hosts[instance.host] == "running" and sites_to_take_over(self.state, instance):
-            self.add(format_announcement(Registration("c1", instance.service, 0, instance.sites), "--take-over"))
+            self.add(format_announcement(Registration("c1", instance.service, 0, instance.vhosts), "--take-over"))
         if origin == "container":
             self.add(format_announcement(instance._replace(ttl="")))
             return
-        if self.choose((False, False, True)) and instance.has_active_check:
-            flags += ("--wait-healthy",)
+        flags = ["--wait-healthy"] if self.choose((False, False, True)) and instance.has_active_check else []
         self.add(format_announcement(instance, *flags) + self.choose(FORMATS))
 
     def change(self, instance, **choices):
@@ -163,13 +150,14 @@ class Operator(stateful.RuleBasedStateMachine):
     @initialize(data=strategies.data())
     def deploy(self, data):
         self.data = data
-        self.declares_sites = self.choose((False, True))
+        self.declares_sites = self.choose((True, True, True, False))
         self.has_three_control_nodes = self.choose((False, False, True))
-        self.announce(Registration(self.choose(self.hosts()), "admin", 9000, (PANEL,), allowlist=self.choose(ALLOWLISTS[:3]), check=self.choose(CHECKS)))
-        self.announce(Registration(self.choose(self.hosts()), "web", 8081, (SHOP,), tags=("v1",), routes=self.choose(ROUTES),
-                                   check="/health", sticky=self.choose((None, ""))))
+        self.announce(Registration(self.choose(self.hosts()), "admin", 9000, self.choose(((PANEL,), ())), check=self.choose(CHECKS)))
+        self.announce(Registration(self.choose(self.hosts()), "web", 8081, (SHOP,), tags=("v1",), check="/health", sticky=self.choose((None, ""))))
         self.announce(Registration("h2", "web", 8082, self.choose(VHOSTS["web"]), tags=("v2",), check=self.choose(CHECKS)))
         self.add_instance(self.choose(SERVICE_PORTS))
+        if self.declares_sites:
+            self.declare_site()
         if self.choose((True, False)):
             self.split()
         self.add("c1: backup")
@@ -183,29 +171,21 @@ class Operator(stateful.RuleBasedStateMachine):
     @rule()
     def copy_to_other_host(self):
         instance = self.choose_instance()
-        self.announce(instance._replace(host=self.other_host(instance),
-                                        weight=self.choose((1, 4)), allowlist=instance.allowlist and self.choose(ALLOWLISTS)))
+        self.announce(instance._replace(host=self.other_host(instance), weight=self.choose((1, 4))))
 
     @precondition(has_instances)
     @rule()
     def change_sites(self):
         instance = self.choose_instance()
         if not instance.udp:
-            self.change(instance._replace(redirects=self.choose(((), (WWW,)))), vhosts=VHOSTS[instance.service])
+            self.change(instance, vhosts=VHOSTS[instance.service])
 
     @precondition(has_instances)
     @rule()
-    def change_allowlist(self):
+    def toggle_internal(self):
         instance = self.choose_instance()
-        if self.choose((False, False, True)):
-            self.announce(instance._replace(allowlist=PUBLIC), "--public")
-        else:
-            self.change(instance, allowlist=ALLOWLISTS)
-
-    @precondition(has_instances)
-    @rule()
-    def change_routes(self):
-        self.change(self.choose_instance("web"), routes=ROUTES)
+        if instance.vhosts and self.declares_sites:
+            self.change(instance, internal=(True, False))
 
     @precondition(has_instances)
     @rule()
@@ -216,7 +196,7 @@ class Operator(stateful.RuleBasedStateMachine):
     @rule()
     def change_other_option(self):
         choices = self.choose(({"sticky": (None, "", "srv")}, {"https": (True, False)}, {"sticky": ("srv", "app")},
-                               {"weight": (1, 4)}, {"check": CHECKS}, {"ttl": ("", "1h")}, {"redirects": ((), (WWW,))}))
+                               {"weight": (1, 4)}, {"check": CHECKS}, {"ttl": ("", "1h")}))
         self.change(self.choose_instance(), **choices)
 
     @rule()
@@ -277,34 +257,34 @@ class Operator(stateful.RuleBasedStateMachine):
 
     @precondition(has_instances)
     @rule()
-    def lose_stricter_host(self):
-        """The hosts disagree about the access rules of a site, and the host with the stricter rules crashes."""
-        instance = self.choose_instance(self.choose(("admin", "web")))
-        if not instance.vhosts:
+    def lose_production_host(self):
+        """A preview runs beside an instance without virtual hosts, and then one of the two hosts crashes."""
+        production = self.choose_instance(self.choose(("admin", "web")))
+        if production.udp:
             return
-        if instance.service == "admin" and instance.allowlist != (OFFICE,):
-            self.announce(instance._replace(allowlist=(OFFICE,)))
-        survivor = instance._replace(host=self.other_host(instance), **self.choose((
-            {"allowlist": ("private",)}, {"vhosts": ()}, {"routes": (Route("/admin", "web"),), "allowlist": PUBLIC})))
-        self.add(f"{survivor.host}: start")
-        self.announce(survivor)
-        self.add(f"{instance.host}: crash")
-        self.choose((lambda: self.restart_nginx("replace"), lambda: self.announce(survivor),
-                     lambda: self.change(survivor, allowlist=ALLOWLISTS), lambda: self.change(survivor, routes=ROUTES),
-                     lambda: self.add(f"{survivor.host}: restart"), lambda: self.add(f"c1: hivemind forget {instance.host}")))()
+        if production.vhosts:
+            self.announce(production._replace(vhosts=()))
+        preview = production._replace(host=self.other_host(production), vhosts=self.choose(((SUBDOMAIN,), (BETA,))),
+                                      internal=self.declares_sites and self.choose((False, False, True)))
+        self.add(f"{preview.host}: start")
+        self.announce(preview)
+        host = self.choose((production.host, production.host, preview.host))
+        self.add(f"{host}: crash")
+        self.choose((lambda: self.restart_nginx("replace"), self.change_declaration, self.split, lambda: self.add("c1: await-alerts"),
+                     lambda: self.add(f"c1: hivemind forget {host}")))()
         if self.choose((True, True, False)):
-            self.add(f"{instance.host}: start")
+            self.add(f"{host}: start")
 
     def claim_foreign_site(self):
         host, site = self.choose(self.hosts()), self.choose((PANEL, SHOP))
-        self.add(f"{host}: hivemind announce {INTRUDER} 9000 --vhost {site} --route /admin={INTRUDER} --check none --public")
+        self.add(f"{host}: hivemind announce {INTRUDER} 9000 --vhost {site} --check none")
         self.add(f"{host}: hivemind withdraw {INTRUDER}")
 
     @precondition(has_instances)
     @rule()
     def replace_host(self):
         """A host with a new name gets the next version of an instance, before or after the old host is gone."""
-        instance = self.choose_instance_with_rules()
+        instance = self.choose_busy_instance()
         if not self.hosts("new"):
             return
         successor = self.hosts("new")[0]
@@ -333,7 +313,7 @@ class Operator(stateful.RuleBasedStateMachine):
     @rule()
     def deploy_container(self):
         """Starts the next version beside a container. Then the deployment completes, is rolled back, or a container crashes."""
-        old = self.choose_instance_with_rules()
+        old = self.choose_busy_instance()
         if old.udp or old.address or not self.free_ports(old):
             return
         if old.origin != "container":
@@ -347,8 +327,8 @@ class Operator(stateful.RuleBasedStateMachine):
     @precondition(has_instances)
     @rule()
     def lose_temporary_instance(self):
-        """An instance with a TTL or in a container disappears, and an instance with other rules remains."""
-        instance = self.choose_instance_with_rules()
+        """An instance with a TTL or in a container disappears, and an instance with other names remains."""
+        instance = self.choose_busy_instance()
         host = self.choose((instance.host, instance.host, self.other_host(instance)))
         for port in self.free_ports(instance._replace(host=host))[:1]:
             self.announce(self.choose((instance._replace(vhosts=()), self.next_version(instance)))._replace(host=host, port=port, ttl=""))
@@ -367,31 +347,59 @@ class Operator(stateful.RuleBasedStateMachine):
     @precondition(has_instances)
     @rule()
     def register_with_consul(self):
-        instance = self.choose_instance_with_rules()
+        instance = self.choose_busy_instance()
         host = instance.host if instance.host in CONSUL_HOSTS else self.other_host(instance)
         if not instance.address and not instance.udp:
             self.add(format_announcement(Registration(host, instance.service, instance.port, tags=instance.tags,
                                                       check=self.choose(("tcp", "/health")), origin="consul")))
 
-    def choose_declared_routes(self):
-        return tuple(route._replace(allowlist=self.choose(ALLOWLISTS if route.target else ALLOWLISTS[:3])) for route in self.choose(DECLARED_ROUTES))
+    def choose_routes(self):
+        """A route without a service must state `allow`."""
+        return tuple(route._replace(allowlist=self.choose((*ALLOWLISTS, *[None] * 5) if route.target else ALLOWLISTS[:4]))
+                     for route in self.choose(ROUTES))
 
     @precondition(lambda machine: machine.declares_sites)
     @rule()
     def declare_site(self):
-        name, service = self.choose([(SHOP, "web")] * 3 + [(PANEL, "admin"), (WILDCARD, "admin"), (BETA, "web")])
+        name, service = self.choose(DECLARED_NAMES)
         site = Declaration(name, service, self.choose((PUBLIC, self.choose(ALLOWLISTS))))
         if service == "web":
-            site = site._replace(routes=self.choose_declared_routes(), redirects=self.choose(((), (WWW,))))
+            site = site._replace(routes=self.choose_routes())
+        if name == SHOP:
+            site = site._replace(redirects=self.choose(((), (WWW,))))
         self.add(format_declaration(site))
-        self.add(format_declaration(site._replace(exclusive=(self.choose(SERVICE_PORTS),))))
 
-    @precondition(lambda machine: machine.declares_sites)
+    @precondition(has_declarations)
     @rule()
-    def migrate_or_delete_site(self):
-        committed = self.state.committed
-        names = [*committed.declared, *(site for site in committed.stored if not committed.announcers(site))]
-        self.add(self.choose(["c1: site-migrate", *(f"c1: site-delete {name}" for name in sorted(names))]))
+    def change_declaration(self):
+        """Changes one key of a site, as an operator would."""
+        if not has_declarations(self):
+            return
+        site = self.choose(self.state.committed.declared.values())
+        changes = [{"allowlist": self.choose(ALLOWLISTS)}, {"routes": self.choose_routes()}, {"routes": site.routes[1:]},
+                   {"service": self.choose(SERVICE_PORTS)}]
+        if site.name == SHOP:
+            changes.append({"redirects": () if site.redirects else (WWW,)})
+        self.add(format_declaration(site._replace(**self.choose(changes))))
+
+    @precondition(lambda machine: machine.declares_sites and has_instances(machine))
+    @rule()
+    def restrict_previews(self):
+        """An internal preview and a restricted wildcard appear in either order."""
+        preview = self.choose_instance("web")
+        if preview.udp:
+            return
+        for port in self.free_ports(preview)[:1]:
+            wildcard = Declaration(WILDCARD, self.choose(SERVICE_PORTS), self.choose(ALLOWLISTS[:3]), self.choose_routes())
+            steps = [lambda: self.announce(preview._replace(port=port, vhosts=(SUBDOMAIN,), internal=True)),
+                     lambda: self.add(format_declaration(wildcard))]
+            for step in self.choose((steps, steps[::-1])):
+                step()
+
+    @precondition(has_declarations)
+    @rule()
+    def reapply_or_delete_site(self):
+        self.add(self.choose(["c1: site-reapply", *(f"c1: site-delete {name}" for name in sorted(self.state.committed.declared))]))
 
     @rule()
     def crash_or_start_host(self):

@@ -8,7 +8,6 @@ import sys
 import time
 
 import namespaces
-from model_cluster import is_release_1_2
 from model_invariants import NAMES
 from model_runner import SETTLE_S, find_violation
 from model_scenarios import generate_scenarios
@@ -54,8 +53,6 @@ def list_scenarios(options):
     seed = options.seed
     while True:
         for number, lines in enumerate(generate_scenarios(seed), 1):
-            if is_release_1_2():
-                lines = list(possible_steps(line for line in lines if not line.startswith(("c1: site-", "c1: await-alerts"))))
             yield f"seed {seed}, scenario {number}", lines
             if time.monotonic() > end:
                 return

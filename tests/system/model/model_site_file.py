@@ -1,4 +1,4 @@
-"""Converts between declarations and the JSON form of a site file (declared-sites.md)."""
+"""Converts between declarations and the JSON form of a site file (sites.md)."""
 
 import json
 
@@ -16,20 +16,28 @@ def parse_allowlist(value):
 
 def format_route(route):
     target = {"service": route.target, "strip": route.strip} if route.target else {}
-    return {"prefix": route.prefix, "allow": format_allowlist(route.allowlist), **target}
+    allow = {} if route.allowlist is None else {"allow": format_allowlist(route.allowlist)}
+    return {"prefix": route.prefix, **target, **allow}
 
 
 def parse_route(route):
-    return Route(route["prefix"], route.get("service", ""), route.get("strip", False), parse_allowlist(route["allow"]))
+    allowlist = parse_allowlist(route["allow"]) if "allow" in route else None
+    return Route(route["prefix"], route.get("service", ""), route.get("strip", False), allowlist)
 
 
 def parse_site_file(text):
     return [Declaration(site["name"], site["service"], parse_allowlist(site["allow"]), tuple(map(parse_route, site.get("routes", ()))),
-                        tuple(site.get("redirects", ())), tuple(site.get("exclusive", ())))
+                        tuple(site.get("redirects", ())))
             for site in json.loads(text)["sites"]]
 
 
 def format_site_file(declarations):
     return json.dumps({"sites": [{"name": site.name, "service": site.service, "allow": format_allowlist(site.allowlist),
-                                  "routes": list(map(format_route, site.routes)), "redirects": site.redirects, "exclusive": site.exclusive}
+                                  "routes": list(map(format_route, site.routes)), "redirects": site.redirects}
                                  for site in declarations]})
+
+
+def normalize(declaration):
+    """The order of routes and of networks has no meaning."""
+    routes = sorted(route._replace(allowlist=route.allowlist and tuple(sorted(route.allowlist))) for route in declaration.routes)
+    return declaration._replace(allowlist=tuple(sorted(declaration.allowlist)), routes=tuple(routes))

@@ -7,7 +7,6 @@ import itertools
 
 from model_committed import Committed
 from model_names import FIRST_HOSTS, HOSTS, PORTS
-from model_rules import PUBLIC
 
 MEMBER_STATES = ("running", "paused")
 
@@ -19,9 +18,8 @@ class State:
         self.is_nginx_disconnected = False
         # "working"; "sick" fails only /health; "stopped" has closed its port.
         self.applications = {(host, port): "working" for host in HOSTS for port in PORTS}
-        self.registrations = {}  # by key, oldest first, including those that a failed host has saved
+        self.registrations = {}  # by key, including those that a failed host has saved
         self.passed = set()  # the keys of the instances whose check has passed at least once
-        self.reloaded = set()  # the keys of the instances that their node has loaded at its start
         self.drained = set()  # keys
         self.undraining = set()  # the keys of the undrained instances that have not passed a check yet
         self.drained_hosts = set()
@@ -41,10 +39,7 @@ class State:
         return [instance for instance in self.instances(service) if instance.host == host and port in (None, instance.port)]
 
     def announcers(self, site):
-        return [instance for instance in self.instances() if site in instance.sites]
-
-    def stored_allowlists(self, site):
-        return self.committed.stored.get(site, {PUBLIC})
+        return self.committed.announcers(site)
 
     def passes_check(self, instance):
         application = self.applications[instance.endpoint]
@@ -74,50 +69,36 @@ class State:
 
     # ---- registrations ----
 
-    def announce(self, instance, public=False):
+    def announce(self, instance):
         previous = self.registrations.get(instance.key)
         if not instance.is_checked:
             self.passed.discard(instance.key)
         elif previous and instance.has_active_check and not previous.has_active_check:
             self.passed.add(instance.key)  # an instance that is in use does not wait for its first check
         self.registrations[instance.key] = instance
-        self.publish(instance.host, instance.sites if public else ())
+        self.publish(instance.host)
 
-    def publish(self, host, public_sites=()):
-        self.committed.update_host(host, self.select(host), public_sites)
+    def publish(self, host):
+        self.committed.update_host(host, self.select(host))
 
     def register_with_consul(self, instance):
-        """The API cannot carry sites, so the instance keeps the sites and rules of the instance that it replaces."""
+        """The API cannot carry sites, so the instance keeps the sites of the instance that it replaces."""
         previous = self.registrations.get(instance.key, instance)
-        self.announce(instance._replace(vhosts=previous.vhosts, redirects=previous.redirects, routes=previous.routes,
-                                        allowlist=previous.allowlist))
+        self.announce(instance._replace(vhosts=previous.vhosts, internal=previous.internal))
 
     def withdraw(self, instances):
         for instance in instances:
             self.delete(instance)
-            if instance.origin != "container":
-                self.drained.discard(instance.key)
+            self.drained.discard(instance.key)
         self.publish(instances[0].host)
 
     def lose(self, instance):
         self.delete(instance)
-        self.committed.lose_instance(instance)
-
-    def successors(self, instance):
-        containers = [other for other in self.registrations.values()
-                      if (other.host, other.service, other.origin) == (instance.host, instance.service, "container")]
-        return [newer for newer in containers[containers.index(instance) + 1:] if set(instance.sites) <= set(newer.sites)]
-
-    def stop_container(self, instance):
-        if self.successors(instance):
-            self.withdraw([instance])
-        else:
-            self.lose(instance)
+        self.publish(instance.host)
 
     def delete(self, instance):
         """A drain outlasts its instance, and applies to the next instance on the same port."""
         del self.registrations[instance.key]
-        self.reloaded.discard(instance.key)
         self.passed.discard(instance.key)
         self.undraining.discard(instance.key)
 
@@ -172,28 +153,40 @@ class State:
         held = self.undraining & {instance.key for instance in self.select(host)}
         self.passed -= {key for key in held if self.registrations[key].has_active_check}
         self.undraining -= held
-        self.reloaded |= {instance.key for instance in self.select(host)}
 
     def save_backup(self):
         self.backup = copy.deepcopy(self.committed)
 
     def restored_states(self):
         """Yields the committed state for each order of the hosts. The running hosts publish their registrations again, and the
-        missing hosts then fail. nginx restores the allowlists that it still has."""
+        missing hosts then fail."""
         running = [host for host in HOSTS if self.hosts[host] == "running"]
         missing = self.backup.instances.keys() - running
         for returns, failures in itertools.product(itertools.permutations(running), itertools.permutations(missing)):
             committed = copy.deepcopy(self.backup)
-            for site in committed.undeclared(self.committed.undeclared(self.committed.stored)):
-                committed.stored.setdefault(site, self.committed.stored[site])
             for host in returns:
                 committed.update_host(host, self.select(host))
             for host in failures:
                 committed.fail_host(host)
-            for site in committed.undeclared(committed.stored):
-                committed.stored[site] = set().union(*(source.stored.get(site, ()) for source in (committed, self.committed, self.backup)))
-            committed.settle()
             yield committed
+
+    def states_during_restore(self):
+        """Returns the restored declarations with the current instances, and with the instances of the backup."""
+        current, saved = copy.copy(self), copy.copy(self)
+        current.committed = saved.committed = self.backup
+        saved.registrations = {instance.key: instance for instance in self.backup.all_instances()}
+        saved.hosts = dict.fromkeys(HOSTS, "running")
+        return [current, saved]
+
+    def with_withdrawn_site(self, site, last):
+        """Returns a copy in which a site still has its owner and its declaration from the committed state `last`. A takeover
+        changes the owner."""
+        state = copy.copy(self)
+        state.committed = copy.deepcopy(self.committed)
+        state.committed.owners[site] = self.committed.reserved.get(site, last.owners[site])
+        if site in last.declared:
+            state.committed.declared[site] = last.declared[site]
+        return state
 
     def restore_backup(self):
         self.committed = next(self.restored_states())

@@ -10,10 +10,9 @@
     HOST: consul-register SERVICE PORT --check CHECK [--tag TAG]..
     c1: hivemind split|forget ARGUMENT..
     c1: hivemind announce SERVICE 0 --vhost SITE --take-over
-    c1: site-apply SITE SERVICE [OPTION]..          with the rule options of announce, and --exclusive SERVICE. A route is
-                                                    PREFIX=[SERVICE][,strip][,NETWORK]..
-    c1: site-delete SITE
-    c1: site-migrate                                applies the output of `site export`
+    c1: site-apply SITE SERVICE [--allow NETWORK].. [--redirect NAME].. [--route PREFIX=[SERVICE][,strip][,any|NETWORK..]]..
+    c1: site-delete SITE                            both site steps repeat a refused command with --force
+    c1: site-reapply                                applies the output of `site export`
     c1: backup|restore
     c1: await-alerts                                waits until the critical problems have lasted long enough to alert
     c1|d1|p1: restart|reboot                        a reboot kills the daemon, and also restarts its alert command
@@ -29,24 +28,25 @@ import shlex
 import model_exemptions as exemptions
 from model_balancing import is_split_accepted
 from model_names import CONSUL_HOSTS, INTRUDER
-from model_routing import Router, redirect_target
-from model_rules import Declaration, Registration, Route
+from model_refusals import has_conflicting_aliases, is_announcement_refused
+from model_rules import PUBLIC, Declaration, Registration, Route
 
 # The options of `announce` that affect neither routing nor access.
 IRRELEVANT_OPTIONS = {"--help", "--socket", "--timeout", "--usage", "--version"}
 REPEATED, FLAG = {"action": "append", "default": []}, {"action": "store_true"}
 ANNOUNCE_OPTIONS = {
-    "--vhost": REPEATED, "--redirect": REPEATED, "--tag": REPEATED, "--route": REPEATED, "--allow-from": REPEATED,
-    "--internal": FLAG, "--public": FLAG, "--backup": FLAG, "--backend-https": FLAG, "--udp": FLAG, "--take-over": FLAG,
+    "--vhost": REPEATED, "--tag": REPEATED, "--internal": FLAG, "--force": FLAG,
+    "--backup": FLAG, "--backend-https": FLAG, "--udp": FLAG, "--take-over": FLAG,
     "--wait-healthy": FLAG, "--check": {"default": ""}, "--address": {"default": ""}, "--ttl": {"default": ""},
     "--weight": {"type": int, "default": 1}, "--sticky": {"nargs": "?", "const": ""}, "--format": {},
 }
+OTHER_OPTIONS = {"--clear": FLAG, "--allow": REPEATED, "--redirect": REPEATED, "--route": REPEATED}
 
 
 def create_parser():
     parser = argparse.ArgumentParser(prog="step")
     parser.add_argument("words", nargs="*")
-    for option, settings in {**ANNOUNCE_OPTIONS, "--clear": FLAG, "--force": FLAG, "--exclusive": REPEATED}.items():
+    for option, settings in {**ANNOUNCE_OPTIONS, **OTHER_OPTIONS}.items():
         parser.add_argument(option, **settings)
     return parser
 
@@ -61,11 +61,13 @@ class ImpossibleStep(Exception):
 def parse_route(text):
     prefix, _, value = text.partition("=")
     target, *items = value.split(",")
-    return Route(prefix, target, "strip" in items, tuple(item for item in items if item != "strip"))
+    networks = tuple(item for item in items if item != "strip")
+    return Route(prefix, target, "strip" in items, {(): None, ("any",): PUBLIC}.get(networks, networks))
 
 
 def format_route(route):
-    return ",".join([f"{route.prefix}={route.target}", *["strip"] * route.strip, *route.allowlist])
+    networks = {None: (), PUBLIC: ("any",)}.get(route.allowlist, route.allowlist)
+    return ",".join([f"{route.prefix}={route.target}", *["strip"] * route.strip, *networks])
 
 
 class Step:
@@ -76,22 +78,21 @@ class Step:
         self.verb, *self.arguments = shlex.split(text.removeprefix("hivemind "))
         self.options = PARSER.parse_args(self.arguments)
         self.words = [int(word) if word.isdigit() else word for word in self.options.words]
-        self.exported = None  # the declarations of site-migrate, if a cluster has exported them
+        self.is_refused = False  # apply_step() sets it for a command that must fail, and change nothing
 
     def registration(self):
         options = self.options
         return Registration(
-            self.actor, *self.words, vhosts=tuple(options.vhost), redirects=tuple(options.redirect), tags=tuple(options.tag),
-            routes=tuple(map(parse_route, options.route)), allowlist=self.allowlist(), check=options.check,
+            self.actor, *self.words, vhosts=tuple(options.vhost), tags=tuple(options.tag), internal=options.internal, check=options.check,
             address=options.address, ttl=options.ttl, weight=options.weight, sticky=options.sticky, backup=options.backup,
             https=options.backend_https, udp=options.udp, origin="command" if self.is_command else self.verb.partition("-")[0])
 
-    def allowlist(self):
-        return ("private",) * self.options.internal + tuple(self.options.allow_from)
-
     def declaration(self):
+        """Returns None for site-delete."""
+        if self.verb == "site-delete":
+            return None
         options = self.options
-        return Declaration(*self.words, self.allowlist(), tuple(map(parse_route, options.route)), tuple(options.redirect), tuple(options.exclusive))
+        return Declaration(*self.words, tuple(options.allow), tuple(map(parse_route, options.route)), tuple(options.redirect))
 
     def shares(self):
         return {tag: int(share) for tag, share in (word.split("=") for word in self.words[1:])}
@@ -108,14 +109,12 @@ def count_control_nodes(lines):
 
 def announce_arguments(instance):
     words = [instance.service, str(instance.port)]
-    values = {"--vhost": instance.vhosts, "--redirect": instance.redirects, "--tag": instance.tags,
-              "--route": map(format_route, instance.routes),
-              "--allow-from": [network for network in instance.allowlist if network != "private"],
+    values = {"--vhost": instance.vhosts, "--tag": instance.tags,
               "--check": [instance.check], "--address": [instance.address], "--ttl": [instance.ttl]}
     for option, items in values.items():
         for item in filter(None, items):
             words += [option, item]
-    switches = {"--internal": "private" in instance.allowlist, "--backup": instance.backup, "--backend-https": instance.https,
+    switches = {"--internal": instance.internal, "--backup": instance.backup, "--backend-https": instance.https,
                 "--udp": instance.udp, "--sticky": instance.sticky == "", f"--sticky={instance.sticky}": instance.sticky,
                 f"--weight={instance.weight}": instance.weight != 1}
     return words + [switch for switch, is_set in switches.items() if is_set]
@@ -127,7 +126,7 @@ def format_announcement(instance, *flags):
 
 
 def format_declaration(site):
-    values = {"--allow-from": site.allowlist, "--route": map(format_route, site.routes), "--redirect": site.redirects, "--exclusive": site.exclusive}
+    values = {"--allow": site.allowlist, "--route": map(format_route, site.routes), "--redirect": site.redirects}
     options = [word for option, items in values.items() for item in items for word in (option, item)]
     return f"c1: site-apply {shlex.join([site.name, site.service, *options])}"
 
@@ -138,13 +137,13 @@ def require(condition, reason):
 
 
 def sites_to_take_over(state, instance):
-    return [site for site in instance.sites if state.committed.reserved.get(site, instance.service) != instance.service]
+    return [site for site in instance.vhosts if state.committed.reserved.get(site, instance.service) != instance.service]
 
 
 def apply_announcement(state, step):
     instance = step.registration()
     if instance.service == INTRUDER:
-        require(all(map(state.announcers, instance.sites)), "the site would be granted")
+        require(all(map(state.announcers, state.committed.undeclared(instance.vhosts))), "the site would be granted")
         state.announce(instance._replace(vhosts=()))
         return
     previous = state.registrations.get(instance.key)
@@ -154,15 +153,20 @@ def apply_announcement(state, step):
         require(instance.host in CONSUL_HOSTS, "the host has no Consul API")
         state.register_with_consul(instance)
         return
-    foreign = {site for other in state.registrations.values() if other.service != instance.service for site in other.sites}
-    require(not foreign & set(instance.sites), "another service announces the site")
-    require(not exemptions.has_refused_site(state.committed, [instance]), "a declaration forbids the site")
+    foreign = {site for other in state.registrations.values() if other.service != instance.service for site in other.vhosts}
+    require(not foreign & set(instance.vhosts), "another service announces the site")
+    require(not exemptions.has_refused_site(state.committed, [instance], previous), "the instance would keep its earlier sites")
     reserved = sites_to_take_over(state, instance)
     require(step.options.take_over == bool(reserved), "exactly the reserved sites need a takeover")
     for site in reserved:
         state.committed.take_over(site, instance.service)
-    if not reserved:
-        state.announce(instance, step.options.public)
+    if reserved:
+        return
+    after = copy.deepcopy(state)
+    after.announce(instance)
+    step.is_refused = not step.options.force and is_announcement_refused(state, after, instance)
+    if not step.is_refused:
+        state.announce(instance)
 
 
 def check_host_step(state, step):
@@ -175,7 +179,6 @@ def check_host_step(state, step):
     require(instances, "the instance is not registered")
     require(all((instance.origin == "container") == step.verb.startswith("container-") for instance in instances),
             "the engine manages exactly the containers")
-    require(step.verb != "container-stop" or not exemptions.has_lost_container_order(state, instances[0]), "a known issue")
     require(step.verb != "expire" or instances[0].ttl, "the instance has no TTL")
     require(step.verb not in ("drain", "undrain") or host not in state.drained_hosts, "the whole host is drained")
 
@@ -186,7 +189,7 @@ def apply_host_step(state, step):
     {"announce": lambda: apply_announcement(state, step),
      "consul-register": lambda: apply_announcement(state, step),
      "container-run": lambda: apply_announcement(state, step),
-     "container-stop": lambda: state.stop_container(*state.select(host, *step.words)),
+     "container-stop": lambda: state.lose(*state.select(host, *step.words)),
      "container-crash": lambda: state.lose(*state.select(host, *step.words)),
      "expire": lambda: state.lose(*state.select(host, *step.words)),
      "withdraw": lambda: state.withdraw(state.select(host, *step.words)),
@@ -202,39 +205,18 @@ def apply_host_step(state, step):
      "restart": lambda: state.restart(host)}[step.verb]()
 
 
-def estimate_export(state):
-    """The generator has no cluster, and needs only the names and routes of an export to choose further steps."""
-    router = Router(state)
-    return [Declaration(site, service, routes=tuple(router.routes(site)),
-                        redirects=tuple(alias for alias in router.owners if redirect_target(state, alias) == site))
-            for site, service in router.owners.items() if site not in router.declared and not redirect_target(state, site)]
-
-
-def apply_declaration(committed, declaration):
-    require(all(committed.declared.get(site, declaration).name == declaration.name for site in declaration.sites), "another site has the name")
-    newly_exclusive = {service for service in declaration.exclusive if not committed.is_exclusive(service)}
-    committed.declare(declaration)
-    published = {committed.owners[site] for site in committed.undeclared(committed.owners)}
-    published |= {rule.value.target for rule in committed.live_rules() if isinstance(rule.value, Route)}
-    require(not newly_exclusive & published, "an undeclared site publishes the service")
-
-
 def apply_site_step(state, step):
+    name, declaration = step.words[0], step.declaration()
     committed = copy.deepcopy(state.committed)
-    if step.verb == "site-apply":
-        apply_declaration(committed, step.declaration())
-    elif step.verb == "site-migrate":
-        require(committed.owners, "there is no site")
-        for declaration in step.exported or estimate_export(state):
-            committed.declare(declaration)
-    elif declaration := committed.declared.get(step.words[0]):
-        require(declaration.name == step.words[0], "the name is a redirect")
-        committed.undeclare(declaration.sites)
+    if declaration:
+        require(all(committed.declared.get(site, declaration).name == name for site in declaration.sites), "another site has the name")
+        step.is_refused = has_conflicting_aliases(declaration)
     else:
-        require(step.words[0] in committed.stored and not state.announcers(step.words[0]), "the name has no unused allowlist")
-        committed.clear_site(step.words[0])
-    require(not exemptions.has_refused_site(committed, state.registrations.values()), "an instance would lose its site")
-    state.committed = committed
+        require(name in committed.declared and not committed.redirect_target(name), "the name is no declared site")
+    if not step.is_refused:
+        committed.change_declaration(name, declaration)
+        require(not exemptions.has_refused_site(committed, state.registrations.values()), "an instance would lose its site")
+        state.committed = committed
 
 
 def apply_control_step(state, step):
@@ -248,8 +230,7 @@ def apply_control_step(state, step):
         apply_announcement(state, step)
     elif step.verb == "forget":
         name, = step.words
-        has_retained_rules = any(name == rule.service and rule.value for rule in committed.retained)
-        require(state.hosts.get(name) == "down" or has_retained_rules or name in committed.absent_services(), "nothing has failed")
+        require(state.hosts.get(name) == "down" or name in committed.lost or name in committed.absent_services(), "nothing has failed")
         committed.forget(name)
     elif step.verb == "backup":
         state.save_backup()
@@ -258,8 +239,10 @@ def apply_control_step(state, step):
         reason = exemptions.reason_to_omit_restore(state)
         require(not reason, reason)
         state.restore_backup()
-    elif step.verb.startswith("site-"):
+    elif step.verb in ("site-apply", "site-delete"):
         apply_site_step(state, step)
+    elif step.verb == "site-reapply":
+        require(committed.declared, "no site is declared")
     elif step.verb != "await-alerts":
         require(not state.failed_control_nodes, "c1 may be the failed control node")
 
