@@ -4,7 +4,7 @@ import typing
 
 from model_balancing import Pool
 from model_names import DOMAINS, GUEST, INTERNET, OFFICE, matching_sites
-from model_routing import Router, backend_path, find_route, find_service, has_prefix, is_on_allowlists, route_allowlists
+from model_routing import Router, backend_path, find_route, find_service, guarding_routes, has_prefix, is_on_allowlists, route_allowlists
 
 # Any two different allowlists of the test differ in one of these addresses.
 ADDRESSES = (OFFICE, GUEST, "10.0.0.1", INTERNET, "198.51.100.1")
@@ -25,7 +25,8 @@ class Way(typing.NamedTuple):
 
 def has_conflicting_aliases(declaration):
     """Rule 5. Such a file is invalid, even with --force."""
-    aliases = {(route.target, route.allowlist) for route in declaration.routes if route.strip}
+    aliases = {(route.target, frozenset(guard.allowlist for guard in guarding_routes(declaration, route.prefix)))
+               for route in declaration.routes if route.strip}
     return len(aliases) > len(dict(aliases))
 
 

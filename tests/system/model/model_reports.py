@@ -67,9 +67,13 @@ def is_dismissed(state, site):
 
 
 def unavailable_sites(state):
-    """Returns {site: cause} for the services that are not down themselves."""
-    return {site: cause for service in SERVICES if cause_of(state, service) == "none" for site in sites_of(state, service)
-            if (cause := cause_of(state, service, site)) != "none" and not is_dismissed(state, site)}
+    """Returns {site: cause} for the services that are not down themselves. A route counts as the site NAME/PREFIX of its target."""
+    first_routes = {(site, route.target): route.prefix for site, route in sorted(list_routes(state), reverse=True)
+                    if site in state.committed.declared and route.target != state.committed.owners[site]}
+    routes = {site + prefix: cause for (site, target), prefix in first_routes.items()
+              if cause_of(state, target) == "none" and (cause := cause_of(state, target, site)) != "none"}
+    return routes | {site: cause for service in SERVICES if cause_of(state, service) == "none" for site in sites_of(state, service)
+                     if (cause := cause_of(state, service, site)) != "none" and not is_dismissed(state, site)}
 
 
 def alerted_sites(state):
@@ -85,7 +89,7 @@ def excluded_sites(state, service):
 def broken_routes(state):
     """Returns a set of (the site's service, severity). The problem service_down hides the routes to its service."""
     owners = state.committed.owners
-    causes = {(owners[site], cause_of(state, route.target, site)) for site, route in list_routes(state)
+    causes = {(owners[site], cause_of(state, route.target)) for site, route in list_routes(state)
               if route.target != owners[site] and state.instances(owners[site]) and not has_outage(state, route.target)}
     return {(service, "warning" if cause == "drained" else "critical") for service, cause in causes if cause != "none"}
 

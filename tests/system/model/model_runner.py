@@ -21,6 +21,7 @@ from model_steps import Step, apply_step, count_control_nodes
 SAVED_SCENARIOS = sorted(pathlib.Path(__file__).with_name("scenarios").glob("*.txt"))
 FULL_TIER_SCENARIOS = sorted(pathlib.Path(__file__).with_name("scenarios").glob("full/*.txt"))
 SETTLE_S = 30
+ALERT_END_S = 30  # the longest time for which a problem must be gone before its alert ends (alerts.md)
 
 
 class Violation(Exception):
@@ -143,7 +144,7 @@ class Run:
                 return self.check(checks)
             except Violation:
                 waited = time.monotonic() - start
-                if waited > self.settle_s:
+                if waited > self.settle_s + ALERT_END_S * (self.step.verb == "await-alerts"):
                     raise
                 time.sleep(0.05 + waited / 8)
 
