@@ -46,8 +46,9 @@ struct ngx_hivemind_conf {
     bool has_certificates; /* a server uses the cluster's certificates */
     /* TLS context for services with backend-https; NULL without an `http` block. */
     ngx_ssl_t *backend_tls;
-    ngx_str_t local_items;   /* the value of this node's record (local_config.h) */
-    ngx_str_t login_servers; /* see login_servers.h */
+    ngx_str_t local_items;    /* the value of this node's record (local_config.h) */
+    ngx_str_t login_servers;  /* see login_servers.h */
+    ngx_str_t hiding_servers; /* see hiding_servers.h */
     bool has_control;
     /* Descriptor of the new control socket, until the cycle has started; -1: none. */
     int new_control_fd;

@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "modules/lib/nginx_config/config_tree.h"
+#include "modules/lib/nginx_config/hiding_servers.h"
 #include "modules/lib/nginx_config/login_servers.h"
 #include "modules/lib/nginx_protocol/local_config.h"
 
@@ -159,7 +160,8 @@ static ngx_str_t copy_to_pool(ngx_pool_t *pool, const struct hm_buf *text)
     return (ngx_str_t){copy ? text->size : 0, copy};
 }
 
-ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle, ngx_str_t *login_servers)
+ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle, ngx_str_t *login_servers,
+                                        ngx_str_t *hiding_servers)
 {
     HM_LOCAL(hm_buf, servers);
     HM_LOCAL(hm_buf, items);
@@ -178,5 +180,8 @@ ngx_str_t ngx_hivemind_list_local_items(ngx_cycle_t *cycle, ngx_str_t *login_ser
     }
     hm_login_servers_list(&config, HM_NGINX_ZONE_PATTERN, &servers);
     *login_servers = copy_to_pool(cycle->pool, &servers);
+    hm_buf_clear(&servers);
+    hm_hiding_servers_list(&config, HM_NGINX_ZONE_PATTERN, &servers);
+    *hiding_servers = copy_to_pool(cycle->pool, &servers);
     return copy_to_pool(cycle->pool, &items);
 }

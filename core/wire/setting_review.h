@@ -36,5 +36,5 @@
 
 /* A request to the role `nginx`. Returns one warning on each line for the virtual hosts and routes
  * that bypass a login of that nginx. A service in the body selects the warnings that concern the
- * service. */
+ * service. Without a body, the reply also has the declared sites that a `server` block hides. */
 #define HM_LOGIN_REVIEW_REQUEST 56u

@@ -13,6 +13,7 @@
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/node/config_comparison.h"
 #include "ngx_hivemind/node/feeder.h"
+#include "ngx_hivemind/node/hidden_sites.h"
 #include "ngx_hivemind/node/login_review.h"
 #include "ngx_hivemind/node/site_list.h"
 #include "ngx_hivemind/node/traffic_report.h"
@@ -70,6 +71,7 @@ struct hm_feeder {
     /* The local configuration items that this node publishes (local_config.h). */
     struct own_record local_items;
     struct hm_bytes login_servers;
+    struct hm_bytes hiding_servers;
     struct own_record public_address;
     struct hm_route_builder builder;   /* changes of the catalog that are not in the table yet */
     struct hm_feed_position published; /* the table has the records of feed `state` up to here */
@@ -321,6 +323,9 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
         publish_routes(only);
         hm_login_review_append(hm_module_records(ctx), only->sink.writer->table,
                                only->login_servers, request->body, &warnings);
+        if (request->body.size == 0) {
+            hm_hidden_sites_append(hm_module_records(ctx), only->hiding_servers, &warnings);
+        }
         hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&warnings)});
         return;
     }
@@ -585,6 +590,7 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->counts = config->counts;
     feeder->local_items = (struct own_record){HM_LOCAL_CONFIG_SCOPE, config->local_items};
     feeder->login_servers = config->login_servers;
+    feeder->hiding_servers = config->hiding_servers;
     feeder->public_address = (struct own_record){HM_NGINX_SCOPE_PUBLIC, config->public_address};
     feeder->builder.lost = write_lost_rule;
     feeder->https.writer = sink->certificates;
