@@ -57,6 +57,26 @@ static void describe_split(struct hm_bytes, struct hm_bytes value, struct hm_buf
     }
 }
 
+static void describe_allow(struct hm_bytes allow, struct hm_buf *out)
+{
+    hm_buf_printf(out, " allow %.*s", HM_TEXT(allow.size ? allow : hm_bytes_of_text("none")));
+}
+
+/* Two events of a site show what a command has changed. */
+static void describe_rules(const struct hm_site_declaration *site, struct hm_buf *out)
+{
+    hm_buf_printf(out, "declared for service %s,", site->service.text);
+    describe_allow(site->allow, out);
+    HM_EACH(site->routes, site->routes_count, route) {
+        hm_buf_printf(out, "; %.*s%s%s%s", HM_TEXT(route->prefix),
+                      route->service.size ? " -> " : "", route->service.text,
+                      route->strip ? " (strip)" : "");
+        if (!route->omits_allow) {
+            describe_allow(route->allow, out);
+        }
+    }
+}
+
 static void describe_site(struct hm_bytes, struct hm_bytes value, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
@@ -66,8 +86,7 @@ static void describe_site(struct hm_bytes, struct hm_bytes value, struct hm_buf 
     } else if (name.target.size) {
         hm_buf_printf(out, "declared as a redirect to %.*s", HM_TEXT(name.target));
     } else {
-        hm_buf_printf(out, "declared for service %s, routes: %u", name.site.service.text,
-                      name.site.routes_count);
+        describe_rules(&name.site, out);
     }
 }
 
