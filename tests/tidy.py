@@ -88,7 +88,7 @@ LAYERS = {
     "modules/lib": FOUNDATION + [ABI],
     "modules/lib/common": FOUNDATION + [ABI, "core/io"],
     "modules/lib/nginx_config": [ABI, "core/base", "core/io"],
-    "modules/lib/sites": FOUNDATION + [ABI, "core/conf", "core/output", "modules/lib/nginx_protocol"],
+    "modules/lib/sites": FOUNDATION + [ABI, "core/conf", "core/output"],
     "modules/control": ADMIN + ["modules/modules.h"],
     **{"modules/lib/" + name: ADMIN for name in ("admin", "diagnosis", "installed_software", "provisioning")},
     "modules/host/health_checks/run_checks.c": ADMIN + ["modules/host/health_checks/check_run.h"],

@@ -121,9 +121,18 @@ static void read_item(struct reader *reader, struct hm_conf_node *list)
     read_value(reader, item);
 }
 
+/* The field `integer` of a list whose key has no value. */
+#define NULL_LIST 1
+
+bool hm_conf_list_is_null(const struct hm_conf_node *list)
+{
+    return list->count == 0 && list->integer == NULL_LIST;
+}
+
 static void read_list(struct reader *reader, struct hm_conf_node *list)
 {
     if (hm_conf_events_at_null(&reader->events)) {
+        list->integer = NULL_LIST;
         return;
     }
     bool lone = hm_conf_events_at(&reader->events, YAML_MAPPING_START_EVENT)

@@ -78,3 +78,6 @@ HM_MUST_USE enum hm_status hm_conf_finish(struct hm_conf *conf, struct hm_conf_e
 const struct hm_conf_node *hm_conf_root(const struct hm_conf *conf);
 
 void hm_conf_free(struct hm_conf *conf);
+
+/* Returns true if a file has the key of the list without a value, instead of `[]`. */
+bool hm_conf_list_is_null(const struct hm_conf_node *list);

@@ -280,9 +280,9 @@ bool hm_site_next_wildcard(struct hm_bytes name, size_t *cursor, struct hm_buf *
 const char *hm_site_source_name(unsigned source)
 {
     static const char *const names[] = {
-        [HM_SITE_SOURCE_DECLARED] = "declared",   [HM_SITE_SOURCE_ANNOUNCED] = "announced",
-        [HM_SITE_SOURCE_LOST] = "lost",           [HM_SITE_SOURCE_RESERVED] = "reserved",
-        [HM_SITE_SOURCE_ALLOWLIST] = "allowlist",
+        [HM_SITE_SOURCE_DECLARED] = "declared", [HM_SITE_SOURCE_ANNOUNCED] = "announced",
+        [HM_SITE_SOURCE_LOST] = "lost",         [HM_SITE_SOURCE_RESERVED] = "reserved",
+        [HM_SITE_SOURCE_UNKNOWN] = "unknown",
     };
     HM_ASSERT(source < HM_COUNT(names));
     return names[source];

@@ -95,7 +95,7 @@ enum hm_site_source hm_site_source_of(const struct hm_records *records, struct h
     if (hm_records_of(records, HM_SCOPE_VHOSTS, name)) {
         return is_reserved ? HM_SITE_SOURCE_LOST : HM_SITE_SOURCE_ANNOUNCED;
     }
-    return is_reserved ? HM_SITE_SOURCE_RESERVED : HM_SITE_SOURCE_ALLOWLIST;
+    return is_reserved ? HM_SITE_SOURCE_RESERVED : HM_SITE_SOURCE_UNKNOWN;
 }
 
 struct hm_name hm_site_owner_of(const struct hm_records *records, struct hm_bytes name)

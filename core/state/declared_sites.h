@@ -37,7 +37,7 @@ struct hm_bytes hm_declared_wildcard_allow(const struct hm_records *records, str
 bool hm_site_has_allowlist(const struct hm_records *records, struct hm_bytes name);
 /* Returns true if the last host of a site has failed or stopped, and has not withdrawn the site. */
 bool hm_site_is_lost(const struct hm_records *records, struct hm_bytes name);
-/* Returns where the rules of a name come from. An unknown name is HM_SITE_SOURCE_ALLOWLIST. */
+/* Returns where the rules of a name come from. An unknown name is HM_SITE_SOURCE_UNKNOWN. */
 enum hm_site_source hm_site_source_of(const struct hm_records *records, struct hm_bytes name);
 /* Returns the service to which a name is granted or for which it is reserved, or an empty name. */
 struct hm_name hm_site_owner_of(const struct hm_records *records, struct hm_bytes name);

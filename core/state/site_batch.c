@@ -38,6 +38,7 @@ const struct hm_planned_name *hm_site_batch_find(const struct hm_site_batch *bat
 void hm_site_batch_fini(struct hm_site_batch *batch)
 {
     hm_free(batch->names);
+    hm_free(batch->changes);
     hm_buf_fini(&batch->reason);
     hm_arena_fini(&batch->arena);
 }
@@ -138,22 +139,22 @@ static bool add_unused_name(struct hm_site_batch *batch, const struct hm_records
                                     "%.*s is still announced: withdraw its instances first",
                                     HM_TEXT(name));
     }
-    if (source == HM_SITE_SOURCE_ALLOWLIST) {
+    if (source == HM_SITE_SOURCE_UNKNOWN) {
         return hm_site_batch_refuse(batch, REFUSAL(NOT_FOUND, position, name),
                                     "%.*s does not exist: see `hivemind site list`", HM_TEXT(name));
     }
-    add_name(batch, name, HM_SITE_DELETE_ALLOWLIST, position);
+    add_name(batch, name, HM_SITE_RELEASE, position);
     return true;
 }
 
 static bool add_change(struct hm_site_batch *batch, const struct hm_records *records,
                        const struct hm_site_change *change, uint32_t position)
 {
-    if (change->site.name.size == 0 || change->action > HM_SITE_DELETE_ALLOWLIST) {
+    if (change->site.name.size == 0 || change->action > HM_SITE_RELEASE) {
         return hm_site_batch_refuse(batch, REFUSAL(INVALID, position, no_name),
                                     "invalid request: a change needs a name and a known action");
     }
-    if (change->action == HM_SITE_DELETE_ALLOWLIST) {
+    if (change->action == HM_SITE_RELEASE) {
         return add_unused_name(batch, records, change, position);
     }
     if (change->action == HM_SITE_DECLARE && !add_new_names(batch, change->site, position)) {

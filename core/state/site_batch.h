@@ -16,6 +16,8 @@ struct hm_planned_name {
 struct hm_site_batch {
     struct hm_planned_name *names; /* sorted and unique */
     size_t name_count;
+    struct hm_change *changes; /* of the records; only hm_state_accepts_sites sets them */
+    size_t change_count;
     /* After a refusal: */
     enum hm_status status;
     struct hm_site_refusal refusal;

@@ -207,7 +207,11 @@ bool hm_state_accepts_sites(const struct hm_state *state, const struct hm_reques
 {
     HM_LOCAL(site_changes, changes);
     changes = (struct site_changes){.state = state, .batch = batch};
-    return collect_changes(&changes, request);
+    bool is_accepted = collect_changes(&changes, request);
+    batch->changes = changes.items;
+    batch->change_count = changes.count;
+    changes.items = NULL;
+    return is_accepted;
 }
 
 static void emit_events(struct hm_state *state, const struct site_changes *changes,

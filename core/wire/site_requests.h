@@ -1,33 +1,43 @@
-/* The requests to the role `control` about declared sites. Release 1.2 refuses them. The values of
+/* The requests to the role `control` about declared sites. The values of
  * the enums appear in messages, so they never change. */
 #pragma once
 
 enum hm_site_request {
-    /* The body is empty, or the last name of the previous page. Returns a message sites_page.
-     * The index of the reply is the node's position in the feed `state`. */
-    HM_SITE_REQUEST_LIST = 64,
-    /* The body is a message sites_command. Returns a message sites_report, also if the change is
-     * refused or is not committed in time. The request itself fails if it is malformed or not
-     * authorized, or if the node does not have the cluster's state.
-     *
-     * Except in a dry run, a command without changes is also committed. Afterward, the listing of
-     * the same control node reflects all earlier changes. */
-    HM_SITE_REQUEST_CHANGE,
-    /* The body is a message sites_command. Returns a warning in each line, for the declared sites
-     * and routes that no instance would serve. Without `take_over`, fails with HM_CONFLICT if a
-     * name resolves to the instances of another service. */
-    HM_SITE_REQUEST_REVIEW,
+    /* The requests with which release 1.3 lists and changes sites. They fail with advice. */
+    HM_SITE_REQUEST_LIST_1_3 = 64,
+    HM_SITE_REQUEST_CHANGE_1_3,
     /* The body is "SERVICE NAME..", with at most twice HM_VHOSTS_MAX names. Fails with HM_NOT_FOUND
      * unless all names are declared for the service. */
-    HM_SITE_REQUEST_CHECK_NAMES,
+    HM_SITE_REQUEST_CHECK_NAMES = 67,
+    /* The body is empty, or a text after which the names of the page sort. Returns a message
+     * sites_page. */
+    HM_SITE_REQUEST_LIST = 71,
+    /* The body is a message sites_command. Returns a message sites_report, also if the change is
+     * refused or is not committed in time. The request itself fails if it is malformed or not
+     * authorized, if the node does not have the cluster's state, or if a DNS server or nginx runs
+     * release 1.3.
+     *
+     * A command without changes is also committed. Afterward, the listing of the same control node
+     * reflects all earlier changes. */
+    HM_SITE_REQUEST_CHANGE,
+    /* The body is a message sites_command, and the request fails like HM_SITE_REQUEST_CHANGE.
+     * Changes nothing, and returns a JSON object with the arrays `effects` and `warnings` of POST
+     * /sites. For a refused change, the object instead has `status`, `reason`, and `change`, which
+     * is a position in the request or -1. */
+    HM_SITE_REQUEST_REVIEW,
 };
+
+/* The values of `severity` in an effect. */
+#define HM_SITE_SEVERITY_INFO    "info"
+#define HM_SITE_SEVERITY_WARNING "warning"
+#define HM_SITE_SEVERITY_FORCE   "requires_force"
 
 /* The limits of a sites_command: its encoded size, and its timeout. */
 enum { HM_SITES_COMMAND_BYTES_MAX = 1000000, HM_SITES_WAIT_MS_MAX = 45000 };
 
-/* site_change.action. HM_SITE_DELETE_ALLOWLIST applies to an undeclared name that no instance
- * announces, and also ends its grant, its reservation and its retained rules. */
-enum hm_site_action { HM_SITE_DECLARE, HM_SITE_DELETE, HM_SITE_DELETE_ALLOWLIST };
+/* site_change.action. HM_SITE_RELEASE applies to an undeclared name that no instance
+ * announces, and ends its grant and its reservation. */
+enum hm_site_action { HM_SITE_DECLARE, HM_SITE_DELETE, HM_SITE_RELEASE };
 
 /* listed_site.source */
 enum hm_site_source {
@@ -35,7 +45,7 @@ enum hm_site_source {
     HM_SITE_SOURCE_ANNOUNCED,
     HM_SITE_SOURCE_LOST,     /* still granted, but its last host has failed or stopped */
     HM_SITE_SOURCE_RESERVED, /* withdrawn, and reserved for its service */
-    HM_SITE_SOURCE_ALLOWLIST,
+    HM_SITE_SOURCE_UNKNOWN,
 };
 
 /* site_refusal.code */

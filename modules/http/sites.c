@@ -35,7 +35,7 @@ static bool read_change(struct hm_http_call *call, struct hm_site_operation *ope
 {
     operation->is_dry_run = hm_conf_flag(call->values, "dry_run");
     operation->wait_ms = (uint32_t)hm_conf_duration(call->values, "wait");
-    operation->policy.is_forced = hm_conf_flag(call->values, "force");
+    operation->is_forced = hm_conf_flag(call->values, "force");
     if (!hm_http_grant_covers(call->grant, NULL)) {
         operation->policy.covers = covers_subject;
         operation->policy.context = call->grant;
@@ -76,12 +76,17 @@ static bool start_request(struct hm_http_call *call, enum hm_site_verb verb)
 static void respond_result(struct hm_http_call *call, struct hm_site_operation *operation)
 {
     json_t *result = operation->result;
-    if (operation->status != HM_OK) {
+    if (operation->status != HM_OK && !operation->requires_force) {
         hm_http_refuse_status(call, operation->status, hm_buf_view(&operation->error));
         return;
     }
-    if (hm_site_verb_is_change(operation->verb) || json_array_size(operation->warnings)) {
+    if (hm_site_verb_is_change(operation->verb)) {
         json_object_set(result, "warnings", operation->warnings);
+    }
+    if (operation->requires_force) {
+        json_object_set_new(result, "error", json_string(hm_buf_text(&operation->error)));
+        hm_http_respond(call, 409, json_incref(result));
+        return;
     }
     bool is_pending = json_array_size(json_object_get(result, "missing")) > 0;
     hm_http_respond(call, is_pending ? 202 : 200, json_incref(result));
@@ -100,7 +105,7 @@ static void handle_verb(struct hm_http_call *call, const struct hm_message *repl
         hm_site_operation_input(&request->operation, &reply->answer);
     }
     if (hm_site_operation_next(&request->operation, &query)) {
-        hm_http_query_role(call, query.role, query.number, query.body, query.wait_ms);
+        hm_http_query_role(call, "control", query.number, query.body, query.wait_ms);
     } else {
         respond_result(call, &request->operation);
     }
@@ -132,7 +137,7 @@ static const struct hm_conf_key keys[] = {
     {"dry_run", HM_CONF_FLAG, .fallback = "false",
      .help = "report the changes, but commit nothing"},
     {"force", HM_CONF_FLAG, .fallback = "false",
-     .help = "delete a site even if it has allowlists or exclusive services"},
+     .help = "accept the effects whose `severity` is requires_force"},
     {"wait", HM_CONF_DURATION, .fallback = "5s", .min = 1, .max = HM_SITES_WAIT_MS_MAX,
      .help = "how long to wait until every nginx applies the change"},
     {"prune", HM_CONF_FLAG, .fallback = "false",
@@ -143,10 +148,15 @@ static const struct hm_conf_key keys[] = {
      .help = "the sites, with the keys of a site file"},
 };
 
-#define EXAMPLE_RULES                                                                         \
-    "\"name\": \"shop.corp.internal\", \"service\": \"shop\", \"allow\": [\"any\"], "         \
-    "\"exclusive\": [], \"redirects\": [], \"routes\": [{\"prefix\": \"/api\", \"service\": " \
-    "\"api\", \"strip\": true, \"allow\": [\"any\"]}]"
+#define EXAMPLE_RULES(more_keys)                                                      \
+    "\"name\": \"shop.corp.internal\", \"service\": \"shop\", \"allow\": [\"any\"], " \
+    "\"redirects\": [], \"routes\": [{\"prefix\": \"/api\", \"service\": "            \
+    "\"api\", \"strip\": true, \"allow\": [\"any\"]" more_keys "}]"
+#define EXAMPLE_EFFECTS(before, after)                                                     \
+    "\"effects\": [{\"kind\": \"changed\", \"severity\": \"info\", \"site\": "             \
+    "\"shop.corp.internal\", \"path\": \"/\", \"message\": \"shop.corp.internal/: " before \
+    " => " after "\"}], "
+#define EXAMPLE_BACKEND "shop / (1 instance, allow any)"
 #define EXAMPLE_REPORT                                                                    \
     "\"unchanged\": 0, \"dry_run\": false, \"index\": 16, \"total\": 2, \"applied\": 2, " \
     "\"missing\": [], \"failed\": [], \"warnings\": []"
@@ -156,13 +166,15 @@ const struct hm_http_route hm_http_get_sites = {
     .path = "/sites",
     .right = HM_HTTP_READ,
     .help = "list all sites, as `hivemind site list` does. `source` is declared, announced, lost "
-            "(with its hosts), reserved (after a withdrawal), or allowlist (only a stored "
-            "allowlist remains). `retained` is true if failed hosts contribute rules. `complete` "
-            "is false if no nginx node has reported the rules of an undeclared site",
+            "(with its hosts), or reserved (after a withdrawal). `rules_from` is the declared name "
+            "or wildcard whose rules apply, or is empty. The `clients` of a route are those that "
+            "nginx admits after it has combined all allowlists",
     .handle = get_sites,
     .example = "$URL/sites",
-    .answer = "[{" EXAMPLE_RULES ", \"redirects_to\": \"\", \"source\": \"declared\", "
-              "\"retained\": false, \"complete\": true}]",
+    .answer =
+        "[{" EXAMPLE_RULES(", \"clients\": [\"any\"]") ", \"redirects_to\": \"\", "
+                                                       "\"rules_from\": \"shop.corp.internal\", "
+                                                       "\"source\": \"declared\"}]",
     .varying = "service",
 };
 
@@ -170,11 +182,10 @@ const struct hm_http_route hm_http_get_sites_export = {
     .method = "GET",
     .path = "/sites/export",
     .right = HM_HTTP_READ,
-    .help = "get all sites as a body for POST /sites, as `hivemind site export` does. If a rule "
-            "needs a review, the object also has the list `warnings`, which POST does not accept",
+    .help = "get the declared sites as a body for POST /sites, as `hivemind site export` does",
     .handle = get_export,
     .example = "$URL/sites/export",
-    .answer = "{\"sites\": [{" EXAMPLE_RULES "}]}",
+    .answer = "{\"sites\": [{" EXAMPLE_RULES("") "}]}",
     .varying = "service",
 };
 
@@ -185,18 +196,22 @@ const struct hm_http_route hm_http_post_sites = {
     .checks_scope = true,
     .help = "declare sites atomically, as `hivemind site apply` does. Send the request to a "
             "control node. A token with scopes must cover all names and services of the old and "
-            "the new rules. `action` is create, declare (the name had rules from tags), update, "
-            "delete or delete_allowlist. `opens` lists the paths that admit more clients. The "
-            "lines in `difference` and `warnings` are human-readable. The status is 202 if the "
-            "change is committed, but the nginx nodes in `missing` have not applied it",
+            "the new rules. `action` is create, declare (the name was undeclared), update, delete "
+            "or release (of a reservation). `opens` lists the paths that admit more clients. "
+            "`effects` compares the requests before and after. The `kind` changed has the "
+            "`severity` info; opened, bypassed and no_instance have warning; outage, side_effect, "
+            "deleted_allowlist and incomplete have requires_force. Without `force`, such an effect "
+            "causes status 409, with the same object and the key `error`. `difference`, `message` "
+            "and `warnings` are human-readable. The status is 202 if the change is committed, but "
+            "the nginx nodes in `missing` have not applied it",
     .parameters = {keys + 1, HM_COUNT(keys) - 1, "The sites."},
     .handle = post_sites,
     .example = "-X POST $URL/sites -d '{\"sites\": [{\"name\": \"shop.corp.internal\", "
                "\"service\": \"shop\", \"allow\": \"any\"}]}'",
     .answer =
         "{\"changes\": [{\"site\": \"shop.corp.internal\", \"action\": \"create\", "
-        "\"difference\": [\"+ service shop\", \"+ allow any\"], \"opens\": []}], " EXAMPLE_REPORT
-        "}",
+        "\"difference\": [\"+ service shop\", \"+ allow any\"], \"opens\": []}], " EXAMPLE_EFFECTS(
+            "absent", EXAMPLE_BACKEND) EXAMPLE_REPORT "}",
 };
 
 const struct hm_http_route hm_http_delete_site = {
@@ -204,13 +219,13 @@ const struct hm_http_route hm_http_delete_site = {
     .path = "/sites/{name}",
     .right = HM_HTTP_WRITE,
     .checks_scope = true,
-    .help = "delete a declaration, or the stored allowlist of a name that no instance announces, "
+    .help = "delete a declaration, or the reservation of a name that no instance announces, "
             "as `hivemind site delete` does. The response is the same as for POST",
     .parameters = {keys, 4, "The site."},
     .handle = delete_site,
     .example = "-X DELETE $URL/sites/shop.corp.internal",
     .answer =
         "{\"changes\": [{\"site\": \"shop.corp.internal\", \"action\": \"delete\", "
-        "\"difference\": [\"- service shop\", \"- allow any\"], \"opens\": []}], " EXAMPLE_REPORT
-        "}",
+        "\"difference\": [\"- service shop\", \"- allow any\"], \"opens\": []}], " EXAMPLE_EFFECTS(
+            EXAMPLE_BACKEND, "absent") EXAMPLE_REPORT "}",
 };

@@ -188,9 +188,13 @@ bool hm_prompt_confirm(const struct hm_invocation *invocation);
  * and returns false if there is none. The caller wipes `out`. */
 bool hm_prompt_read_secret(const char *what, char *out, size_t size);
 
+/* Appends standard input to `input`, and stops early once `input` exceeds `max_bytes`. Returns
+ * EXIT_OK, or the exit code after printing the reason. */
+int hm_read_standard_input(size_t max_bytes, struct hm_buf *input);
 /* hm_invocation_read_data returns a command's data: `text` itself or, if `text` is "-", up to
- * `max_bytes` bytes of standard input, stored in `input`. The option HM_OPTION_TRIM removes a
- * trailing newline. Returns EXIT_OK, or the exit code after printing the reason. */
+ * `max_bytes` bytes of standard input, stored in `input`. The command must have the option
+ * HM_OPTION_TRIM, which removes a trailing newline. Returns EXIT_OK, or the exit code after
+ * printing the reason. */
 #define HM_OPTION_TRIM                                                                  \
     {                                                                                   \
         "trim-newline", 'n', NULL, 0, "Remove the trailing newline from standard input" \

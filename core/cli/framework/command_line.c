@@ -284,18 +284,26 @@ void hm_invocation_format(const struct hm_invocation *invocation, const char *se
     }
 }
 
-int hm_invocation_read_data(const struct hm_invocation *invocation, const char *text,
-                            size_t max_bytes, struct hm_buf *input, struct hm_bytes *out)
+int hm_read_standard_input(size_t max_bytes, struct hm_buf *input)
 {
-    bool reads = strcmp(text, "-") == 0;
-    size_t got = reads;
-    while (got > 0 && input->size <= max_bytes + 1) {
+    size_t got = 1;
+    while (got > 0 && input->size <= max_bytes) {
         uint8_t *into = hm_buf_extend(input, 65536);
         got = fread(into, 1, 65536, stdin);
         input->size -= 65536 - got;
     }
-    if (reads && ferror(stdin)) {
+    if (ferror(stdin)) {
         hm_print_error("cannot read standard input: %s", strerror(errno));
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
+int hm_invocation_read_data(const struct hm_invocation *invocation, const char *text,
+                            size_t max_bytes, struct hm_buf *input, struct hm_bytes *out)
+{
+    bool reads = strcmp(text, "-") == 0;
+    if (reads && hm_read_standard_input(max_bytes + 1, input) != EXIT_OK) {
         return EXIT_FAILED;
     }
     *out = reads ? hm_buf_view(input) : hm_bytes_of_text(text);

@@ -13,7 +13,18 @@ enum { KEY_DRY_RUN = 256, KEY_PRUNE, KEY_FORCE, KEY_TAKE_OVER };
 
 /* ---- requests ---- */
 
-/* Runs the operation until it ends, or until `stop` is its next step. Returns the exit code. */
+static int report_error(struct hm_cli *cli, struct hm_site_operation *operation)
+{
+    HM_LOCAL(hm_buf, reason);
+    if (operation->error_line) {
+        hm_buf_printf(&reason, "%s:%u: ", hm_cli_arg(cli, 0), operation->error_line);
+    }
+    hm_buf_append_text(&reason, hm_buf_text(&operation->error));
+    return hm_print_status_error((uint16_t)operation->status, hm_buf_view(&reason));
+}
+
+/* Runs the operation until it ends, or until `stop` is its next step. Returns the exit code. The
+ * caller reports a change that requires --force. */
 static int run_until(struct hm_cli *cli, struct hm_site_operation *operation,
                      enum hm_site_step stop)
 {
@@ -21,21 +32,14 @@ static int run_until(struct hm_cli *cli, struct hm_site_operation *operation,
     while (operation->step != stop && hm_site_operation_next(operation, &query)) {
         struct hm_answer reply;
         int code =
-            hm_cli_call_role(cli, query.role, query.number, query.body, query.wait_ms, &reply);
+            hm_cli_call_role(cli, "control", query.number, query.body, query.wait_ms, &reply);
         if (code != EXIT_OK) {
             return code;
         }
         hm_site_operation_input(operation, &reply);
     }
-    if (operation->status == HM_OK) {
-        return EXIT_OK;
-    }
-    HM_LOCAL(hm_buf, reason);
-    if (operation->error_line) {
-        hm_buf_printf(&reason, "%s:%u: ", hm_cli_arg(cli, 0), operation->error_line);
-    }
-    hm_buf_append_text(&reason, hm_buf_text(&operation->error));
-    return hm_print_status_error((uint16_t)operation->status, hm_buf_view(&reason));
+    return operation->status == HM_OK || operation->requires_force ? EXIT_OK
+                                                                   : report_error(cli, operation);
 }
 
 /* ---- output ---- */
@@ -68,12 +72,30 @@ static const char *describe_action(const char *action)
         const char *text;
     } rows[] = {
         {"create", ": new site"},
-        {"declare", ": the declaration replaces the rules from tags"},
+        {"declare", ": an announced name becomes a declared site"},
         {"update", ": changed"},
         {"delete", ": the declaration ends"},
-        {"delete_allowlist", ": the stored allowlist ends"},
+        {"release", ": the reservation ends"},
     };
     return HM_FIND(rows, HM_COUNT(rows), row, strcmp(row->action, action) == 0)->text;
+}
+
+/* `heading` precedes the first effect, and may be NULL. */
+static void print_effects(FILE *stream, const struct hm_site_operation *operation,
+                          const char *severity, const char *heading, const char *before)
+{
+    json_t *effect;
+    size_t i;
+    json_array_foreach(json_object_get(operation->result, "effects"), i, effect) {
+        if (strcmp(hm_json_text_at(effect, "severity"), severity) != 0) {
+            continue;
+        }
+        if (heading) {
+            print_line(stream, "", heading, "");
+            heading = NULL;
+        }
+        print_line(stream, before, hm_json_text_at(effect, "message"), "");
+    }
 }
 
 static void print_plan(FILE *stream, const struct hm_site_operation *operation)
@@ -85,8 +107,21 @@ static void print_plan(FILE *stream, const struct hm_site_operation *operation)
                    describe_action(hm_json_text_at(change, "action")));
         print_lines(stream, "  ", json_object_get(change, "difference"));
     }
+    print_effects(stream, operation, HM_SITE_SEVERITY_INFO, "requests, before => after:", "  ");
     print_lines(stream, "warning: ", operation->warnings);
     fflush(stream);
+}
+
+static int report_refusal(struct hm_cli *cli, struct hm_site_operation *operation)
+{
+    if (prints_json(cli)) {
+        json_object_set(operation->result, "warnings", operation->warnings);
+        hm_json_print(json_incref(operation->result));
+    } else {
+        print_plan(stdout, operation);
+    }
+    print_effects(stderr, operation, HM_SITE_SEVERITY_FORCE, NULL, "error: ");
+    return report_error(cli, operation);
 }
 
 static int report_change(struct hm_cli *cli, const struct hm_site_operation *operation)
@@ -121,8 +156,8 @@ static bool needs_confirmation(const struct hm_cli *cli, const struct hm_site_op
     return HM_FIND(plan->changes, plan->count, change, change->action == HM_SITE_DELETE);
 }
 
-/* Commits the plan, and warns of effects that the plan does not show: undeclared sites borrow the
- * allowlists of declared sites, and only nginx knows the logins. Returns the exit code. */
+/* Commits the plan, and warns of effects that depend on the configuration of nginx. Returns the
+ * exit code. */
 static int commit_and_review(struct hm_cli *cli, struct hm_site_operation *operation)
 {
     struct hm_client *client = &cli->invocation->client;
@@ -141,11 +176,14 @@ static int change_sites(struct hm_cli *cli, struct hm_site_operation *operation)
     operation->is_dry_run = hm_cli_option(cli, KEY_DRY_RUN);
     operation->takes_over = hm_cli_option(cli, KEY_TAKE_OVER);
     operation->policy.prunes = hm_cli_option(cli, KEY_PRUNE);
-    operation->policy.is_forced = hm_cli_option(cli, KEY_FORCE);
+    operation->is_forced = hm_cli_option(cli, KEY_FORCE);
     operation->wait_ms = hm_min(hm_cli_timeout_ms(cli), (uint32_t)HM_SITES_WAIT_MS_MAX);
     int code = run_until(cli, operation, HM_SITE_STEP_COMMIT);
     if (code != EXIT_OK) {
         return code;
+    }
+    if (operation->requires_force) {
+        return report_refusal(cli, operation);
     }
     bool prompts = needs_confirmation(cli, operation);
     if (!prints_json(cli)) {
@@ -168,8 +206,14 @@ static int change_sites(struct hm_cli *cli, struct hm_site_operation *operation)
 static int read_text(struct hm_cli *cli, const char *path, struct hm_buf *text)
 {
     if (strcmp(path, "-") == 0) {
-        return hm_invocation_read_data(cli->invocation, path, HM_CONF_BYTES_MAX, text,
-                                       &(struct hm_bytes){0});
+        int code = hm_read_standard_input(HM_CONF_BYTES_MAX, text);
+        if (code == EXIT_OK && text->size > HM_CONF_BYTES_MAX) {
+            return hm_cli_error(cli, HM_TOO_LARGE,
+                                "cannot read the site file: it exceeds %zu "
+                                "bytes. Apply the sites in several files",
+                                (size_t)HM_CONF_BYTES_MAX);
+        }
+        return code;
     }
     const char *error = hm_plain_file_read(path, HM_CONF_BYTES_MAX, text, &(struct stat){0});
     if (error) {
@@ -222,63 +266,53 @@ static int run_export(struct hm_cli *cli)
     if (code != EXIT_OK) {
         return code;
     }
-    print_lines(stderr, "warning: ", operation.warnings);
     if (prints_json(cli)) {
         hm_json_print(json_incref(operation.result));
         return EXIT_OK;
     }
     HM_LOCAL(hm_buf, text);
-    print_lines(stdout, "# Warning: ", operation.warnings);
     hm_site_file_write(&operation.file, &text);
     fputs(hm_buf_text(&text), stdout);
     return EXIT_OK;
 }
 
-static const char *describe_source(const struct hm_site_entry *entry)
+static void add_row(struct hm_cli *cli, const struct hm_name_rules *rules, struct hm_bytes prefix,
+                    const char *backend)
 {
-    static const char *const texts[] = {
-        [HM_SITE_SOURCE_DECLARED] = "declaration",       [HM_SITE_SOURCE_ANNOUNCED] = "tags",
-        [HM_SITE_SOURCE_LOST] = "retained rules",        [HM_SITE_SOURCE_RESERVED] = "reservation",
-        [HM_SITE_SOURCE_ALLOWLIST] = "stored allowlist",
-    };
-    const struct hm_listed_site *listed = &entry->listed;
-    enum hm_site_source source = listed->source;
-    if (source == HM_SITE_SOURCE_LOST && entry->is_complete && !entry->has_retained_rules) {
-        source = HM_SITE_SOURCE_RESERVED;
+    HM_LOCAL(hm_buf, clients);
+    hm_site_find_clients(&rules->site, prefix.size ? prefix : hm_bytes_of_text("/"), &clients);
+    hm_cli_cell(cli, "%.*s%.*s", HM_TEXT(rules->site.name), HM_TEXT(prefix));
+    hm_cli_cell(cli, "%s", backend);
+    if (rules->traits & HM_SITE_DECLARED) {
+        hm_cli_cell(cli, "declaration");
+    } else {
+        hm_cli_cell(cli, "%.*s",
+                    HM_TEXT(rules->source.size ? rules->source : hm_bytes_of_text("-")));
     }
-    if (source == HM_SITE_SOURCE_ANNOUNCED && entry->has_retained_rules) {
-        return "tags, retained rules";
-    }
-    if (source == HM_SITE_SOURCE_RESERVED && listed->allowlist_index) {
-        return "reservation, stored allowlist";
-    }
-    return texts[source];
+    hm_cli_cell(cli, "%.*s", HM_TEXT(hm_site_spell_allow(hm_buf_view(&clients))));
 }
 
-static void add_rows(struct hm_cli *cli, const struct hm_site_entry *entry)
+static void add_rows(struct hm_cli *cli, const struct hm_site_inventory *inventory,
+                     const struct hm_listed_site *entry)
 {
-    const struct hm_site_declaration *site = &entry->listed.site;
-    bool is_redirect = entry->listed.target.size > 0;
-    hm_cli_cell(cli, "%.*s", HM_TEXT(site->name));
-    if (is_redirect) {
-        hm_cli_cell(cli, "redirect to %.*s", HM_TEXT(entry->listed.target));
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, backend);
+    const struct hm_name_rules rules = hm_site_inventory_rules(inventory, entry, &arena);
+    const struct hm_site_declaration *site = &rules.site;
+    if (rules.target.size) {
+        hm_buf_printf(&backend, "redirect to %.*s", HM_TEXT(rules.target));
     } else {
-        hm_cli_cell(cli, "%s", site->service.size ? site->service.text : "-");
+        bool is_reserved =
+            entry->source == HM_SITE_SOURCE_LOST || entry->source == HM_SITE_SOURCE_RESERVED;
+        hm_buf_printf(&backend, "%s%s", site->service.size ? site->service.text : "-",
+                      is_reserved ? " (reserved)" : "");
     }
-    hm_cli_cell(cli, "%s", describe_source(entry));
-    hm_cli_cell(cli, "%.*s", HM_TEXT(hm_site_spell_allow(site->allow)));
-    if (is_redirect) {
-        return;
-    }
+    add_row(cli, &rules, hm_bytes_of_text(""), hm_buf_text(&backend));
     HM_EACH(site->routes, site->routes_count, route) {
-        hm_cli_cell(cli, "%.*s%.*s", HM_TEXT(site->name), HM_TEXT(route->prefix));
-        hm_cli_cell(cli, "%s%s", route->service.size ? route->service.text : "-",
-                    route->strip ? " (strip)" : "");
-        hm_cli_cell(cli, "%s", describe_source(entry));
-        HM_LOCAL(hm_buf, allow);
-        hm_buf_set(&allow, site->allow);
-        hm_site_allow_restrict(&allow, route->allow);
-        hm_cli_cell(cli, "%.*s", HM_TEXT(hm_site_spell_allow(hm_buf_view(&allow))));
+        hm_buf_clear(&backend);
+        hm_buf_printf(&backend, "%s%s", route->service.size ? route->service.text : "-",
+                      route->strip ? " (strip)" : "");
+        add_row(cli, &rules, route->prefix, hm_buf_text(&backend));
     }
 }
 
@@ -300,14 +334,9 @@ static int run_list(struct hm_cli *cli)
         hm_cli_print(cli, "the cluster has no sites; see `hivemind help declared-sites`");
         return EXIT_OK;
     }
-    if (HM_FIND(inventory->entries, inventory->count, entry, !entry->is_complete)) {
-        fputs("warning: no nginx node has reported the rules of some undeclared sites, so the list "
-              "has only their stored allowlists\n",
-              stderr);
-    }
     hm_cli_table(cli, headings);
     HM_EACH(inventory->entries, inventory->count, entry) {
-        add_rows(cli, entry);
+        add_rows(cli, inventory, entry);
     }
     return EXIT_OK;
 }
@@ -325,7 +354,8 @@ static int run_schema(struct hm_cli *)
 static const struct hm_cli_option apply_options[] = {
     {"dry-run", KEY_DRY_RUN, NULL, "Check the file and print the difference, but change nothing"},
     {"prune", KEY_PRUNE, NULL, "Delete the declared sites that the file omits"},
-    {"force", KEY_FORCE, NULL, "Let --prune delete sites with allowlists or exclusive services"},
+    {"force", KEY_FORCE, NULL,
+     "Accept an outage, a page that opens as a side effect, or a deleted allowlist"},
     {"take-over", KEY_TAKE_OVER, NULL, "Declare names that belong to another service"},
     {"yes", 'y', NULL, "Do not ask for confirmation before --prune deletes sites"},
     {0},
@@ -335,11 +365,14 @@ static const struct hm_cli_command apply_command = {
     .name = "apply",
     .arguments = "FILE",
     .help = "declare the sites in a file",
-    .doc = "Declare the sites in FILE, with their routes, allowlists and redirects. FILE is YAML "
-           "or JSON; - reads standard input. The command prints the difference, and commits all "
-           "changes or none.\vRun the command on a control node. It waits until every nginx "
-           "applies the change. After --timeout (at most 45s), it lists the nginx nodes that have "
-           "not applied the change, and fails; the change stays committed.",
+    .doc =
+        "Declare the sites in FILE, with their routes, allowlists and redirects. FILE is YAML "
+        "or JSON; - reads standard input. The command prints the difference, and commits all "
+        "changes or none. Without --force, it refuses a change that takes a served name down, or "
+        "that opens a restricted page where the file does not say so.\vRun the command on a "
+        "control node. It waits until every nginx "
+        "applies the change. After --timeout (at most 45s), it lists the nginx nodes that have "
+        "not applied the change, and fails; the change stays committed.",
     .example = "sites.yaml",
     .options = apply_options,
     .run = run_apply,
@@ -347,34 +380,34 @@ static const struct hm_cli_command apply_command = {
 
 static const struct hm_cli_command export_command = {
     .name = "export",
-    .help = "print all sites as a file for `site apply`",
-    .doc = "Print a site file with the declared sites, and with the rules that nginx currently "
-           "enforces for the undeclared sites. Applying that file admits no additional client.",
+    .help = "print the declared sites as a file for `site apply`",
+    .doc = "Print a site file with all declared sites. Undeclared names have no rules of their "
+           "own, and are omitted.",
     .run = run_export,
 };
 
 static const struct hm_cli_command list_command = {
     .name = "list",
     .help = "list all sites, and the source of their rules",
-    .doc = "List the declared and undeclared sites with their routes, including the names that "
-           "have only a stored allowlist.",
+    .doc = "List the declared and undeclared sites with their routes, and with the clients that "
+           "nginx admits.",
     .run = run_list,
 };
 
 static const struct hm_cli_option delete_options[] = {
     {"dry-run", KEY_DRY_RUN, NULL, "Print the difference, but change nothing"},
-    {"force", KEY_FORCE, NULL, "Delete a site with allowlists or exclusive services"},
+    {"force", KEY_FORCE, NULL,
+     "Accept an outage, a page that opens as a side effect, or a deleted allowlist"},
     {0},
 };
 
 static const struct hm_cli_command delete_command = {
     .name = "delete",
     .arguments = "SITE",
-    .help = "delete a declaration, or a stored allowlist",
-    .doc =
-        "Delete the declaration of SITE. The tags of instances that announce the name then "
-        "apply again, and the site's own allowlist stays stored. If SITE is not declared and no "
-        "instance announces it, delete its stored allowlist.\vRun the command on a control node.",
+    .help = "delete a declaration",
+    .doc = "Delete the declaration of SITE, with all its rules. If instances list the name with "
+           "--vhost, it becomes an undeclared site. If SITE is only reserved for a service, end "
+           "the reservation.\vRun the command on a control node.",
     .example = "shop.example",
     .options = delete_options,
     .run = run_delete,

@@ -7,7 +7,7 @@
 #define PAGE_SITES_MAX 1024u
 #define PAGE_BYTES_MAX (512u << 10)
 
-enum { DECLARATIONS, GRANTS, RESERVATIONS, ALLOWLISTS, SCOPE_COUNT };
+enum { DECLARATIONS, GRANTS, RESERVATIONS, SCOPE_COUNT };
 
 /* Merges the scopes whose keys are the names of sites. */
 struct name_walk {
@@ -47,8 +47,7 @@ static struct name_walk begin_walk(const struct hm_records *records, struct hm_b
 {
     static const char *const scopes[] = {[DECLARATIONS] = HM_SCOPE_SITES,
                                          [GRANTS] = HM_SCOPE_VHOSTS,
-                                         [RESERVATIONS] = HM_SCOPE_RESERVED,
-                                         [ALLOWLISTS] = HM_SCOPE_VHOST_ALLOWLISTS};
+                                         [RESERVATIONS] = HM_SCOPE_RESERVED};
     struct name_walk walk = {.records = records};
     for (size_t scope = 0; scope < SCOPE_COUNT; scope++) {
         const struct hm_name name = hm_name_of(scopes[scope]);
@@ -59,26 +58,13 @@ static struct name_walk begin_walk(const struct hm_records *records, struct hm_b
     return walk;
 }
 
-/* Any nginx node can write a stored allowlist. As in nginx, an invalid list admits no client. */
-static struct hm_bytes read_stored_allowlist(const struct hm_record *record)
-{
-    if (!record) {
-        return hm_bytes_of_text(HM_ALLOW_ANY);
-    }
-    bool is_list = record->value.size <= HM_WIRE_TEXT_BYTES_MAX &&
-                   hm_utf8_is_plain(record->value) && !hm_site_allow_is_public(record->value);
-    return is_list ? record->value : hm_bytes_of_text("");
-}
-
 /* Fills a zeroed entry, and returns its approximate size in bytes. */
 static size_t describe_name(const struct name_walk *walk, struct hm_arena *arena,
                             struct hm_listed_site *out)
 {
     const struct hm_records *records = walk->records;
     const struct hm_record *record = walk->current[DECLARATIONS];
-    const struct hm_record *allowlist = walk->current[ALLOWLISTS];
     struct hm_bytes name = walk->name;
-    out->allowlist_index = allowlist ? allowlist->index : 0;
     if (record) {
         const struct hm_declared_name declared = hm_declared_name_read(record, arena);
         out->source = HM_SITE_SOURCE_DECLARED;
@@ -90,8 +76,8 @@ static size_t describe_name(const struct name_walk *walk, struct hm_arena *arena
     out->source = (uint8_t)hm_site_source_of(records, name);
     out->site = (struct hm_site_declaration){.name = name,
                                              .service = hm_site_owner_of(records, name),
-                                             .allow = read_stored_allowlist(allowlist)};
-    return name.size + out->site.allow.size;
+                                             .allow = hm_bytes_of_text(HM_ALLOW_ANY)};
+    return name.size;
 }
 
 void hm_site_listing_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
@@ -110,10 +96,7 @@ void hm_site_listing_on_request(struct hm_module_ctx *ctx, const struct hm_role_
     }
     page->last = walk.name.size == 0;
     hm_message_encode(&body, &message);
-    hm_module_reply(
-        ctx, request->token,
-        &(struct hm_reply){.index = hm_state_view(hm_module_state_machine(ctx))->state_position,
-                           .body = hm_buf_view(&body)});
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }
 
 void hm_site_listing_check_names(struct hm_module_ctx *ctx, const struct hm_role_request *request)

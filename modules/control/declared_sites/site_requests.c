@@ -2,9 +2,13 @@
 
 #include "core/base/memory.h"
 #include "core/node/module_sites.h"
+#include "core/state/feature_gate.h"
+#include "core/state/feature_hold.h"
 #include "core/state/site_changes.h"
 #include "modules/control/nginx_fanout.h"
 #include "modules/lib/nginx_protocol/requests.h"
+
+#include <hivemind/sites.h>
 
 #define PENDING_MAX     64u
 #define NAMED_NODES_MAX 256u /* the limit of the lists in a sites_report */
@@ -53,6 +57,59 @@ static void remove_pending(struct hm_site_requests *requests, struct hm_pending_
     *pending = requests->items[--requests->count];
 }
 
+/* ---- admission ---- */
+
+static bool refuse_request(struct hm_module_ctx *ctx, const struct hm_role_request *request,
+                           enum hm_status status, const char *reason)
+{
+    hm_module_reply(ctx, request->token,
+                    &(struct hm_reply){.status = status, .reason = hm_bytes_of_text(reason)});
+    return false;
+}
+
+/* Those nodes would apply the rules of release 1.3 to a change, or could not decode the change. */
+static struct hm_outdated_members find_outdated_consumers(const struct hm_module_ctx *ctx)
+{
+    const struct hm_members *members = &hm_state_view(hm_module_state_machine(ctx))->members;
+    struct hm_outdated_members list = {0};
+    HM_EACH(members->items, members->count, member) {
+        if (hm_member_supported_level(*member) < HM_FEATURE_2_0 &&
+            (hm_member_has_role(*member, "dns") || hm_member_has_role(*member, HM_NGINX_ROLE))) {
+            hm_outdated_members_add(&list, &(*member)->name);
+        }
+    }
+    return list;
+}
+
+bool hm_site_requests_accept(struct hm_module_ctx *ctx, const struct hm_role_request *request,
+                             struct hm_arena *arena, struct hm_sites_command *out)
+{
+    struct hm_message message;
+    if (request->body.size > HM_SITES_COMMAND_BYTES_MAX ||
+        hm_message_decode_only(request->body, HM_MSG_sites_command, arena, &message) != HM_OK ||
+        !hm_message_is_plain(&message)) {
+        return refuse_request(ctx, request, HM_BAD_ARGUMENT,
+                              "the request is malformed or too large");
+    }
+    const struct hm_outdated_members outdated = find_outdated_consumers(ctx);
+    if (outdated.total) {
+        HM_LOCAL(hm_buf, why);
+        hm_buf_append_text(&why, "cannot change sites while a DNS server or nginx runs release "
+                                 "1.3. First upgrade or stop ");
+        hm_outdated_members_print(&outdated, &why);
+        return refuse_request(ctx, request, HM_WRONG_FEATURE, hm_buf_text(&why));
+    }
+    *out = message.sites_command;
+    return true;
+}
+
+void hm_site_requests_refuse_1_3(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    (void)refuse_request(ctx, request, HM_WRONG_FEATURE,
+                         "this node runs release 1.3, but the control plane runs 2.0. Run site "
+                         "commands on a node with release 2.0");
+}
+
 /* ---- the commit ---- */
 
 static void submit_command(struct hm_site_requests *requests, struct hm_module_ctx *ctx,
@@ -68,22 +125,17 @@ static void submit_command(struct hm_site_requests *requests, struct hm_module_c
     HM_APPEND(requests->items, requests->count) = pending;
 }
 
-/* The check also keeps the request out of a log that release 1.2 may still have to read. */
 void hm_site_requests_on_change(struct hm_site_requests *requests, struct hm_module_ctx *ctx,
                                 const struct hm_role_request *request)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_site_batch, batch);
-    struct hm_message message;
-    const struct hm_sites_command *command = &message.sites_command;
-    if (request->body.size > HM_SITES_COMMAND_BYTES_MAX ||
-        hm_message_decode_only(request->body, HM_MSG_sites_command, &arena, &message) != HM_OK ||
-        !hm_message_is_plain(&message)) {
-        struct hm_bytes reason = hm_bytes_of_text("the request is malformed or too large");
-        hm_module_reply(ctx, request->token,
-                        &(struct hm_reply){.status = HM_BAD_ARGUMENT, .reason = reason});
-    } else if (!hm_state_accepts_sites(hm_module_state_machine(ctx), &command->request, &batch) ||
-               command->dry_run) {
+    struct hm_sites_command command;
+    if (!hm_site_requests_accept(ctx, request, &arena, &command)) {
+        return;
+    }
+    if (!hm_state_accepts_sites(hm_module_state_machine(ctx), &command.request, &batch) ||
+        command.dry_run) {
         send_report(ctx, request->token,
                     &(struct hm_sites_report){.status = (uint16_t)batch.status,
                                               .reason = hm_buf_view(&batch.reason),
@@ -91,7 +143,7 @@ void hm_site_requests_on_change(struct hm_site_requests *requests, struct hm_mod
     } else if (requests->count == PENDING_MAX) {
         report_error(ctx, request->token, HM_BUSY, "too many pending site changes: try again");
     } else {
-        submit_command(requests, ctx, request->token, command);
+        submit_command(requests, ctx, request->token, &command);
     }
 }
 

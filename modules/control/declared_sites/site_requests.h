@@ -2,6 +2,8 @@
  * it, and then polls each nginx node until that node applies the change. */
 #pragma once
 
+#include "core/wire/message.h"
+
 #include <hivemind/module.h>
 
 /* A zeroed struct is valid. */
@@ -9,6 +11,14 @@ struct hm_site_requests {
     struct hm_pending_sites *items;
     size_t count;
 };
+
+/* Decodes the untrusted command of a request into `out` and `arena`. Returns false after replying
+ * if the command is malformed, or if a DNS server or nginx runs release 1.3. */
+HM_MUST_USE bool hm_site_requests_accept(struct hm_module_ctx *ctx,
+                                         const struct hm_role_request *request,
+                                         struct hm_arena *arena, struct hm_sites_command *out);
+/* Replies to a site command of release 1.3. */
+void hm_site_requests_refuse_1_3(struct hm_module_ctx *ctx, const struct hm_role_request *request);
 
 /* The node must have the cluster's state, and the caller must have authorized the request. */
 void hm_site_requests_on_change(struct hm_site_requests *requests, struct hm_module_ctx *ctx,

@@ -1,115 +1,39 @@
 #include "modules/control/declared_sites/site_review.h"
 
-#include "core/base/memory.h"
+#include "core/node/catalog/module_hosts.h"
 #include "core/node/catalog/service_index.h"
+#include "core/node/module_sites.h"
 #include "core/node/runtime/node_struct.h"
-#include "core/private_api/availability_calls.h"
-#include "core/service/availability.h"
-#include "core/service/traffic_split.h"
-#include "core/state/declared_sites.h"
-#include "core/wire/site_requests.h"
+#include "core/output/json.h"
+#include "modules/control/declared_sites/effect_text.h"
+#include "modules/control/declared_sites/site_requests.h"
 
+#include <hivemind/dns_zones.h>
 #include <hivemind/records.h>
 
-#define WARNINGS_MAX 64u
+#define RECORD_WARNINGS_MAX 64u
 
-/* A site or a route that sends requests to a service. */
-struct use {
-    const struct hm_name *service;
-    const struct hm_site_declaration *site;
-    struct hm_bytes prefix;
-};
+/* ---- DNS ---- */
 
-static int compare_uses(const void *left, const void *right)
+/* Returns false, and appends the reason, if the declaration would take the DNS name SERVICE.ZONE
+ * from the instances of another service. */
+static bool check_name(const struct hm_module_ctx *ctx, const struct hm_planned_name *planned,
+                       struct hm_buf *why)
 {
-    const struct use *a = left, *b = right;
-    int order = strcmp(a->service->text, b->service->text);
-    return order ? order : hm_bytes_compare(a->site->name, b->site->name);
-}
-
-/* Returns a new array that is sorted by service, so that each service is evaluated once. */
-static struct use *list_uses(const struct hm_request_sites *request, size_t *count)
-{
-    struct use *uses = NULL;
-    HM_EACH(request->changes, request->changes_count, change) {
-        const struct hm_site_declaration *site = &change->site;
-        if (change->action != HM_SITE_DECLARE) {
-            continue;
-        }
-        HM_APPEND(uses, *count) = (struct use){&site->service, site, hm_bytes_of_text("")};
-        HM_EACH(site->routes, site->routes_count, route) {
-            if (route->service.size && !hm_name_equal(&route->service, &site->service)) {
-                HM_APPEND(uses, *count) = (struct use){&route->service, site, route->prefix};
-            }
-        }
-    }
-    HM_SORT(uses, *count, compare_uses);
-    return uses;
-}
-
-/* Appends a warning, and returns true, if no instance would receive the requests. */
-static bool review_use(const struct use *use, const struct hm_service_availability *service,
-                       struct hm_buf *out)
-{
-    struct hm_bytes site = use->site->name;
-    if (hm_instance_set_evaluate(&service->all).cause == HM_CAUSE_NO_INSTANCE) {
-        hm_buf_printf(out,
-                      "%.*s%.*s returns status 502 until the service %s has an instance. Run "
-                      "`hivemind announce %s PORT` on its hosts\n",
-                      HM_TEXT(site), HM_TEXT(use->prefix), use->service->text, use->service->text);
-        return true;
-    }
-    if (use->prefix.size == 0 &&
-        hm_service_availability_of(service, site).cause == HM_CAUSE_NO_INSTANCE) {
-        hm_buf_printf(out,
-                      "%.*s returns status 502, because every instance of %s announces only other "
-                      "virtual hosts. Announce the instances without --vhost, or add this name\n",
-                      HM_TEXT(site), use->service->text);
-        return true;
-    }
-    return false;
-}
-
-static void review_changes(const struct hm_module_ctx *ctx, const struct hm_request_sites *request,
-                           struct hm_buf *out)
-{
-    size_t count = 0, warning_count = 0;
-    HM_AUTO_FREE struct use *uses = list_uses(request, &count);
-    for (size_t i = 0; i < count;) {
-        const struct hm_name *name = uses[i].service;
-        HM_LOCAL(hm_service_availability, service);
-        hm_module_evaluate_split(ctx, name, &(struct hm_split){0}, &service);
-        for (; i < count && hm_name_equal(uses[i].service, name); i++) {
-            if (warning_count == WARNINGS_MAX) {
-                hm_buf_append_text(out, "the remaining sites were not checked for instances\n");
-                return;
-            }
-            if (review_use(&uses[i], &service, out)) {
-                warning_count++;
-            }
-        }
-    }
-}
-
-/* Returns false, and appends the reason, if declaring `name` for `owner` would take the DNS name
- * SERVICE.ZONE from the instances of another service. */
-static bool check_name(const struct hm_module_ctx *ctx, struct hm_bytes name,
-                       const struct hm_name *owner, struct hm_buf *why)
-{
-    const struct hm_records *records = hm_module_records(ctx);
+    struct hm_bytes name = planned->name;
     const uint8_t *dot = name.size ? memchr(name.data, '.', name.size) : NULL;
     struct hm_name label;
-    if (!dot || !ctx->node->catalog ||
+    if (planned->action != HM_SITE_DECLARE || !dot || !ctx->node->catalog ||
         !hm_name_set(&label, (const char *)name.data, (size_t)(dot - name.data))) {
         return true;
     }
     const struct hm_bytes zone = {dot + 1, name.size - label.size - 1};
     bool is_service_name = hm_role_record(ctx, HM_SCOPE_ZONES, zone) &&
                            hm_service_index_find(hm_catalog_offers(ctx->node->catalog), &label);
-    if (!is_service_name || hm_name_equal_nocase(&label, owner)) {
+    if (!is_service_name || hm_name_equal_nocase(&label, &planned->after.site.service)) {
         return true;
     }
-    if (hm_site_is_declared(records, name) ||
+    if (hm_site_is_declared(hm_module_records(ctx), name) ||
         hm_catalog_is_granted(ctx->node->catalog, name, &label)) {
         return true; /* the name already resolves to nginx */
     }
@@ -121,31 +45,118 @@ static bool check_name(const struct hm_module_ctx *ctx, struct hm_bytes name,
     return false;
 }
 
-static bool check_names(const struct hm_module_ctx *ctx, const struct hm_site_declaration *site,
-                        struct hm_buf *why)
+/* Returns the type of a static record that selects the address of a name, or NULL. */
+static const char *find_address_record(const struct hm_module_ctx *ctx, struct hm_bytes name)
 {
-    return check_name(ctx, site->name, &site->service, why) &&
-           !HM_FIND(site->redirects, site->redirects_count, redirect,
-                    !check_name(ctx, redirect->name, &site->service, why));
+    static const struct {
+        uint16_t number;
+        const char *name;
+    } types[] = {{1, "A"}, {28, "AAAA"}, {5, "CNAME"}};
+    char text[HM_DOMAIN_MAX + 1];
+    if (!hm_text_copy(name, text, sizeof text)) {
+        return NULL;
+    }
+    char *zone = text;
+    while (!hm_role_record(ctx, HM_SCOPE_ZONES, hm_bytes_of_text(zone))) {
+        zone = strchr(zone, '.');
+        if (!zone) {
+            return NULL;
+        }
+        zone++;
+    }
+    if (zone > text) {
+        zone[-1] = '\0';
+    }
+    HM_EACH(types, HM_COUNT(types), type) {
+        if (hm_dns_zone_has_static_record(ctx, zone, zone > text ? text : "@", type->number)) {
+            return type->name;
+        }
+    }
+    return NULL;
+}
+
+static json_t *warn_of_static_records(const struct hm_module_ctx *ctx,
+                                      const struct hm_site_batch *batch)
+{
+    json_t *warnings = json_array();
+    HM_EACH(batch->names, batch->name_count, planned) {
+        bool is_new = planned->action == HM_SITE_DECLARE &&
+                      !hm_role_record(ctx, HM_SCOPE_VHOSTS, planned->name);
+        const char *type = is_new ? find_address_record(ctx, planned->name) : NULL;
+        if (type && json_array_size(warnings) < RECORD_WARNINGS_MAX) {
+            json_array_append_new(
+                warnings,
+                json_sprintf("%.*s has a static %s record, but resolves to nginx while the name is "
+                             "declared, unless the zone's `sources` prefer static records. To keep "
+                             "the record, use another name",
+                             HM_TEXT(planned->name), type));
+        }
+    }
+    return warnings;
+}
+
+/* ---- the comparison ---- */
+
+struct instance_listener {
+    hm_instance_visitor *visitor;
+    void *context;
+};
+
+static void pass_instance(void *context, const struct hm_module_instance *instance)
+{
+    const struct instance_listener *listener = context;
+    listener->visitor(listener->context, hm_module_hosts_service(instance));
+}
+
+static void visit_instances(const void *ctx, const struct hm_name *service,
+                            hm_instance_visitor *visitor, void *context)
+{
+    hm_module_instances(ctx, service, pass_instance, &(struct instance_listener){visitor, context});
+}
+
+static json_t *describe_refusal(enum hm_status status, struct hm_bytes reason, json_int_t change)
+{
+    return json_pack("{s:i, s:o, s:I}", "status", (int)status, "reason", hm_json_text(reason),
+                     "change", change);
+}
+
+static json_t *review_request(const struct hm_module_ctx *ctx,
+                              const struct hm_request_sites *request)
+{
+    HM_LOCAL(hm_site_preview, preview);
+    HM_LOCAL(hm_site_effects, effects);
+    HM_LOCAL(hm_buf, why);
+    const struct hm_site_batch *batch = &preview.batch;
+    if (!hm_site_preview_make(&preview, hm_module_state_machine(ctx), request)) {
+        const struct hm_site_refusal *refusal = &batch->refusal;
+        /* The reason of the state machine has no room for the advice. */
+        if (refusal->code != HM_SITE_REFUSAL_NOT_ALLOWED ||
+            !hm_module_vhost_is_denied(ctx, refusal->name, &why)) {
+            hm_buf_set(&why, hm_buf_view(&batch->reason));
+        }
+        return describe_refusal(batch->status, hm_buf_view(&why),
+                                refusal->name.size ? (json_int_t)refusal->change : -1);
+    }
+    HM_EACH(batch->names, batch->name_count, planned) {
+        if (!request->take_over && !check_name(ctx, planned, &why)) {
+            return describe_refusal(HM_CONFLICT, hm_buf_view(&why), planned->change);
+        }
+    }
+    hm_sites_compare(hm_module_records(ctx), &preview,
+                     &(struct hm_instance_source){visit_instances, ctx}, &effects);
+    return json_pack("{s:o, s:o}", "effects", hm_site_effects_to_json(&effects), "warnings",
+                     warn_of_static_records(ctx, batch));
 }
 
 void hm_site_review_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_buf, text);
-    struct hm_message message;
-    const struct hm_request_sites *sites = &message.sites_command.request;
-    struct hm_reply reply = {0};
-    if (hm_message_decode_only(request->body, HM_MSG_sites_command, &arena, &message) != HM_OK) {
-        reply.status = HM_BAD_ARGUMENT;
-    } else if (!sites->take_over && HM_FIND(sites->changes, sites->changes_count, change,
-                                            change->action == HM_SITE_DECLARE &&
-                                                !check_names(ctx, &change->site, &text))) {
-        reply.status = HM_CONFLICT;
-        reply.reason = hm_buf_view(&text);
-    } else {
-        review_changes(ctx, sites, &text);
-        reply.body = hm_buf_view(&text);
+    HM_LOCAL(hm_buf, body);
+    struct hm_sites_command command;
+    if (!hm_site_requests_accept(ctx, request, &arena, &command)) {
+        return;
     }
-    hm_module_reply(ctx, request->token, &reply);
+    json_auto_t *review = review_request(ctx, &command.request);
+    hm_json_append(review, JSON_COMPACT, &body);
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }

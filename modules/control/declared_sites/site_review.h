@@ -1,4 +1,4 @@
-/* Finds the services of new declarations that have no instance, which often reveals a typo. */
+/* Tells a site command what its changes would do. */
 #pragma once
 
 #include <hivemind/module.h>

@@ -1,10 +1,5 @@
 #include "modules/lib/sites/site_difference.h"
 
-#include "core/output/json.h"
-#include "core/service/site_access.h"
-
-/* ---- rules as lines ---- */
-
 static void describe_route(const struct hm_declared_route *route, struct hm_buf *out)
 {
     hm_buf_append(out, route->prefix.data, route->prefix.size);
@@ -14,7 +9,9 @@ static void describe_route(const struct hm_declared_route *route, struct hm_buf 
     if (route->strip) {
         hm_buf_append_text(out, " (strip)");
     }
-    hm_buf_printf(out, ", allow %.*s", HM_TEXT(hm_site_spell_allow(route->allow)));
+    if (!route->omits_allow) {
+        hm_buf_printf(out, ", allow %.*s", HM_TEXT(hm_site_spell_allow(route->allow)));
+    }
 }
 
 static void add_rule(json_t *rules, const char *kind, struct hm_bytes value)
@@ -35,9 +32,6 @@ static json_t *collect_rules(const struct hm_site_declaration *site)
         add_rule(rules, "service", hm_name_bytes(&site->service));
     }
     add_rule(rules, "allow", hm_site_spell_allow(site->allow));
-    HM_EACH(site->exclusive, site->exclusive_count, service) {
-        add_rule(rules, "exclusive", hm_name_bytes(&service->name));
-    }
     HM_EACH(site->redirects, site->redirects_count, redirect) {
         add_rule(rules, "redirect from", redirect->name);
     }
@@ -69,36 +63,4 @@ json_t *hm_site_list_differences(const struct hm_site_declaration *before,
     list_extra_rules(old_rules, new_rules, '-', lines);
     list_extra_rules(new_rules, old_rules, '+', lines);
     return lines;
-}
-
-/* ---- access ---- */
-
-static void compare_access(const struct hm_site_declaration *before,
-                           const struct hm_site_declaration *after, struct hm_bytes path,
-                           json_t *opened)
-{
-    HM_LOCAL(hm_buf, old_clients);
-    HM_LOCAL(hm_buf, new_clients);
-    hm_site_find_clients(before, path, &old_clients);
-    hm_site_find_clients(after, path, &new_clients);
-    if (!hm_site_allow_includes(hm_buf_view(&old_clients), hm_buf_view(&new_clients))) {
-        json_array_append_new(opened, hm_json_text(path));
-    }
-}
-
-json_t *hm_site_list_opened_paths(const struct hm_site_declaration *before,
-                                  const struct hm_site_declaration *after)
-{
-    json_t *opened = json_array();
-    compare_access(before, after, hm_bytes_of_text("/"), opened);
-    HM_EACH(before->routes, before->routes_count, route) {
-        compare_access(before, after, route->prefix, opened);
-    }
-    HM_EACH(after->routes, after->routes_count, route) {
-        if (!HM_FIND(before->routes, before->routes_count, old,
-                     hm_bytes_equal(old->prefix, route->prefix))) {
-            compare_access(before, after, route->prefix, opened);
-        }
-    }
-    return opened;
 }

@@ -7,7 +7,3 @@
  * each rule that only `after` has. Either site may be NULL. */
 json_t *hm_site_list_differences(const struct hm_site_declaration *before,
                                  const struct hm_site_declaration *after);
-/* Returns a new array with the path prefixes for which `after` admits a client that `before`
- * denies. The prefix "/" stands for the paths without a route. */
-json_t *hm_site_list_opened_paths(const struct hm_site_declaration *before,
-                                  const struct hm_site_declaration *after);

@@ -4,6 +4,7 @@
 #include "core/conf/parser.h"
 #include "core/conf/quoting.h"
 #include "core/output/json.h"
+#include "core/service/site_access.h"
 
 #include <ctype.h>
 
@@ -14,7 +15,7 @@ static const struct hm_conf_key route_keys[] = {
     {"service", HM_CONF_SERVICE, .absent = "the route only controls access to its prefix",
      .help = "service that receives the requests for the prefix"},
     {"strip", HM_CONF_FLAG, .fallback = "false", .help = "remove the prefix from the path"},
-    {"allow", HM_CONF_TEXT, HM_CONF_LIST, .required = true,
+    {"allow", HM_CONF_TEXT, HM_CONF_LIST, .absent = "the route changes no allowlist",
      .help = "clients of the site that may use the route: any, none, or a list of addresses, CIDR "
              "prefixes and the keyword private"},
 };
@@ -29,8 +30,7 @@ static const struct hm_conf_key site_keys[] = {
      .help = "clients that may use the site: any, none, or a list of addresses, CIDR prefixes and "
              "the keyword private"},
     {"exclusive", HM_CONF_SERVICE, HM_CONF_LIST,
-     .help = "services that only declared sites can publish; required if the site or a route has "
-             "an allowlist, and may be empty"},
+     .help = "obsolete; the key causes a warning, and has no effect"},
     {"redirects", HM_CONF_DOMAIN, HM_CONF_LIST, .unit = "wildcard",
      .help = "further names, which redirect to the site"},
     {"routes", HM_CONF_MAP, HM_CONF_LIST, .child = &route_schema,
@@ -52,7 +52,7 @@ struct hm_bytes hm_site_spell_allow(struct hm_bytes allow)
 bool hm_site_restricts_clients(const struct hm_site_declaration *site)
 {
     return !hm_site_allow_is_public(site->allow) ||
-           HM_FIND(site->routes, site->routes_count, route, !hm_site_allow_is_public(route->allow));
+           HM_FIND(site->routes, site->routes_count, route, hm_site_route_has_allowlist(route));
 }
 
 /* ---- reading ---- */
@@ -78,6 +78,11 @@ static struct hm_bytes read_allow(struct hm_arena *arena, const struct hm_conf_n
 {
     HM_LOCAL(hm_buf, list);
     const struct hm_conf_node *first = hm_conf_first(map, "allow");
+    if (!first) {
+        hm_conf_error(errors, &hm_conf_get(map, "allow")->origin,
+                      "allow is empty: write any, none, or a list of networks");
+        return hm_bytes_of_text("");
+    }
     if (!first->next && strcmp(first->text, HM_SITE_ALLOW_NONE) == 0) {
         return hm_bytes_of_text("");
     }
@@ -102,29 +107,26 @@ static struct hm_bytes read_allow(struct hm_arena *arena, const struct hm_conf_n
 static struct hm_site_declaration read_site(struct hm_arena *arena, const struct hm_conf_node *map,
                                             struct hm_conf_errors *errors)
 {
-    const struct hm_conf_node *exclusive = hm_conf_get(map, "exclusive");
     const struct hm_conf_node *redirects = hm_conf_get(map, "redirects");
     const struct hm_conf_node *routes = hm_conf_get(map, "routes");
     struct hm_site_declaration site = {
         .name = hm_site_copy_name(arena, hm_conf_text(map, "name")),
         .service = read_service(hm_conf_text(map, "service")),
         .allow = read_allow(arena, map, errors),
-        .exclusive = hm_arena_alloc(arena, exclusive->count, sizeof *site.exclusive),
         .redirects = hm_arena_alloc(arena, redirects->count, sizeof *site.redirects),
         .routes = hm_arena_alloc(arena, routes->count, sizeof *site.routes),
     };
-    for (const struct hm_conf_node *item = exclusive->first; item; item = item->next) {
-        site.exclusive[site.exclusive_count++].name = read_service(item->text);
-    }
     for (const struct hm_conf_node *item = redirects->first; item; item = item->next) {
         site.redirects[site.redirects_count++].name = hm_site_copy_name(arena, item->text);
     }
     for (const struct hm_conf_node *item = routes->first; item; item = item->next) {
+        bool has_allow = hm_conf_is_set(item, "allow");
         site.routes[site.routes_count++] = (struct hm_declared_route){
             .prefix = hm_arena_copy(arena, hm_bytes_of_text(hm_conf_text(item, "prefix"))),
             .service = read_service(hm_conf_text(item, "service")),
             .strip = hm_conf_flag(item, "strip"),
-            .allow = read_allow(arena, item, errors),
+            .allow = has_allow ? read_allow(arena, item, errors) : hm_bytes_of_text(""),
+            .omits_allow = !has_allow,
         };
     }
     return site;
@@ -141,7 +143,6 @@ static const struct hm_conf_node *locate_error(const struct hm_conf_node *map,
         [HM_SITE_FIELD_NAME] = {NULL, "name"},
         [HM_SITE_FIELD_SERVICE] = {NULL, "service"},
         [HM_SITE_FIELD_ALLOW] = {NULL, "allow"},
-        [HM_SITE_FIELD_EXCLUSIVE] = {"exclusive", NULL},
         [HM_SITE_FIELD_REDIRECTS] = {"redirects", NULL},
         [HM_SITE_FIELD_ROUTES] = {"routes", NULL},
         [HM_SITE_FIELD_ROUTE_PREFIX] = {"routes", "prefix"},
@@ -175,6 +176,22 @@ static void check_unique(json_t *lines, struct hm_bytes name, const struct hm_co
     }
 }
 
+/* Rule 5 applies only to files, because the cluster may have stored such routes in release 1.3. */
+static void check_aliases(const struct hm_site_declaration *site, const struct hm_conf_node *map,
+                          struct hm_conf_errors *errors)
+{
+    const struct hm_declared_route *earlier;
+    const struct hm_declared_route *route = hm_site_find_conflicting_alias(site, &earlier);
+    if (!route) {
+        return;
+    }
+    const struct hm_site_error place = {HM_SITE_FIELD_ROUTES, (uint32_t)(route - site->routes)};
+    hm_conf_error(errors, &locate_error(map, &place)->origin,
+                  "%.*s and %.*s both have `strip`, so they lead to the same pages of %s: give "
+                  "both routes the same `allow`, or remove one `strip`",
+                  HM_TEXT(earlier->prefix), HM_TEXT(route->prefix), route->service.text);
+}
+
 static void check_site(const struct hm_site_declaration *site, const struct hm_conf_node *map,
                        json_t *lines, struct hm_conf_errors *errors)
 {
@@ -184,13 +201,7 @@ static void check_site(const struct hm_site_declaration *site, const struct hm_c
         hm_conf_error(errors, &node->origin, "%s: %s", node->key->name, error.message);
         return;
     }
-    if (hm_site_restricts_clients(site) && !hm_conf_is_set(map, "exclusive")) {
-        hm_conf_error(errors, &map->origin,
-                      "%.*s has an allowlist, and so requires the key 'exclusive': list the "
-                      "services that no undeclared site may publish, as in 'exclusive: [%s]', or "
-                      "write 'exclusive: []'",
-                      HM_TEXT(site->name), site->service.text);
-    }
+    check_aliases(site, map, errors);
     check_unique(lines, site->name, hm_conf_get(map, "name"), errors);
     const struct hm_conf_node *item = hm_conf_first(map, "redirects");
     HM_EACH(site->redirects, site->redirects_count, redirect) {
@@ -204,16 +215,20 @@ bool hm_site_file_read(struct hm_site_file *file, const struct hm_conf_node *roo
 {
     json_auto_t *lines = json_object();
     const struct hm_conf_node *list = hm_conf_get(root, "sites");
-    /* With --prune, an empty file from a failed generator would delete every site. */
+    /* With --prune, a truncated file from a failed generator would delete every site. */
     if (!hm_conf_is_set(root, "sites")) {
         hm_conf_error(errors, &root->origin,
-                      "the key 'sites' is missing: to declare no site, use an empty list");
+                      "the key 'sites' is missing: to declare no site, write `sites: []`");
+    } else if (hm_conf_list_is_null(list)) {
+        hm_conf_error(errors, &list->origin,
+                      "the key 'sites' has no value: to declare no site, write `sites: []`");
     }
     file->lines = hm_arena_alloc(&file->arena, list->count, sizeof *file->lines);
     for (const struct hm_conf_node *map = list->first; map; map = map->next) {
         struct hm_site_declaration site = read_site(&file->arena, map, errors);
         check_site(&site, map, lines, errors);
         hm_site_declaration_sort(&site);
+        file->has_exclusive = file->has_exclusive || hm_conf_is_set(map, "exclusive");
         file->lines[file->count] = map->origin.line;
         HM_APPEND(file->sites, file->count) = site;
     }
@@ -240,7 +255,7 @@ void hm_site_file_fini(struct hm_site_file *file)
 
 /* ---- JSON ---- */
 
-static json_t *list_networks(struct hm_bytes allow)
+json_t *hm_site_allow_to_json(struct hm_bytes allow)
 {
     json_t *list = json_array();
     struct hm_bytes rest = hm_site_spell_allow(allow);
@@ -257,25 +272,24 @@ static json_t *describe_route(const struct hm_declared_route *route)
         json_object_set_new(json, "service", hm_json_name(&route->service));
     }
     json_object_set_new(json, "strip", json_boolean(route->strip));
-    json_object_set_new(json, "allow", list_networks(route->allow));
+    if (!route->omits_allow) {
+        json_object_set_new(json, "allow", hm_site_allow_to_json(route->allow));
+    }
     return json;
 }
 
 json_t *hm_site_to_json(const struct hm_site_declaration *site)
 {
-    json_t *exclusive = json_array(), *redirects = json_array(), *routes = json_array();
-    HM_EACH(site->exclusive, site->exclusive_count, service) {
-        json_array_append_new(exclusive, hm_json_name(&service->name));
-    }
+    json_t *redirects = json_array(), *routes = json_array();
     HM_EACH(site->redirects, site->redirects_count, redirect) {
         json_array_append_new(redirects, hm_json_text(redirect->name));
     }
     HM_EACH(site->routes, site->routes_count, route) {
         json_array_append_new(routes, describe_route(route));
     }
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "name", hm_json_text(site->name), "service",
-                     hm_json_name(&site->service), "allow", list_networks(site->allow), "exclusive",
-                     exclusive, "redirects", redirects, "routes", routes);
+    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "name", hm_json_text(site->name), "service",
+                     hm_json_name(&site->service), "allow", hm_site_allow_to_json(site->allow),
+                     "redirects", redirects, "routes", routes);
 }
 
 json_t *hm_site_file_to_json(const struct hm_site_file *file)
@@ -296,7 +310,7 @@ static void put_scalar(struct hm_buf *out, const char *before, struct hm_bytes v
     hm_conf_put_between(out, HM_CONF_YAML, before, hm_buf_text(&copy), "");
 }
 
-static void put_allow(struct hm_buf *out, struct hm_bytes allow)
+void hm_site_write_allow(struct hm_bytes allow, struct hm_buf *out)
 {
     if (allow.size == 0 || hm_site_allow_is_public(allow)) {
         put_scalar(out, "allow: ", hm_site_spell_allow(allow));
@@ -309,15 +323,20 @@ static void put_allow(struct hm_buf *out, struct hm_bytes allow)
     hm_buf_append_text(out, "]");
 }
 
-static void put_route(struct hm_buf *out, const struct hm_declared_route *route)
+void hm_site_write_route(const struct hm_declared_route *route, struct hm_buf *out)
 {
-    put_scalar(out, "      - {prefix: ", route->prefix);
+    put_scalar(out, "{prefix: ", route->prefix);
     if (route->service.size) {
         put_scalar(out, ", service: ", hm_name_bytes(&route->service));
     }
-    hm_buf_append_text(out, route->strip ? ", strip: true, " : ", ");
-    put_allow(out, route->allow);
-    hm_buf_append_text(out, "}\n");
+    if (route->strip) {
+        hm_buf_append_text(out, ", strip: true");
+    }
+    if (!route->omits_allow) {
+        hm_buf_append_text(out, ", ");
+        hm_site_write_allow(route->allow, out);
+    }
+    hm_buf_append_text(out, "}");
 }
 
 static void put_site(struct hm_buf *out, const struct hm_site_declaration *site)
@@ -325,15 +344,8 @@ static void put_site(struct hm_buf *out, const struct hm_site_declaration *site)
     put_scalar(out, "  - name: ", site->name);
     put_scalar(out, "\n    service: ", hm_name_bytes(&site->service));
     hm_buf_append_text(out, "\n    ");
-    put_allow(out, site->allow);
+    hm_site_write_allow(site->allow, out);
     hm_buf_append_text(out, "\n");
-    if (site->exclusive_count || hm_site_restricts_clients(site)) {
-        hm_buf_append_text(out, "    exclusive: [");
-        for (uint32_t i = 0; i < site->exclusive_count; i++) {
-            put_scalar(out, i ? ", " : "", hm_name_bytes(&site->exclusive[i].name));
-        }
-        hm_buf_append_text(out, "]\n");
-    }
     if (site->redirects_count) {
         hm_buf_append_text(out, "    redirects: [");
         for (uint32_t i = 0; i < site->redirects_count; i++) {
@@ -345,7 +357,9 @@ static void put_site(struct hm_buf *out, const struct hm_site_declaration *site)
         hm_buf_append_text(out, "    routes:\n");
     }
     HM_EACH(site->routes, site->routes_count, route) {
-        put_route(out, route);
+        hm_buf_append_text(out, "      - ");
+        hm_site_write_route(route, out);
+        hm_buf_append_text(out, "\n");
     }
 }
 

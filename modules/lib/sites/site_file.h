@@ -16,7 +16,8 @@ extern const struct hm_conf_schema hm_site_schema, hm_site_file_schema;
 struct hm_site_file {
     struct hm_site_declaration *sites;
     size_t count;
-    uint32_t *lines; /* the line on which each site begins; NULL unless the file was parsed */
+    uint32_t *lines;    /* the line on which each site begins; NULL unless the file was parsed */
+    bool has_exclusive; /* a site has the obsolete key `exclusive` */
     struct hm_arena arena;
 };
 
@@ -32,9 +33,13 @@ void hm_site_file_fini(struct hm_site_file *file);
 
 /* Appends YAML that hm_site_file_parse reads as the same declarations. */
 void hm_site_file_write(const struct hm_site_file *file, struct hm_buf *out);
-/* Return the same content as a new JSON object. */
+/* Append a route, or the key `allow` with its value, as YAML in one line. */
+void hm_site_write_route(const struct hm_declared_route *route, struct hm_buf *out);
+void hm_site_write_allow(struct hm_bytes allow, struct hm_buf *out);
+/* Return the same content as a new JSON value. */
 json_t *hm_site_file_to_json(const struct hm_site_file *file);
 json_t *hm_site_to_json(const struct hm_site_declaration *site);
+json_t *hm_site_allow_to_json(struct hm_bytes allow);
 
 /* Returns the field `allow` of a site or a route as a file spells it, without the brackets. */
 struct hm_bytes hm_site_spell_allow(struct hm_bytes allow);

@@ -1,20 +1,13 @@
-/* All sites of a cluster. A control node lists the names and the declarations. Only nginx combines
- * tags and retained rules, so an nginx node supplies the rules of undeclared sites. */
+/* The declared, granted and reserved names of a cluster, as a control node lists them. */
 #pragma once
 
+#include "core/service/site_access.h"
 #include "core/wire/site_requests.h"
 #include "modules/lib/sites/site_file.h"
 
-struct hm_site_entry {
-    struct hm_listed_site listed;
-    /* `listed` has all rules. Otherwise it has only the service and the stored allowlist. */
-    bool is_complete;
-    bool has_retained_rules;
-};
-
 /* A zeroed struct is an empty inventory. */
 struct hm_site_inventory {
-    struct hm_site_entry *entries; /* in bytewise order of their names */
+    struct hm_listed_site *entries; /* in bytewise order of their names */
     size_t count;
     size_t bytes; /* the memory that the pages occupy, approximately */
     struct hm_arena arena;
@@ -24,17 +17,23 @@ struct hm_site_inventory {
  * HM_TOO_LARGE on failure; the inventory may then have a part of the page. */
 HM_MUST_USE enum hm_status hm_site_inventory_add_page(struct hm_site_inventory *inventory,
                                                       struct hm_bytes body, bool *is_last);
-/* Likewise completes entries from a response to HM_NGINX_REQUEST_EFFECTIVE_RULES. */
-HM_MUST_USE enum hm_status hm_site_inventory_add_rules(struct hm_site_inventory *inventory,
-                                                       struct hm_bytes body);
 /* Returns the entry of a lowercase name, or NULL. */
-struct hm_site_entry *hm_site_inventory_find(const struct hm_site_inventory *inventory,
-                                             struct hm_bytes name);
+const struct hm_listed_site *hm_site_inventory_find(const struct hm_site_inventory *inventory,
+                                                    struct hm_bytes name);
+/* Returns the rules that nginx enforces for an entry of a complete inventory. The result points
+ * into the inventory and into `arena`. */
+struct hm_name_rules hm_site_inventory_rules(const struct hm_site_inventory *inventory,
+                                             const struct hm_listed_site *entry,
+                                             struct hm_arena *arena);
 void hm_site_inventory_fini(struct hm_site_inventory *inventory);
+
+/* Returns true if `entry`, which may be NULL, is a declared site, and not a redirect. */
+static inline bool hm_listed_site_is_declared(const struct hm_listed_site *entry)
+{
+    return entry && entry->source == HM_SITE_SOURCE_DECLARED && entry->target.size == 0;
+}
 
 /* Returns a new array with an object for each entry, as GET /sites documents it. */
 json_t *hm_site_inventory_to_json(const struct hm_site_inventory *inventory);
-/* Fills the empty `file` with a declaration for each site that nginx serves. The file borrows from
- * the inventory. Appends a sentence to the array `warnings` for each rule that needs a review. */
-void hm_site_inventory_export(const struct hm_site_inventory *inventory, struct hm_site_file *file,
-                              json_t *warnings);
+/* Fills the empty `file` with the declared sites. The file borrows from the inventory. */
+void hm_site_inventory_export(const struct hm_site_inventory *inventory, struct hm_site_file *file);

@@ -1,9 +1,6 @@
 #include "modules/lib/sites/site_operation.h"
 
 #include "core/output/json.h"
-#include "modules/lib/nginx_protocol/requests.h"
-
-#include <hivemind/sites.h>
 
 /* ---- failures ---- */
 
@@ -18,12 +15,7 @@ static void fail_with_reason(struct hm_site_operation *operation, uint16_t code,
                              struct hm_bytes reason)
 {
     enum hm_status status = (enum hm_status)code;
-    if (status == HM_BAD_BYTES) { /* the reply to an unknown request */
-        status = HM_WRONG_FEATURE;
-        reason = hm_bytes_of_text("the node that responded does not support declared sites, which "
-                                  "require release 1.3. To list outdated nodes, run `hivemind "
-                                  "doctor` on a control node");
-    } else if (reason.size == 0) {
+    if (reason.size == 0) {
         reason = hm_bytes_of_text(hm_status_text(status));
     }
     hm_buf_append(&operation->error, reason.data, reason.size);
@@ -38,11 +30,6 @@ static void reject_response(struct hm_site_operation *operation, enum hm_status 
 }
 
 /* ---- requests ---- */
-
-static bool commits_change(const struct hm_site_operation *operation)
-{
-    return hm_site_verb_is_change(operation->verb) && !operation->is_dry_run;
-}
 
 /* The plan does not know whose DNS name a site would take, and so cannot check a token's scopes. */
 static bool may_take_over(const struct hm_site_operation *operation)
@@ -60,25 +47,58 @@ static void encode_command(struct hm_site_operation *operation)
                                              .take_over = may_take_over(operation)};
     hm_buf_clear(&operation->body);
     hm_message_encode(&operation->body,
-                      &HM_MSG(sites_command, .request = request, .timeout_ms = operation->wait_ms,
-                              .dry_run = operation->step != HM_SITE_STEP_COMMIT));
+                      &HM_MSG(sites_command, .request = request, .timeout_ms = operation->wait_ms));
 }
 
-static void encode_incomplete_names(struct hm_site_operation *operation)
+/* The names that an operation needs, in bytewise order. An empty name is no limit. */
+struct name_range {
+    struct hm_bytes first, last;
+};
+
+static void extend_range(struct name_range *range, struct hm_bytes name)
 {
-    hm_buf_printf(&operation->body, "%llu\n", (unsigned long long)operation->position);
-    for (size_t i = 0; i < HM_NGINX_EFFECTIVE_RULES_MAX && operation->incomplete_count; i++) {
-        struct hm_bytes name = operation->incomplete_names[--operation->incomplete_count];
-        hm_buf_printf(&operation->body, "%.*s\n", HM_TEXT(name));
+    if (range->first.size == 0 || hm_bytes_compare(name, range->first) < 0) {
+        range->first = name;
     }
+    if (hm_bytes_compare(name, range->last) > 0) {
+        range->last = name;
+    }
+}
+
+static struct name_range find_needed_names(const struct hm_site_operation *operation)
+{
+    struct name_range range = {hm_bytes_of_text(""), hm_bytes_of_text("")};
+    if (operation->verb != HM_SITE_VERB_APPLY || operation->policy.prunes) {
+        return range;
+    }
+    HM_EACH(operation->file.sites, operation->file.count, site) {
+        extend_range(&range, site->name);
+        HM_EACH(site->redirects, site->redirects_count, redirect) {
+            extend_range(&range, redirect->name);
+        }
+    }
+    return range;
+}
+
+/* Returns the text after which the next page begins. */
+static struct hm_bytes find_page_start(const struct hm_site_operation *operation)
+{
+    const struct hm_site_inventory *inventory = &operation->inventory;
+    if (inventory->count) {
+        return inventory->entries[inventory->count - 1].site.name;
+    }
+    struct hm_bytes first = find_needed_names(operation).first;
+    if (first.size) {
+        first.size--;
+    }
+    return first;
 }
 
 bool hm_site_operation_next(struct hm_site_operation *operation, struct hm_site_query *query)
 {
-    const struct hm_site_inventory *inventory = &operation->inventory;
-    *query = (struct hm_site_query){.role = "control"};
+    *query = (struct hm_site_query){0};
     hm_buf_clear(&operation->body);
-    if (operation->step == HM_SITE_STEP_SYNC && !commits_change(operation)) {
+    if (operation->step == HM_SITE_STEP_SYNC && !hm_site_verb_is_change(operation->verb)) {
         operation->step = HM_SITE_STEP_LIST;
     }
     switch (operation->step) {
@@ -89,20 +109,12 @@ bool hm_site_operation_next(struct hm_site_operation *operation, struct hm_site_
         break;
     case HM_SITE_STEP_LIST:
         query->number = HM_SITE_REQUEST_LIST;
-        if (inventory->count) {
-            hm_buf_set(&operation->body, inventory->entries[inventory->count - 1].listed.site.name);
-        }
-        break;
-    case HM_SITE_STEP_RULES:
-        query->role = HM_NGINX_ROLE;
-        query->number = HM_NGINX_REQUEST_EFFECTIVE_RULES;
-        encode_incomplete_names(operation);
+        hm_buf_set(&operation->body, find_page_start(operation));
         break;
     case HM_SITE_STEP_REVIEW:
         query->number = HM_SITE_REQUEST_REVIEW;
         encode_command(operation);
         break;
-    case HM_SITE_STEP_CHECK:
     case HM_SITE_STEP_COMMIT:
         query->number = HM_SITE_REQUEST_CHANGE;
         query->wait_ms = operation->wait_ms;
@@ -144,28 +156,29 @@ static void prepare_change(struct hm_site_operation *operation)
         fail_operation(operation, HM_TOO_LARGE);
         return;
     }
-    json_t *changes =
-        hm_site_plan_describe(&operation->plan, &operation->inventory, operation->warnings);
+    if (operation->file.has_exclusive) {
+        json_array_append_new(operation->warnings,
+                              json_string("the key 'exclusive' is obsolete, and has no effect. An "
+                                          "instance without --vhost now serves only the declared "
+                                          "sites and routes of its service. Remove the key"));
+    }
     operation->result =
-        json_pack("{s:o, s:I, s:b}", "changes", changes, "unchanged",
-                  (json_int_t)operation->plan.unchanged_count, "dry_run", operation->is_dry_run);
+        json_pack("{s:o, s:[], s:I, s:b, s:i, s:i, s:i, s:[], s:[]}", "changes",
+                  hm_site_plan_describe(&operation->plan, &operation->inventory), "effects",
+                  "unchanged", (json_int_t)operation->plan.unchanged_count, "dry_run",
+                  operation->is_dry_run, "index", 0, "total", 0, "applied", 0, "missing", "failed");
     operation->step = HM_SITE_STEP_REVIEW;
 }
 
-/* Continues with the rules that are missing, or else with the verb. */
-static void advance_inventory(struct hm_site_operation *operation)
+static void use_inventory(struct hm_site_operation *operation)
 {
-    if (operation->incomplete_count) {
-        operation->step = HM_SITE_STEP_RULES;
-        return;
-    }
     switch (operation->verb) {
     case HM_SITE_VERB_LIST:
         operation->result = hm_site_inventory_to_json(&operation->inventory);
         operation->step = HM_SITE_STEP_DONE;
         break;
     case HM_SITE_VERB_EXPORT:
-        hm_site_inventory_export(&operation->inventory, &operation->file, operation->warnings);
+        hm_site_inventory_export(&operation->inventory, &operation->file);
         operation->result = hm_site_file_to_json(&operation->file);
         operation->step = HM_SITE_STEP_DONE;
         break;
@@ -178,68 +191,98 @@ static void advance_inventory(struct hm_site_operation *operation)
 
 /* ---- replies ---- */
 
-static void require_rules(struct hm_site_operation *operation, const struct hm_site_entry *entry)
+static void take_page(struct hm_site_operation *operation, struct hm_bytes body)
 {
-    if (entry && !entry->is_complete) {
-        HM_APPEND(operation->incomplete_names, operation->incomplete_count) =
-            entry->listed.site.name;
-    }
-}
-
-static void take_page(struct hm_site_operation *operation, const struct hm_answer *reply)
-{
-    struct hm_site_inventory *inventory = &operation->inventory;
     bool is_last = false;
-    if (inventory->count == 0) {
-        operation->position = reply->index;
-    }
-    enum hm_status status = hm_site_inventory_add_page(inventory, reply->data, &is_last);
+    enum hm_status status = hm_site_inventory_add_page(&operation->inventory, body, &is_last);
     if (status != HM_OK) {
         reject_response(operation, status);
         return;
     }
-    if (!is_last) {
-        return;
+    struct hm_bytes last = find_needed_names(operation).last;
+    if (is_last || (last.size && hm_bytes_compare(find_page_start(operation), last) >= 0)) {
+        use_inventory(operation);
     }
-    if (!hm_site_verb_is_change(operation->verb)) {
-        HM_EACH(inventory->entries, inventory->count, entry) {
-            require_rules(operation, entry);
-        }
-    }
-    HM_EACH(operation->file.sites, operation->file.count, site) {
-        require_rules(operation, hm_site_inventory_find(inventory, site->name));
-        HM_EACH(site->redirects, site->redirects_count, redirect) {
-            require_rules(operation, hm_site_inventory_find(inventory, redirect->name));
-        }
-    }
-    advance_inventory(operation);
 }
 
-/* Only an export depends on nginx. The other verbs report which entries are incomplete. */
-static void take_rules(struct hm_site_operation *operation, const struct hm_answer *reply)
+/* `change` is an untrusted position in the plan. */
+static uint32_t find_line(const struct hm_site_operation *operation, json_int_t change)
 {
-    enum hm_status status = (enum hm_status)reply->status;
-    if (status == HM_OK) {
-        status = hm_site_inventory_add_rules(&operation->inventory, reply->data);
+    const struct hm_site_file *file = &operation->file;
+    if (change < 0 || (size_t)change >= operation->plan.count) {
+        return 0;
     }
-    if (status != HM_OK && operation->verb == HM_SITE_VERB_EXPORT) {
-        hm_buf_append_text(&operation->error,
-                           "cannot read the rules of the undeclared sites from an nginx node: ");
-        fail_with_reason(operation, (uint16_t)status, reply->reason);
-        return;
-    }
-    if (status != HM_OK) {
-        operation->incomplete_count = 0;
-    }
-    advance_inventory(operation);
+    struct hm_bytes name = operation->plan.changes[change].site.name;
+    const struct hm_site_declaration *site =
+        HM_FIND(file->sites, file->count, one, hm_bytes_equal(one->name, name));
+    return site ? file->lines[site - file->sites] : 0;
 }
 
-static void take_review(struct hm_site_operation *operation, struct hm_bytes lines)
+static void add_opened_path(struct hm_site_operation *operation, const char *site, const char *path)
 {
-    for (struct hm_bytes line; hm_text_line(&lines, &line);) {
-        json_array_append_new(operation->warnings, hm_json_text(line));
+    json_t *change;
+    size_t i;
+    json_array_foreach(json_object_get(operation->result, "changes"), i, change) {
+        if (strcmp(hm_json_text_at(change, "site"), site) == 0) {
+            json_array_append_new(json_object_get(change, "opens"), json_string(path));
+        }
     }
-    operation->step = HM_SITE_STEP_CHECK;
+}
+
+/* Returns false if the effect is malformed. */
+static bool take_effect(struct hm_site_operation *operation, json_t *effect)
+{
+    const char *kind, *severity, *site, *path, *message;
+    if (json_unpack(effect, "{s:s, s:s, s:s, s:s, s:s}", "kind", &kind, "severity", &severity,
+                    "site", &site, "path", &path, "message", &message) != 0) {
+        return false;
+    }
+    json_array_append(json_object_get(operation->result, "effects"), effect);
+    if (strcmp(kind, "opened") == 0 || strcmp(kind, "side_effect") == 0) {
+        add_opened_path(operation, site, path);
+    }
+    if (strcmp(severity, HM_SITE_SEVERITY_FORCE) == 0 && !operation->is_forced) {
+        operation->requires_force = true;
+    } else if (strcmp(severity, HM_SITE_SEVERITY_INFO) != 0) {
+        json_array_append_new(operation->warnings, json_string(message));
+    }
+    return true;
+}
+
+static void take_review(struct hm_site_operation *operation, struct hm_bytes body)
+{
+    json_auto_t *review = json_loadb((const char *)body.data, body.size, 0, NULL);
+    json_t *effects = json_object_get(review, "effects"), *item;
+    const char *reason;
+    json_int_t change;
+    int status;
+    size_t i;
+    if (json_unpack(review, "{s:i, s:s, s:I}", "status", &status, "reason", &reason, "change",
+                    &change) == 0 &&
+        (uint16_t)status != HM_OK) {
+        operation->error_line = find_line(operation, change);
+        fail_with_reason(operation, (uint16_t)status, hm_bytes_of_text(reason));
+        return;
+    }
+    bool is_valid = json_is_array(effects);
+    json_array_foreach(effects, i, item) {
+        is_valid = is_valid && take_effect(operation, item);
+    }
+    json_array_foreach(json_object_get(review, "warnings"), i, item) {
+        is_valid = is_valid && json_is_string(item);
+        json_array_append(operation->warnings, item);
+    }
+    if (!is_valid) {
+        operation->requires_force = false;
+        reject_response(operation, HM_BAD_BYTES);
+    } else if (operation->requires_force) {
+        hm_buf_append_text(&operation->error, "nothing was changed, because the change can take a "
+                                              "name down or open a page. To accept these effects, "
+                                              "use --force");
+        fail_operation(operation, HM_CONFLICT);
+    } else {
+        operation->step = operation->is_dry_run ? HM_SITE_STEP_DONE : HM_SITE_STEP_COMMIT;
+    }
 }
 
 static json_t *list_names(const struct hm_label *labels, uint32_t count)
@@ -249,19 +292,6 @@ static json_t *list_names(const struct hm_label *labels, uint32_t count)
         json_array_append_new(names, hm_json_name(&label->name));
     }
     return names;
-}
-
-static uint32_t find_refused_line(const struct hm_site_operation *operation,
-                                  const struct hm_site_refusal *refusal)
-{
-    const struct hm_site_file *file = &operation->file;
-    if (refusal->name.size == 0 || refusal->change >= operation->plan.count) {
-        return 0;
-    }
-    struct hm_bytes name = operation->plan.changes[refusal->change].site.name;
-    const struct hm_site_declaration *site =
-        HM_FIND(file->sites, file->count, one, hm_bytes_equal(one->name, name));
-    return site ? file->lines[site - file->sites] : 0;
 }
 
 static void take_report(struct hm_site_operation *operation, struct hm_bytes body)
@@ -274,7 +304,9 @@ static void take_report(struct hm_site_operation *operation, struct hm_bytes bod
         return;
     }
     if (report->status != HM_OK) {
-        operation->error_line = find_refused_line(operation, &report->refusal);
+        if (report->refusal.name.size) {
+            operation->error_line = find_line(operation, report->refusal.change);
+        }
         fail_with_reason(operation, report->status, report->reason);
         return;
     }
@@ -288,11 +320,7 @@ static void take_report(struct hm_site_operation *operation, struct hm_bytes bod
     json_object_set_new(result, "applied", hm_json_number(report->applied));
     json_object_set_new(result, "missing", list_names(report->missing, report->missing_count));
     json_object_set_new(result, "failed", list_names(report->failed, report->failed_count));
-    if (operation->step == HM_SITE_STEP_CHECK && !operation->is_dry_run) {
-        operation->step = HM_SITE_STEP_COMMIT;
-    } else {
-        operation->step = HM_SITE_STEP_DONE;
-    }
+    operation->step = HM_SITE_STEP_DONE;
 }
 
 void hm_site_operation_input(struct hm_site_operation *operation, const struct hm_answer *reply)
@@ -301,12 +329,10 @@ void hm_site_operation_input(struct hm_site_operation *operation, const struct h
     if (!operation->warnings) {
         operation->warnings = json_array();
     }
-    if (operation->step == HM_SITE_STEP_RULES) {
-        take_rules(operation, reply);
-    } else if (reply->status != HM_OK) {
+    if (reply->status != HM_OK) {
         fail_with_reason(operation, reply->status, reply->reason);
     } else if (operation->step == HM_SITE_STEP_LIST) {
-        take_page(operation, reply);
+        take_page(operation, reply->data);
     } else if (operation->step == HM_SITE_STEP_REVIEW) {
         take_review(operation, reply->data);
     } else {
@@ -321,7 +347,6 @@ void hm_site_operation_fini(struct hm_site_operation *operation)
     json_decref(operation->result);
     json_decref(operation->warnings);
     hm_site_inventory_fini(&operation->inventory);
-    hm_free(operation->incomplete_names);
     hm_site_plan_fini(&operation->plan);
     hm_buf_fini(&operation->body);
 }

@@ -1,5 +1,5 @@
 /* The sequence of requests behind a site command or its HTTP route. The operation does no I/O: the
- * caller sends each request to its role, and passes the reply to hm_site_operation_input. */
+ * caller sends each request to a control node, and passes the reply to hm_site_operation_input. */
 #pragma once
 
 #include "modules/lib/sites/site_plan.h"
@@ -20,9 +20,7 @@ static inline bool hm_site_verb_is_change(enum hm_site_verb verb)
 enum hm_site_step {
     HM_SITE_STEP_SYNC,   /* an empty commit, so that a lagging node cannot report "unchanged" */
     HM_SITE_STEP_LIST,   /* a page of the names, from a control node */
-    HM_SITE_STEP_RULES,  /* the rules of some undeclared sites, from an nginx node */
-    HM_SITE_STEP_REVIEW, /* missing instances, and conflicts with the DNS names of services */
-    HM_SITE_STEP_CHECK,  /* the plan as a dry run, so that no refused plan is shown or confirmed */
+    HM_SITE_STEP_REVIEW, /* the comparison of the states before and after the plan */
     HM_SITE_STEP_COMMIT, /* the only step that changes the cluster */
     HM_SITE_STEP_DONE,
 };
@@ -34,6 +32,7 @@ struct hm_site_operation {
     struct hm_site_file file; /* to apply; after an export, the exported sites */
     const char *name;         /* of the site to delete, in any letter case; borrowed */
     struct hm_site_policy policy;
+    bool is_forced;
     bool takes_over;
     bool is_dry_run;
     uint32_t wait_ms; /* for the commit and for nginx; at most HM_SITES_WAIT_MS_MAX */
@@ -42,6 +41,7 @@ struct hm_site_operation {
     enum hm_site_step step;
     enum hm_status status; /* an error ends the operation */
     struct hm_buf error;
+    bool requires_force; /* the error; `result` has the plan and its effects */
     uint32_t error_line; /* of the refused site in `file`; 0: none */
     /* The response that the HTTP API documents, without the warnings. From HM_SITE_STEP_COMMIT on,
      * the object describes the plan. */
@@ -50,15 +50,12 @@ struct hm_site_operation {
 
     /* Private: */
     struct hm_site_inventory inventory;
-    uint64_t position; /* of the control node in the feed `state`, at the first page */
-    struct hm_bytes *incomplete_names;
-    size_t incomplete_count;
     struct hm_site_plan plan;
     struct hm_buf body;
 };
 
+/* A request to the role `control`. */
 struct hm_site_query {
-    const char *role;
     uint32_t number;
     struct hm_bytes body; /* valid until the next call for the operation */
     uint32_t wait_ms;     /* how long the role may take, in addition to the usual timeout */

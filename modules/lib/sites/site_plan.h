@@ -5,8 +5,7 @@
 #include "modules/lib/sites/site_inventory.h"
 
 struct hm_site_policy {
-    bool prunes;    /* delete the declared sites that the file omits, if the caller may */
-    bool is_forced; /* a deletion may end a restriction */
+    bool prunes; /* delete the declared sites that the file omits, if the caller may */
     /* Returns true if the caller may change this virtual host or service. NULL: no limits. */
     bool (*covers)(const void *context, const char *subject, bool is_vhost);
     const void *context;
@@ -31,7 +30,7 @@ hm_site_plan_delete(struct hm_site_plan *plan, const struct hm_site_inventory *i
                     struct hm_bytes name, const struct hm_site_policy *policy, struct hm_buf *why);
 void hm_site_plan_fini(struct hm_site_plan *plan);
 
-/* Returns a new array with an object for each change, as POST /sites documents it. Appends a
- * sentence to the array `warnings` for each way in which the plan admits more clients. */
+/* Returns a new array with an object for each change, as POST /sites documents it. `opens` is
+ * still empty. */
 json_t *hm_site_plan_describe(const struct hm_site_plan *plan,
-                              const struct hm_site_inventory *inventory, json_t *warnings);
+                              const struct hm_site_inventory *inventory);

@@ -1,17 +1,16 @@
 """`hivemind site` and its HTTP routes, in a cluster with two nginx instances."""
 
-import concurrent.futures
 import itertools
 import json
 import re
+import subprocess
 import textwrap
-import threading
 import urllib.error
 import urllib.request
 
 import pytest
 
-from cluster import hivemind, until
+from cluster import HIVEMIND, hivemind
 from paths import ROOT
 from site_cluster import Sites, start_application
 from site_proxy import announce
@@ -54,14 +53,17 @@ def call_api(sites, token, method, path, body=None):
 
 @pytest.mark.parametrize("old, new, error", [
     ("    allow: any\n", "", r":4:\d+: .*allow"),
-    ("allow: [private]}", "alow: [private]}", r":11:\d+: unknown key 'alow'"),
-    ("allow: [private]}", "allow: []}", r":11:\d+: .*allow"),
-    ("203.0.113.7", "203.0.113.7/24", r":15:22: allow: '203.0.113.7/24' is not a network"),
-    ("203.0.113.7", "any", r":15:22: allow: 'any' is not a network"),
-    ("prefix: /admin", "prefix: /api", r":11:\d+: prefix: another route"),
-    ("    exclusive: [wiki]\n", "", r":13:\d+: .* requires the key 'exclusive'"),
-    (f"name: {WIKI}", f"name: {WWW.upper()}", r":13:\d+: .* already declared in line 8"),
+    ("allow: [private]}", "alow: [private]}", r":10:\d+: unknown key 'alow'"),
+    ("allow: [private]}", "allow: []}", r":10:\d+: allow is empty"),
+    ("allow: [private]}", "allow: }", r":10:\d+: allow is empty"),
+    (", service: admin, allow: [private]", "", r":10:\d+: .*a route needs `service` or `allow`"),
+    ("service: admin,", "service: api, strip: true,", r":10:\d+: /api and /admin both have `strip`"),
+    ("203.0.113.7", "203.0.113.7/24", r":14:22: allow: '203.0.113.7/24' is not a network"),
+    ("203.0.113.7", "any", r":14:22: allow: 'any' is not a network"),
+    ("prefix: /admin", "prefix: /api", r":10:\d+: prefix: another route"),
+    (f"name: {WIKI}", f"name: {WWW.upper()}", r":12:\d+: .* already declared in line 7"),
     (EXAMPLE, "", "the key 'sites' is missing"),
+    (EXAMPLE, "sites:\n", "the key 'sites' has no value"),
 ], ids=itertools.count())
 def test_invalid_file(tmp_path, old, new, error):
     """The command reports the line before it contacts a node."""
@@ -72,16 +74,25 @@ def test_invalid_file(tmp_path, old, new, error):
 
 def test_schema():
     schema = json.loads(hivemind("site", "schema").stdout)
-    assert schema["properties"]["sites"]["allOf"][0]["anyOf"][0]["items"]["required"] == ["name", "service", "allow"]
+    site = schema["properties"]["sites"]["allOf"][0]["anyOf"][0]["items"]
+    assert site["required"] == ["name", "service", "allow"]
+    assert '"required": ["prefix"]' in json.dumps(site["properties"]["routes"])
+
+
+def test_file_from_standard_input_is_checked(tmp_path):
+    done = subprocess.run([HIVEMIND, "site", "apply", "-", "--socket", tmp_path / "none"], input=EXAMPLE.replace("any", "every"),
+                          capture_output=True, text=True, check=False)
+    assert 0 < done.returncode < 126 and "-:6:" in done.stderr, done
 
 
 @pytest.mark.namespaces("net")
 def test_apply_and_delete():
-    page = (ROOT / "docs" / "how-to" / "declared-sites.md").read_text().replace("shop.example", SHOP)
+    page = (ROOT / "docs" / "how-to" / "declared-sites.md").read_text().replace("home.arpa", "corp.internal")
     shop = textwrap.dedent(re.search(r"```yaml\n(.*?) *```", page, re.S)[1])
-    printed = textwrap.dedent(re.search(r"\$ hivemind site apply sites.yaml\n(.*?\n)\n", page, re.S)[1])
+    printed, listed = (textwrap.dedent(re.search(rf"\$ hivemind site {command}\n(.*?\n)\n", page, re.S)[1])
+                       for command in ("apply sites.yaml", "list"))
     with Sites() as sites:
-        assert f"{SHOP}/api returns status 502 until" in apply_text(sites, shop, "--dry-run")
+        assert f"warning: {SHOP}/api returns status 502: the service api has no" in apply_text(sites, shop, "--dry-run")
         assert not list_sources(sites)
         for name in "shop", "api", "admin":
             announce(sites.hosts[0], name, start_application(name))
@@ -89,12 +100,21 @@ def test_apply_and_delete():
         for proxy in sites.proxies:
             assert [proxy.get(SHOP, path, **VISITOR) for path in ("/", "/api/x", "/admin")] == ["200 shop /", "200 api /x", "403"]
         assert apply_text(sites, shop).startswith("0 changed, 1 unchanged")
+        obsolete = apply_text(sites, shop + "    exclusive: [shop]\n")
+        assert "warning: the key 'exclusive' is obsolete" in obsolete and "0 changed, 1 unchanged" in obsolete, obsolete
+
+        announce(sites.hosts[1], "blog", start_application("blog"), "--vhost", "blog.corp.internal")
+        assert run_site(sites, "list").split() == listed.split()
+        exported = run_site(sites, "export")
+        assert '{prefix: "/api", service: api, strip: true}' in exported and "blog" not in exported, exported
+        for text in exported, run_site(sites, "export", "--format", "json"):
+            assert apply_text(sites, text).startswith("0 changed")
 
         opened = apply_text(sites, shop.replace("[private]", "any"), "--dry-run")
-        assert f"{SHOP}/admin admits more clients" in opened and "all clients to the service admin" in opened, opened
+        assert f"warning: {SHOP}/admin (allow any) admits more clients than before (allow private)" in opened, opened
         assert "warning" not in apply_text(sites, shop.replace("[private]", "[10.0.0.0/8]"), "--dry-run")
-
         assert "--take-over" in apply_text(sites, shop.replace(WWW, "api.corp.internal"), code=1)
+        assert "under `dns:`" in apply_text(sites, shop.replace(WWW, "shop.example"), code=1)
 
         renamed = shop.replace(f"name: {SHOP}", "name: store.corp.internal").replace(WWW, SHOP)
         assert "with --prune" in apply_text(sites, renamed, code=1)
@@ -103,24 +123,101 @@ def test_apply_and_delete():
         apply_text(sites, shop, "--prune", "--force", "--yes")
 
         # A refused site keeps the whole file from being committed.
-        announce(sites.hosts[1], "blog", start_application("blog"), "--vhost", WIKI)
+        announce(sites.hosts[1], "forum", start_application("forum"), "--vhost", WIKI)
         refused = apply_text(sites, EXAMPLE.replace("[private]}", "any}"), code=1)
-        assert "sites.yaml:13: " in refused and "--take-over" in refused, refused
+        assert "sites.yaml:12: " in refused and "--take-over" in refused, refused
+        announce(sites.hosts[1], "wiki", start_application("wiki"))
         assert "1 changed, 1 unchanged" in apply_text(sites, EXAMPLE, "--take-over")
-        assert sites.hosts[1].cli("withdraw", "blog").returncode == 0
+        assert sites.hosts[1].cli("withdraw", "forum").returncode == 0
         assert sites.hosts[1].cli("site delete", WIKI, "--force").returncode != 0, "a host cannot change sites"
 
-        assert "--force" in apply_text(sites, shop, "--prune", "--yes", code=1)
-        assert "canceled" in apply_text(sites, shop, "--prune", "--force", code=1)
-        assert list_sources(sites) == {SHOP: "declared", WWW: "declared", WIKI: "declared"}
-        apply_text(sites, shop, "--prune", "--force", "--yes")
-        assert re.search(rf"^{WIKI} .* stored allowlist +private,203.0.113.7", run_site(sites, "list"), re.M)
-        sites.expect("403", WIKI, **VISITOR)
+        assert f"error: the site {WIKI} is deleted" in apply_text(sites, shop, "--prune", "--yes", code=1)
         assert "--force" in run_site(sites, "delete", WIKI, code=1)
-        assert "loses its allowlist" in run_site(sites, "delete", WIKI, "--force")
+        assert "canceled" in apply_text(sites, shop, "--prune", "--force", code=1)
+        assert list_sources(sites)[WIKI] == "declared"
+        assert f"warning: the site {WIKI} is deleted" in apply_text(sites, shop, "--prune", "--force", "--yes")
         sites.expect("404", WIKI, **VISITOR)
         run_site(sites, "delete", WIKI, code=3)
+        run_site(sites, "delete", "blog.corp.internal", code=3)
         assert f"redirect of the site {SHOP}" in run_site(sites, "delete", WWW, code=1)
+
+
+@pytest.mark.namespaces("net")
+def test_refusals_print_a_cure_that_works():
+    store, api = "store.corp.internal", "api.corp.internal"
+    guard = "{prefix: /admin, allow: [private]}"
+    with Sites() as sites:
+        host, shop_port, api_port = sites.hosts[0], start_application("shop"), start_application("api")
+
+        def apply_sites(*declarations, options=(), code=0):
+            return apply_text(sites, "sites:\n" + "".join(f"  - {{{one}}}\n" for one in declarations), *options, code=code)
+
+        # An instance lists a restricted and an undeclared name.
+        announce(host, "shop", shop_port, "--vhost", SHOP, "--vhost", WWW)
+        shop = f"name: {SHOP}, service: shop, allow: any, routes: [{guard}]"
+        assert f"warning: {WWW}/admin (allow any) reaches the same pages as {SHOP}/admin" in apply_sites(shop)
+
+        renamed = f"name: {store}, service: shop, allow: any, redirects: [{SHOP}], routes: [{guard}]"
+        for options in ["--dry-run"], ["--yes"]:
+            assert f"error: {SHOP}/ redirects to {store}" in apply_sites(renamed, options=["--prune", *options], code=1)
+        assert f"error: {SHOP}/ loses its last instance" in apply_sites(shop.replace("service: shop", "service: sohp"), code=1)
+        sites.expect("200 shop /", SHOP)
+        announce(host, "shop", shop_port)
+        assert "redirects to" not in apply_sites(renamed, options=["--prune", "--dry-run"], code=1)
+
+        second = f"name: {store}, service: shop, allow: any"
+        line = re.search(rf"^error: {store}/admin .* this route: - (.*)$", apply_sites(second, code=1), re.M)[1]
+        assert store not in list_sources(sites)
+        assert "warning" not in apply_sites(f"{second}, routes: [{line}]")
+        sites.expect("403", store, "/admin", **VISITOR)
+
+        # An API with its own name is the target of a route.
+        announce(host, "api", api_port, "--vhost", api)
+        routed = shop.replace(guard, guard + ", {prefix: /api, service: api}")
+        assert f"such as {api}, as a site with `service: api`" in apply_sites(routed)
+        apply_sites(routed, f"name: {api}, service: api, allow: any")
+        announce(host, "api", api_port)
+        sites.expect("200 api /api", SHOP, "/api")
+
+        assert "warning: " in apply_sites(routed.replace("service: api", "service: apx"), options=["--force"])
+        events = sites.control.cli("events").stdout
+        assert "allow any; /admin allow private; /api -> apx" in events, events
+
+
+@pytest.mark.namespaces("net")
+def test_list_shows_the_clients_that_nginx_admits():
+    routes = [{"prefix": "/v1", "service": "api", "allow": ["10.1.0.1", "10.2.0.1"]}, {"prefix": "/v1/admin", "allow": ["10.1.0.1", "10.3.0.1"]},
+              {"prefix": "/v1/admin/help", "allow": "any"}, {"prefix": "/v1/files", "service": "files"}]
+    with Sites() as sites:
+        announce(sites.hosts[0], "app", start_application("app"), "--vhost", "a.dev.corp.internal")
+        apply_text(sites, json.dumps({"sites": [{"name": SHOP, "service": "shop", "allow": "any", "routes": routes}]}))
+        rows = {row.split()[0]: row.split()[-1] for row in run_site(sites, "list").splitlines()}
+        listed = json.loads(run_site(sites, "list", "--format", "json"))[1]["routes"]
+        assert [rows[SHOP + route["prefix"]] for route in listed] == [",".join(route["clients"]) for route in listed]
+        for route, client in itertools.product(listed, ["10.1.0.1", "10.2.0.1", "10.3.0.1"]):
+            is_listed = any(network.startswith(client) for network in route["clients"])
+            is_denied = sites.proxies[0].get(SHOP, route["prefix"], X_Forwarded_For=client) == "403"
+            assert is_listed != is_denied, (route, client)
+
+
+@pytest.mark.namespaces("net")
+def test_warnings_of_a_hidden_record_and_a_hidden_site():
+    def declare(name):
+        return apply_text(sites, json.dumps({"sites": [{"name": name, "service": "shop", "allow": "any"}]}))
+
+    with Sites() as sites:
+        announce(sites.hosts[0], "shop", start_application("shop"))
+        assert sites.control.cli("dns add", "corp.internal", "files", "1h", "A", "192.0.2.7").returncode == 0
+        assert "files.corp.internal has a static A record" in declare("files.corp.internal")
+        for proxy in sites.proxies:
+            listen = f"listen {proxy.values['http']};"
+            proxy.reload_with({"conf.d/old.conf": f"server {{ {listen} server_name {WIKI}; return 301 https://$host; }}\n"
+                                                  f"server {{ {listen} server_name {WWW}; location / {{ proxy_pass http://hivemind_sites; }} }}\n"
+                                                  f"server {{ listen 127.0.0.1:8099; server_name {DB}; root /srv; }}\n"
+                                                  f"server {{ {listen} server_name {SHOP}; root /srv; }}\n"})
+        for name in WIKI, WWW, DB:
+            assert "warning" not in declare(name)
+        assert f"old.conf:4 hides the declared site {SHOP}" in declare(SHOP)
 
 
 @pytest.mark.namespaces("net")
@@ -134,85 +231,10 @@ def test_warning_of_a_bypassed_login():
         assert f"{SHOP}/docs bypasses the login" in apply_text(sites, json.dumps({"sites": [shop]}))
 
 
-def request_all(proxy):
-    paths = "/", "/admin", "/ADMIN", "/admin/help", "/v1/x", "/v1/admin", "/v2/admin", "/files/admin", "/old"
-    paths += "/v1/admin/help", "/v1/admin/docs", "/v1/admin/DOCS", "/v1/admin/docs/keys", "/v2/admin/docs"
-    clients = "203.0.113.9", "203.0.113.7", "10.1.0.1", "10.2.0.1"
-    requests = itertools.product([(SHOP, path) for path in paths] + [(WWW, "/"), (WIKI, "/")], clients)
-    return {(*target, client): proxy.get(*target, X_Forwarded_For=client) for target, client in requests}
-
-
-@pytest.mark.full
-@pytest.mark.namespaces("net")
-def test_list_shows_no_retained_rules_after_forget():
-    with Sites() as sites:
-        host = sites.hosts[0]
-        announce(host, "wiki", start_application("wiki"), "--vhost", WIKI, "--internal")
-        host.kill()
-        until("the rules are retained", lambda: re.search(r" wiki +retained rules", run_site(sites, "list")))
-        assert sites.control.cli("forget", host.name).returncode == 0
-        until("the rules have ended", lambda: "reservation, stored allowlist" in run_site(sites, "list"))
-
-
-@pytest.mark.namespaces("net")
-def test_export_changes_no_response():
-    """The tags have two allowlists for one site, an alias through a shared port with an exemption, and the route of a failed host."""
-    with Sites() as sites:
-        (first, second), proxy = sites.hosts, sites.proxies[0]
-        shop, admin = start_application("shop"), start_application("admin")
-        routes = "/admin=admin", "/admin/help=shop", "/v1=api,strip", "/v2=shop,strip", "/files=files,strip"
-        routes += "/admin/docs=api", "/admin/docs/keys=admin"
-        announce(first, "api", shop)
-        announce(first, "files", start_application("files"))
-        announce(first, "admin", admin, "--vhost", WIKI, "--internal", "--allow-from", "203.0.113.7")
-        announce(first, "admin", start_application("admin"), "--vhost", WIKI, "--allow-from", "127.0.0.1,10.1.0.0/16,203.0.113.0/24")
-        announce(second, "shop", start_application("shop"), "--vhost", SHOP, "--route", "/old=admin")
-        announce(first, "shop", shop, "--vhost", SHOP, "--redirect", WWW, *(f"--route={route}" for route in routes))
-        second.kill()
-        sites.expect("200 shop /old", SHOP, "/old")
-        before = request_all(proxy)
-        assert {before[SHOP, path, "10.2.0.1"] for path in ("/admin", "/v1/admin", "/old")} == {"403"}, before
-        assert before[SHOP, "/v1/admin/docs", "10.2.0.1"] == "200 shop /admin/docs"
-        assert re.search(rf"^{SHOP} +shop +tags, retained rules", run_site(sites, "list"), re.M)
-
-        exported = run_site(sites, "export")
-        is_migrated = threading.Event()
-
-        def compare_responses():
-            while not is_migrated.is_set():
-                assert request_all(sites.proxies[1]) == before
-
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            clients = pool.submit(compare_responses)
-            try:
-                assert not re.search("warning|^  [-+]", apply_text(sites, exported), re.M)
-                assert "warning" not in announce(first, "shop", shop)
-            finally:
-                is_migrated.set()
-            clients.result()
-        assert request_all(proxy) == before
-        assert set(list_sources(sites).values()) == {"declared"} and run_site(sites, "export") == exported
-        assert apply_text(sites, run_site(sites, "export", "--format", "json")).startswith("0 changed")
-        announce(first, "shop", shop, "--vhost", SHOP, "--redirect", "old.corp.internal")
-        assert "add: --redirect old.corp.internal\n" in announce(first, "shop", shop, "--vhost", SHOP, "--internal", "--sticky")
-        assert "add: --sticky\n" in announce(first, "shop", shop)
-        assert "hivemind." not in first.cli("services", "shop", "--format", "json").stdout
-
-        announce(first, "blog", start_application("blog"), "--vhost", "blog.corp.internal", "--route", "/secret=absent")
-        assert "blog.corp.internal/secret is exported with 'allow: none'" in run_site(sites, "export")
-        forum = start_application("forum")
-        announce(first, "staff", forum, "--vhost", "staff.corp.internal", "--internal")
-        announce(first, "forum", forum, "--vhost", "forum.corp.internal", "--route=/staff=staff,strip", "--route=/v1=forum,strip", "--route=/help=forum")
-        assert "forum.corp.internal is not exported" in run_site(sites, "export")
-        for client in "192.0.2.1", "192.0.2.2":
-            announce(first, "crm", start_application("crm"), "--vhost", "crm.corp.internal", "--allow-from", client)
-        assert "crm.corp.internal is exported with 'allow: none'" in run_site(sites, "export")
-
-
 @pytest.mark.namespaces("net")
 def test_http_api():
     shop = {"name": SHOP, "service": "shop", "allow": "any"}
-    wiki = {"name": WIKI, "service": "wiki", "allow": ["private"], "exclusive": [], "routes": [{"prefix": "/x", "allow": "none"}]}
+    wiki = {"name": WIKI, "service": "wiki", "allow": ["private"], "routes": [{"prefix": "/x", "allow": "none"}]}
     with Sites(tokens={ADMIN_TOKEN: "write", TEAM_TOKEN: f"write shop {SHOP} {WIKI} {DB}", READ_TOKEN: "read"}) as sites:
         def post(token, *declared, **options):
             return call_api(sites, token, "POST", "/sites", {"sites": list(declared), **options})
@@ -222,7 +244,7 @@ def test_http_api():
         assert call_api(sites, ADMIN_TOKEN, "POST", "/sites?prune=true")[0] == 400
         status, report = post(ADMIN_TOKEN, wiki)
         assert (status, report["applied"], report["changes"][0]["action"]) == (200, 2, "create"), report
-        for foreign in ({"name": WWW}, {"service": "wiki"}, {"redirects": [WWW]}, {"exclusive": ["wiki"]}, {"name": WIKI},
+        for foreign in ({"name": WWW}, {"service": "wiki"}, {"redirects": [WWW]}, {"name": WIKI},
                         {"routes": [{"prefix": "/wiki", "service": "wiki", "allow": "any"}]}):
             assert post(TEAM_TOKEN, {**shop, **foreign}, take_over=True)[0] == 403, foreign
         assert call_api(sites, TEAM_TOKEN, "DELETE", f"/sites/{WIKI}?force=true")[0] == 403
@@ -235,7 +257,11 @@ def test_http_api():
         listed = call_api(sites, READ_TOKEN, "GET", "/nginx/sites")[1]["sites"][1]
         assert (listed["source"], listed["restrictions"]) == ("declared", [{"prefix": "/x", "allowlist": ""}]), listed
 
-        assert call_api(sites, ADMIN_TOKEN, "DELETE", f"/sites/{WIKI}")[0] == 409
-        assert call_api(sites, ADMIN_TOKEN, "DELETE", f"/sites/{WIKI}?force=true")[1]["changes"][0]["opens"] == ["/x"]
-        until("the web UI has the stored allowlist",
-              lambda: [site["site"] for site in call_api(sites, READ_TOKEN, "GET", "/nginx/sites")[1]["unowned"]] == [WIKI])
+        status, report = call_api(sites, ADMIN_TOKEN, "DELETE", f"/sites/{WIKI}")
+        assert status == 409 and "force" in report["error"], report
+        assert [(effect["kind"], effect["severity"], effect["path"]) for effect in report["effects"]] == [
+            ("deleted_allowlist", "requires_force", "/"), ("changed", "info", "/"), ("changed", "info", "/x")]
+        status, report = post(ADMIN_TOKEN, {**wiki, "routes": []}, dry_run=True)
+        assert (status, report["changes"][0]["opens"]) == (200, ["/x"]), report
+        assert call_api(sites, ADMIN_TOKEN, "DELETE", f"/sites/{WIKI}?force=true")[0] == 200
+        assert list(list_sources(sites)) == [SHOP]

@@ -12,3 +12,7 @@ unit_tests += [
   ['state_zones', files('test_state_zones.c', 'state_fixture.c'), [state]],
   ['vhost_grants', files('test_vhost_grants.c', 'state_fixture.c'), [state]],
 ]
+
+if 'control' in module_dependency
+  unit_tests += [['site_comparison', files('test_site_comparison.c'), [module_dependency['control'], state, output]]]
+endif

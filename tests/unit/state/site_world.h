@@ -24,6 +24,14 @@ static inline const struct hm_record *record_of(struct world *world, const char 
     return hm_records_of(&view_of(world)->records, scope, hm_bytes_of_text(key));
 }
 
+static inline enum hm_status write_record(struct world *world, const char *scope, const char *key,
+                                          const char *value)
+{
+    struct hm_change change = {hm_name_of(scope), hm_bytes_of_text(key), true,
+                               hm_bytes_of_text(value)};
+    return apply(world, &HM_MSG(request_write, .changes = &change, .changes_count = 1));
+}
+
 /* Returns a change without routes, whose precondition holds now. */
 static inline struct hm_site_change declaration_of(struct world *world, const char *name,
                                                    const char *service, const char *networks)

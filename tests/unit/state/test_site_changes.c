@@ -41,14 +41,6 @@ static struct hm_site_change with_redirect(struct hm_site_change change)
     return change;
 }
 
-static enum hm_status write_record(struct world *world, const char *scope, const char *key,
-                                   const char *value)
-{
-    struct hm_change change = {hm_name_of(scope), hm_bytes_of_text(key), true,
-                               hm_bytes_of_text(value)};
-    return apply(world, &HM_MSG(request_write, .changes = &change, .changes_count = 1));
-}
-
 TEST(errors_name_their_field_and_item)
 {
     static const struct {
@@ -291,17 +283,16 @@ TEST(a_deletion_leaves_only_the_claims_of_instances)
     declare(&world, SHOP, "shop", "private");
     declare(&world, WWW, "shop", "any");
     assert_true(announce(&world, FIRST, "shop", WWW, ""));
-    assert_int_equal(delete_site(&world, SHOP, HM_SITE_DELETE_ALLOWLIST), HM_SITE_REFUSAL_IN_USE);
+    assert_int_equal(delete_site(&world, SHOP, HM_SITE_RELEASE), HM_SITE_REFUSAL_IN_USE);
     assert_int_equal(delete_site(&world, SHOP, HM_SITE_DELETE), 0);
     assert_int_equal(delete_site(&world, WWW, HM_SITE_DELETE), 0);
     ASSERT_SITE(SHOP, ABSENT, ABSENT);
     ASSERT_SITE(WWW, "shop", ABSENT);
 
-    assert_int_equal(delete_site(&world, WWW, HM_SITE_DELETE_ALLOWLIST), HM_SITE_REFUSAL_IN_USE);
+    assert_int_equal(delete_site(&world, WWW, HM_SITE_RELEASE), HM_SITE_REFUSAL_IN_USE);
     fail_host(&world, FIRST);
-    assert_int_equal(delete_site(&world, WWW, HM_SITE_DELETE_ALLOWLIST), 0);
-    assert_int_equal(delete_site(&world, SHOP, HM_SITE_DELETE_ALLOWLIST),
-                     HM_SITE_REFUSAL_NOT_FOUND);
+    assert_int_equal(delete_site(&world, WWW, HM_SITE_RELEASE), 0);
+    assert_int_equal(delete_site(&world, SHOP, HM_SITE_RELEASE), HM_SITE_REFUSAL_NOT_FOUND);
     static const char *const scopes[] = {HM_SCOPE_SITES, HM_SCOPE_SITE_USES, HM_SCOPE_VHOSTS,
                                          HM_SCOPE_RESERVED};
     HM_EACH(scopes, HM_COUNT(scopes), scope) {

@@ -1,0 +1,338 @@
+#include "modules/control/declared_sites/page_comparison.h"
+
+/* The pages of one group of instances. */
+struct pages {
+    struct hm_compared_sites *sites;
+    const struct hm_compared_service *service;
+    const struct hm_instance_group *group;
+    struct hm_text_map *opened;
+    struct hm_text_map *bypassed;
+    /* The backend paths at which the clients of some name changed before; loaded on demand. */
+    struct hm_text_map boundaries;
+    bool has_boundaries;
+    /* The results of search_page, because the sites of a service are often alike. */
+    struct hm_text_map searches;
+};
+
+static struct hm_arena *arena_of(const struct pages *pages)
+{
+    return &pages->sites->effects->arena;
+}
+
+bool hm_path_set_add(struct hm_text_map *set, const struct hm_compared_name *name,
+                     struct hm_bytes path, struct hm_arena *arena)
+{
+    HM_LOCAL(hm_buf, key);
+    size_t count = set->count;
+    hm_buf_set(&key, name->name);
+    hm_buf_append(&key, path.data, path.size);
+    (void)hm_text_map_insert(set, hm_buf_view(&key), arena);
+    return set->count > count;
+}
+
+/* ---- all names of the pages ---- */
+
+/* Iterates over the names that the group serves on one side. Returns NULL at the end. */
+static const struct hm_compared_name *next_name(const struct pages *pages,
+                                                enum hm_compared_side side, size_t *cursor)
+{
+    const struct hm_instance_scope *scope = &pages->group->scopes[side];
+    size_t count = scope->vhost_count ? scope->vhost_count : pages->service->name_count;
+    while (*cursor < count && !hm_compared_sites_is_exhausted(pages->sites)) {
+        size_t at = (*cursor)++;
+        const struct hm_compared_name *name = hm_compared_sites_name(
+            pages->sites, scope->vhost_count ? scope->vhosts[at].name : pages->service->names[at]);
+        if (hm_instance_group_serves(pages->group, pages->service, name, side)) {
+            return name;
+        }
+    }
+    return NULL;
+}
+
+/* Adds the backend paths at which the service or the clients of a name change. */
+static void add_boundaries(const struct pages *pages, const struct hm_compared_name *name,
+                           enum hm_compared_side side, struct hm_text_map *boundaries)
+{
+    HM_LOCAL(hm_buf, text);
+    const struct hm_site_declaration *site = &name->rules[side]->site;
+    for (size_t cursor = 0; hm_site_next_path(site, &cursor, &text);) {
+        struct hm_bytes path = hm_buf_view(&text);
+        pages->sites->work += 1 + site->routes_count / 4;
+        if (!hm_name_equal(hm_site_service_of(site, hm_site_find_route(site, path)),
+                           &pages->service->name) ||
+            hm_text_map_find(boundaries, hm_site_backend_path(site, path))) {
+            continue;
+        }
+        const struct hm_site_location location =
+            hm_compared_sites_locate(pages->sites, name, side, path);
+        if (hm_compared_sites_is_boundary(pages->sites, &location)) {
+            hm_text_map_insert(boundaries, location.path.backend_path, arena_of(pages))->value =
+                boundaries; /* any value but NULL */
+        }
+    }
+}
+
+static const struct hm_text_map *find_old_boundaries(struct pages *pages)
+{
+    const struct hm_compared_name *name;
+    size_t cursor = 0;
+    while (!pages->has_boundaries && (name = next_name(pages, HM_BEFORE, &cursor))) {
+        add_boundaries(pages, name, HM_BEFORE, &pages->boundaries);
+    }
+    pages->has_boundaries = true;
+    return &pages->boundaries;
+}
+
+static bool is_stated(const struct hm_site_location *location)
+{
+    return location->rules->traits & HM_SITE_DECLARED &&
+           hm_site_states_audience(&location->rules->site, location->path.path);
+}
+
+enum verdict { VERDICT_IRRELEVANT, VERDICT_EVIDENCE, VERDICT_PROOF, VERDICT_DISPROOF };
+
+/* Judges another path to the page of `subject`. The paths before the change show whether `subject`
+ * opens the page, and the paths afterward whether its restriction has a bypass. */
+static enum verdict judge_path(const struct pages *pages, enum hm_compared_side side,
+                               const struct hm_site_location *subject,
+                               const struct hm_site_location *other)
+{
+    if (side == HM_BEFORE) {
+        bool was_admitted = hm_compared_sites_includes(pages->sites, other, subject);
+        return was_admitted ? VERDICT_DISPROOF : VERDICT_EVIDENCE;
+    }
+    bool has_own_list = is_stated(other) && !hm_audience_is_public(&other->path.audience);
+    if (has_own_list || hm_compared_sites_includes(pages->sites, subject, other)) {
+        return VERDICT_IRRELEVANT;
+    }
+    return VERDICT_PROOF;
+}
+
+static struct hm_site_location find_witness(const struct pages *pages, enum hm_compared_side side,
+                                            const struct hm_site_location *subject)
+{
+    HM_LOCAL(hm_buf, path);
+    struct hm_site_location witness = {0};
+    const struct hm_compared_name *name;
+    for (size_t names = 0; (name = next_name(pages, side, &names));) {
+        for (size_t paths = 0; hm_site_next_path_to(&name->rules[side]->site, &pages->service->name,
+                                                    subject->path.backend_path, &paths, &path);) {
+            const struct hm_site_location other =
+                hm_compared_sites_locate(pages->sites, name, side, hm_buf_view(&path));
+            enum verdict verdict = judge_path(pages, side, subject, &other);
+            if (verdict == VERDICT_DISPROOF) {
+                return (struct hm_site_location){0};
+            }
+            if (verdict != VERDICT_IRRELEVANT && !witness.rules) {
+                struct hm_bytes copy = hm_arena_copy(arena_of(pages), other.path.path);
+                witness = hm_compared_sites_locate(pages->sites, name, side, copy);
+                witness.instance_count = 0;
+            }
+            if (verdict == VERDICT_PROOF) {
+                return witness;
+            }
+        }
+    }
+    return hm_compared_sites_is_exhausted(pages->sites) ? (struct hm_site_location){0} : witness;
+}
+
+/* Returns a path that restricted the page before, unless some path admitted all clients of
+ * `subject`; or a path that admits further clients afterward. Returns NULL if there is none. */
+static const struct hm_site_location *search_page(struct pages *pages, enum hm_compared_side side,
+                                                  const struct hm_site_location *subject)
+{
+    HM_LOCAL(hm_buf, key);
+    hm_buf_printf(&key, "%d %.*s ", side, HM_TEXT(subject->path.backend_path));
+    hm_audience_describe(&subject->path.audience, &key);
+    struct hm_site_location *witness = hm_text_map_find(&pages->searches, hm_buf_view(&key));
+    if (!witness) {
+        witness = hm_arena_alloc(arena_of(pages), 1, sizeof *witness);
+        *witness = find_witness(pages, side, subject);
+        hm_text_map_insert(&pages->searches, hm_buf_view(&key), arena_of(pages))->value = witness;
+    }
+    return witness->rules ? witness : NULL;
+}
+
+/* ---- one path of a subject ---- */
+
+/* A path that leads to the group after the change. */
+struct path_change {
+    const struct hm_compared_name *name;
+    struct hm_site_location before, after;
+    bool keeps_page; /* the path has led to the same page before */
+};
+
+static struct path_change compare_path(const struct pages *pages,
+                                       const struct hm_compared_name *name, struct hm_bytes path)
+{
+    struct path_change change = {name,
+                                 hm_compared_sites_locate(pages->sites, name, HM_BEFORE, path),
+                                 hm_compared_sites_locate(pages->sites, name, HM_AFTER, path)};
+    change.keeps_page = hm_instance_group_serves(pages->group, pages->service, name, HM_BEFORE) &&
+                        hm_site_paths_share_page(&change.before.path, &change.after.path);
+    return change;
+}
+
+static bool may_open_page(const struct pages *pages, const struct path_change *change)
+{
+    return !change->keeps_page ||
+           !hm_compared_sites_includes(pages->sites, &change->before, &change->after);
+}
+
+static bool may_restrict_page(const struct pages *pages, const struct path_change *change)
+{
+    if (hm_audience_is_public(&change->after.path.audience) || !change->name->has_new_rules) {
+        return false;
+    }
+    return !change->keeps_page ||
+           !hm_compared_sites_includes(pages->sites, &change->after, &change->before);
+}
+
+/* Returns true if the clients of the path are no side effect of the change. */
+static bool is_intended(const struct pages *pages, const struct path_change *change)
+{
+    const struct hm_name_rules *before = change->before.rules, *after = change->after.rules;
+    struct hm_bytes path = change->after.path.path;
+    if (is_stated(&change->after) || hm_compared_name_loses_allowlist(change->name)) {
+        return true;
+    }
+    if (!before || !after->source.size || !change->name->has_new_rules) {
+        return false;
+    }
+    const struct hm_declared_route *route = hm_site_route_at(&after->site, path);
+    bool is_stated_by_wildcard = route && !route->omits_allow;
+    bool is_removed_route = !route && hm_site_route_at(&before->site, path);
+    if (is_stated_by_wildcard || is_removed_route) {
+        return true;
+    }
+    /* A path follows the stated allowlists above it, and an alias follows its original. */
+    struct hm_site_location restated = change->after;
+    restated.path.audience =
+        hm_site_restate_audience(&before->site, &after->site, path, arena_of(pages));
+    return change->keeps_page &&
+           hm_compared_sites_includes(pages->sites, &restated, &change->after);
+}
+
+static void check_opening(struct pages *pages, const struct path_change *change)
+{
+    struct hm_bytes path = change->after.path.path;
+    bool is_side_effect = !is_intended(pages, change);
+    /* It is usual that the sites of one service state different allowlists. */
+    if (!is_side_effect && !hm_audience_is_public(&change->after.path.audience)) {
+        return;
+    }
+    const struct hm_site_location *other = search_page(pages, HM_BEFORE, &change->after);
+    if (!other) {
+        return;
+    }
+    bool is_new = hm_path_set_add(pages->opened, change->name, path, arena_of(pages));
+    enum hm_site_effect_kind kind =
+        is_side_effect ? HM_SITE_EFFECT_SIDE_EFFECT : HM_SITE_EFFECT_OPENED;
+    /* A warning about other instances must not hide the first refusal. */
+    if (is_new || (is_side_effect && pages->sites->effects->totals[kind] == 0)) {
+        struct hm_site_effect *effect =
+            hm_compared_sites_report(pages->sites, kind, change->name, path);
+        if (effect) {
+            effect->other = *other;
+        }
+    }
+}
+
+static void check_bypass(struct pages *pages, const struct path_change *change)
+{
+    struct hm_bytes path = change->after.path.path;
+    if (pages->sites->effects->totals[HM_SITE_EFFECT_BYPASSED] > HM_SITE_FINDINGS_MAX) {
+        return;
+    }
+    const struct hm_site_location *other = search_page(pages, HM_AFTER, &change->after);
+    if (other && hm_path_set_add(pages->bypassed, change->name, path, arena_of(pages))) {
+        struct hm_site_effect *effect =
+            hm_compared_sites_report(pages->sites, HM_SITE_EFFECT_BYPASSED, change->name, path);
+        if (effect) {
+            effect->other = *other;
+        }
+    }
+}
+
+/* ---- subjects ---- */
+
+/* Checks every path of the subject to these backend paths, except those in `checked`, which may be
+ * NULL. Returns true if a path is new or admits more clients. */
+static bool check_pages(struct pages *pages, const struct hm_compared_name *subject,
+                        const struct hm_text_map *backend_paths, const struct hm_text_map *checked)
+{
+    HM_LOCAL(hm_buf, path);
+    bool may_open = false;
+    const struct hm_site_declaration *site = &subject->rules[HM_AFTER]->site;
+    HM_EACH(backend_paths->entries, backend_paths->count, page) {
+        pages->sites->work += 1 + site->routes_count / 4;
+        if (hm_compared_sites_is_exhausted(pages->sites)) {
+            break;
+        }
+        if (checked && hm_text_map_find(checked, page->key)) {
+            continue;
+        }
+        for (size_t cursor = 0;
+             hm_site_next_path_to(site, &pages->service->name, page->key, &cursor, &path);) {
+            const struct path_change change = compare_path(pages, subject, hm_buf_view(&path));
+            if (may_open_page(pages, &change)) {
+                may_open = true;
+                check_opening(pages, &change);
+            }
+            if (!checked && may_restrict_page(pages, &change)) {
+                check_bypass(pages, &change);
+            }
+        }
+    }
+    return may_open;
+}
+
+/* Returns true if a route has ended, or selects another backend. Its prefix can then reach pages
+ * that a different service used to cover. */
+static bool has_moved_route(const struct hm_compared_name *subject)
+{
+    const struct hm_name_rules *before = subject->rules[HM_BEFORE];
+    for (size_t i = 0; before && i < before->site.routes_count; i++) {
+        const struct hm_declared_route *old = &before->site.routes[i];
+        const struct hm_declared_route *route =
+            hm_site_route_at(&subject->rules[HM_AFTER]->site, old->prefix);
+        if (!route || route->strip != old->strip ||
+            !hm_name_equal(&route->service, &old->service)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The other names of the instances matter only if the subject itself offers more than before. */
+static void check_subject(struct pages *pages, const struct hm_compared_name *subject)
+{
+    HM_LOCAL(hm_text_map, own);
+    if (!hm_instance_group_serves(pages->group, pages->service, subject, HM_AFTER)) {
+        return;
+    }
+    add_boundaries(pages, subject, HM_AFTER, &own);
+    if (hm_instance_group_serves(pages->group, pages->service, subject, HM_BEFORE)) {
+        add_boundaries(pages, subject, HM_BEFORE, &own);
+    }
+    if (check_pages(pages, subject, &own, NULL) || has_moved_route(subject)) {
+        (void)check_pages(pages, subject, find_old_boundaries(pages), &own);
+    }
+}
+
+void hm_pages_compare(struct hm_compared_sites *sites, const struct hm_compared_service *service,
+                      struct hm_text_map *opened)
+{
+    HM_LOCAL(hm_text_map, bypassed);
+    HM_EACH(service->groups.entries, service->groups.count, entry) {
+        struct pages pages = {sites, service, entry->value, opened, &bypassed};
+        size_t count = 0;
+        HM_AUTO_FREE struct hm_compared_name **subjects =
+            hm_compared_sites_list_subjects(sites, service, pages.group, &count);
+        for (size_t i = 0; i < count && !hm_compared_sites_is_exhausted(sites); i++) {
+            check_subject(&pages, subjects[i]);
+        }
+        hm_text_map_fini(&pages.boundaries);
+        hm_text_map_fini(&pages.searches);
+    }
+}

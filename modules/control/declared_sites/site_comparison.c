@@ -1,0 +1,214 @@
+#include "modules/control/declared_sites/site_comparison.h"
+
+#include "modules/control/declared_sites/page_comparison.h"
+
+#define ROOT hm_bytes_of_text("/")
+
+static bool is_declared(const struct hm_name_rules *rules)
+{
+    return rules && rules->traits & HM_SITE_DECLARED;
+}
+
+static bool is_redirect(const struct hm_name_rules *rules)
+{
+    return rules && rules->target.size;
+}
+
+/* ---- instances ---- */
+
+static void explain_vacancy(const struct hm_compared_sites *sites, struct hm_site_effect *effect)
+{
+    const struct hm_name *name = effect->after.path.service;
+    const struct hm_compared_service *service =
+        hm_text_map_find(&sites->services, hm_name_bytes(name));
+    const struct hm_destination destination = hm_name_rules_destination(effect->after.rules, name);
+    for (size_t i = 0; service && i < service->groups.count; i++) {
+        const struct hm_instance_group *group = service->groups.entries[i].value;
+        struct hm_instance_scope scope = group->scopes[HM_AFTER];
+        unsigned missing = scope.required & ~destination.traits;
+        if (group->count == 0) {
+            return;
+        }
+        scope.required = 0;
+        if (hm_instance_serves(&scope, &destination)) {
+            effect->vacancy = missing & HM_SITE_RESTRICTED ? HM_SITE_VACANCY_INTERNAL
+                                                           : HM_SITE_VACANCY_UNDECLARED;
+            return;
+        }
+        effect->vacancy = HM_SITE_VACANCY_VHOSTS;
+        effect->listed_name = scope.vhosts[0].name;
+    }
+}
+
+/* Returns the name that receives the clients of `name`. */
+static const struct hm_compared_name *follow_redirect(struct hm_compared_sites *sites,
+                                                      const struct hm_compared_name *name,
+                                                      enum hm_compared_side side)
+{
+    const struct hm_name_rules *rules = name->rules[side];
+    return is_redirect(rules) ? hm_compared_sites_name(sites, rules->target) : name;
+}
+
+/* Returns true for "/", and for the prefix of a route to another service. */
+static bool introduces_service(const struct hm_site_location *location)
+{
+    const struct hm_declared_route *route = location->path.route;
+    if (!route) {
+        return hm_text_is(location->path.path, "/");
+    }
+    return route->prefix.size == location->path.path.size &&
+           !hm_name_equal(&route->service, &location->rules->site.service);
+}
+
+/* Reports an outage, or else a missing instance, for "/" or the prefix of a route. */
+static void check_instances(struct hm_compared_sites *sites, const struct hm_compared_name *name,
+                            struct hm_bytes path)
+{
+    const struct hm_site_location before =
+        hm_compared_sites_locate(sites, follow_redirect(sites, name, HM_BEFORE), HM_BEFORE, path);
+    const struct hm_site_location after =
+        hm_compared_sites_locate(sites, follow_redirect(sites, name, HM_AFTER), HM_AFTER, path);
+    if (after.instance_count) {
+        return;
+    }
+    bool has_existed =
+        before.rules && (hm_text_is(path, "/") || hm_site_route_at(&before.rules->site, path));
+    enum hm_site_effect_kind kind = HM_SITE_EFFECT_OUTAGE;
+    if (!has_existed || before.instance_count == 0) {
+        const struct hm_name_rules *rules = name->rules[HM_AFTER];
+        if (!is_declared(rules) || is_redirect(rules) || !introduces_service(&after)) {
+            return;
+        }
+        kind = HM_SITE_EFFECT_NO_INSTANCE;
+    }
+    struct hm_site_effect *effect = hm_compared_sites_report(sites, kind, name, path);
+    if (effect) {
+        effect->after = after;
+        explain_vacancy(sites, effect);
+    }
+}
+
+static void check_availability(struct hm_compared_sites *sites, const struct hm_compared_name *name)
+{
+    const struct hm_name_rules *before = name->rules[HM_BEFORE], *after = name->rules[HM_AFTER];
+    bool is_removed = !after || (is_declared(before) && !is_declared(after));
+    bool keeps_redirect =
+        is_redirect(before) && is_redirect(after) && hm_bytes_equal(before->target, after->target);
+    if (is_removed || keeps_redirect) { /* the target of the redirect has its own report */
+        return;
+    }
+    const struct hm_name_rules *served = follow_redirect(sites, name, HM_AFTER)->rules[HM_AFTER];
+    if (!served) {
+        return;
+    }
+    check_instances(sites, name, ROOT);
+    HM_EACH(served->site.routes, served->site.routes_count, route) {
+        check_instances(sites, name, route->prefix);
+    }
+}
+
+/* ---- differences ---- */
+
+static bool has_same_backend(const struct hm_site_location *a, const struct hm_site_location *b)
+{
+    if (is_redirect(a->rules) || is_redirect(b->rules)) {
+        return hm_bytes_equal(a->rules->target, b->rules->target);
+    }
+    return hm_site_paths_share_page(&a->path, &b->path) && a->instance_count == b->instance_count;
+}
+
+static void compare_path(struct hm_compared_sites *sites, const struct hm_compared_name *name,
+                         struct hm_bytes path, struct hm_text_map *opened)
+{
+    const struct hm_site_location before = hm_compared_sites_locate(sites, name, HM_BEFORE, path);
+    const struct hm_site_location after = hm_compared_sites_locate(sites, name, HM_AFTER, path);
+    bool exists = before.rules && after.rules;
+    bool opens = exists && !hm_compared_sites_includes(sites, &before, &after);
+    if (!exists || opens || !has_same_backend(&before, &after) ||
+        !hm_compared_sites_includes(sites, &after, &before)) {
+        (void)hm_compared_sites_report(sites, HM_SITE_EFFECT_CHANGED, name, path);
+    }
+    if (opens && !is_redirect(after.rules) &&
+        hm_path_set_add(opened, name, path, &sites->effects->arena)) {
+        (void)hm_compared_sites_report(sites, HM_SITE_EFFECT_OPENED, name, path);
+    }
+}
+
+static void compare_paths(struct hm_compared_sites *sites, const struct hm_compared_name *name,
+                          struct hm_text_map *opened)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_text_map, compared);
+    HM_LOCAL(hm_buf, text);
+    for (enum hm_compared_side side = HM_BEFORE; side < HM_SIDES; side++) {
+        const struct hm_name_rules *rules = name->rules[side];
+        for (size_t cursor = 0; rules && !hm_compared_sites_is_exhausted(sites) &&
+                                hm_site_next_path(&rules->site, &cursor, &text);) {
+            struct hm_bytes path = hm_buf_view(&text);
+            if (!hm_site_route_at(&rules->site, path)) {
+                const struct hm_site_location alias =
+                    hm_compared_sites_locate(sites, name, side, path);
+                if (!hm_compared_sites_is_boundary(sites, &alias)) {
+                    continue;
+                }
+            }
+            if (hm_path_set_add(&compared, name, path, &arena)) {
+                compare_path(sites, name, path, opened);
+            }
+        }
+    }
+}
+
+static void check_deletion(struct hm_compared_sites *sites, const struct hm_compared_name *name)
+{
+    if (hm_compared_name_loses_allowlist(name)) {
+        (void)hm_compared_sites_report(sites, HM_SITE_EFFECT_DELETED_ALLOWLIST, name, ROOT);
+    }
+}
+
+/* ---- the comparison ---- */
+
+static int compare_effects(const void *left, const void *right)
+{
+    const struct hm_site_effect *a = left, *b = right;
+    int order = (int)a->kind - (int)b->kind;
+    if (order == 0) {
+        order = hm_bytes_compare(a->name, b->name);
+    }
+    return order ? order : hm_bytes_compare(a->path, b->path);
+}
+
+void hm_sites_compare(const struct hm_records *before, const struct hm_site_preview *after,
+                      const struct hm_instance_source *instances, struct hm_site_effects *out)
+{
+    HM_LOCAL(hm_compared_sites, sites);
+    HM_LOCAL(hm_text_map, opened);
+    sites = (struct hm_compared_sites){.records = {before, &after->records}, .effects = out};
+    hm_compared_sites_load(&sites, &after->batch, instances);
+    const size_t subject_count = sites.names.count; /* only the subjects are loaded so far */
+    for (size_t i = 0; i < subject_count && !hm_compared_sites_is_exhausted(&sites); i++) {
+        check_deletion(&sites, sites.names.entries[i].value);
+        check_availability(&sites, sites.names.entries[i].value);
+    }
+    HM_EACH(sites.services.entries, sites.services.count, service) {
+        hm_pages_compare(&sites, service->value, &opened);
+    }
+    if (!hm_compared_sites_is_exhausted(&sites)) {
+        sites.work = 0; /* the list of differences has its own limit */
+    }
+    for (size_t i = 0; i < subject_count; i++) {
+        compare_paths(&sites, sites.names.entries[i].value, &opened);
+    }
+    if (hm_compared_sites_is_exhausted(&sites)) {
+        (void)hm_compared_sites_report(&sites, HM_SITE_EFFECT_INCOMPLETE,
+                                       &(struct hm_compared_name){0}, hm_bytes_of_text(""));
+    }
+    HM_SORT(out->items, out->count, compare_effects);
+}
+
+void hm_site_effects_fini(struct hm_site_effects *effects)
+{
+    hm_free(effects->items);
+    hm_arena_fini(&effects->arena);
+    *effects = (struct hm_site_effects){0};
+}

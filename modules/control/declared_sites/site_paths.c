@@ -1,0 +1,187 @@
+#include "modules/control/declared_sites/site_paths.h"
+
+#include "core/service/site_settings.h"
+#include "modules/lib/sites/site_file.h"
+
+/* ---- audiences ---- */
+
+bool hm_audience_is_public(const struct hm_audience *audience)
+{
+    return hm_site_allow_is_public(audience->allow);
+}
+
+bool hm_audience_includes(const struct hm_audience *audience, const struct hm_audience *other)
+{
+    return other->allow.size == 0 || hm_site_allow_includes(audience->allow, other->allow);
+}
+
+void hm_audience_describe(const struct hm_audience *audience, struct hm_buf *out)
+{
+    struct hm_bytes allow = hm_site_spell_allow(audience->allow);
+    hm_buf_append_text(out, "allow ");
+    hm_buf_append(out, allow.data, allow.size);
+}
+
+static struct hm_audience find_audience(const struct hm_site_declaration *site,
+                                        struct hm_bytes path, struct hm_arena *arena)
+{
+    HM_LOCAL(hm_buf, clients);
+    hm_site_find_clients(site, path, &clients);
+    struct hm_bytes allow = hm_buf_view(&clients);
+    if (hm_bytes_equal(allow, site->allow)) {
+        return (struct hm_audience){site->allow};
+    }
+    const struct hm_declared_route *route =
+        HM_FIND(site->routes, site->routes_count, one, hm_bytes_equal(allow, one->allow));
+    return (struct hm_audience){route ? route->allow : hm_arena_copy(arena, allow)};
+}
+
+/* ---- single paths ---- */
+
+struct hm_site_path hm_site_path_resolve(const struct hm_site_declaration *site,
+                                         struct hm_bytes path, struct hm_arena *arena)
+{
+    const struct hm_declared_route *route = hm_site_find_route(site, path);
+    return (struct hm_site_path){path, route, hm_site_service_of(site, route),
+                                 hm_site_backend_path(site, path),
+                                 find_audience(site, path, arena)};
+}
+
+bool hm_site_paths_share_page(const struct hm_site_path *a, const struct hm_site_path *b)
+{
+    return hm_name_equal(a->service, b->service) &&
+           hm_bytes_equal(a->backend_path, b->backend_path);
+}
+
+bool hm_site_path_is_boundary(const struct hm_site_declaration *site,
+                              const struct hm_site_path *path)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_bytes text = path->path;
+    if (hm_text_is(path->backend_path, "/")) {
+        return true;
+    }
+    do {
+        text.size--;
+    } while (text.size > 1 && text.data[text.size] != '/');
+    const struct hm_site_path parent = hm_site_path_resolve(site, text, &arena);
+    return !hm_name_equal(parent.service, path->service) ||
+           !hm_audience_includes(&parent.audience, &path->audience) ||
+           !hm_audience_includes(&path->audience, &parent.audience);
+}
+
+/* ---- iteration ---- */
+
+/* Sets `path` to the path at which `route`, or the site's own service, offers `backend_path`. */
+static void write_path(const struct hm_declared_route *route, struct hm_bytes backend_path,
+                       struct hm_buf *path)
+{
+    hm_buf_clear(path);
+    if (route && route->strip) {
+        hm_buf_set(path, route->prefix);
+    }
+    if (path->size == 0 || !hm_text_is(backend_path, "/")) {
+        hm_buf_append(path, backend_path.data, backend_path.size);
+    }
+}
+
+/* A route restricts its prefix as written, as its own service sees the prefix, and as the service
+ * of the enclosing route would see the prefix. */
+enum prefix_form { FORM_LITERAL, FORM_OWN, FORM_ENCLOSING, FORM_COUNT };
+
+static struct hm_bytes spell_prefix(const struct hm_site_declaration *site, struct hm_bytes prefix,
+                                    enum prefix_form form)
+{
+    if (form == FORM_LITERAL) {
+        return prefix;
+    }
+    if (form == FORM_OWN) {
+        return hm_site_backend_path(site, prefix);
+    }
+    struct hm_bytes parent = prefix;
+    do {
+        parent.size--;
+    } while (parent.size && parent.data[parent.size] != '/');
+    const struct hm_declared_route *enclosing = hm_site_find_route(site, parent);
+    size_t removed = enclosing && enclosing->strip ? enclosing->prefix.size : 0;
+    return (struct hm_bytes){prefix.data + removed, prefix.size - removed};
+}
+
+bool hm_site_next_path(const struct hm_site_declaration *site, size_t *cursor, struct hm_buf *path)
+{
+    const size_t count = site->routes_count;
+    if (*cursor <= count) {
+        hm_buf_set(path, *cursor ? site->routes[*cursor - 1].prefix : hm_bytes_of_text("/"));
+        (*cursor)++;
+        return true;
+    }
+    if (!HM_FIND(site->routes, count, route, hm_site_route_has_allowlist(route))) {
+        return false;
+    }
+    for (size_t at = *cursor - count - 1; at < count * count * FORM_COUNT; at++) {
+        const struct hm_declared_route *alias = &site->routes[at / FORM_COUNT / count];
+        const struct hm_declared_route *route = &site->routes[at / FORM_COUNT % count];
+        const enum prefix_form form = (enum prefix_form)(at % FORM_COUNT);
+        if (!alias->strip || alias == route) {
+            continue;
+        }
+        struct hm_bytes prefix = spell_prefix(site, route->prefix, form);
+        if (form == FORM_LITERAL || prefix.size != route->prefix.size) {
+            write_path(alias, prefix, path);
+            *cursor = at + count + 2;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hm_site_next_path_to(const struct hm_site_declaration *site, const struct hm_name *service,
+                          struct hm_bytes backend_path, size_t *cursor, struct hm_buf *path)
+{
+    while (*cursor <= site->routes_count) {
+        const struct hm_declared_route *route = *cursor ? &site->routes[*cursor - 1] : NULL;
+        (*cursor)++;
+        if (hm_name_equal(hm_site_service_of(site, route), service)) {
+            write_path(route, backend_path, path);
+            if (hm_site_find_route(site, hm_buf_view(path)) == route) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* ---- what a declaration states ---- */
+
+const struct hm_declared_route *hm_site_route_at(const struct hm_site_declaration *site,
+                                                 struct hm_bytes prefix)
+{
+    return HM_FIND(site->routes, site->routes_count, route, hm_bytes_equal(route->prefix, prefix));
+}
+
+bool hm_site_states_audience(const struct hm_site_declaration *site, struct hm_bytes prefix)
+{
+    const struct hm_declared_route *route = hm_site_route_at(site, prefix);
+    return route ? !route->omits_allow : hm_text_is(prefix, "/");
+}
+
+struct hm_audience hm_site_restate_audience(const struct hm_site_declaration *before,
+                                            const struct hm_site_declaration *after,
+                                            struct hm_bytes path, struct hm_arena *arena)
+{
+    struct hm_declared_route routes[HM_SITE_ROUTES_MAX];
+    struct hm_site_declaration site = {
+        .service = before->service, .allow = after->allow, .routes = routes};
+    HM_EACH(before->routes, before->routes_count, route) {
+        bool is_restated = hm_site_states_audience(after, route->prefix);
+        routes[site.routes_count++] =
+            is_restated ? *hm_site_route_at(after, route->prefix) : *route;
+    }
+    HM_EACH(after->routes, after->routes_count, route) {
+        if (!route->omits_allow && !hm_site_route_at(before, route->prefix) &&
+            site.routes_count < HM_COUNT(routes)) {
+            routes[site.routes_count++] = *route;
+        }
+    }
+    return find_audience(&site, path, arena);
+}

@@ -1,0 +1,53 @@
+/* What the rules of one name do with a path, and the paths at which that result changes. No I/O. */
+#pragma once
+
+#include "core/service/site_access.h"
+
+/* The clients that may request a path. The comparison of sites learns about restrictions only from
+ * the functions below, so another kind of restriction is another field of this struct. */
+struct hm_audience {
+    struct hm_bytes allow; /* as in a declaration */
+};
+
+bool hm_audience_is_public(const struct hm_audience *audience);
+/* Returns true if `audience` has every client of `other`. */
+bool hm_audience_includes(const struct hm_audience *audience, const struct hm_audience *other);
+/* Appends a text such as "allow private". Audiences with the same text are equal. */
+void hm_audience_describe(const struct hm_audience *audience, struct hm_buf *out);
+
+/* The fate of the requests for a path. The struct points into the path and the declaration. */
+struct hm_site_path {
+    struct hm_bytes path;
+    const struct hm_declared_route *route; /* selects the service; NULL: the site's own service */
+    const struct hm_name *service;
+    struct hm_bytes backend_path;
+    struct hm_audience audience;
+};
+
+/* Resolves a normalized URI. An allowlist that the declaration lacks is allocated in `arena`. */
+struct hm_site_path hm_site_path_resolve(const struct hm_site_declaration *site,
+                                         struct hm_bytes path, struct hm_arena *arena);
+/* Returns true if both paths lead to the same path of the same service. */
+bool hm_site_paths_share_page(const struct hm_site_path *a, const struct hm_site_path *b);
+/* Returns true if the path has another service or other clients than its parent. */
+bool hm_site_path_is_boundary(const struct hm_site_declaration *site,
+                              const struct hm_site_path *path);
+
+/* Iterates over the paths that can be boundaries: "/", the prefixes of the routes, and their
+ * aliases below routes with `strip`. Start with `*cursor` 0. Replaces the content of `path`, or
+ * returns false at the end. A path can occur more than once. */
+bool hm_site_next_path(const struct hm_site_declaration *site, size_t *cursor, struct hm_buf *path);
+/* Iterates likewise over all paths that lead to `backend_path` of `service`. */
+bool hm_site_next_path_to(const struct hm_site_declaration *site, const struct hm_name *service,
+                          struct hm_bytes backend_path, size_t *cursor, struct hm_buf *path);
+
+/* Returns the route with exactly this prefix, or NULL. */
+const struct hm_declared_route *hm_site_route_at(const struct hm_site_declaration *site,
+                                                 struct hm_bytes prefix);
+/* Returns true if the declaration states the clients for exactly this prefix, or for "/". */
+bool hm_site_states_audience(const struct hm_site_declaration *site, struct hm_bytes prefix);
+/* Returns the clients that `path` would have if `after` only changed the restrictions that it
+ * states, and every other restriction of `before` remained. */
+struct hm_audience hm_site_restate_audience(const struct hm_site_declaration *before,
+                                            const struct hm_site_declaration *after,
+                                            struct hm_bytes path, struct hm_arena *arena);

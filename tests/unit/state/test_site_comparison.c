@@ -1,0 +1,357 @@
+/* Tests the comparison with which the site commands refuse a change, or warn of its effects. */
+#include "modules/control/declared_sites/effect_text.h"
+#include "modules/lib/sites/site_file.h"
+#include "tests/unit/state/site_world.h"
+
+#define INSTANCES_MAX 8
+
+#define SITE(name, service, allow, more) \
+    "{name: '" name ".example', service: " service ", allow: " allow ", " more "}, "
+#define ADMIN_ROUTE     "{prefix: /admin, allow: private}"
+#define SHOP_WITH(more) SITE("shop", "shop", "any", more)
+#define GUARDED_SHOP    SHOP_WITH("routes: [" ADMIN_ROUTE "]")
+
+struct cluster {
+    struct world world;
+    struct hm_service instances[INSTANCES_MAX];
+    size_t instance_count;
+    struct hm_buf findings; /* of the last change: "KIND NAME/PATH", separated by commas */
+    struct hm_buf messages; /* of the last change, including the differences */
+};
+
+static struct cluster cluster;
+
+static int set_up(void **)
+{
+    cluster = (struct cluster){0};
+    begin_with_hosts(&cluster.world);
+    return 0;
+}
+
+static int tear_down(void **)
+{
+    hm_buf_fini(&cluster.findings);
+    hm_buf_fini(&cluster.messages);
+    world_fini(&cluster.world);
+    return 0;
+}
+
+/* `vhosts` has at most two names, separated by a space. The hosts claim one name each. */
+static void add_instance(const char *service, const char *vhosts, const char *tags)
+{
+    struct world *world = &cluster.world;
+    struct hm_service *instance = &cluster.instances[cluster.instance_count++];
+    *instance = (struct hm_service){.name = hm_name_of(service)};
+    instance->tags = split_roles(world, tags, &instance->tags_count);
+    instance->vhosts = hm_arena_alloc(&world->arena, 2, sizeof *instance->vhosts);
+    for (struct hm_bytes rest = hm_bytes_of_text(vhosts), word;
+         (word = hm_text_word(&rest)).size;) {
+        struct hm_bytes name = hm_arena_copy(&world->arena, word);
+        (void)announce(world, (uint16_t)(FIRST + instance->vhosts_count), service,
+                       (const char *)name.data, tags);
+        instance->vhosts[instance->vhosts_count++].name = name;
+    }
+}
+
+static void visit_instances(const void *, const struct hm_name *service,
+                            hm_instance_visitor *visitor, void *context)
+{
+    HM_EACH(cluster.instances, cluster.instance_count, instance) {
+        if (hm_name_equal(&instance->name, service)) {
+            visitor(context, instance);
+        }
+    }
+}
+
+static void record_effects(const struct hm_site_effects *effects)
+{
+    json_auto_t *list = hm_site_effects_to_json(effects);
+    json_t *effect;
+    size_t i;
+    hm_buf_clear(&cluster.findings);
+    hm_buf_clear(&cluster.messages);
+    json_array_foreach(list, i, effect) {
+        const char *kind, *site, *path, *message;
+        assert_int_equal(json_unpack(effect, "{s:s, s:s, s:s, s:s}", "kind", &kind, "site", &site,
+                                     "path", &path, "message", &message),
+                         0);
+        hm_buf_printf(&cluster.messages, "%s\n", message);
+        if (strcmp(kind, "changed") != 0) {
+            hm_buf_printf(&cluster.findings, "%s%s %.*s%s", cluster.findings.size ? ", " : "", kind,
+                          (int)(*site ? strlen(site) - strlen(".example") : 0), site, path);
+        }
+    }
+}
+
+/* Compares and commits a change that declares `sites`, and deletes the site `deleted` unless that
+ * name is NULL. Returns the findings. */
+static const char *change(const char *sites, const char *deleted)
+{
+    struct world *world = &cluster.world;
+    HM_LOCAL(hm_buf, text);
+    HM_LOCAL(hm_site_file, file);
+    HM_LOCAL(hm_conf_errors, errors);
+    HM_LOCAL(hm_site_preview, preview);
+    HM_LOCAL(hm_site_effects, effects);
+    hm_buf_printf(&text, "sites: [%s]", sites);
+    assert_true(hm_site_file_parse(&file, "sites.yaml", hm_buf_view(&text), &errors));
+    HM_AUTO_FREE struct hm_site_change *changes = hm_alloc(file.count + 1, sizeof *changes);
+    uint32_t count = 0;
+    HM_EACH(file.sites, file.count, site) {
+        changes[count] = declaration_of(world, (const char *)site->name.data, "", "");
+        changes[count++].site = *site;
+    }
+    if (deleted) {
+        changes[count] = declaration_of(world, deleted, "", "");
+        changes[count++].action = HM_SITE_DELETE;
+    }
+    assert_true(hm_site_preview_make(&preview, world->state,
+                                     &(struct hm_request_sites){changes, count, true}));
+    hm_sites_compare(&view_of(world)->records, &preview,
+                     &(struct hm_instance_source){visit_instances}, &effects);
+    record_effects(&effects);
+    assert_int_equal(change_sites(world, changes, count, true), 0);
+    return hm_buf_text(&cluster.findings);
+}
+
+#define ASSERT_CHANGE(sites, findings) assert_string_equal(change(sites, NULL), findings)
+
+static void assert_message(const char *part)
+{
+    if (!strstr(hm_buf_text(&cluster.messages), part)) {
+        fail_msg("no message contains \"%s\":\n%s", part, hm_buf_text(&cluster.messages));
+    }
+}
+
+/* ---- instances ---- */
+
+TEST(a_new_site_or_route_without_instances_only_warns, set_up, tear_down)
+{
+    ASSERT_CHANGE(SHOP_WITH(""), "no_instance shop/");
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: api}]"), "no_instance shop/api");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: apx}]"), "no_instance shop/api");
+}
+
+TEST(a_mistyped_service_is_an_outage_but_a_removed_entry_is_not, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("api", "", "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: api}]"), "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: apx}]"), "outage shop/api");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: api}]"), "");
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+    ASSERT_CHANGE(SITE("shop", "sohp", "any", ""), "outage shop/");
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+    assert_string_equal(change("", SHOP), "");
+    assert_message("shop.example/: shop / (1 instance, allow any) => absent");
+}
+
+TEST(a_rename_is_an_outage_while_the_instances_list_the_old_name, set_up, tear_down)
+{
+    add_instance("shop", SHOP, "");
+    ASSERT_CHANGE(SHOP_WITH(""), "");
+    assert_string_equal(change(SITE("store", "shop", "any", "redirects: [shop.example]"), SHOP),
+                        "outage shop/, no_instance store/");
+    assert_message("shop.example/ redirects to store.example, which returns status 502");
+}
+
+TEST(a_rename_keeps_the_restrictions_of_instances_without_a_vhost, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(GUARDED_SHOP, "");
+    assert_string_equal(
+        change(SITE("store", "shop", "any", "redirects: [shop.example], routes: [" ADMIN_ROUTE "]"),
+               SHOP),
+        "deleted_allowlist shop/");
+}
+
+TEST(a_route_to_instances_with_a_vhost_gets_the_cure, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("api", "api.example", "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /api, service: api}]"), "no_instance shop/api");
+    assert_message("such as api.example, as a site with `service: api`");
+}
+
+TEST(an_internal_instance_is_lost_with_the_allowlist, set_up, tear_down)
+{
+    ASSERT_CHANGE(SITE("wiki", "wiki", "private", ""), "no_instance wiki/");
+    add_instance("wiki", "wiki.example", HM_INTERNAL_TAG);
+    ASSERT_CHANGE(SITE("wiki", "wiki", "any", ""), "outage wiki/, opened wiki/");
+    assert_message("without --internal");
+}
+
+TEST(a_first_declaration_takes_the_instances_from_another_name, set_up, tear_down)
+{
+    add_instance("shop", PREVIEW, "");
+    cluster.instance_count = 0; /* the name stays granted, as after the failure of its host */
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(SHOP_WITH(""), "outage preview/");
+}
+
+/* ---- clients ---- */
+
+TEST(a_second_site_must_state_the_restricted_prefix, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(GUARDED_SHOP, "");
+    ASSERT_CHANGE(SITE("a", "shop", "any", "routes: [" ADMIN_ROUTE "]"), "");
+    ASSERT_CHANGE(SITE("b", "shop", "[10.0.0.0/8]", ""), "bypassed b/");
+    ASSERT_CHANGE(SITE("store", "shop", "any", ""), "side_effect store/admin");
+    assert_message("give store.example this route: - {prefix: \"/admin\", allow: [private]}");
+    ASSERT_CHANGE(SITE("c", "shop", "any", ""), "");
+}
+
+TEST(a_stated_opening_only_warns, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(GUARDED_SHOP, "");
+    ASSERT_CHANGE(
+        SITE("store", "shop", "any", "routes: [{prefix: /admin, service: shop, allow: any}]"),
+        "opened store/admin");
+}
+
+TEST(a_page_is_restricted_before_its_service_has_an_instance, set_up, tear_down)
+{
+    ASSERT_CHANGE(GUARDED_SHOP, "no_instance shop/");
+    ASSERT_CHANGE(SITE("store", "shop", "any", ""), "side_effect store/admin, no_instance store/");
+}
+
+TEST(sites_with_separate_instances_share_no_page, set_up, tear_down)
+{
+    add_instance("shop", SHOP, "");
+    ASSERT_CHANGE(GUARDED_SHOP, "");
+    add_instance("shop", "store.example", "");
+    ASSERT_CHANGE(SITE("store", "shop", "any", ""), "");
+}
+
+TEST(a_route_without_allow_to_a_private_site_is_a_side_effect, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("wiki", "", "");
+    ASSERT_CHANGE(SHOP_WITH("") SITE("wiki", "wiki", "private", ""), "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /docs, service: wiki, strip: true}]"),
+                  "side_effect shop/docs");
+    assert_message("- {prefix: \"/docs\", service: wiki, strip: true, allow: [private]}");
+}
+
+TEST(paths_and_aliases_follow_a_stated_allowlist, set_up, tear_down)
+{
+#define OTHERS \
+    "{prefix: /admin/reports, service: reports}, {prefix: /v1, service: shop, strip: true}"
+    add_instance("shop", "", "");
+    add_instance("reports", "", "");
+    ASSERT_CHANGE(SITE("shop", "shop", "private", "routes: [" ADMIN_ROUTE ", " OTHERS "]"), "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [" ADMIN_ROUTE ", " OTHERS "]"),
+                  "opened shop/, opened shop/v1");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /admin, allow: 192.0.2.1}, " OTHERS "]"),
+                  "opened shop/admin, opened shop/admin/reports, opened shop/v1/admin");
+    ASSERT_CHANGE(SHOP_WITH("routes: [" OTHERS "]"),
+                  "side_effect shop/admin/reports, side_effect shop/v1/admin, opened shop/admin");
+}
+
+TEST(a_removed_route_may_open_its_prefix_but_a_dropped_allow_may_not, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(GUARDED_SHOP, "");
+    ASSERT_CHANGE(SHOP_WITH(""), "opened shop/admin");
+    ASSERT_CHANGE(GUARDED_SHOP, "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /admin, service: shop}]"), "side_effect shop/admin");
+}
+
+TEST(a_moved_alias_is_a_side_effect, set_up, tear_down)
+{
+#define GUARD "{prefix: /v1/admin, allow: private}"
+    add_instance("shop", "", "");
+    add_instance("api", "", "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /v1, service: api, strip: true}, " GUARD "]"), "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /v2, service: api, strip: true}, " GUARD "]"),
+                  "side_effect shop/v2/admin");
+}
+
+TEST(a_removed_redirect_that_instances_list_is_a_side_effect, set_up, tear_down)
+{
+    add_instance("shop", SHOP " " WWW, "");
+    ASSERT_CHANGE(SHOP_WITH("redirects: [" WWW "], routes: [" ADMIN_ROUTE "]"), "");
+    ASSERT_CHANGE(GUARDED_SHOP, "side_effect www.shop/admin");
+    assert_message("- {name: \"" WWW "\", service: shop, allow: any, routes: [{prefix: \"/admin\", "
+                   "allow: [private]}]}");
+}
+
+TEST(a_preview_that_gains_instances_is_a_side_effect, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("admin", "", "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /admin, service: admin, allow: private}]"), "");
+    add_instance("admin", PREVIEW, "");
+    ASSERT_CHANGE(SHOP_WITH(""), "side_effect preview/admin, opened shop/admin");
+    assert_message("preview.example/: admin / (1 instance, allow any) => admin / (2 instances");
+}
+
+TEST(another_name_of_a_newly_restricted_page_only_warns, set_up, tear_down)
+{
+    add_instance("wiki", "wiki.example docs.example", "");
+    ASSERT_CHANGE(SITE("wiki", "wiki", "private", ""), "bypassed wiki/");
+    assert_message("docs.example/ (allow any) reaches the same pages as wiki.example/");
+}
+
+TEST(a_restricted_alias_warns_of_its_original, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    ASSERT_CHANGE(SHOP_WITH("routes: [{prefix: /v1, service: shop, strip: true}, " GUARD "]"),
+                  "bypassed shop/v1/admin");
+    assert_message("shop.example/admin (allow any) reaches the same pages");
+}
+
+TEST(previews_follow_their_wildcard, set_up, tear_down)
+{
+    assert_int_equal(write_record(&cluster.world, HM_SCOPE_VHOSTS_ALLOW, "a", "example"), HM_OK);
+    assert_int_equal(write_record(&cluster.world, HM_SCOPE_VHOSTS_ALLOW, "b", "*.dev.example"),
+                     HM_OK);
+    add_instance("previews", "", "");
+    add_instance("shop", "a.dev.example", "");
+    ASSERT_CHANGE(SITE("*.dev", "previews", "private", ""), "");
+    assert_message("a.dev.example/: shop / (1 instance, allow any) => shop / (1 instance, allow "
+                   "private)");
+    ASSERT_CHANGE(SITE("*.dev", "previews", "any", ""), "opened *.dev/, opened a.dev/");
+    ASSERT_CHANGE(SITE("*.dev", "previews", "private", ""), "");
+    assert_string_equal(change("", "*.dev.example"),
+                        "side_effect a.dev/, deleted_allowlist *.dev/");
+}
+
+/* ---- cost ---- */
+
+TEST(thousands_of_sites_of_one_service_are_compared_completely, set_up, tear_down)
+{
+    add_instance("shop", "", "");
+    add_instance("api", "", "");
+    for (unsigned first = 0; first < 5000; first += 1000) {
+        HM_LOCAL(hm_buf, sites);
+        for (unsigned i = first; i < first + 1000; i++) {
+            hm_buf_printf(&sites,
+                          SITE("s%u", "shop", "any",
+                               "routes: [{prefix: /api, service: api, strip: true}, " ADMIN_ROUTE
+                               "]"),
+                          i);
+        }
+        ASSERT_CHANGE(hm_buf_text(&sites), "");
+    }
+    ASSERT_CHANGE(SITE("store", "shop", "any", ""), "side_effect store/admin");
+}
+
+TEST(a_comparison_that_reaches_its_limit_requires_force, set_up, tear_down)
+{
+    HM_LOCAL(hm_buf, sites);
+    add_instance("shop", "", "");
+    for (unsigned i = 0; i < 1000; i++) {
+        hm_buf_printf(&sites,
+                      SITE("s%u", "shop", "private", "routes: [{prefix: /%u, allow: none}]"), i, i);
+    }
+    assert_non_null(strstr(change(hm_buf_text(&sites), NULL), "bypassed"));
+    hm_buf_clear(&sites);
+    for (unsigned i = 0; i < 1000; i++) {
+        hm_buf_printf(&sites, SITE("t%u", "shop", "private", ""), i);
+    }
+    assert_non_null(strstr(change(hm_buf_text(&sites), NULL), "incomplete"));
+}
