@@ -145,8 +145,9 @@ bool ngx_hivemind_set_target(const struct ngx_hivemind_upstream *upstream, ngx_s
                                          .wait_ms = upstream->wait};
     if (upstream->by_vhost) {
         const struct hm_site *site = ngx_hivemind_find_site(value);
-        target->service = site->service;
+        target->service = site->declaration.service;
         target->site = site->number;
+        target->traits = site->traits;
         return site->status == HM_OK;
     }
     return hm_name_set(&target->service, (char *)value.data, value.len);
@@ -304,8 +305,7 @@ static struct hm_balance_target current_target(const struct ngx_hivemind_peer *p
     struct hm_balance_target target = peer->target;
     struct hm_bytes host = {peer->value.data, peer->value.len};
     if (peer->conf->by_vhost && !peer->has_path_route &&
-        hm_balance_find_vhost(&ngx_hivemind_table, HM_ROUTE_VHOST, host, &target.service,
-                              &target.site) == HM_NOT_FOUND) {
+        hm_balance_find_site(&ngx_hivemind_table, host, &target) == HM_NOT_FOUND) {
         target.service = (struct hm_name){0};
     }
     return target;

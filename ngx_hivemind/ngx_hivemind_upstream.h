@@ -73,9 +73,9 @@ struct ngx_hivemind_peer {
     struct hm_balance_target target;
     bool
         has_path_route; /* `target` is the service of a route, not the virtual host's own service */
-    uint64_t declared_generation; /* the table generation in which that route was declared, or 0 */
-    uint64_t kind;                /* distinguishes reusable connections to the same endpoint */
-    bool needs_new_connection;    /* no kept-alive connection may be reused */
+    uint64_t route_generation; /* the table generation in which the site had that route */
+    uint64_t kind;             /* distinguishes reusable connections to the same endpoint */
+    bool needs_new_connection; /* no kept-alive connection may be reused */
     struct hm_balance_tries tries;
     bool is_in_flight;
     bool awaits_endpoint; /* the request is waiting for an endpoint */

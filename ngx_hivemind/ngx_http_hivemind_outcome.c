@@ -58,9 +58,12 @@ static struct service_summary summarize_service(const struct hm_balance_target *
         struct service_summary summary = {.exists = hm_table_find(&reading, &key, &route)};
         if (summary.exists && hm_route_open_index(&route, &index)) {
             summary.has_split = index.share_count > 0;
+            uint64_t without_vhost = hm_endpoint_index_accepts(&index, target->traits)
+                                         ? HM_POOL_ANY_SITE
+                                         : HM_POOL_OF_TRAITS(target->traits);
             summary.has_healthy =
                 has_healthy_endpoint(&index, target->site ? target->site : HM_POOL_ALL) ||
-                has_healthy_endpoint(&index, HM_POOL_ANY_SITE);
+                has_healthy_endpoint(&index, without_vhost);
         }
         if (hm_table_end(&reading)) {
             return summary;

@@ -9,7 +9,6 @@
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 #include "ngx_hivemind/routing/forwarded_headers.h"
 #include "ngx_hivemind/routing/prefix_removal.h"
-#include "ngx_hivemind/routing/stripped_routes.h"
 
 /* Limits the work for the host names in the headers of one request. */
 #define HEADER_HOSTS_MAX 16u
@@ -43,47 +42,46 @@ static bool is_gateway(const struct hm_addr *addr)
     return hm_gateways_contain(&gateways, addr);
 }
 
-/* Returns true if `client` is an address that the site allows. Logs a refusal. */
-static bool allows_client(const ngx_connection_t *c, const struct hm_site *site,
+/* The allowlists that a client must pass: those of a site or a service, or that of one route. */
+struct allowlists {
+    const struct hm_site *site;
+    const struct hm_declared_route *route; /* may be NULL */
+};
+
+/* Returns true if `client` is an address that the lists allow. Logs a refusal. */
+static bool allows_client(const ngx_connection_t *c, struct allowlists lists,
                           struct hm_bytes client)
 {
     struct hm_addr addr = {0};
     bool is_addr = hm_forwarded_parse_address(client, &addr);
-    if (is_addr && hm_site_allows(site, &addr, is_gateway(&addr))) {
+    if (is_addr && hm_site_allows(lists.site, lists.route, &addr, is_gateway(&addr))) {
         return true;
     }
-    const char *advice = "use `hivemind announce --allow-from=NETWORK`. The allowlist applies even "
-                         "after the service is withdrawn, until the name is announced with "
-                         "--public. `hivemind doctor` lists the allowlists of failed hosts";
-    if (site->is_declared) {
-        advice = "change `allow` of the site or of its route, and run `hivemind site apply`";
-    }
-    ngx_log_error(NGX_LOG_ERR, c->log, 0,
-                  "hivemind: the IP allowlist of \"%*s\" denies access to %s%s. To allow more "
-                  "clients, %s",
-                  site->name_size, site->name,
-                  is_addr ? HM_IP_TEXT(&addr) : "a client whose address is hidden by a proxy",
-                  is_gateway(&addr)
-                      ? " (the default gateway, which may forward traffic from any client)"
-                      : "",
-                  advice);
+    ngx_log_error(
+        NGX_LOG_ERR, c->log, 0,
+        "hivemind: the IP allowlist of \"%*s\" denies access to %s%s. To allow more "
+        "clients, change `allow` of the site or of its route, and run `hivemind site apply`",
+        lists.site->name_size, lists.site->name,
+        is_addr ? HM_IP_TEXT(&addr) : "a client whose address is hidden by a proxy",
+        is_gateway(&addr) ? " (the default gateway, which may forward traffic from any client)"
+                          : "");
     return false;
 }
 
-/* Returns true if the site allows every address in a comma-separated list. */
-static bool allows_all(const ngx_connection_t *c, const struct hm_site *site, ngx_str_t list)
+/* Returns true if the lists allow every address in a comma-separated list. */
+static bool allows_all(const ngx_connection_t *c, struct allowlists lists, ngx_str_t list)
 {
     struct hm_bytes rest = {list.data, list.len}, client;
     while ((client = hm_forwarded_next_item(&rest)).size) {
-        if (!allows_client(c, site, client)) {
+        if (!allows_client(c, lists, client)) {
             return false;
         }
     }
     return true;
 }
 
-/* Returns true if the site allows every client that a request header names. */
-static bool allows_header(const ngx_connection_t *c, const struct hm_site *site,
+/* Returns true if the lists allow every client that a request header names. */
+static bool allows_header(const ngx_connection_t *c, struct allowlists lists,
                           const ngx_table_elt_t *header)
 {
     struct hm_bytes key = {header->lowcase_key, header->lowcase_key ? header->key.len : 0};
@@ -91,27 +89,27 @@ static bool allows_header(const ngx_connection_t *c, const struct hm_site *site,
         return true; /* spares most headers the comparisons */
     }
     if (hm_text_is(key, "x-forwarded-for") || hm_text_is(key, "x-real-ip")) {
-        return allows_all(c, site, header->value);
+        return allows_all(c, lists, header->value);
     }
     if (!hm_text_is(key, "forwarded")) {
         return true;
     }
     struct hm_bytes rest = {header->value.data, header->value.len}, client;
     while (hm_forwarded_next_parameter(&rest, "for", &client)) {
-        if (!allows_client(c, site, client)) {
+        if (!allows_client(c, lists, client)) {
             return false;
         }
     }
     return true;
 }
 
-/* Returns true if the site allows both the peer and the PROXY protocol's source address. A Unix
+/* Returns true if the lists allow both the peer and the PROXY protocol's source address. A Unix
  * socket is treated as loopback. */
-static bool admits_connection(const ngx_connection_t *c, const struct hm_site *site)
+static bool admits_connection(const ngx_connection_t *c, struct allowlists lists)
 {
     bool is_local = c->sockaddr->sa_family == AF_UNIX;
-    return allows_all(c, site, is_local ? (ngx_str_t)ngx_string("::1") : c->addr_text) &&
-           (!c->proxy_protocol || allows_all(c, site, c->proxy_protocol->src_addr));
+    return allows_all(c, lists, is_local ? (ngx_str_t)ngx_string("::1") : c->addr_text) &&
+           (!c->proxy_protocol || allows_all(c, lists, c->proxy_protocol->src_addr));
 }
 
 /* Returns true if nginx rejected the request before reading all headers, and `error_page`
@@ -122,100 +120,29 @@ static bool lacks_headers(const ngx_http_request_t *r)
            r->http_version >= NGX_HTTP_VERSION_10 && r->http_version <= NGX_HTTP_VERSION_20;
 }
 
-/* Returns true if the site allows the peer and every client in the forwarding headers. A forged
+/* Returns true if the lists allow the peer and every client in the forwarding headers. A forged
  * header can only deny access. */
-static bool admits_client(ngx_http_request_t *r, const struct hm_site *site)
+static bool admits_client(ngx_http_request_t *r, struct allowlists lists)
 {
-    if (!hm_site_is_closed(site)) {
-        return true;
-    }
-    bool admitted = !lacks_headers(r) && admits_connection(r->connection, site);
+    bool admitted = !lacks_headers(r) && admits_connection(r->connection, lists);
     for (ngx_list_part_t *part = &r->headers_in.headers.part; part; part = part->next) {
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
-            admitted = admitted && allows_header(r->connection, site, header);
+            admitted = admitted && allows_header(r->connection, lists, header);
         }
     }
     return admitted;
 }
 
-/* Returns true if a route that is not declared may publish the service. Logs a refusal. */
-static bool may_publish(const ngx_http_request_t *r, const struct hm_site *service)
-{
-    if (service->is_exclusive) {
-        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
-                      "hivemind: access denied: service \"%*s\" is exclusive, so only a declared "
-                      "site can route to it. See `hivemind site list`",
-                      service->name_size, service->name);
-    }
-    return !service->is_exclusive;
-}
-
-/* Returns true if the target of one of the site's routes allows the client. The table has no
- * allowlist for a service without instances. A request that nginx routes to that service is checked
- * when an instance appears, and so must not get a cached response. Any other request would bypass
- * the allowlist. */
-static bool admits_by_route(ngx_http_request_t *r, const struct hm_site *site,
-                            const struct hm_name *service)
-{
-    const struct hm_site *target = ngx_http_hivemind_find_service(service);
-    if (target->status != HM_NOT_FOUND) {
-        if (hm_site_is_closed(target)) {
-            ngx_http_hivemind_bypass_cache(r); /* a cached page would outlast the route */
-        }
-        return may_publish(r, target) && admits_client(r, target);
-    }
-    struct hm_name selected;
-    if (hm_site_route_path(site, (struct hm_bytes){r->uri.data, r->uri.len}, &selected) &&
-        hm_name_equal_nocase(&selected, service)) {
-        ngx_http_hivemind_bypass_cache(r);
-        return true;
-    }
-    ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
-                  "hivemind: access denied: the path may belong to a route to service \"%s\", "
-                  "whose IP allowlist is unknown because the service has no instance. Announce the "
-                  "service, or remove the route",
-                  service->text);
-    return false;
-}
-
-/* Returns true if the target of a retained route allows the client. */
-static bool admits_by_guard(ngx_http_request_t *r, const struct hm_guard *guard)
-{
-    const struct hm_site *target =
-        hm_site_find(&ngx_hivemind_table, HM_ROUTE_SERVICE, guard->route.service, &of_service);
-    if (hm_site_is_closed(target)) {
-        ngx_http_hivemind_bypass_cache(r);
-    }
-    bool is_admitted =
-        target->status == HM_NOT_FOUND ? !guard->is_restricted : admits_client(r, target);
-    if (!is_admitted) {
-        ngx_log_error(
-            NGX_LOG_ERR, r->connection->log, 0,
-            "hivemind: access denied: a former instance routed \"%*s\" to the restricted "
-            "service \"%*s\". `hivemind doctor` names the command that ends this retained route",
-            guard->route.prefix.size, guard->route.prefix.data, guard->route.service.size,
-            guard->route.service.data);
-    }
-    return is_admitted;
-}
-
-/* Applies the allowlists of a declared site's routes to a path. `stripped` is the request if the
- * path has lost its prefix, and otherwise NULL. Returns NGX_OK or an HTTP status. */
+/* Applies the allowlists of some routes of a site. Returns NGX_OK or an HTTP status. */
 static ngx_int_t check_restrictions(ngx_http_request_t *r, const struct hm_site *site,
-                                    const struct hm_request_path *path,
-                                    const struct hm_stripped_request *stripped)
+                                    hm_route_set restrictions)
 {
-    static struct hm_site of_route;
-    struct hm_restriction restriction;
-    for (size_t cursor = 0; hm_site_next_restriction(site, &cursor, &restriction);) {
-        bool applies = stripped ? hm_stripped_request_is_restricted(stripped, &restriction)
-                                : hm_site_restriction_covers(site, &restriction, path);
-        if (!applies) {
-            continue;
-        }
+    if (restrictions) {
         ngx_http_hivemind_bypass_cache(r); /* a cached page would outlast the route */
-        hm_site_of_restriction(site, &restriction, &of_route);
-        if (!admits_client(r, &of_route)) {
+    }
+    for (; restrictions; restrictions &= restrictions - 1) {
+        const struct hm_declared_route *route = &site->routes[__builtin_ctz(restrictions)];
+        if (!admits_client(r, (struct allowlists){site, route})) {
             return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
         }
     }
@@ -237,71 +164,38 @@ static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, s
                       site->name_size, site->name);
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
     }
-    if (site->is_declared) {
-        return check_restrictions(r, site, &path, NULL);
-    }
-    struct hm_name service;
-    for (size_t cursor = 0; hm_site_next_possible_route(site, &path, &cursor, &service);) {
-        if (!admits_by_route(r, site, &service)) {
-            return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
-        }
-    }
-    struct hm_guard guard;
-    for (size_t cursor = 0; hm_site_next_guard(site, &cursor, &guard);) {
-        if (hm_site_guard_covers(site, &guard, &path) && !admits_by_guard(r, &guard)) {
-            return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
-        }
-    }
-    return NGX_OK;
+    return check_restrictions(r, site, hm_site_find_restrictions(&site->declaration, &path));
 }
 
-/* Checks what remains of `text` if the request's route removes its prefix. Returns as check_path.
- */
+/* Checks what remains of `text` after `route` has removed its prefix. Returns as check_path. */
 static ngx_int_t check_stripped_path(ngx_http_request_t *r, const struct hm_site *site,
-                                     struct hm_bytes text)
+                                     const struct hm_declared_route *route, struct hm_bytes text)
 {
-    static struct hm_application_cache applications;
-    struct hm_stripped_request request = {
-        .table = &ngx_hivemind_table,
-        .cache = &applications,
-        .site = site,
-        .route = hm_site_match_route(site, (struct hm_bytes){r->uri.data, r->uri.len})};
-    if (!hm_site_strips(site, request.route.prefix)) {
-        return NGX_OK;
-    }
     uint8_t *buffer = ngx_pnalloc(r->pool, 2 * text.size + 1);
     if (buffer == NULL) {
         return NGX_HTTP_INTERNAL_SERVER_ERROR;
     }
     struct hm_bytes rest;
-    if (!hm_path_remove_prefix(text, request.route.prefix, buffer, &rest)) {
+    if (!hm_path_remove_prefix(text, route->prefix, buffer, &rest)) {
         return NGX_OK;
     }
-    request.path = hm_request_path_parse(rest, buffer + rest.size);
+    const struct hm_request_path path = hm_request_path_parse(rest, buffer + rest.size);
     /* Without its prefix, "/api/\host/admin" would look like a host name and the path "/admin",
      * which avoids the allowlist of a route for "/api/admin". */
-    if (request.path.may_have_host) {
+    if (path.may_have_host) {
         ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
                       "hivemind: invalid path: after a route has removed its prefix, the path "
                       "cannot begin with two separators");
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_INVALID_PATH);
     }
-    if (site->is_declared) {
-        return check_restrictions(r, site, &request.path, &request);
-    }
-    struct hm_name service;
-    for (size_t cursor = 0; hm_stripped_request_next_guard(&request, &cursor, &service);) {
-        if (!admits_by_route(r, site, &service)) {
-            return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
-        }
-    }
-    struct hm_guard guard;
-    for (size_t cursor = 0; hm_site_next_guard(site, &cursor, &guard);) {
-        if (hm_stripped_request_is_guarded(&request, &guard) && !admits_by_guard(r, &guard)) {
-            return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_ROUTE_ALLOWLIST);
-        }
-    }
-    return NGX_OK;
+    return check_restrictions(r, site,
+                              hm_site_find_alias_restrictions(&site->declaration, route, &path));
+}
+
+static const struct hm_declared_route *find_route(const ngx_http_request_t *r,
+                                                  const struct hm_site *site)
+{
+    return hm_site_find_route(&site->declaration, (struct hm_bytes){r->uri.data, r->uri.len});
 }
 
 /* Checks a path with and without the prefix that its route removes. Returns as check_path. */
@@ -309,7 +203,11 @@ static ngx_int_t check_path_forms(ngx_http_request_t *r, const struct hm_site *s
                                   struct hm_bytes text)
 {
     ngx_int_t status = check_path(r, site, text);
-    return status == NGX_OK && site->strips ? check_stripped_path(r, site, text) : status;
+    if (status != NGX_OK || !site->strips) {
+        return status;
+    }
+    const struct hm_declared_route *route = find_route(r, site);
+    return route && route->strip ? check_stripped_path(r, site, route, text) : NGX_OK;
 }
 
 /* Returns true if `error_page` has replaced the URI. A named location keeps the URI. */
@@ -338,10 +236,10 @@ static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site)
 /* Returns NGX_OK if a site and its routes allow the request, or an HTTP status. */
 static inline ngx_int_t check_site(ngx_http_request_t *r, const struct hm_site *site)
 {
-    if (!admits_client(r, site)) {
+    if (site->is_closed && !admits_client(r, (struct allowlists){.site = site})) {
         return ngx_http_hivemind_refuse(r, NGX_HIVEMIND_SITE_ALLOWLIST);
     }
-    return site->has_routes ? check_routes(r, site) : NGX_OK;
+    return site->declaration.routes_count ? check_routes(r, site) : NGX_OK;
 }
 
 /* Returns the table entry with the target's rules, or NULL if its site has moved to another
@@ -352,39 +250,21 @@ static const struct hm_site *site_of_target(const struct hm_balance_target *targ
         return ngx_http_hivemind_find_service(&target->service);
     }
     const struct hm_site *site = ngx_hivemind_find_site(name);
-    return site->number == target->site && hm_name_equal(&site->service, &target->service) ? site
-                                                                                           : NULL;
+    bool is_unchanged =
+        site->number == target->site && hm_name_equal(&site->declaration.service, &target->service);
+    return is_unchanged ? site : NULL;
 }
 
-/* Returns true if the site's current declaration routes the request to the peer's target. The site
- * may have changed since the request was routed. */
-static bool has_declared_route(const ngx_http_request_t *r, const struct hm_site *site,
-                               const struct ngx_hivemind_peer *peer)
-{
-    if (!site->is_declared) {
-        return false;
-    }
-    if (site->generation == peer->declared_generation) {
-        return true;
-    }
-    const struct hm_path_route route =
-        hm_site_match_route(site, (struct hm_bytes){r->uri.data, r->uri.len});
-    struct hm_name service;
-    return hm_site_route_service(site, &route, &service) &&
-           hm_name_equal_nocase(&service, &peer->target.service) &&
-           (peer->target.site == HM_POOL_PUBLIC || hm_site_route_pool(site, route.prefix) == 0);
-}
-
-static bool may_follow_route(ngx_http_request_t *r, const struct ngx_hivemind_peer *peer)
+/* Returns the site if it still routes the request to the peer's target, and otherwise NULL. */
+static const struct hm_site *site_of_route(const ngx_http_request_t *r,
+                                           const struct ngx_hivemind_peer *peer)
 {
     const struct hm_site *site = ngx_hivemind_find_site(peer->value);
-    if (!has_declared_route(r, site, peer)) {
-        const struct hm_site *service = ngx_http_hivemind_find_service(&peer->target.service);
-        if (!may_publish(r, service) || check_site(r, service) != NGX_OK) {
-            return false;
-        }
+    if (site->generation == peer->route_generation) {
+        return site;
     }
-    return check_site(r, site) == NGX_OK;
+    const struct hm_declared_route *route = find_route(r, site);
+    return route && hm_name_equal(&route->service, &peer->target.service) ? site : NULL;
 }
 
 bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct ngx_hivemind_peer *peer)
@@ -392,10 +272,8 @@ bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct ngx_hivemin
     if (!hm_table_has_rules(&ngx_hivemind_table)) {
         return true;
     }
-    if (peer->has_path_route) {
-        return may_follow_route(r, peer);
-    }
-    const struct hm_site *site = site_of_target(&peer->target, peer->value);
+    const struct hm_site *site =
+        peer->has_path_route ? site_of_route(r, peer) : site_of_target(&peer->target, peer->value);
     return site && check_site(r, site) == NGX_OK;
 }
 
@@ -403,7 +281,7 @@ bool ngx_hivemind_may_connect(const ngx_connection_t *c, const struct hm_balance
                               ngx_str_t name)
 {
     const struct hm_site *site = site_of_target(target, name);
-    return site && (!hm_site_is_closed(site) || admits_connection(c, site));
+    return site && (!site->is_closed || admits_connection(c, (struct allowlists){.site = site}));
 }
 
 bool ngx_http_hivemind_remove_prefix(ngx_http_request_t *r, struct hm_bytes prefix)
@@ -532,8 +410,7 @@ static ngx_int_t apply_rules(ngx_http_request_t *r)
     if (status != NGX_OK) {
         return status;
     }
-    struct hm_bytes target = hm_site_target(&ngx_hivemind_table, site, &other);
-    return target.size && r == r->main ? redirect_to_site(r, target) : NGX_DECLINED;
+    return site->target.size && r == r->main ? redirect_to_site(r, site->target) : NGX_DECLINED;
 }
 
 /* The handler is the last one before the access phase. That is after `return` and `real_ip`, and

@@ -144,19 +144,21 @@ static void follow_path_route(struct request *request)
 {
     struct ngx_hivemind_peer *peer = &request->peer;
     const struct hm_site *site = ngx_hivemind_find_site(peer->value);
-    struct hm_bytes path = {request->r->uri.data, request->r->uri.len};
-    struct hm_name service;
-    const struct hm_path_route route =
-        site->has_routes ? hm_site_match_route(site, path) : (struct hm_path_route){0};
-    peer->has_path_route = hm_site_route_service(site, &route, &service);
-    if (peer->has_path_route) {
-        peer->target.service = service;
-        peer->target.site = hm_site_route_pool(site, route.prefix);
-        peer->declared_generation = site->is_declared ? site->generation : 0;
+    const struct hm_bytes path = {request->r->uri.data, request->r->uri.len};
+    const struct hm_declared_route *route =
+        site->declaration.routes_count ? hm_site_find_route(&site->declaration, path) : NULL;
+    peer->has_path_route = hm_site_is_left_by(site, route);
+    request->is_stripped = route && route->strip;
+    if (!route) {
+        return;
     }
-    struct hm_bytes prefix =
-        site->strips ? hm_site_stripped_prefix(site, path) : (struct hm_bytes){0};
-    request->is_stripped = prefix.size > 0;
+    if (peer->has_path_route) {
+        peer->target.service = route->service;
+        peer->target.site = HM_ROUTED_SITE;
+        peer->target.traits = hm_destination_of_route(site->traits).traits;
+        peer->route_generation = site->generation;
+    }
+    const struct hm_bytes prefix = route->strip ? route->prefix : (struct hm_bytes){0};
     struct hm_bytes original = {request->r->unparsed_uri.data, request->r->unparsed_uri.len};
     bool changes_path =
         request->is_stripped || (peer->has_path_route && hm_path_has_extra_slash(original));
@@ -176,8 +178,7 @@ static void wake_waiting_request(struct ngx_hivemind_peer *peer)
     enum hm_status status = HM_OK;
     /* The site may have moved to another service. */
     if (peer->conf->by_vhost && !((struct request *)peer)->is_stripped) {
-        status = hm_balance_find_vhost(&ngx_hivemind_table, HM_ROUTE_VHOST, host,
-                                       &peer->target.service, &peer->target.site);
+        status = hm_balance_find_site(&ngx_hivemind_table, host, &peer->target);
         if (status == HM_OK) {
             follow_path_route((struct request *)peer);
         }

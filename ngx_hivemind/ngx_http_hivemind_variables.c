@@ -63,7 +63,8 @@ static ngx_int_t get_https(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
     struct hm_bytes host = {r->headers_in.server.data, r->headers_in.server.len};
     static struct hm_site cached;
     const struct hm_name *since =
-        &hm_site_find(&ngx_hivemind_certificates, HM_ROUTE_CERTIFICATE, host, &cached)->service;
+        &hm_site_find(&ngx_hivemind_certificates, HM_ROUTE_CERTIFICATE, host, &cached)
+             ->declaration.service;
     bool has = since->size && hm_wall_ms() >= strtoull(since->text, NULL, 10) + 60000;
     *v = (ngx_http_variable_value_t){
         .len = has && !ngx_http_hivemind_is_https(r), .valid = 1, .data = (u_char *)"1"};

@@ -76,6 +76,7 @@ node_sources = files(
   'module_availability.c',
   'module_cluster.c',
   'module_requests.c',
+  'module_site_rules.c',
   'module_sites.c',
   'modules.c',
   'queries/check_status_query.c',

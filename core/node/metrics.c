@@ -314,7 +314,7 @@ static size_t report_outages(struct hm_node *node)
         }
     }
     HM_EACH(outages.items, outages.count, outage) {
-        char site[HM_DOMAIN_MAX + 1];
+        char site[HM_DOMAIN_MAX + HM_TAG_BYTES_MAX + 1]; /* a route also has its prefix */
         if (outage->vhost.size && site_count++ < DOWN_MAX &&
             hm_text_copy(outage->vhost, site, sizeof site)) {
             const struct hm_metric_label labels[] = {{"service", outage->service.text},

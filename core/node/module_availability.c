@@ -27,11 +27,11 @@ void hm_module_evaluate_split(const struct hm_module_ctx *ctx, const struct hm_n
     }
     hm_indexed_service_evaluate(offer, ctx->node->view, split, NULL, out);
     HM_EACH(out->sites, out->site_count, site) {
-        site->is_granted = hm_catalog_is_granted(ctx->node->catalog, site->vhost, service);
+        site->is_granted |= hm_catalog_is_granted(ctx->node->catalog, site->vhost, service);
     }
     const struct hm_lost_site_list lost = hm_catalog_lost_sites(ctx->node->catalog, service);
     HM_EACH(lost.items, lost.count, site) {
-        hm_service_availability_grant(out, site->vhost);
+        hm_service_availability_grant(out, site->vhost, 0);
     }
 }
 
@@ -70,7 +70,7 @@ bool hm_module_is_site_unhealthy(const struct hm_module_ctx *ctx, const struct h
     }
     const struct hm_service_availability *availability = hm_catalog_availability(catalog, offer);
     const struct hm_site_instances *site = hm_service_availability_find(availability, vhost);
-    return !(site && site->is_redirect) &&
+    return !(site && site->role == HM_SITE_ROLE_REDIRECT) &&
            hm_service_availability_of(availability, vhost).best_rank >= HM_RANK_LAST_RESORT;
 }
 

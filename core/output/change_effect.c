@@ -18,7 +18,7 @@
 /* A service whose instances on this host have changed. */
 struct affected_service {
     struct hm_name name;
-    bool is_lost;
+    enum hm_cause route_loss; /* of the routes to the service, if there are any */
     struct hm_split split;
     /* The old and the new instances of this host, each with the current instances of other hosts.
      */
@@ -212,12 +212,13 @@ static void add_instance(const struct hm_instance_view *instance, const struct h
 {
     const struct hm_instance_facts facts = hm_instance_facts_of_view(instance);
     hm_service_availability_add(out, &facts, split);
+    /* An instance is listed only with the sites that have the traits which it requires. */
+    unsigned traits = hm_tags_required_traits(instance->tags, instance->tags_count);
     HM_EACH(instance->sites, instance->sites_count, site) {
         if (hm_site_view_is_declared(site)) {
-            hm_service_availability_declare(out, site->vhost, false);
-        } else {
-            hm_service_availability_grant(out, site->vhost);
+            hm_service_availability_declare(out, site->vhost, HM_SITE_ROLE_SITE);
         }
+        hm_service_availability_grant(out, site->vhost, traits);
     }
 }
 
@@ -301,7 +302,7 @@ static void add_losses(struct hm_change_effect *effect, struct affected_service 
         add_instance(instance, &service->split, &service->after);
     }
     hm_availability_losses(&service->before, &service->after, &losses);
-    service->is_lost = losses.count > 0 && losses.items[0].vhost.size == 0;
+    service->route_loss = hm_availability_route_loss(&service->before, &service->after);
     hm_show_losses(&service->name, &losses, effect->losses);
     HM_EACH(losses.items, losses.count, loss) {
         describe_loss(&service->name, loss, &effect->warnings);
@@ -384,11 +385,6 @@ static void add_wildcard_loss(struct hm_change_effect *effect, const struct new_
 
 /* ---- routes ---- */
 
-static enum hm_cause cause_of(const struct affected_service *service)
-{
-    return hm_instance_set_evaluate(&service->after.all).cause;
-}
-
 /* Adds a line of the reply to HM_ROUTES_TO_SERVICES_REQUEST, if the change has broken that route.
  */
 static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line)
@@ -396,10 +392,10 @@ static void add_route_loss(struct hm_change_effect *effect, struct hm_bytes line
     struct hm_name name;
     const struct affected_service *target =
         hm_text_name(&line, &name) ? find_affected(effect->measurement, &name) : NULL;
-    if (!target || !target->is_lost) {
+    if (!target || target->route_loss == HM_CAUSE_NONE) {
         return;
     }
-    struct hm_loss loss = {.vhost = hm_text_word(&line), .cause = cause_of(target)};
+    struct hm_loss loss = {.vhost = hm_text_word(&line), .cause = target->route_loss};
     struct hm_bytes path = hm_text_word(&line);
     hm_show_losses(&target->name, &(struct hm_losses){&loss, 1}, effect->losses);
     json_object_set_new(json_array_get(effect->losses, json_array_size(effect->losses) - 1), "path",
@@ -450,7 +446,7 @@ static void finish_wildcards(struct hm_change_effect *effect)
     hm_buf_printf(&measurement->routes_request, "%llu",
                   (unsigned long long)measurement->report.index);
     HM_EACH(measurement->services, measurement->service_count, service) {
-        if (service->is_lost) {
+        if (service->route_loss != HM_CAUSE_NONE) {
             hm_buf_printf(&measurement->routes_request, " %s", service->name.text);
             next = HM_EFFECT_STEP_ROUTES;
         }

@@ -54,16 +54,9 @@ bool hm_condition_is_working(enum hm_instance_condition condition)
     return condition <= HM_CONDITION_SUSPECT;
 }
 
-static bool serves_vhost(const struct hm_instance_facts *facts, struct hm_bytes vhost)
+enum hm_rank hm_instance_rank(const struct hm_instance_facts *facts, const struct hm_split *split)
 {
-    return vhost.size == 0 || facts->vhost_count == 0 ||
-           HM_FIND(facts->vhosts, facts->vhost_count, own, hm_bytes_equal(own->name, vhost));
-}
-
-enum hm_rank hm_instance_rank(const struct hm_instance_facts *facts, const struct hm_split *split,
-                              struct hm_bytes vhost)
-{
-    if (facts->condition > HM_CONDITION_FAILING || !serves_vhost(facts, vhost) ||
+    if (facts->condition > HM_CONDITION_FAILING ||
         hm_split_excludes(split, facts->tags, facts->tag_count)) {
         return HM_RANK_NONE;
     }
@@ -84,7 +77,7 @@ enum hm_rank hm_instance_rank(const struct hm_instance_facts *facts, const struc
 void hm_instance_set_add(struct hm_instance_set *set, const struct hm_instance_facts *facts,
                          const struct hm_split *split)
 {
-    enum hm_rank rank = hm_instance_rank(facts, split, (struct hm_bytes){0});
+    enum hm_rank rank = hm_instance_rank(facts, split);
     uint16_t tagged = 0;
     for (uint32_t i = 0; i < split->count; i++) {
         if (split->shares[i].percent) {
@@ -177,19 +170,6 @@ bool hm_cause_is_critical(enum hm_cause cause)
     return cause != HM_CAUSE_NONE && cause != HM_CAUSE_DRAINED && cause != HM_CAUSE_SITE_UNLISTED;
 }
 
-void hm_availability_of(const struct hm_instance_facts *facts, size_t count,
-                        const struct hm_split *split, struct hm_bytes vhost,
-                        struct hm_availability *out)
-{
-    struct hm_instance_set set = {0};
-    HM_EACH(facts, count, instance) {
-        if (serves_vhost(instance, vhost)) {
-            hm_instance_set_add(&set, instance, split);
-        }
-    }
-    *out = evaluate_set(&set, vhost.size > 0);
-}
-
 /* ---- a service with all its sites ---- */
 
 static struct hm_site_instances *find_site(const struct hm_service_availability *service,
@@ -214,7 +194,7 @@ static struct hm_site_instances *find_or_add_site(struct hm_service_availability
 
 static bool is_announced(const struct hm_site_instances *site)
 {
-    return site && site->announced.ranks;
+    return site && HM_FIND(site->announced.requiring, HM_SITE_TRAIT_SETS, set, set->ranks);
 }
 
 void hm_service_availability_add(struct hm_service_availability *service,
@@ -224,32 +204,40 @@ void hm_service_availability_add(struct hm_service_availability *service,
     struct hm_instance_set instance = {0};
     hm_instance_set_add(&instance, facts, split);
     merge_set(&service->all, &instance);
+    unsigned required = hm_tags_required_traits(facts->tags, facts->tag_count);
+    service->required |= required;
     if (facts->vhost_count == 0) {
-        merge_set(&service->without_vhost, &instance);
+        merge_set(&service->without_vhost.requiring[required], &instance);
     }
     HM_EACH(facts->vhosts, facts->vhost_count, vhost) {
-        struct hm_site_instances *site = find_or_add_site(service, vhost->name);
-        if (!site->is_declared && (site->is_redirect || !is_announced(site))) {
-            /* The first virtual host is the target of the redirects. */
-            site->is_redirect = vhost != facts->vhosts &&
-                                hm_tags_redirect(facts->tags, facts->tag_count, vhost->name);
-        }
-        merge_set(&site->announced, &instance);
+        merge_set(&find_or_add_site(service, vhost->name)->announced.requiring[required],
+                  &instance);
     }
 }
 
-void hm_service_availability_grant(struct hm_service_availability *service, struct hm_bytes vhost)
-{
-    find_or_add_site(service, vhost)->is_granted = true;
-}
-
-void hm_service_availability_declare(struct hm_service_availability *service, struct hm_bytes vhost,
-                                     bool is_redirect)
+void hm_service_availability_grant(struct hm_service_availability *service, struct hm_bytes vhost,
+                                   unsigned traits)
 {
     struct hm_site_instances *site = find_or_add_site(service, vhost);
     site->is_granted = true;
-    site->is_declared = true;
-    site->is_redirect = is_redirect;
+    site->traits |= traits;
+}
+
+static bool is_declared(const struct hm_site_instances *site)
+{
+    return site->traits & HM_SITE_DECLARED;
+}
+
+void hm_service_availability_declare(struct hm_service_availability *service, struct hm_bytes vhost,
+                                     enum hm_site_role role)
+{
+    struct hm_site_instances *site = find_or_add_site(service, vhost);
+    if (!is_declared(site)) {
+        site->role = role;
+    }
+    site->is_granted = true;
+    site->traits |= HM_SITE_DECLARED;
+    service->is_declared = true;
 }
 
 const struct hm_site_instances *
@@ -258,17 +246,60 @@ hm_service_availability_find(const struct hm_service_availability *service, stru
     return find_site(service, vhost);
 }
 
+/* Adds the instances among `sets` that serve the destination. `scope` describes the instances,
+ * except for their tags. */
+static void select_instances(const struct hm_instance_sets *sets, struct hm_instance_scope scope,
+                             const struct hm_destination *destination, struct hm_instance_set *out)
+{
+    const unsigned common = scope.required;
+    for (unsigned required = 0; required < HM_SITE_TRAIT_SETS; required++) {
+        scope.required = common | required;
+        if (sets->requiring[required].ranks && hm_instance_serves(&scope, destination)) {
+            merge_set(out, &sets->requiring[required]);
+        }
+    }
+}
+
+static struct hm_destination destination_of(const struct hm_site_instances *site)
+{
+    if (site->role == HM_SITE_ROLE_ROUTE) {
+        return hm_destination_of_route(site->traits);
+    }
+    return (struct hm_destination){site->vhost, site->traits};
+}
+
+static struct hm_instance_set select_for_destination(const struct hm_service_availability *service,
+                                                     struct hm_destination destination)
+{
+    const struct hm_site_instances *site = find_site(service, destination.name);
+    struct hm_instance_set set = {0};
+    select_instances(&service->without_vhost,
+                     hm_instance_scope_of(NULL, 0, NULL, 0, service->is_declared), &destination,
+                     &set);
+    if (site) {
+        const struct hm_domain name = {site->vhost};
+        select_instances(&site->announced,
+                         hm_instance_scope_of(NULL, 0, &name, 1, service->is_declared),
+                         &destination, &set);
+    }
+    return set;
+}
+
+struct hm_instance_set hm_service_availability_select(const struct hm_service_availability *service,
+                                                      struct hm_bytes vhost)
+{
+    const struct hm_site_instances *site = find_site(service, vhost);
+    return select_for_destination(service,
+                                  site ? destination_of(site) : (struct hm_destination){vhost});
+}
+
 struct hm_availability hm_service_availability_of(const struct hm_service_availability *service,
                                                   struct hm_bytes vhost)
 {
     if (vhost.size == 0) {
         return evaluate_set(&service->all, false);
     }
-    struct hm_instance_set set = service->without_vhost;
-    const struct hm_site_instances *site = find_site(service, vhost);
-    if (site) {
-        merge_set(&set, &site->announced);
-    }
+    const struct hm_instance_set set = hm_service_availability_select(service, vhost);
     return evaluate_set(&set, true);
 }
 
@@ -281,34 +312,54 @@ void hm_service_availability_fini(struct hm_service_availability *service)
 
 /* ---- the effect of a change ---- */
 
+static bool is_loss(struct hm_availability before, struct hm_availability after)
+{
+    bool has_worked = before.verdict != HM_VERDICT_UNAVAILABLE;
+    bool loses_last_resort = before.best_rank != HM_RANK_NONE && after.best_rank == HM_RANK_NONE;
+    return after.cause != HM_CAUSE_NONE && (has_worked || loses_last_resort);
+}
+
 static void add_loss(const struct hm_service_availability *before, struct hm_bytes vhost,
                      struct hm_availability after, struct hm_losses *out)
 {
     const struct hm_availability old = hm_service_availability_of(before, vhost);
-    bool has_worked = old.verdict != HM_VERDICT_UNAVAILABLE;
-    bool loses_last_resort = old.best_rank != HM_RANK_NONE && after.best_rank == HM_RANK_NONE;
-    if (after.cause != HM_CAUSE_NONE && (has_worked || loses_last_resort)) {
-        HM_APPEND(out->items, out->count) = (struct hm_loss){vhost, after.cause, !has_worked};
+    if (is_loss(old, after)) {
+        HM_APPEND(out->items, out->count) =
+            (struct hm_loss){vhost, after.cause, old.verdict == HM_VERDICT_UNAVAILABLE};
     }
+}
+
+enum hm_cause hm_availability_route_loss(const struct hm_service_availability *before,
+                                         const struct hm_service_availability *after)
+{
+    const struct hm_destination route = hm_destination_of_route(0);
+    const struct hm_instance_set old = select_for_destination(before, route);
+    const struct hm_instance_set left = select_for_destination(after, route);
+    const struct hm_availability result = hm_instance_set_evaluate(&left);
+    return is_loss(hm_instance_set_evaluate(&old), result) ? result.cause : HM_CAUSE_NONE;
 }
 
 void hm_availability_losses(const struct hm_service_availability *before,
                             const struct hm_service_availability *after, struct hm_losses *out)
 {
-    add_loss(before, (struct hm_bytes){0}, hm_instance_set_evaluate(&after->all), out);
+    const struct hm_availability service = hm_instance_set_evaluate(&after->all);
+    add_loss(before, (struct hm_bytes){0}, service, out);
     HM_EACH(before->sites, before->site_count, site) {
         const struct hm_site_instances *successor = find_site(after, site->vhost);
-        if (!site->is_granted || site->is_redirect || (successor && successor->is_redirect)) {
+        bool needs_instance = site->role == HM_SITE_ROLE_SITE ||
+                              (site->role == HM_SITE_ROLE_ROUTE && service.cause == HM_CAUSE_NONE);
+        if (!site->is_granted || !needs_instance) {
             continue;
         }
         /* The grant ends with the last announcement, so no other instance can take over. Only a
          * declaration or the failure of a host leaves a grant without an announcement. */
-        struct hm_availability result = hm_service_availability_of(after, site->vhost);
-        bool keeps_grant = site->is_declared || is_announced(successor);
+        const struct hm_instance_set left = select_for_destination(after, destination_of(site));
+        struct hm_availability result = evaluate_set(&left, true);
+        bool keeps_grant = is_declared(site) || is_announced(successor);
         if (is_announced(site) && !keeps_grant) {
             result.cause = HM_CAUSE_NO_INSTANCE;
             result.best_rank = HM_RANK_NONE;
-        } else if (result.cause == HM_CAUSE_NO_INSTANCE && !site->is_declared) {
+        } else if (result.cause == HM_CAUSE_NO_INSTANCE && !keeps_grant) {
             result.cause = HM_CAUSE_HOST_FAILED;
         }
         add_loss(before, site->vhost, result, out);

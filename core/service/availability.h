@@ -4,6 +4,7 @@
 #pragma once
 
 #include "core/base/hash_index.h"
+#include "core/service/site_selection.h"
 #include "core/service/traffic_split.h"
 
 /* ---- one instance ---- */
@@ -55,7 +56,7 @@ struct hm_instance_facts {
     enum hm_instance_condition condition;
     const struct hm_label *tags;
     uint32_t tag_count;
-    const struct hm_domain *vhosts; /* none: the instance serves all sites of its service */
+    const struct hm_domain *vhosts;
     uint32_t vhost_count;
 };
 
@@ -70,10 +71,9 @@ struct hm_instance_facts hm_instance_facts_of_view(const struct hm_instance_view
 bool hm_instance_facts_equal(const struct hm_instance_facts *a, const struct hm_instance_facts *b);
 /* Returns true if an instance in this condition can make its service available. */
 bool hm_condition_is_working(enum hm_instance_condition condition);
-/* Returns the rank for requests to the site `vhost`, which is in lower case, or for requests to the
- * service if `vhost` is empty. A service without a split has a zeroed `split`. */
-enum hm_rank hm_instance_rank(const struct hm_instance_facts *facts, const struct hm_split *split,
-                              struct hm_bytes vhost);
+/* Returns the rank for the requests that the instance serves. A service without a split has a
+ * zeroed `split`. */
+enum hm_rank hm_instance_rank(const struct hm_instance_facts *facts, const struct hm_split *split);
 
 /* ---- one service or site ---- */
 
@@ -120,12 +120,6 @@ struct hm_availability {
     uint16_t empty_shares;
 };
 
-/* Evaluates the site `vhost`, or the service if `vhost` is empty, from all instances of the
- * service. For several sites, use struct hm_service_availability. */
-void hm_availability_of(const struct hm_instance_facts *facts, size_t count,
-                        const struct hm_split *split, struct hm_bytes vhost,
-                        struct hm_availability *out);
-
 /* What a verdict needs to know about some instances, as bit sets. A zeroed struct has no instance.
  */
 struct hm_instance_set {
@@ -155,18 +149,32 @@ bool hm_cause_is_critical(enum hm_cause cause);
 
 /* ---- a service with all its sites ---- */
 
+/* What a name is to a service. */
+enum hm_site_role {
+    HM_SITE_ROLE_SITE,
+    HM_SITE_ROLE_REDIRECT, /* needs no instance */
+    HM_SITE_ROLE_ROUTE,    /* the site of another service, with a route to this service */
+};
+
+/* Some instances, by the traits that their tags require (core/service/site_selection.h). */
+struct hm_instance_sets {
+    struct hm_instance_set requiring[HM_SITE_TRAIT_SETS];
+};
+
 struct hm_site_instances {
-    struct hm_bytes vhost;            /* owned */
-    struct hm_instance_set announced; /* the instances that announce the site */
-    bool is_redirect;                 /* all of those instances announce the name as a redirect */
-    bool is_granted;                  /* see hm_service_availability_grant */
-    bool is_declared;                 /* see hm_service_availability_declare */
+    struct hm_bytes vhost;             /* owned */
+    struct hm_instance_sets announced; /* the instances that list the name */
+    enum hm_site_role role;
+    unsigned traits;
+    bool is_granted; /* see hm_service_availability_grant */
 };
 
 /* A zeroed struct is a service without instances. The struct borrows nothing. */
 struct hm_service_availability {
     struct hm_instance_set all;
-    struct hm_instance_set without_vhost;
+    struct hm_instance_sets without_vhost;
+    unsigned required;               /* the traits that the tags of any instance require */
+    bool is_declared;                /* see hm_service_availability_declare */
     struct hm_site_instances *sites; /* in the order of their first mention */
     size_t site_count;
     struct hm_index by_vhost;
@@ -177,17 +185,21 @@ struct hm_service_availability {
 void hm_service_availability_add(struct hm_service_availability *service,
                                  const struct hm_instance_facts *facts,
                                  const struct hm_split *split);
-/* Records that the service owns a site. No instance needs to
+/* Records that the service owns a site, which has at least these traits. No instance needs to
  * announce the site, because a grant outlasts the failure of a host. */
-void hm_service_availability_grant(struct hm_service_availability *service, struct hm_bytes vhost);
-/* Like hm_service_availability_grant, for a declared name. The declaration overrides the redirect
- * tags. */
+void hm_service_availability_grant(struct hm_service_availability *service, struct hm_bytes vhost,
+                                   unsigned traits);
+/* Like hm_service_availability_grant, for a name whose declaration names the service. A name keeps
+ * its first role. */
 void hm_service_availability_declare(struct hm_service_availability *service, struct hm_bytes vhost,
-                                     bool is_redirect);
+                                     enum hm_site_role role);
 /* Returns the entry of a site, which is valid until the next change, or NULL. */
 const struct hm_site_instances *
 hm_service_availability_find(const struct hm_service_availability *service, struct hm_bytes vhost);
-/* Like hm_availability_of, in constant time. */
+/* Returns the instances that serve the site `vhost`, or its route to the service. */
+struct hm_instance_set hm_service_availability_select(const struct hm_service_availability *service,
+                                                      struct hm_bytes vhost);
+/* Evaluates those instances in constant time, or the service if `vhost` is empty. */
 struct hm_availability hm_service_availability_of(const struct hm_service_availability *service,
                                                   struct hm_bytes vhost);
 void hm_service_availability_fini(struct hm_service_availability *service);
@@ -207,8 +219,12 @@ struct hm_losses {
 };
 
 /* Appends what works in `before` and is unavailable in `after`, and what loses its last resort:
- * first the service, and then the sites that are granted in `before`, except redirects. The names
- * point into `before`. */
+ * first the service, and then the sites that are granted in `before`, except redirects. A route
+ * counts only while the service works. The names point into `before`. */
 void hm_availability_losses(const struct hm_service_availability *before,
                             const struct hm_service_availability *after, struct hm_losses *out);
+/* Returns why a route from another service would be lost likewise, or HM_CAUSE_NONE. For a caller
+ * that does not know the routes. */
+enum hm_cause hm_availability_route_loss(const struct hm_service_availability *before,
+                                         const struct hm_service_availability *after);
 void hm_losses_fini(struct hm_losses *losses);

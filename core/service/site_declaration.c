@@ -6,8 +6,6 @@
 
 #include <hivemind/sites.h>
 
-#include <string.h>
-
 /* With these limits, the rules of every declaration fit into nginx's HM_SITE_RULES_BYTES. */
 #define ALLOW_BYTES_MAX       3500u
 #define PREFIX_BYTES_MAX      255u
@@ -58,18 +56,6 @@ static const char *find_allow_error(struct hm_bytes allow)
 }
 
 /* ---- items of lists ---- */
-
-static const char *find_exclusive_error(const struct hm_site_declaration *site, uint32_t item)
-{
-    const struct hm_name *service = &site->exclusive[item].name;
-    if (item == HM_SITE_EXCLUSIVE_MAX) {
-        return "a site can have at most 64 exclusive services";
-    }
-    if (HM_FIND(site->exclusive, item, earlier, hm_name_equal(&earlier->name, service))) {
-        return "the service is listed twice";
-    }
-    return find_service_error(service);
-}
 
 static const char *find_redirect_error(const struct hm_site_declaration *site, uint32_t item)
 {
@@ -187,9 +173,6 @@ bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
     note_error(error, HM_SITE_FIELD_NAME, 0, find_name_error(site->name));
     note_error(error, HM_SITE_FIELD_SERVICE, 0, find_service_error(&site->service));
     note_error(error, HM_SITE_FIELD_ALLOW, 0, find_allow_error(site->allow));
-    for (uint32_t i = 0; i < site->exclusive_count && !error->message; i++) {
-        note_error(error, HM_SITE_FIELD_EXCLUSIVE, i, find_exclusive_error(site, i));
-    }
     for (uint32_t i = 0; i < site->redirects_count && !error->message; i++) {
         note_error(error, HM_SITE_FIELD_REDIRECTS, i, find_redirect_error(site, i));
     }
@@ -201,12 +184,6 @@ bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
         note_error(error, HM_SITE_FIELD_ROUTES, i, find_size_error(site, i));
     }
     return error->message == NULL;
-}
-
-static int compare_services(const void *left, const void *right)
-{
-    const struct hm_label *a = left, *b = right;
-    return strcmp(a->name.text, b->name.text);
 }
 
 static int compare_redirects(const void *left, const void *right)
@@ -223,7 +200,6 @@ static int compare_routes(const void *left, const void *right)
 
 void hm_site_declaration_sort(struct hm_site_declaration *site)
 {
-    HM_SORT(site->exclusive, site->exclusive_count, compare_services);
     HM_SORT(site->redirects, site->redirects_count, compare_redirects);
     HM_SORT(site->routes, site->routes_count, compare_routes);
 }
@@ -312,8 +288,6 @@ void hm_declared_name_encode(const struct hm_declared_name *name, struct hm_buf 
     const struct hm_site_declaration_1_3 old = {.name = site->name,
                                                 .service = site->service,
                                                 .allow = site->allow,
-                                                .exclusive = site->exclusive,
-                                                .exclusive_count = site->exclusive_count,
                                                 .redirects = site->redirects,
                                                 .redirects_count = site->redirects_count,
                                                 .routes = routes,
@@ -327,8 +301,6 @@ static struct hm_declared_name convert_from_1_3(const struct hm_declared_name_1_
     struct hm_site_declaration site = {.name = old->site.name,
                                        .service = old->site.service,
                                        .allow = old->site.allow,
-                                       .exclusive = old->site.exclusive,
-                                       .exclusive_count = old->site.exclusive_count,
                                        .redirects = old->site.redirects,
                                        .redirects_count = old->site.redirects_count};
     if (old->site.routes_count) {
@@ -346,7 +318,7 @@ static struct hm_declared_name convert_from_1_3(const struct hm_declared_name_1_
 static bool is_valid_redirect(const struct hm_declared_name *name)
 {
     const struct hm_site_declaration *site = &name->site;
-    bool has_lists = site->exclusive_count || site->redirects_count || site->routes_count;
+    bool has_lists = site->redirects_count || site->routes_count;
     return !has_lists && hm_name_is_domain(name->target) && is_lowercase(name->target);
 }
 

@@ -16,7 +16,6 @@ enum hm_site_field {
     HM_SITE_FIELD_NAME,
     HM_SITE_FIELD_SERVICE,
     HM_SITE_FIELD_ALLOW,
-    HM_SITE_FIELD_EXCLUSIVE,
     HM_SITE_FIELD_REDIRECTS,
     HM_SITE_FIELD_ROUTES, /* the routes up to `item` are too many or too large */
     HM_SITE_FIELD_ROUTE_PREFIX,
@@ -34,8 +33,7 @@ struct hm_site_error {
  * must be in lower case. The lists may have any order, and may exceed the limits of the message. */
 HM_MUST_USE bool hm_site_declaration_is_valid(const struct hm_site_declaration *site,
                                               struct hm_site_error *error);
-/* Sorts the exclusive services, the redirects and the routes in place, as the cluster stores them.
- */
+/* Sorts the redirects and the routes in place, as the cluster stores them. */
 void hm_site_declaration_sort(struct hm_site_declaration *site);
 /* Returns true if two valid and sorted declarations are equal. */
 bool hm_site_declaration_equal(const struct hm_site_declaration *a,

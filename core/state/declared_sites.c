@@ -60,25 +60,6 @@ unsigned hm_site_traits_of(const struct hm_records *records, struct hm_bytes nam
     return hm_site_rules_of(records, name, &(struct hm_name){0}, &arena).traits;
 }
 
-struct hm_bytes hm_declared_wildcard_allow(const struct hm_records *records, struct hm_bytes name)
-{
-    HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_buf, wildcard);
-    struct hm_declared_name declared;
-    for (size_t cursor = 0; hm_site_next_wildcard(name, &cursor, &wildcard);) {
-        if (hm_declared_name_find(records, hm_buf_view(&wildcard), &arena, &declared)) {
-            return declared.site.allow;
-        }
-    }
-    return hm_bytes_of_text(HM_ALLOW_ANY);
-}
-
-bool hm_site_has_allowlist(const struct hm_records *records, struct hm_bytes name)
-{
-    return hm_records_of(records, HM_SCOPE_VHOST_ALLOWLISTS, name) ||
-           !hm_site_allow_is_public(hm_declared_wildcard_allow(records, name));
-}
-
 bool hm_site_is_lost(const struct hm_records *records, struct hm_bytes name)
 {
     /* A withdrawn virtual host is reserved too, but loses its grant. */

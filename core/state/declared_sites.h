@@ -30,11 +30,6 @@ struct hm_name_rules hm_site_rules_of(const struct hm_records *records, struct h
                                       const struct hm_name *service, struct hm_arena *arena);
 /* Returns only the traits (enum hm_site_trait) of those rules. */
 unsigned hm_site_traits_of(const struct hm_records *records, struct hm_bytes name);
-/* Returns the field `allow` of the nearest declared wildcard above `name`, which points into its
- * record, or HM_ALLOW_ANY if there is no such wildcard. */
-struct hm_bytes hm_declared_wildcard_allow(const struct hm_records *records, struct hm_bytes name);
-/* Returns true if a stored allowlist or a declared wildcard restricts an undeclared name. */
-bool hm_site_has_allowlist(const struct hm_records *records, struct hm_bytes name);
 /* Returns true if the last host of a site has failed or stopped, and has not withdrawn the site. */
 bool hm_site_is_lost(const struct hm_records *records, struct hm_bytes name);
 /* Returns where the rules of a name come from. An unknown name is HM_SITE_SOURCE_UNKNOWN. */

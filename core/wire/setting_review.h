@@ -28,7 +28,6 @@
  * route, up to a limit. */
 #define HM_BROKEN_ROUTES_REQUEST      19u
 #define HM_DECLARED_ROUTE_UNAVAILABLE "(unavailable)"
-#define HM_DECLARED_ROUTE_INTERNAL    "(internal)"
 /* The reply ends with the line "SCOPE KEY" for each expired outage (core/state/outage_records.h).
  */
 

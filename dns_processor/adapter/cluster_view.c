@@ -2,6 +2,7 @@
 
 #include "core/base/words.h"
 #include "core/conf/networks.h"
+#include "core/private_api/site_calls.h"
 #include "core/service/site_declaration.h"
 #include "core/service/site_settings.h"
 #include "core/wire/message.h"
@@ -254,14 +255,30 @@ static void leave_out_other_ports(struct hm_dns_targets *nginx)
 }
 
 /* Returns true if the virtual host resolves to public addresses only: an nginx member has a public
- * address, and the virtual host has no IP allowlist. The stored allowlist is committed state, so
+ * address, and the virtual host has no IP allowlist. Declarations are committed state, so
  * the live view and the committed zones agree. */
 static bool is_public_site(const struct hm_module_ctx *ctx, const struct hm_dns_targets *proxies,
                            struct hm_bytes site)
 {
     return HM_FIND(proxies->addresses, proxies->address_count, proxy,
                    !hm_addr_is_none(&proxy->public_addr)) &&
-           !hm_role_record(ctx, HM_SCOPE_VHOST_ALLOWLISTS, site);
+           !(hm_module_site_traits(hm_module_records(ctx), site) & HM_SITE_RESTRICTED);
+}
+
+struct hm_dns_site hm_dns_cluster_site(const struct hm_module_ctx *ctx, const char *name,
+                                       const struct hm_name *service)
+{
+    const struct hm_records *records = hm_module_records(ctx);
+    const struct hm_bytes text = hm_bytes_of_text(name);
+    return (struct hm_dns_site){{text, hm_module_site_traits(records, text)},
+                                hm_module_is_service_declared(records, service)};
+}
+
+bool hm_dns_site_is_served_by(const struct hm_dns_site *site, const struct hm_name *instance)
+{
+    const struct hm_instance_scope scope =
+        hm_module_instance_scope(instance, site->is_service_declared);
+    return hm_instance_serves(&scope, &site->destination);
 }
 
 bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *view,
@@ -306,9 +323,9 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
     }
     if (out->address_count == 0) {
         (void)view->service(view->context, &owner, out);
+        const struct hm_dns_site site = hm_dns_cluster_site(ctx, name, &owner);
         HM_FILTER(out->instances, out->instance_count, one,
-                  hm_module_serves_vhost(&(struct hm_module_instance){.service = one->service},
-                                         hm_bytes_of_text(name)));
+                  hm_dns_site_is_served_by(&site, one->service));
     }
     return true;
 }
@@ -443,6 +460,7 @@ bool hm_dns_cluster_has(struct hm_module_ctx *ctx, const struct hm_dns_view *vie
 uint32_t hm_dns_cluster_serial(const struct hm_module_ctx *ctx)
 {
     const struct hm_records *records = hm_module_records(ctx);
+    /* The allowlists of release 1.3 still count, because a serial must not decrease. */
     static const char *const scopes[] = {
         HM_SCOPE_HOSTS,        HM_SCOPE_HOST_ADDRESSES,   HM_SCOPE_VHOSTS,
         HM_SCOPE_CONSUMERS,    HM_DNS_SCOPE_ZONES,        HM_DNS_SCOPE_NAMED,

@@ -2,6 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/hash.h"
+#include "core/private_api/site_calls.h"
 #include "core/service/site_declaration.h"
 #include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/adapter/role_records.h"
@@ -252,6 +253,15 @@ static void follow_service(struct hm_dns_synthesis *synthesis, const struct hm_d
     }
 }
 
+/* Without nginx, a virtual host resolves to the instances that the declarations select. */
+static void follow_site_use(struct hm_dns_synthesis *synthesis, const struct hm_change_note *note)
+{
+    const struct hm_name service = hm_module_site_change_service(note);
+    if (service.size && synthesis->dns->proxies.address_count == 0) {
+        add_vhosts_of(synthesis, hm_name_bytes(&service));
+    }
+}
+
 bool hm_dns_lists_servers(const struct hm_name *scope)
 {
     return hm_name_is(scope, HM_SCOPE_CONSUMERS) || hm_name_is(scope, HM_DNS_SCOPE_NAMED) ||
@@ -329,9 +339,14 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *synthesis, const struct hm
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_NAMED)) {
         return follow_servers(synthesis, &zones, hm_dns_key_zone(note->key));
     } else if (hm_name_is(&note->scope, HM_SCOPE_SITES)) {
-        add_name(synthesis, note->key); /* a declaration hides a service with the same name */
-    } else if (hm_name_is(&note->scope, HM_SCOPE_VHOST_ALLOWLISTS)) {
-        add_name(synthesis, note->key); /* the allowlist selects public or private addresses */
+        /* A declaration hides a service with the same name. Its allowlist selects public or private
+         * addresses, also for the names below a wildcard. */
+        add_name(synthesis, note->key);
+        if (hm_bytes_has_prefix(note->key, hm_bytes_of_text("*."))) {
+            add_vhosts(synthesis);
+        }
+    } else if (hm_name_is(&note->scope, HM_SCOPE_SITE_USES)) {
+        follow_site_use(synthesis, note);
     } else if (hm_dns_lists_servers(&note->scope) ||
                hm_name_is(&note->scope, HM_NGINX_SCOPE_PUBLIC)) {
         return follow_consumers(synthesis, &zones);

@@ -101,7 +101,7 @@ struct trace {
     bool proxied;              /* the answer has the addresses of nginx members */
     bool is_other_type;        /* the name has records, but none of `type` */
     const struct hm_name *tag; /* tag in the name; empty: none */
-    const char *vhost;         /* the name, if it is a virtual host; else NULL */
+    struct hm_dns_site site;   /* its name is empty unless the name is a virtual host */
     const struct hm_dns_tag_filter *tag_filter;
     json_t *instances;
 };
@@ -144,7 +144,8 @@ static const char *explain_absence(const struct trace *trace,
     if (!has_tag(instance, trace->tag)) {
         return "does not have the requested tag";
     }
-    if (trace->vhost && !hm_module_serves_vhost(instance, hm_bytes_of_text(trace->vhost))) {
+    if (trace->site.destination.name.size &&
+        !hm_dns_site_is_served_by(&trace->site, instance->service)) {
         return "announced for other virtual hosts of the service";
     }
     if (trace->proxied) {
@@ -308,7 +309,9 @@ static void add_answer(const struct hm_module_ctx *ctx, const struct hm_dns_map 
         HM_LOCAL(hm_dns_targets, proxies);
         hm_dns_cluster_proxies(ctx, &proxies);
         bool is_vhost = source->holder == holders[HM_DNS_HOLDER_VHOST];
-        trace.vhost = is_vhost ? hm_dns_name_format(name, text) : NULL;
+        if (is_vhost) {
+            trace.site = hm_dns_cluster_site(ctx, hm_dns_name_format(name, text), &source->service);
+        }
         trace.proxied = is_vhost && proxies.address_count > 0;
         urcu_qsbr_thread_online();
         const struct hm_dns_node *node = hm_dns_map_at(map, hm_dns_name_bytes(name));

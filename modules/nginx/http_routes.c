@@ -16,20 +16,16 @@ static const struct hm_http_path paths[] = {
          "List the sites (virtual hosts) with the rules that nginx enforces. A client must match "
          "every list in `allowlists`. A route that removes its prefix has `strip`. `omitted` "
          "counts the sites that exceed the response limit of "
-         "1 MiB. `retained` lists the first 128 KiB of the rules that still apply although their "
-         "host has failed or stopped. `restrictions` has the `prefix` and the `allowlist` of each "
-         "restricted route of a declared site. `source` is as in GET /sites. `unowned` lists the "
-         "names that have only a stored allowlist",
+         "1 MiB. `restrictions` has the `prefix` and the `allowlist` of each restricted route. "
+         "`source` is as in GET /sites",
      .example = "$URL/nginx/sites",
      .response =
          "{\"sites\": [{\"site\": \"shop.corp.internal\", \"service\": \"shop\", "
          "\"redirect\": \"\", "
          "\"routes\": [{\"prefix\": \"/api\", \"service\": \"api\", \"strip\": true}], "
          "\"allowlists\": "
-         "[\"10.0.0.0/8\"], \"restrictions\": [], \"source\": \"announced\"}], \"unowned\": [], "
-         "\"retained\": [{\"site\": \"shop.corp.internal\", \"service\": "
-         "\"shop\", \"host\": \"web-2\", \"rules\": [\"allow=10.0.0.0/8\"]}], \"omitted\": 0}",
-     .optional_keys = "strip retained restrictions source unowned"},
+         "[\"10.0.0.0/8\"], \"restrictions\": [], \"source\": \"declared\"}], \"omitted\": 0}",
+     .optional_keys = "strip restrictions source"},
     {.method = "GET",
      .path = "/nginx/certificates",
      .number = HM_NGINX_REQUEST_CERTIFICATES,

@@ -216,7 +216,7 @@ static void show_site(const struct hm_https *https, struct hm_bytes site,
     HM_LOCAL_KEY(route);
     struct hm_route_key key;
     struct hm_name before = {0}, since = {0};
-    (void)!hm_balance_find_vhost(https->writer->table, HM_ROUTE_CERTIFICATE, site, &before, NULL);
+    (void)!hm_balance_find_vhost(https->writer->table, HM_ROUTE_CERTIFICATE, site, &before);
     if (https->uses_certificates && hm_orders_authority(https, site)) {
         char now[24];
         hm_ms now_ms = hm_wall_ms();

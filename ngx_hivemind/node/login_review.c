@@ -55,7 +55,7 @@ static enum hm_login_extent find_login(const struct login_review *review, struct
 static bool load_site(struct login_review *review, struct hm_bytes name)
 {
     return hm_site_find(review->table, HM_ROUTE_VHOST, name, &review->site)->status == HM_OK &&
-           hm_site_target(review->table, &review->site, &review->other).size == 0;
+           review->site.target.size == 0;
 }
 
 static void add_protected_services(struct login_review *review, struct hm_bytes name)
@@ -64,13 +64,13 @@ static void add_protected_services(struct login_review *review, struct hm_bytes 
     if (extent == HM_LOGIN_NONE || !load_site(review, name)) {
         return;
     }
-    struct hm_name service = hm_name_lower(&review->site.service);
+    const struct hm_site_declaration *site = &review->site.declaration;
+    const struct hm_name service = hm_name_lower(&site->service);
     add_record(review, SERVICES, hm_name_bytes(&service), name);
-    struct hm_path_route route;
-    for (size_t cursor = 0;
-         extent == HM_LOGIN_ALL_PATHS && hm_site_next_route(&review->site, &cursor, &route);) {
-        service = read_service(route.service);
-        add_record(review, SERVICES, hm_name_bytes(&service), name);
+    if (extent == HM_LOGIN_ALL_PATHS) {
+        HM_EACH(site->routes, site->routes_count, route) {
+            add_record(review, SERVICES, hm_name_bytes(&route->service), name);
+        }
     }
 }
 
@@ -82,24 +82,22 @@ static bool is_selected(const struct login_review *review, const struct hm_name 
 /* Reviews a route of review->site, which has no login. The empty prefix is the site's own service.
  */
 static void review_route(struct login_review *review, struct hm_bytes name,
-                         const struct hm_path_route *route)
+                         const struct hm_declared_route *route)
 {
-    const struct hm_name target = read_service(route->service);
+    const struct hm_name target = hm_name_lower(&route->service);
     const struct hm_record *login = hm_records_of(&review->known, SERVICES, hm_name_bytes(&target));
-    if (!login || (route->prefix.size && hm_name_equal_nocase(&target, &review->site.service))) {
+    if (!login || (route->prefix.size && !hm_site_is_left_by(&review->site, route))) {
         return;
     }
-    bool is_refused =
-        route->prefix.size && !review->site.is_declared &&
-        hm_site_find(review->table, HM_ROUTE_SERVICE, route->service, &review->other)->is_exclusive;
-    bool is_wanted =
-        is_selected(review, &target) || is_selected(review, &review->site.service) ||
-        is_selected(
-            review,
-            &hm_site_find(review->table, HM_ROUTE_VHOST, login->value, &review->other)->service);
-    if (is_wanted && !is_refused && review->warning_count++ < WARNINGS_MAX) {
-        const char *remedy = review->site.is_declared ? "change the declaration of the site"
-                                                      : "make the service exclusive";
+    const struct hm_site *with_login =
+        hm_site_find(review->table, HM_ROUTE_VHOST, login->value, &review->other);
+    bool is_wanted = is_selected(review, &target) ||
+                     is_selected(review, &review->site.declaration.service) ||
+                     is_selected(review, &with_login->declaration.service);
+    if (is_wanted && review->warning_count++ < WARNINGS_MAX) {
+        bool is_declared = route->prefix.size || review->site.traits & HM_SITE_DECLARED;
+        const char *remedy = is_declared ? "change the declaration of the site"
+                                         : "announce the name with another service";
         hm_buf_printf(review->out,
                       "the %s %.*s%.*s bypasses the login that service %s has on %.*s, so its "
                       "clients need no credentials, and can "
@@ -116,11 +114,12 @@ static void review_site(struct login_review *review, struct hm_bytes name)
     if (find_login(review, name) != HM_LOGIN_NONE || !load_site(review, name)) {
         return;
     }
-    struct hm_path_route route = {.prefix = hm_bytes_of_text(""),
-                                  .service = hm_name_bytes(&review->site.service)};
-    review_route(review, name, &route);
-    for (size_t cursor = 0; hm_site_next_route(&review->site, &cursor, &route);) {
-        review_route(review, name, &route);
+    const struct hm_site_declaration *site = &review->site.declaration;
+    review_route(
+        review, name,
+        &(struct hm_declared_route){.prefix = hm_bytes_of_text(""), .service = site->service});
+    HM_EACH(site->routes, site->routes_count, route) {
+        review_route(review, name, route);
     }
 }
 

@@ -138,16 +138,6 @@ static void rescan_networks(struct hm_feeder *feeder, const struct hm_addr *own)
     }
 }
 
-/* Restores a lost allowlist to the cluster. The write is rejected if the rule exists by then. */
-static void write_lost_rule(struct hm_bytes site, struct hm_bytes networks)
-{
-    struct hm_module_change change = {hm_name_of(HM_SCOPE_VHOST_ALLOWLISTS), site, true, networks};
-    hm_module_log(only->https.ctx, HM_LOG_ERROR, "restoring lost IP allowlist", "site=%.*s",
-                  HM_TEXT(site));
-    hm_module_write(only->https.ctx,
-                    &(struct hm_module_write){.changes = &change, .changes_count = 1}, HM_NEVER);
-}
-
 static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
 {
     hm_https_start(&only->https, ctx);
@@ -265,24 +255,6 @@ static void reply_site_list(struct hm_module_ctx *ctx, uint64_t token)
     hm_module_reply(ctx, token, &reply);
 }
 
-static void reply_effective_rules(struct hm_module_ctx *ctx, const struct hm_role_request *request)
-{
-    HM_LOCAL(hm_buf, page);
-    struct hm_bytes names = request->body, line = {0};
-    struct hm_name position;
-    struct hm_reply reply = {
-        .status = HM_BUSY,
-        .reason = hm_bytes_of_text("nginx has not applied the latest changes. Retry later")};
-    publish_routes(only);
-    if (!hm_text_line(&names, &line) || !hm_text_name(&line, &position)) {
-        reply = (struct hm_reply){.status = HM_BAD_ARGUMENT};
-    } else if (only->ready && strtoull(position.text, NULL, 10) <= only->published.position) {
-        hm_site_list_encode_rules(ctx, only->sink.writer->table, names, &page);
-        reply = (struct hm_reply){.body = hm_buf_view(&page)};
-    }
-    hm_module_reply(ctx, request->token, &reply);
-}
-
 static void confirm_split(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     struct hm_bytes value = request->body, line = {0};
@@ -337,10 +309,6 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
     }
     if (request->number == HM_NGINX_REQUEST_SITE_RULES) {
         reply_site_list(ctx, request->token);
-        return;
-    }
-    if (request->number == HM_NGINX_REQUEST_EFFECTIVE_RULES) {
-        reply_effective_rules(ctx, request);
         return;
     }
     if (request->number == HM_NGINX_REQUEST_SPLIT) {
@@ -468,7 +436,6 @@ static const struct hm_request_type requests[] = {
     {HM_NGINX_REQUEST_SWITCH, "select CA", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_RENEW, "renew", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_SITE_RULES, "list site rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_NGINX_REQUEST_EFFECTIVE_RULES, "export site rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_SPLIT, "confirm split", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_POSITION, "confirm position", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_TRAFFIC, "report traffic", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
@@ -592,7 +559,6 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->login_servers = config->login_servers;
     feeder->hiding_servers = config->hiding_servers;
     feeder->public_address = (struct own_record){HM_NGINX_SCOPE_PUBLIC, config->public_address};
-    feeder->builder.lost = write_lost_rule;
     feeder->https.writer = sink->certificates;
     feeder->https.uses_certificates = config->certificates;
     feeder->publish_timer = hm_timer_open(loop, on_publish_due, feeder);

@@ -17,7 +17,7 @@ static uint64_t read_pair(const uint32_t *words)
 
 uint32_t hm_endpoint_index_weight_max(const struct hm_endpoint_index *index)
 {
-    return hm_word_at(index->pools - HM_INDEX_HEADER_WORDS, HM_INDEX_WEIGHT_MAX);
+    return hm_word_at(index->pools - HM_INDEX_HEADER_WORDS, HM_INDEX_SUMMARY) & UINT16_MAX;
 }
 
 struct hm_pool hm_endpoint_index_find(const struct hm_endpoint_index *index, uint64_t id)

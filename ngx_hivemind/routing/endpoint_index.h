@@ -10,17 +10,17 @@
  * it reads. */
 #pragma once
 
-#include "core/base/bytes.h"
+#include "core/service/site_selection.h"
 
 /* The tiers of endpoints, in order of preference. */
 enum hm_tier { HM_TIER_PASSING, HM_TIER_BACKUP, HM_TIER_SUSPECT, HM_TIER_DRAINING, HM_TIERS };
 
 /* Pool ids. The id of a virtual host's pool is hm_route_site, which is odd and has 32 bits. */
 #define HM_POOL_ALL      0u /* all endpoints */
-#define HM_POOL_ANY_SITE 2u /* the endpoints that claim no virtual host, and so serve all */
-/* Used like a virtual host: the endpoints with virtual hosts that a public declared route may use.
- */
-#define HM_POOL_PUBLIC 4u
+#define HM_POOL_ANY_SITE 2u /* the endpoints that claim no virtual host */
+/* The part of HM_POOL_ANY_SITE that serves a name with these traits. The pool exists only for the
+ * traits that do not satisfy all endpoints of the service. */
+#define HM_POOL_OF_TRAITS(traits) (8u + 2u * (traits))
 /* Returns the id of the pool of the endpoints with this tag. */
 uint64_t hm_pool_of_tag(struct hm_bytes tag);
 
@@ -38,7 +38,7 @@ enum {
     HM_INDEX_POOLS,
     HM_INDEX_SHARES,
     HM_INDEX_MEMBERS,
-    HM_INDEX_WEIGHT_MAX,
+    HM_INDEX_SUMMARY, /* the greatest weight, the traits that any endpoint requires << 16 */
     HM_INDEX_HEADER_WORDS
 };
 /* The members of tier T are those from HM_POOL_BOUNDS + T up to HM_POOL_BOUNDS + T + 1. */
@@ -103,6 +103,12 @@ static inline bool hm_endpoint_index_open(struct hm_endpoint_index *index, struc
 
 /* Returns the greatest weight of an endpoint. */
 uint32_t hm_endpoint_index_weight_max(const struct hm_endpoint_index *index);
+/* Returns true if a name with these traits meets the requirements of all endpoints. */
+static inline bool hm_endpoint_index_accepts(const struct hm_endpoint_index *index, unsigned traits)
+{
+    uint32_t summary = hm_word_at(index->pools - HM_INDEX_HEADER_WORDS, HM_INDEX_SUMMARY);
+    return hm_site_traits_satisfy(traits, summary >> 16);
+}
 /* Finds a pool by binary search. */
 struct hm_pool hm_endpoint_index_find(const struct hm_endpoint_index *index, uint64_t id);
 /* Returns share number `at`, which is less than `share_count`. */

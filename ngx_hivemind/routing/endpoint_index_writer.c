@@ -27,6 +27,7 @@ struct draft {
     const struct hm_indexed_endpoint *endpoints;
     uint32_t endpoint_count;
     uint32_t weight_max;
+    unsigned required;  /* the traits that any endpoint requires */
     struct pool *pools; /* the first pool is HM_POOL_ALL */
     size_t pool_count;
     struct hm_index by_id;
@@ -63,6 +64,17 @@ static void add_membership(struct draft *draft, uint64_t id, uint32_t number)
     HM_APPEND(draft->memberships, draft->membership_count) = (struct membership){slot, number};
 }
 
+static void add_without_vhost(struct draft *draft, uint32_t number)
+{
+    add_membership(draft, HM_POOL_ANY_SITE, number);
+    for (unsigned traits = 0; draft->required && traits < HM_SITE_TRAIT_SETS; traits++) {
+        if (!hm_site_traits_satisfy(traits, draft->required) &&
+            hm_site_traits_satisfy(traits, draft->endpoints[number].required)) {
+            add_membership(draft, HM_POOL_OF_TRAITS(traits), number);
+        }
+    }
+}
+
 static void add_memberships(struct draft *draft, uint32_t number)
 {
     const struct hm_indexed_endpoint *endpoint = &draft->endpoints[number];
@@ -70,7 +82,7 @@ static void add_memberships(struct draft *draft, uint32_t number)
     draft->weight_max = hm_max(draft->weight_max, endpoint->weight);
     add_membership(draft, HM_POOL_ALL, number);
     if (endpoint->sites.size == 0) {
-        add_membership(draft, HM_POOL_ANY_SITE, number);
+        add_without_vhost(draft, number);
     }
     for (size_t at = 0; at + sizeof site <= endpoint->sites.size; at += sizeof site) {
         memcpy(&site, endpoint->sites.data + at, sizeof site);
@@ -88,6 +100,7 @@ static void collect_pools(struct draft *draft)
     HM_AUTO_FREE struct hm_sort_item *order = hm_resize(NULL, count + 1, sizeof *order);
     for (uint32_t i = 0; i < count; i++) {
         order[i] = (struct hm_sort_item){draft->endpoints[i].position, i};
+        draft->required |= draft->endpoints[i].required;
     }
     hm_radix_sort(order, count);
     HM_EACH(order, count, item) {
@@ -186,7 +199,7 @@ void hm_endpoint_index_put(struct hm_buf *out, const struct hm_indexed_endpoint 
     words[HM_INDEX_POOLS] = (uint32_t)draft.pool_count;
     words[HM_INDEX_SHARES] = share_count;
     words[HM_INDEX_MEMBERS] = member_count;
-    words[HM_INDEX_WEIGHT_MAX] = draft.weight_max;
+    words[HM_INDEX_SUMMARY] = draft.weight_max | draft.required << 16;
     put_members(&draft, words + members_at);
     put_pools(&draft, words + HM_INDEX_HEADER_WORDS);
     for (size_t i = 0; i < share_count; i++) {

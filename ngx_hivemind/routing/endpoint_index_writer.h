@@ -10,6 +10,7 @@ struct hm_indexed_endpoint {
     uint32_t weight; /* at least 1; the weights of all endpoints add up to at most UINT32_MAX */
     enum hm_tier tier;
     struct hm_bytes sites; /* 32-bit pool ids; empty: HM_POOL_ANY_SITE */
+    unsigned required;     /* enum hm_site_trait */
     const uint64_t *tags;  /* pool ids */
     uint32_t tag_count;
 };

@@ -119,7 +119,7 @@ static bool fails_despite_tag(const struct choice *choice, const struct hm_table
 static inline bool is_ineligible(const struct choice *choice,
                                  const struct hm_table_endpoint *endpoint)
 {
-    return (choice->site && !hm_endpoint_serves(endpoint, choice->site)) ||
+    return (choice->site && !hm_endpoint_serves(endpoint, choice->site, choice->target->traits)) ||
            fails_despite_tag(choice, endpoint) || is_tried(choice, &endpoint->addr) ||
            is_dead(choice, &endpoint->addr);
 }
@@ -584,24 +584,42 @@ static bool choose_endpoint(struct choice *choice)
     return choose_probe(choice);
 }
 
-enum hm_status hm_balance_find_vhost(const struct hm_table *table, enum hm_route_kind kind,
-                                     struct hm_bytes name, struct hm_name *service, uint32_t *site)
+static enum hm_status find_domain(const struct hm_table *table, enum hm_route_kind kind,
+                                  struct hm_bytes name, struct hm_balance_target *target)
 {
     struct hm_table_reader reading;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
         struct hm_route route;
         bool is_found = hm_table_find_domain(&reading, kind, name, &route);
-        struct hm_name found = is_found ? hm_route_service(&route) : *service;
-        uint32_t number = is_found && site ? hm_route_site(hm_route_name(&route)) : 0;
-        if (hm_table_end(&reading)) {
-            *service = found;
-            if (is_found && site) { /* an abandoned site does not fall back to other endpoints */
-                *site = number;
-            }
-            return is_found ? HM_OK : HM_NOT_FOUND;
+        struct hm_name service = is_found ? hm_route_service(&route) : target->service;
+        uint32_t site = is_found ? hm_route_site(hm_route_name(&route)) : 0;
+        if (!hm_table_end(&reading)) {
+            continue;
         }
+        if (!is_found) {
+            return HM_NOT_FOUND;
+        }
+        target->service = service;
+        target->site = site;
+        target->traits = hm_route_traits(&route);
+        return HM_OK;
     }
     return HM_BUSY;
+}
+
+enum hm_status hm_balance_find_vhost(const struct hm_table *table, enum hm_route_kind kind,
+                                     struct hm_bytes name, struct hm_name *service)
+{
+    struct hm_balance_target target = {.service = *service};
+    enum hm_status status = find_domain(table, kind, name, &target);
+    *service = target.service;
+    return status;
+}
+
+enum hm_status hm_balance_find_site(const struct hm_table *table, struct hm_bytes name,
+                                    struct hm_balance_target *target)
+{
+    return find_domain(table, HM_ROUTE_VHOST, name, target);
 }
 
 /* Finds the route of the target's service. Caches the last key to avoid rehashing. */
@@ -643,7 +661,7 @@ enum hm_balance_status hm_balance_status(const struct hm_table *table,
         bool is_found = hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&target->service)) &&
                         hm_table_find(&reading, &key, &route) &&
                         hm_route_find(&route, addr, &endpoint) &&
-                        hm_endpoint_serves(&endpoint, target->site);
+                        hm_endpoint_serves(&endpoint, target->site, target->traits);
         if (hm_table_end(&reading)) {
             return is_found ? status_of(&endpoint) : HM_BALANCE_GONE;
         }
@@ -680,6 +698,28 @@ static void order_split(struct choice *choice)
     choice->group_count = choice->share_count;
 }
 
+/* Finds the endpoints that claim the target's site, and those without a claim that serve it. Leaves
+ * choice->site 0 if every endpoint serves the site. */
+static inline void select_site_pools(struct choice *choice)
+{
+    const struct hm_balance_target *target = choice->target;
+    const struct hm_endpoint_index *index = &choice->index;
+    choice->site_pools[0] = hm_endpoint_index_find(index, target->site);
+    if (!hm_endpoint_index_accepts(index, target->traits)) {
+        choice->site_pools[1] = hm_endpoint_index_find(index, HM_POOL_OF_TRAITS(target->traits));
+        choice->site = target->site;
+        return;
+    }
+    uint32_t others = index->endpoint_count - hm_pool_size(choice->site_pools[0]);
+    if (others == 0) {
+        return;
+    }
+    choice->site_pools[1] = hm_endpoint_index_find(index, HM_POOL_ANY_SITE);
+    if (others > hm_pool_size(choice->site_pools[1])) {
+        choice->site = target->site;
+    }
+}
+
 /* Finds the pools that the request is limited to. Returns false if no endpoint has the requested
  * tag. Such a request does not wait, and leaves no trace in the shared state, because the client
  * may have chosen the tag. */
@@ -690,11 +730,7 @@ static bool select_pools(struct choice *choice)
     struct hm_pool *groups = choice->balance->groups;
     choice->site = 0;
     if (target->site) {
-        choice->site_pools[0] = hm_endpoint_index_find(index, target->site);
-        uint32_t others = index->endpoint_count - hm_pool_size(choice->site_pools[0]);
-        choice->site_pools[1] =
-            others ? hm_endpoint_index_find(index, HM_POOL_ANY_SITE) : (struct hm_pool){0};
-        choice->site = others > hm_pool_size(choice->site_pools[1]) ? target->site : 0;
+        select_site_pools(choice);
     }
     choice->selection = choice->hash ^ choice->site ^ target->tag;
     choice->listed_count = choice->group_count = choice->share_count = 1;

@@ -69,16 +69,17 @@ void hm_balance_changed(struct hm_failure_cache *known, uint64_t hash,
 void hm_balance_note_outage(struct hm_failure_cache *known, uint64_t hash, hm_ms now);
 
 /* Looks up a virtual host or certificate route by exact name, then by the nearest wildcard, and
- * stores its hm_route_service in `service`. `site`, if not NULL, receives its hm_route_site.
- * Errors: HM_NOT_FOUND, HM_BUSY (the table cannot be read). */
+ * stores its hm_route_service in `service`. Errors: HM_NOT_FOUND, HM_BUSY (the table cannot be
+ * read). */
 HM_MUST_USE enum hm_status hm_balance_find_vhost(const struct hm_table *table,
                                                  enum hm_route_kind kind, struct hm_bytes name,
-                                                 struct hm_name *service, uint32_t *site);
+                                                 struct hm_name *service);
 
 /* The destination and balancing parameters of a request. */
 struct hm_balance_target {
     struct hm_name service;
     uint32_t site;      /* only endpoints that serve this virtual host (hm_route_site); 0: all */
+    unsigned traits;    /* of that virtual host */
     uint32_t max_fails; /* failures after which an endpoint is marked down; 0: never */
     hm_ms fail_timeout; /* how long an endpoint stays marked down before one request retries it */
     hm_ms wait_ms;      /* how long requests wait after the last endpoint is lost */
@@ -90,6 +91,11 @@ struct hm_balance_target {
     size_t cookie_count;
     struct hm_router router;
 };
+
+/* Like hm_balance_find_vhost, but sets the service, the site and the traits of `target`. After an
+ * error the target is unchanged, so an abandoned site does not fall back to other endpoints. */
+HM_MUST_USE enum hm_status hm_balance_find_site(const struct hm_table *table, struct hm_bytes name,
+                                                struct hm_balance_target *target);
 
 /* The current catalog state of a previously chosen endpoint, from best to worst. */
 enum hm_balance_status {

@@ -3,8 +3,7 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
-#include "core/node/catalog/pending_rules.h"
-#include "ngx_hivemind/routing/declared_rules.h"
+#include "core/state/declared_sites.h"
 #include "ngx_hivemind/routing/site_rules.h"
 
 #include <string.h>
@@ -16,14 +15,19 @@
 /* The pause of hm_route_builder_postpone. */
 #define WAIT_PAUSE_MS 5u
 
-/* Marks a route as outdated. Returns its position in `outdated`, or HM_INDEX_END if no route can
- * have the name. */
-static uint32_t add_name(struct hm_route_builder *builder, enum hm_route_kind kind,
-                         struct hm_bytes name)
+/* Marks a route as outdated, unless no route can have the name. */
+static void add_name(struct hm_route_builder *builder, enum hm_route_kind kind,
+                     struct hm_bytes name)
 {
     struct hm_route_key key;
-    return hm_route_key_set(&key, kind, name) ? hm_route_keys_add(&builder->outdated, &key)
-                                              : HM_INDEX_END;
+    if (hm_route_key_set(&key, kind, name)) {
+        hm_route_keys_add(&builder->outdated, &key);
+    }
+}
+
+static bool is_wildcard(struct hm_bytes name)
+{
+    return hm_bytes_has_prefix(name, hm_bytes_of_text("*."));
 }
 
 void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
@@ -31,26 +35,17 @@ void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
 {
     if (note->kind == HM_CHANGE_SERVICE) {
         add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&note->name));
-    } else if (note->kind == HM_CHANGE_VHOST || hm_name_is(&note->scope, HM_SCOPE_RESERVED) ||
-               hm_name_is(&note->scope, HM_SCOPE_VHOST_ALLOWLISTS)) {
+    } else if (note->kind == HM_CHANGE_VHOST || hm_name_is(&note->scope, HM_SCOPE_RESERVED)) {
         add_name(builder, HM_ROUTE_VHOST, note->key);
-        if (note->scope.size) {
-            builder->retained.knows_restricted = false;
-        }
     } else if (hm_name_is(&note->scope, HM_SCOPE_SITES)) {
         add_name(builder, HM_ROUTE_VHOST, note->key);
-        builder->has_changed_wildcard |= hm_bytes_has_prefix(note->key, hm_bytes_of_text("*."));
+        /* Any instance may list a name below a wildcard, even if the name is not granted. */
+        builder->all |= is_wildcard(note->key);
     } else if (hm_name_is(&note->scope, HM_SCOPE_SITE_USES)) {
         struct hm_name service = hm_site_use_service(note->key);
         add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&service));
-        builder->retained.knows_restricted = false;
     } else if (hm_name_is(&note->scope, HM_SCOPE_SPLITS)) {
         add_name(builder, HM_ROUTE_SERVICE, note->key);
-    } else if (hm_name_is(&note->scope, HM_SCOPE_RETAINED_RULES)) {
-        struct hm_retained_key key = hm_retained_key_parse(note->key);
-        add_name(builder, HM_ROUTE_VHOST, key.site);
-        add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&key.service));
-        hm_retained_sites_note_change(&builder->retained, &key.host);
     } else if (note->kind == HM_CHANGE_ALL) {
         builder->all = true;
     }
@@ -72,47 +67,9 @@ static void add_all(struct hm_route_builder *builder, const struct hm_table *tab
     while ((name = hm_catalog_next_service(catalog, &cursor))) {
         add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(name));
     }
-    for (int closed = 0; closed < 2; closed++) {
-        struct hm_range range =
-            hm_records_range(&view->records, closed ? HM_SCOPE_VHOST_ALLOWLISTS : HM_SCOPE_VHOSTS);
-        for (size_t i = range.first; i < range.end; i++) {
-            add_name(builder, HM_ROUTE_VHOST, view->records.items[i]->key);
-        }
-    }
-    struct hm_range retained = hm_records_range(&view->records, HM_SCOPE_RETAINED_RULES);
-    for (size_t i = retained.first; i < retained.end; i++) {
-        add_name(builder, HM_ROUTE_VHOST, hm_retained_key_parse(view->records.items[i]->key).site);
-    }
-    hm_retained_sites_note_change(&builder->retained, NULL);
-}
-
-static bool has_outdated_wildcard(const struct hm_route_builder *builder, struct hm_bytes site)
-{
-    HM_LOCAL(hm_buf, wildcard);
-    struct hm_route_key key;
-    for (size_t cursor = 0; hm_site_next_wildcard(site, &cursor, &wildcard);) {
-        if (hm_route_key_set(&key, HM_ROUTE_VHOST, hm_buf_view(&wildcard)) &&
-            hm_route_keys_find(&builder->outdated, &key) != HM_INDEX_END) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Marks the undeclared sites below the outdated wildcards, whose allowlists they may have. */
-static void add_subdomains(struct hm_route_builder *builder, const struct hm_table *table,
-                           const struct hm_records *records)
-{
-    struct hm_table_reader reading;
-    struct hm_route route;
-    uint64_t at = 0;
-    bool begun = hm_table_begin(table, &reading);
-    while (begun && hm_table_next(&reading, &at, &route)) {
-        struct hm_bytes name = hm_route_name(&route);
-        if (route.kind == HM_ROUTE_VHOST && has_outdated_wildcard(builder, name) &&
-            !hm_site_is_declared(records, name)) {
-            add_name(builder, HM_ROUTE_VHOST, name);
-        }
+    struct hm_range grants = hm_records_range(&view->records, HM_SCOPE_VHOSTS);
+    for (size_t i = grants.first; i < grants.end; i++) {
+        add_name(builder, HM_ROUTE_VHOST, view->records.items[i]->key);
     }
 }
 
@@ -194,13 +151,11 @@ struct hm_name hm_route_builder_refused(const struct hm_route_builder *builder)
 
 /* ---- a batch ---- */
 
-/* The state of an outdated route during a batch. */
-struct job {
-    /* For a service, the first of its outdated sites; for a site, the next site of the same
-     * service. A position in `outdated`, or HM_INDEX_END. */
-    uint32_t next_site;
-    struct hm_rules_draft *rules; /* of a site, while its service is rebuilt; otherwise NULL */
-    bool is_done;
+/* The last declaration that was decoded. Many consecutive names share a wildcard. */
+struct declaration_cache {
+    const struct hm_record *record;
+    struct hm_declared_name name;
+    struct hm_arena arena;
 };
 
 struct batch {
@@ -210,11 +165,31 @@ struct batch {
     const struct hm_view *view;
     struct hm_failure_cache *known;
     hm_ms now;
-    struct job *jobs; /* one for each key in builder->outdated */
-    size_t job_count;
     size_t work;
     bool has_declarations;
+    bool has_wildcards; /* among the declarations */
+    struct declaration_cache *cache;
 };
+
+static bool find_declaration(const void *context, struct hm_bytes name, struct hm_arena *,
+                             struct hm_declared_name *out)
+{
+    const struct batch *batch = context;
+    struct declaration_cache *cache = batch->cache;
+    bool may_exist = is_wildcard(name) ? batch->has_wildcards : batch->has_declarations;
+    const struct hm_record *record =
+        may_exist ? hm_records_of(&batch->view->records, HM_SCOPE_SITES, name) : NULL;
+    if (!record) {
+        return false;
+    }
+    if (record != cache->record) {
+        hm_arena_clear(&cache->arena);
+        cache->record = record;
+        cache->name = hm_declared_name_read(record, &cache->arena);
+    }
+    *out = cache->name;
+    return true;
+}
 
 /* ---- the instances of a service ---- */
 
@@ -222,9 +197,10 @@ struct batch {
  * are like their predecessor, so their tags and virtual hosts are parsed only once. */
 struct variant {
     const struct hm_service *config;
-    bool is_served;
     bool is_backup;
     bool is_refused;       /* the instances are not endpoints; see is_inner */
+    bool is_unprotected;   /* likewise, because they need an allowlist that no name has */
+    unsigned required;     /* see hm_instance_scope */
     struct hm_bytes sites; /* the ids of the virtual hosts */
     const uint64_t *tags;  /* the pool of each label in config->tags */
 };
@@ -233,12 +209,11 @@ struct variant {
 struct service {
     struct batch *batch;
     struct hm_route_draft draft;
-    struct variant *variants;
-    size_t variant_count;
-    struct hm_name name; /* in the letter case that the first host uses */
+    struct variant variant; /* of the last instance */
+    struct hm_name name;    /* in the letter case that the first host uses */
+    bool is_declared;       /* a declared site or route names the service */
     struct hm_name refused_host;
     struct hm_rules_draft rules;
-    struct hm_index seen; /* table offsets of the site routes whose rules were added */
     struct hm_arena arena;
 };
 
@@ -251,37 +226,75 @@ static bool has_same_settings(const struct hm_service *a, const struct hm_servic
                     !hm_bytes_equal(vhost->name, b->vhosts[vhost - a->vhosts].name));
 }
 
+static bool belongs_to_other_service(const struct batch *batch, struct hm_bytes name,
+                                     const struct hm_name *service)
+{
+    const struct hm_name owner = hm_site_owner_of(&batch->view->records, name);
+    return owner.size && !hm_name_equal_nocase(&owner, service);
+}
+
+/* Adds the allowlists of the names that an instance lists to the rules of its service. The cluster
+ * may not have granted the names yet. Returns true if one of the names has an allowlist. */
+static bool add_listed_allowlists(struct service *service, const struct hm_service *config)
+{
+    bool has_allowlist = false;
+    HM_EACH(config->vhosts, config->vhosts_count, vhost) {
+        HM_LOCAL(hm_arena, arena);
+        const struct hm_name_rules rules = hm_name_rules_find(find_declaration, service->batch,
+                                                              vhost->name, &config->name, &arena);
+        if (rules.traits & HM_SITE_RESTRICTED &&
+            !belongs_to_other_service(service->batch, vhost->name, &config->name)) {
+            hm_rules_draft_add_allow(&service->rules, rules.site.allow);
+            has_allowlist = true;
+        }
+    }
+    return has_allowlist;
+}
+
+/* Workers apply the requirements of an instance to the current traits of a name. An upstream with
+ * service= has no name, so an instance that fails rule 6 for all its names is left out here. */
+static void add_variant_rules(struct service *service, struct variant *variant)
+{
+    const struct hm_service *config = variant->config;
+    bool needs_allowlist = config->vhosts_count && variant->required & HM_SITE_RESTRICTED;
+    if (needs_allowlist || service->batch->has_wildcards) {
+        bool has_allowlist = add_listed_allowlists(service, config);
+        variant->is_unprotected = needs_allowlist && !has_allowlist;
+    }
+    if (!variant->is_unprotected) {
+        hm_rules_draft_add_instance(&service->rules, config);
+    }
+}
+
 static const struct variant *find_variant(struct service *service,
                                           const struct hm_catalog_instance *instance)
 {
     const struct hm_service *config = instance->service;
-    struct variant variant = {.config = config,
-                              .is_served = instance->served,
-                              .is_refused = is_inner(service->batch->builder, instance)};
-    const struct variant *last =
-        service->variant_count ? &service->variants[service->variant_count - 1] : NULL;
-    if (last && last->is_served == variant.is_served && last->is_refused == variant.is_refused &&
-        has_same_settings(last->config, config)) {
-        return last;
+    struct variant *variant = &service->variant;
+    bool is_refused = is_inner(service->batch->builder, instance);
+    if (variant->config && variant->is_refused == is_refused &&
+        has_same_settings(variant->config, config)) {
+        return variant;
     }
-    uint32_t *sites = hm_arena_alloc(&service->arena, config->vhosts_count + 1, sizeof *sites);
+    uint32_t *sites = hm_arena_alloc(&service->arena, config->vhosts_count, sizeof *sites);
     for (uint32_t i = 0; i < config->vhosts_count; i++) {
         sites[i] = hm_route_site(config->vhosts[i].name);
-    }
-    variant.sites = (struct hm_bytes){(const uint8_t *)sites, config->vhosts_count * sizeof *sites};
-    /* Every service has this pool, because a new route is published before its target. */
-    if (hm_instance_has_public_site(&service->batch->view->records, config)) {
-        sites[config->vhosts_count] = HM_POOL_PUBLIC;
-        variant.sites.size += sizeof *sites;
     }
     uint64_t *tags = hm_arena_alloc(&service->arena, config->tags_count, sizeof *tags);
     for (uint32_t i = 0; i < config->tags_count; i++) {
         tags[i] = hm_pool_of_tag(hm_name_bytes(&config->tags[i].name));
     }
-    variant.tags = tags;
-    variant.is_backup = hm_tags_have_backup(config->tags, config->tags_count);
-    HM_APPEND(service->variants, service->variant_count) = variant;
-    return &service->variants[service->variant_count - 1];
+    *variant =
+        (struct variant){.config = config,
+                         .is_backup = hm_tags_have_backup(config->tags, config->tags_count),
+                         .is_refused = is_refused,
+                         .required = hm_service_scope(config, service->is_declared).required,
+                         .sites = {(const uint8_t *)sites, config->vhosts_count * sizeof *sites},
+                         .tags = tags};
+    if (!is_refused) {
+        add_variant_rules(service, variant);
+    }
+    return variant;
 }
 
 static enum hm_table_state state_of_instance(const struct hm_catalog_instance *instance)
@@ -306,6 +319,9 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
         service->refused_host = instance->host->name;
         return;
     }
+    if (variant->is_unprotected) {
+        return;
+    }
     struct hm_table_endpoint endpoint = {
         .addr = instance->addr,
         .weight = instance->service->weight,
@@ -318,6 +334,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
         .is_local = hm_addr_same_ip(&instance->addr, &service->batch->builder->own),
         .host = instance->host->name,
         .sites = variant->sites,
+        .required = (uint8_t)variant->required,
     };
     struct hm_module_host host = hm_module_hosts_host(instance->host);
     endpoint.is_located = hm_location_of_tags(host.tags, host.tag_count, &endpoint.location);
@@ -331,58 +348,18 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
 static void free_service(struct service *service)
 {
     hm_route_draft_fini(&service->draft);
-    hm_free(service->variants);
     hm_rules_draft_fini(&service->rules);
-    hm_index_fini(&service->seen);
     hm_arena_fini(&service->arena);
 }
 
 /* ---- the route of a service ---- */
 
-/* Adds the rules that the instance's sites have in the table, which need not be in any tag. */
-static void add_site_rules(struct service *service, const struct hm_service *instance)
+static void add_declared_allowlists(struct service *service, const struct hm_name *name)
 {
-    const struct batch *batch = service->batch;
-    const struct hm_table *table = batch->writer->table;
-    struct hm_table_reader reading;
-    if (!hm_table_details(table).has_rules || !hm_table_begin(table, &reading)) {
-        return;
-    }
-    HM_EACH(instance->vhosts, instance->vhosts_count, site) {
-        struct hm_route_key key;
-        struct hm_route route;
-        if (hm_route_key_set(&key, HM_ROUTE_VHOST, site->name) &&
-            hm_table_find(&reading, &key, &route) && hm_route_rules(&route).size) {
-            uint32_t offset = (uint32_t)((size_t)(route.data - table->map) / sizeof offset);
-            if (HM_INDEX_FIND(&service->seen, key.hash, at, at == offset) != HM_INDEX_END) {
-                continue;
-            }
-            hm_index_add(&service->seen, key.hash, offset);
-            struct hm_name owner = {0};
-            struct hm_vacant_vhost reserved;
-            if (!hm_catalog_vhost(batch->catalog, (struct hm_bytes){key.name, key.size}, &owner) &&
-                hm_view_reserved(batch->view, site->name, &reserved)) {
-                owner = reserved.service;
-            }
-            if (owner.size == 0 || hm_name_equal_nocase(&owner, &instance->name)) {
-                hm_rules_add_lists(&service->rules.text, hm_route_rules(&route));
-            }
-        }
-    }
-}
-
-/* Adds the allowlists that the instances on failed hosts contributed. */
-static void add_retained_allowlists(struct service *service, struct hm_retained_source *source)
-{
-    struct hm_domain site;
-    size_t cursor = 0;
-    while (hm_retained_source_next_site(source, &service->name, &cursor, &site.name)) {
-        const struct hm_service instance = {
-            .name = service->name, .vhosts = &site, .vhosts_count = 1};
-        hm_rules_draft_add_retained_lists(&service->rules, source->records, site.name,
-                                          &service->name);
-        add_site_rules(service, &instance);
-        service->rules.has_failed_instances = service->rules.text.size > 0;
+    const struct hm_records *records = &service->batch->view->records;
+    struct hm_range sites = hm_site_uses_of(records, name, HM_SITE_USE_SITE);
+    for (size_t i = sites.first; i < sites.end; i++) {
+        hm_rules_draft_add_allow(&service->rules, records->items[i]->value);
     }
 }
 
@@ -409,25 +386,18 @@ static void add_split(struct service *service, const struct hm_route_key *key)
 static void make_service(struct service *service, const struct hm_route_key *key,
                          struct hm_buf *out)
 {
-    const struct hm_records *records = &service->batch->view->records;
-    bool has_declarations = service->batch->has_declarations;
+    const struct batch *batch = service->batch;
+    struct hm_name name;
+    if (!hm_name_set(&name, (const char *)key->name, key->size)) {
+        return;
+    }
     add_split(service, key);
-    if (has_declarations) {
-        hm_rules_add_declared_lists(&service->rules.text, records, &service->name);
-        service->rules.is_exclusive = hm_service_is_exclusive(records, &service->name);
+    service->is_declared =
+        batch->has_declarations && hm_service_is_declared(&batch->view->records, &name);
+    if (service->is_declared) {
+        add_declared_allowlists(service, &name);
     }
-    HM_EACH(service->variants, service->variant_count, variant) {
-        if (!variant->is_refused) {
-            service->rules.ignores_access_tag =
-                has_declarations && !hm_instance_has_undeclared_site(records, variant->config);
-            hm_rules_draft_add(&service->rules, variant->config, variant->is_served);
-            add_site_rules(service, variant->config);
-        }
-    }
-    struct hm_retained_sites *retained = &service->batch->builder->retained;
-    HM_EACH(retained->sources, HM_COUNT(retained->sources), source) {
-        add_retained_allowlists(service, source);
-    }
+    hm_catalog_instances(batch->catalog, &name, add_instance, service);
     service->draft.rules = hm_rules_draft_end(&service->rules);
     if (service->draft.count) {
         hm_route_put_service(out, &service->name, &service->draft);
@@ -436,41 +406,22 @@ static void make_service(struct service *service, const struct hm_route_key *key
 
 /* ---- the route of a site ---- */
 
-/* Builds an undeclared site's route. A site without instances keeps its rules from `before`, unless
- * the cluster has retained the rules of its hosts. An internal-only site keeps a route, without a
- * service, even if no service owns the name. A rule that the records lost in a recovery or restore
- * stays in force until it is committed again. */
-static void make_site(const struct batch *batch, struct hm_rules_draft *draft,
-                      const struct hm_route *before, struct hm_buf *out)
+/* Leaves `out` empty if the name is neither declared nor granted. Otherwise sets `service`. */
+static void make_site(const struct batch *batch, struct hm_bytes name, struct hm_name *service,
+                      struct hm_buf *out)
 {
-    struct hm_bytes site = draft->site;
-    struct hm_name service = {0}, owner = before->data ? hm_route_service(before) : service;
-    struct hm_bytes had = before->data ? hm_route_rules(before) : (struct hm_bytes){0};
-    had = hm_rules_without_declared(had);
-    const struct hm_record *closed =
-        hm_records_of(&batch->view->records, HM_SCOPE_VHOST_ALLOWLISTS, site);
-    (void)hm_catalog_vhost(batch->catalog, site, &service);
-    uint64_t then = draft->history = batch->builder->history;
-    struct hm_bytes old = hm_rules_before_recovery(had, &then);
-    bool keeps = !draft->is_claimed && owner.size && hm_name_equal(&owner, &service) && !old.data;
-    if (hm_rules_draft_add_retained(draft, &batch->builder->retained, &service) &&
-        hm_retained_site_is_lost(&batch->view->records, site)) {
-        keeps = false;
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, text);
+    bool is_granted = hm_catalog_vhost(batch->catalog, name, service);
+    const struct hm_name_rules rules =
+        hm_name_rules_find(find_declaration, batch, name, service, &arena);
+    if (rules.traits & HM_SITE_DECLARED) {
+        *service = rules.site.service;
+    } else if (!is_granted) {
+        return;
     }
-    if (closed && !draft->has_access_tag) {
-        hm_rules_add_networks(&draft->text, closed->value);
-        keeps = keeps && hm_bytes_has_prefix(had, hm_bytes_of_text(HM_RULE_ALLOWLIST));
-    } else if (old.data && !closed && !draft->is_opened) {
-        hm_rules_add_networks(&draft->text, old);
-        draft->history = then;
-        batch->builder->lost(site, old);
-    }
-    if (service.size || draft->text.size) {
-        HM_LOCAL(hm_buf, rules);
-        hm_rules_write_undeclared(&batch->view->records, site,
-                                  keeps ? had : hm_rules_draft_end(draft), &rules);
-        hm_route_put_vhost(out, site, &service, hm_buf_view(&rules));
-    }
+    hm_rules_write_name(&rules, &text);
+    hm_route_put_vhost(out, name, service, rules.traits, hm_buf_view(&text));
 }
 
 /* Makes requests wait if a site moves to a service that has no endpoint yet. The site's route is
@@ -523,7 +474,8 @@ static void publish_route(struct batch *batch, const struct hm_route_key *key,
         return;
     }
     bool rules_differ =
-        before->data && !hm_bytes_equal(hm_route_rules(before), hm_route_rules(&after));
+        before->data && (!hm_bytes_equal(hm_route_rules(before), hm_route_rules(&after)) ||
+                         hm_route_traits(before) != hm_route_traits(&after));
     if (hm_writer_put(batch->writer, route) != HM_OK) {
         hm_route_keys_add(&batch->builder->failed, key);
         if (rules_differ) { /* fail closed: the old route might admit the wrong clients */
@@ -532,159 +484,62 @@ static void publish_route(struct batch *batch, const struct hm_route_key *key,
     }
 }
 
-/* Publishes an outdated site with the rules of its instances, and frees those rules. */
-static void publish_site(struct batch *batch, uint32_t position, struct hm_rules_draft *rules)
+/* The route of a site depends on no instance. `key` is a copy, because `outdated` may grow. */
+static void publish_site(struct batch *batch, struct hm_route_key key)
 {
-    const struct hm_route_key *key = &batch->builder->outdated.items[position];
-    struct hm_route before = find_route(batch->writer->table, key);
     HM_LOCAL(hm_buf, route);
-    make_site(batch, rules, &before, &route);
-    publish_route(batch, key, &before, hm_buf_view(&route));
-    hm_rules_draft_fini(rules);
-    batch->jobs[position] =
-        (struct job){.next_site = batch->jobs[position].next_site, .is_done = true};
+    struct hm_name service = {0};
+    make_site(batch, (struct hm_bytes){key.name, key.size}, &service, &route);
+    const struct hm_route before = find_route(batch->writer->table, &key);
+    if (batch->has_declarations) { /* a service has the allowlists of its names */
+        const struct hm_name previous = before.data ? hm_route_service(&before) : service;
+        add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&previous));
+        add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&service));
+    }
+    publish_route(batch, &key, &before, hm_buf_view(&route));
 }
 
-static struct hm_rules_draft begin_rules(const struct batch *batch, uint32_t position)
+static void publish_service(struct batch *batch, const struct hm_route_key *key)
 {
-    const struct hm_route_key *key = &batch->builder->outdated.items[position];
-    return (struct hm_rules_draft){.site = {key->name, key->size}};
-}
-
-/* Adds a variant to the rules of each of its sites that is being rebuilt. */
-static void add_to_sites(struct batch *batch, const struct variant *variant)
-{
-    HM_EACH(variant->config->vhosts, variant->config->vhosts_count, vhost) {
-        struct hm_route_key key;
-        uint32_t position = hm_route_key_set(&key, HM_ROUTE_VHOST, vhost->name)
-                                ? hm_route_keys_find(&batch->builder->outdated, &key)
-                                : HM_INDEX_END;
-        if (position != HM_INDEX_END && batch->jobs[position].rules) {
-            hm_rules_draft_add(batch->jobs[position].rules, variant->config, variant->is_served);
-        }
-    }
-}
-
-/* Publishes a list of the service's sites, with one pass over its instances. */
-static void publish_sites(struct service *service, uint32_t first_site)
-{
-    struct batch *batch = service->batch;
-    for (uint32_t at = first_site; at != HM_INDEX_END; at = batch->jobs[at].next_site) {
-        batch->jobs[at].rules = hm_arena_alloc(&service->arena, 1, sizeof *batch->jobs[at].rules);
-        *batch->jobs[at].rules = begin_rules(batch, at);
-    }
-    HM_EACH(service->variants, service->variant_count, variant) {
-        add_to_sites(batch, variant);
-    }
-    for (uint32_t at = first_site; at != HM_INDEX_END; at = batch->jobs[at].next_site) {
-        publish_site(batch, at, batch->jobs[at].rules);
-    }
-}
-
-/* Publishes an outdated service. Its sites come first, so that their rules hold before an instance
- * gets requests. */
-static void publish_service(struct batch *batch, uint32_t position)
-{
-    const struct hm_route_key *key = &batch->builder->outdated.items[position];
     struct service service = {.batch = batch};
-    struct hm_name name;
     HM_LOCAL(hm_buf, route);
-    if (hm_name_set(&name, (const char *)key->name, key->size)) {
-        hm_catalog_instances(batch->catalog, &name, add_instance, &service);
-    }
-    if (batch->jobs[position].next_site != HM_INDEX_END) {
-        publish_sites(&service, batch->jobs[position].next_site);
-    }
     make_service(&service, key, &route);
     struct hm_route before = find_route(batch->writer->table, key);
     publish_route(batch, key, &before, hm_buf_view(&route));
     record_refusal(batch->builder, key, &service.refused_host);
     free_service(&service);
-    batch->jobs[position].is_done = true;
 }
 
-static void add_jobs(struct batch *batch)
+/* Publishes outdated services up to the limit of work, and leaves the others in `outdated`. */
+static void publish_services(struct batch *batch)
 {
-    while (batch->job_count < batch->builder->outdated.count) {
-        HM_APPEND(batch->jobs, batch->job_count) = (struct job){.next_site = HM_INDEX_END};
-    }
-}
-
-/* Publishes an outdated site if it is declared, or returns false. Its route depends on no instance,
- * so every batch has all declarations before its first service. */
-static bool publish_declared_site(struct batch *batch, uint32_t position)
-{
-    const struct hm_route_key key = batch->builder->outdated.items[position]; /* the set may grow */
-    const struct hm_bytes name = {key.name, key.size};
-    HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_buf, rules);
-    HM_LOCAL(hm_buf, route);
-    struct hm_declared_name declared;
-    if (!hm_declared_name_find(&batch->view->records, name, &arena, &declared)) {
-        return false;
-    }
-    struct hm_route before = find_route(batch->writer->table, &key);
-    struct hm_name previous = before.data ? hm_route_service(&before) : declared.site.service;
-    if (!hm_name_equal(&previous, &declared.site.service)) { /* it has borrowed the allowlist */
-        add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&previous));
-        add_jobs(batch);
-    }
-    hm_rules_write_declared(&declared, &rules);
-    hm_route_put_vhost(&route, name, &declared.site.service, hm_buf_view(&rules));
-    publish_route(batch, &key, &before, hm_buf_view(&route));
-    batch->jobs[position].is_done = true;
-    return true;
-}
-
-/* Marks the services whose failed instances have announced a site. Their routes have the site's
- * allowlists, even if no service owns the site. */
-static void add_former_services(struct hm_route_builder *builder, struct hm_bytes site)
-{
-    HM_EACH(builder->retained.sources, HM_COUNT(builder->retained.sources), source) {
-        struct hm_range retained = hm_retained_records_of(source->records, site);
-        for (size_t i = retained.first; i < retained.end; i++) {
-            struct hm_name service = hm_retained_key_parse(source->records->items[i]->key).service;
-            add_name(builder, HM_ROUTE_SERVICE, hm_name_bytes(&service));
+    struct hm_route_keys *outdated = &batch->builder->outdated;
+    struct hm_route_keys remaining = {0};
+    size_t largest = 0;
+    size_t work_max = batch->work + HM_ROUTE_BUILDER_BATCH_WORK;
+    HM_EACH(outdated->items, outdated->count, key) {
+        if (key->kind != HM_ROUTE_SERVICE) {
+            continue;
         }
+        size_t work_before = batch->work;
+        if (batch->work - largest < work_max) {
+            publish_service(batch, key);
+        } else {
+            hm_route_keys_add(&remaining, key);
+        }
+        largest = hm_max(largest, batch->work - work_before);
     }
-}
-
-/* Assigns an outdated site to the job of its service, whose route has the rules of its sites.
- * Publishes a site without a service immediately. */
-static void assign_site(struct batch *batch, uint32_t position)
-{
-    const struct hm_route_key key = batch->builder->outdated.items[position]; /* the set may grow */
-    struct hm_name owner = {0};
-    (void)hm_catalog_vhost(batch->catalog, (struct hm_bytes){key.name, key.size}, &owner);
-    uint32_t service = add_name(batch->builder, HM_ROUTE_SERVICE, hm_name_bytes(&owner));
-    add_former_services(batch->builder, (struct hm_bytes){key.name, key.size});
-    add_jobs(batch);
-    if (service == HM_INDEX_END) {
-        struct hm_rules_draft rules = begin_rules(batch, position);
-        publish_site(batch, position, &rules);
-        return;
-    }
-    batch->jobs[position].next_site = batch->jobs[service].next_site;
-    batch->jobs[service].next_site = position;
+    hm_route_keys_fini(outdated);
+    *outdated = remaining;
 }
 
 /* Marks the routes that are outdated for another reason than a change note. */
 static void add_due_routes(struct hm_route_builder *builder, const struct hm_table *table,
                            const struct hm_catalog *catalog, const struct hm_view *view)
 {
-    /* After a recovery, the members arrive before the records, which still belong to the old
-     * history. */
-    uint64_t history = view->state_epoch / HM_EPOCH_RECOVERY == view->epoch / HM_EPOCH_RECOVERY
-                           ? hm_hash_id(0, &view->history)
-                           : builder->history;
-    if (builder->all || builder->history != history) {
+    if (builder->all) {
         builder->all = false;
-        builder->history = history;
         add_all(builder, table, catalog, view);
-    }
-    if (builder->has_changed_wildcard) {
-        builder->has_changed_wildcard = false;
-        add_subdomains(builder, table, &view->records);
     }
     if (!builder->is_behind) { /* otherwise a full table would keep the builder behind forever */
         HM_EACH(builder->failed.items, builder->failed.count, key) {
@@ -698,46 +553,27 @@ size_t hm_route_builder_publish(struct hm_route_builder *builder, struct hm_writ
                                 const struct hm_catalog *catalog, const struct hm_view *view,
                                 struct hm_failure_cache *known, hm_ms now)
 {
-    struct batch batch = {builder, writer, catalog, view, known, now};
-    if (hm_retained_sites_must_wait(&builder->retained, view, now)) {
-        builder->is_behind = true;
-        hm_route_builder_postpone(builder, now);
-        return 0;
-    }
-    add_due_routes(builder, writer->table, catalog, view);
-    hm_retained_sites_begin_batch(&builder->retained, &view->records,
-                                  hm_catalog_pending_rules(catalog), &builder->outdated);
+    struct declaration_cache cache = {0};
+    struct batch batch = {builder, writer, catalog, view, known, now, .cache = &cache};
     struct hm_range declared = hm_records_range(&view->records, HM_SCOPE_SITES);
     batch.has_declarations = declared.first < declared.end;
-    add_jobs(&batch);
-    for (uint32_t i = 0; i < batch.job_count; i++) {
-        if (builder->outdated.items[i].kind == HM_ROUTE_VHOST &&
-            !publish_declared_site(&batch, i)) {
-            assign_site(&batch, i);
+    /* A wildcard sorts before every other valid name. */
+    batch.has_wildcards =
+        batch.has_declarations &&
+        hm_bytes_compare(view->records.items[declared.first]->key, hm_bytes_of_text("*/")) < 0;
+    add_due_routes(builder, writer->table, catalog, view);
+    /* Sites come first, so that their rules hold before an instance gets requests. */
+    for (size_t i = 0; i < builder->outdated.count; i++) {
+        if (builder->outdated.items[i].kind == HM_ROUTE_VHOST) {
+            publish_site(&batch, builder->outdated.items[i]);
         }
     }
-    size_t largest = 0;
-    size_t work_max = batch.work + HM_ROUTE_BUILDER_BATCH_WORK;
-    for (uint32_t i = 0; i < batch.job_count && batch.work - largest < work_max; i++) {
-        size_t work_before = batch.work;
-        if (builder->outdated.items[i].kind == HM_ROUTE_SERVICE) {
-            publish_service(&batch, i);
-        }
-        largest = hm_max(largest, batch.work - work_before);
-    }
-    struct hm_route_keys remaining = {0};
-    for (size_t i = 0; i < batch.job_count; i++) {
-        if (!batch.jobs[i].is_done) {
-            hm_route_keys_add(&remaining, &builder->outdated.items[i]);
-        }
-    }
-    hm_route_keys_fini(&builder->outdated);
-    builder->outdated = remaining;
-    builder->is_behind = remaining.count > 0;
+    publish_services(&batch);
+    builder->is_behind = builder->outdated.count > 0;
     builder->pause_until_us =
         hm_max(builder->pause_until_us, now * 1000) + batch.work * PAUSE_US_PER_WORK;
     prune_refusals(builder);
-    hm_free(batch.jobs);
+    hm_arena_fini(&cache.arena);
     return batch.work;
 }
 
@@ -771,6 +607,5 @@ void hm_route_builder_fini(struct hm_route_builder *builder)
     hm_route_keys_fini(&builder->failed);
     hm_route_keys_fini(&builder->refusing);
     hm_free(builder->refused_hosts);
-    hm_retained_sites_fini(&builder->retained);
     *builder = (struct hm_route_builder){0};
 }

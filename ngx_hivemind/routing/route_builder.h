@@ -4,7 +4,7 @@
 #include "core/io/os/interface_addresses.h"
 #include "core/node/catalog/catalog.h"
 #include "ngx_hivemind/routing/load_balancer.h"
-#include "ngx_hivemind/routing/retained_sites.h"
+#include "ngx_hivemind/routing/route_keys.h"
 #include "ngx_hivemind/routing/table_writer.h"
 
 /* hm_route_builder_publish starts no further service after this much work. The largest service of
@@ -19,7 +19,6 @@ struct hm_route_builder {
     struct hm_route_keys refusing; /* services that have had an address local to this machine */
     struct hm_name *refused_hosts; /* for each of `refusing`: such a host, or an empty name */
     bool all;                      /* every route may be outdated */
-    bool has_changed_wildcard;     /* the declaration of an outdated wildcard has changed */
     bool is_behind;                /* the last batch left some routes outdated */
     uint64_t pause_until_us;       /* see hm_route_builder_due_at */
     /* Addresses that are local to this machine are routed only if a host at `own` announces
@@ -27,11 +26,6 @@ struct hm_route_builder {
     struct hm_addr own;
     const struct hm_link_addr *links; /* addresses of this machine */
     size_t link_count;
-    struct hm_retained_sites retained;
-    uint64_t history; /* history hash of the records that the table reflects */
-    /* Called with a site's allowlist that is in the table, but that the records lost in a
-     * recovery. */
-    void (*lost)(struct hm_bytes site, struct hm_bytes networks);
 };
 
 void hm_route_builder_mark_outdated(struct hm_route_builder *builder,
@@ -57,7 +51,7 @@ struct hm_name hm_route_builder_refused(const struct hm_route_builder *builder);
 
 /* Updates a batch of outdated routes, each service once, and returns the work done. If `is_behind`
  * is set afterwards, call it again. There is one route per announced service, and one per committed
- * virtual host or site rule. A virtual host keeps its service even without instances, so that
+ * virtual host. A virtual host keeps its service even without instances, so that
  * errors can include the service name.
  *
  * Instances with a failing check or a suspected host become SUSPECT. They are the last resort, so

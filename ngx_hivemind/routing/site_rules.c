@@ -1,22 +1,72 @@
 #include "ngx_hivemind/routing/site_rules.h"
 
-#include "core/base/memory.h"
 #include "core/base/words.h"
 #include "core/conf/networks.h"
 
-#include <stdlib.h>
 #include <string.h>
 
-#define REDIRECT   "\n" HM_REDIRECT_TAG
-#define ALLOWLIST  HM_RULE_ALLOWLIST
-#define ROUTE      "\n" HM_PATH_ROUTE_TAG
-#define STRIP      "\n" HM_STRIP_PREFIX_TAG
-#define EXCLUSIVE  "\nexclusive"
-#define HISTORY    "\nhistory="
-#define GUARDS     "\nguards"
-#define RESTRICTED "\nrestricted"
-/* Reserves space for an empty list and the other lines. */
-#define LISTS_BYTES_MAX (HM_SITE_LISTS_BYTES - 512)
+/* The first line in the rules of a name. Release 1.3 omits it if the rules come from tags. */
+#define DECLARED  "\ndeclared"
+#define ALLOWLIST "\nonly="     /* NETWORKS; a client must match every such line */
+#define REDIRECT  "\nredirect=" /* NAME */
+/* The lines of one route are consecutive. */
+#define ROUTE       "\nroute="                 /* PREFIX=SERVICE */
+#define EXEMPTION   "\nexempt="                /* PREFIX */
+#define STRIP       "\nhivemind.strip-prefix=" /* PREFIX */
+#define RESTRICTION "\nrestrict="              /* PREFIX NETWORKS */
+/* The NETWORKS of a route without `allow`. To release 1.3, this invalid list denies all clients. */
+#define OMITTED_ALLOW "omitted"
+
+/* The space for the allowlists of a service. */
+#define LISTS_BYTES_MAX 3584u
+
+_Static_assert(LISTS_BYTES_MAX + 512 + HM_SITE_SETTINGS_MAX * (1 + HM_TAG_BYTES_MAX) <=
+                   HM_SITE_RULES_BYTES,
+               "the rules of a service fit");
+
+/* ---- the rules of a name ---- */
+
+static void write_route(const struct hm_declared_route *route, struct hm_buf *out)
+{
+    if (route->service.size) {
+        hm_buf_printf(out, ROUTE "%.*s=%s", HM_TEXT(route->prefix), route->service.text);
+    }
+    if (hm_site_route_is_exemption(route)) {
+        hm_buf_printf(out, EXEMPTION "%.*s", HM_TEXT(route->prefix));
+    }
+    if (route->strip) {
+        hm_buf_printf(out, STRIP "%.*s", HM_TEXT(route->prefix));
+    }
+    if (route->omits_allow) {
+        hm_buf_printf(out, RESTRICTION "%.*s " OMITTED_ALLOW, HM_TEXT(route->prefix));
+    } else if (hm_site_route_has_allowlist(route)) {
+        hm_buf_printf(out, RESTRICTION "%.*s ", HM_TEXT(route->prefix));
+        hm_buf_append(out, route->allow.data, route->allow.size);
+    }
+}
+
+void hm_rules_write_name(const struct hm_name_rules *rules, struct hm_buf *out)
+{
+    const struct hm_site_declaration *site = &rules->site;
+    bool is_public = hm_site_allow_is_public(site->allow);
+    if (is_public && site->routes_count == 0 && rules->target.size == 0) {
+        return; /* workers skip all checks while no route of the table has rules */
+    }
+    hm_buf_append_text(out, DECLARED);
+    if (!is_public) {
+        hm_buf_append_text(out, ALLOWLIST);
+        hm_buf_append(out, site->allow.data, site->allow.size);
+    }
+    HM_EACH(site->routes, site->routes_count, route) {
+        write_route(route, out);
+    }
+    if (rules->target.size) {
+        hm_buf_printf(out, REDIRECT "%.*s", HM_TEXT(rules->target));
+    }
+    HM_ASSERT(out->size < HM_SITE_RULES_BYTES);
+}
+
+/* ---- the rules of a service ---- */
 
 static bool has_line(struct hm_buf *text, struct hm_buf *line)
 {
@@ -27,198 +77,42 @@ static bool has_line(struct hm_buf *text, struct hm_buf *line)
     return at;
 }
 
-/* A list that is invalid or does not fit is replaced with an empty list, which denies all
- * clients. */
-void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list)
+void hm_rules_draft_add_allow(struct hm_rules_draft *draft, struct hm_bytes allow)
 {
-    HM_LOCAL(hm_buf, line);
-    hm_buf_printf(&line, ALLOWLIST "%.*s", HM_TEXT(list));
-    list = hm_bytes_of_text(hm_buf_text(&line) + strlen(ALLOWLIST));
-    bool is_valid = hm_networks_find(list, NULL) != HM_MATCH_INVALID_LIST;
-    if (!is_valid || (!has_line(text, &line) && text->size + line.size > LISTS_BYTES_MAX)) {
-        line.size = strlen(ALLOWLIST);
-    }
-    hm_buf_append(text, line.data, has_line(text, &line) ? 0 : line.size);
-}
-
-void hm_rules_add_lists(struct hm_buf *text, struct hm_bytes rules)
-{
-    char copy[HM_SITE_RULES_BYTES];
-    for (const char *at = hm_text_copy(rules, copy, sizeof copy) ? copy : ALLOWLIST;
-         (at = strstr(at, ALLOWLIST));) {
-        at += strlen(ALLOWLIST);
-        hm_rules_add_networks(text, (struct hm_bytes){(const uint8_t *)at, strcspn(at, "\n")});
-    }
-}
-
-void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance,
-                        bool gets_requests)
-{
-    const struct hm_domain *first = instance->vhosts;
-    const struct hm_domain *claim =
-        HM_FIND(first, instance->vhosts_count, one, hm_bytes_equal(one->name, draft->site));
-    if (instance == draft->last) {
+    if (hm_site_allow_is_public(allow) ||
+        (draft->text.size && hm_bytes_equal(allow, draft->last_allow))) {
         return;
     }
-    draft->last = instance;
-    HM_LOCAL(hm_buf, list);
-    enum hm_site_access site_access =
-        hm_tags_site_access(instance->tags, instance->tags_count, &list);
-    bool restricts_service =
-        draft->site.size == 0 && instance->vhosts_count && !draft->ignores_access_tag;
-    if ((claim || restricts_service) && site_access == HM_ACCESS_ALLOWLIST) {
-        hm_rules_add_networks(&draft->text, hm_buf_view(&list));
+    draft->last_allow = allow;
+    HM_LOCAL(hm_buf, line);
+    hm_buf_append_text(&line, ALLOWLIST);
+    if (allow.size && hm_utf8_is_plain(allow) &&
+        hm_networks_find(allow, NULL) != HM_MATCH_INVALID_LIST) {
+        hm_buf_append(&line, allow.data, allow.size);
     }
-    if (draft->site.size == 0) {
-        hm_site_settings_merge_service(&draft->settings, draft->split, instance);
+    if (draft->text.size + line.size > LISTS_BYTES_MAX && !has_line(&draft->text, &line)) {
+        line.size = strlen(ALLOWLIST);
     }
+    if (!has_line(&draft->text, &line)) {
+        hm_buf_append(&draft->text, line.data, line.size);
+    }
+}
+
+void hm_rules_draft_add_instance(struct hm_rules_draft *draft, const struct hm_service *instance)
+{
+    hm_site_settings_merge_service(&draft->settings, draft->split, instance);
     draft->has_unlisted_https |=
         hm_tags_have_backend_https(instance->tags, instance->tags_count) &&
         !hm_site_settings_apply_to_service(draft->split, instance->tags, instance->tags_count);
-    if (claim == NULL) {
-        return;
-    }
-    hm_site_settings_merge_routes(&draft->settings, instance);
-    draft->is_claimed = true;
-    draft->has_access_tag = draft->has_access_tag || site_access != HM_ACCESS_UNSPECIFIED;
-    draft->is_opened = draft->is_opened || site_access == HM_ACCESS_PUBLIC;
-    if (claim == first || !hm_tags_redirect(instance->tags, instance->tags_count, draft->site) ||
-        !hm_name_is_domain(first->name)) {
-        draft->is_served = true;
-    } else if (draft->target.size == 0 || (gets_requests && !draft->target_works)) {
-        draft->target = first->name;
-        draft->target_works = gets_requests;
-    }
-}
-
-/* Reads the next route in `text`, and advances `*cursor` to the end of its line. */
-static bool read_next_route(const char *text, size_t *cursor, struct hm_path_route *route)
-{
-    const char *line;
-    while ((line = strstr(text + *cursor, ROUTE))) {
-        const char *start = line + strlen(ROUTE), *end = strchrnul(start, '\n');
-        const char *equals = memrchr(start, '=', (size_t)(end - start));
-        *cursor = (size_t)(end - text);
-        if (equals && equals > start) {
-            route->prefix = (struct hm_bytes){(const uint8_t *)start, (size_t)(equals - start)};
-            route->service =
-                (struct hm_bytes){(const uint8_t *)equals + 1, (size_t)(end - equals - 1)};
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Returns true, and skips the line at `*cursor`, if that line begins with `start`. */
-static bool skip_line(const char *text, size_t *cursor, const char *start)
-{
-    if (strncmp(text + *cursor, start, strlen(start)) != 0) {
-        return false;
-    }
-    *cursor += 1 + strcspn(text + *cursor + 1, "\n");
-    return true;
-}
-
-static bool read_next_guard(const char *text, size_t *cursor, struct hm_guard *guard)
-{
-    if (!read_next_route(text, cursor, &guard->route)) {
-        return false;
-    }
-    guard->strips = skip_line(text, cursor, STRIP);
-    guard->is_restricted = skip_line(text, cursor, RESTRICTED);
-    return true;
-}
-
-static void write_guard(const struct hm_guard *guard, struct hm_buf *out)
-{
-    hm_buf_printf(out, ROUTE "%.*s=%.*s", HM_TEXT(guard->route.prefix),
-                  HM_TEXT(guard->route.service));
-    if (guard->strips) {
-        hm_buf_printf(out, STRIP "%.*s", HM_TEXT(guard->route.prefix));
-    }
-    if (guard->is_restricted) {
-        hm_buf_append_text(out, RESTRICTED);
-    }
-}
-
-void hm_rules_draft_add_guard(struct hm_rules_draft *draft, const struct hm_guard *guard)
-{
-    if (draft->guards.size >= HM_SITE_RULES_BYTES) {
-        return;
-    }
-    struct hm_guard known;
-    for (size_t cursor = 0; read_next_guard(hm_buf_text(&draft->guards), &cursor, &known);) {
-        if (known.strips == guard->strips &&
-            hm_bytes_equal(known.route.prefix, guard->route.prefix) &&
-            hm_bytes_equal(known.route.service, guard->route.service)) {
-            return;
-        }
-    }
-    write_guard(guard, &draft->guards);
-}
-
-/* Returns true if the rules have the guard's route. */
-static bool has_same_route(struct hm_buf *text, const struct hm_guard *guard)
-{
-    HM_LOCAL(hm_buf, route);
-    HM_LOCAL(hm_buf, strip);
-    write_guard(&(struct hm_guard){.route = guard->route}, &route);
-    hm_buf_printf(&strip, STRIP "%.*s", HM_TEXT(guard->route.prefix));
-    return has_line(text, &route) && has_line(text, &strip) == guard->strips;
-}
-
-static void append_guards(struct hm_rules_draft *draft)
-{
-    HM_LOCAL(hm_buf, lines);
-    struct hm_guard guard;
-    for (size_t cursor = 0; read_next_guard(hm_buf_text(&draft->guards), &cursor, &guard);) {
-        if (!has_same_route(&draft->text, &guard)) {
-            write_guard(&guard, &lines);
-        }
-    }
-    if (draft->guards.size >= HM_SITE_RULES_BYTES ||
-        draft->text.size + strlen(GUARDS) + lines.size >= HM_SITE_RULES_BYTES) {
-        hm_buf_append_text(&draft->text, ALLOWLIST);
-    } else if (lines.size) {
-        hm_buf_printf(&draft->text, GUARDS "%s", hm_buf_text(&lines));
-    }
-}
-
-struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *history)
-{
-    char text[HM_SITE_RULES_BYTES];
-    const char *line = hm_text_copy(rules, text, sizeof text) ? strstr(text, HISTORY) : NULL;
-    uint64_t then = line ? strtoull(line + strlen(HISTORY), NULL, 10) : *history;
-    if (then == *history || strstr(text, ALLOWLIST) != text) {
-        return (struct hm_bytes){0};
-    }
-    *history = then;
-    return (struct hm_bytes){rules.data + strlen(ALLOWLIST),
-                             strcspn(text + strlen(ALLOWLIST), "\n")};
 }
 
 struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
 {
-    if (draft->site.size && draft->text.size) {
-        hm_buf_printf(&draft->text, HISTORY "%llu", (unsigned long long)draft->history);
-    }
     HM_EACH(draft->settings.items, draft->settings.count, setting) {
         hm_buf_printf(&draft->text, "\n%s", setting->tag);
     }
-    if (draft->has_failed_instances) {
-        hm_buf_append_text(&draft->text, HM_RULE_FAILED_INSTANCES);
-    }
-    if (draft->is_exclusive) {
-        hm_buf_append_text(&draft->text, EXCLUSIVE);
-    }
     if (draft->has_unlisted_https) {
         hm_buf_append_text(&draft->text, "\n" HM_RULE_UNLISTED_HTTPS);
-    }
-    if (draft->target.size && !draft->is_served) {
-        hm_buf_printf(&draft->text, REDIRECT "%.*s", HM_TEXT(draft->target));
-    }
-    if (draft->guards.size) {
-        append_guards(draft);
     }
     return hm_buf_view(&draft->text);
 }
@@ -226,9 +120,124 @@ struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
 void hm_rules_draft_fini(struct hm_rules_draft *draft)
 {
     hm_site_settings_fini(&draft->settings);
-    hm_buf_fini(&draft->guards);
     hm_buf_fini(&draft->text);
 }
+
+/* ---- parsing ---- */
+
+/* Returns true, and sets `value` to the rest of the line, if `line` begins with `key`. */
+static inline bool read_value(struct hm_bytes line, const char *key, struct hm_bytes *value)
+{
+    size_t size = strlen(key);
+    if (line.size < size || memcmp(line.data, key, size) != 0) {
+        return false;
+    }
+    *value = (struct hm_bytes){line.data + size, line.size - size};
+    return true;
+}
+
+/* Returns the last route if it has this prefix, and otherwise adds a public route. Returns NULL if
+ * the prefix is invalid, or the site has too many routes. */
+static struct hm_declared_route *obtain_route(struct hm_site *site, struct hm_bytes prefix)
+{
+    uint32_t count = site->declaration.routes_count;
+    if (count && hm_bytes_equal(site->routes[count - 1].prefix, prefix)) {
+        return &site->routes[count - 1];
+    }
+    bool is_valid = prefix.size > 1 && prefix.size <= HM_TAG_BYTES_MAX && prefix.data[0] == '/';
+    if (!is_valid || count == HM_SITE_ROUTES_MAX) {
+        return NULL;
+    }
+    site->declaration.routes_count++;
+    site->routes[count] =
+        (struct hm_declared_route){.prefix = prefix, .allow = hm_bytes_of_text(HM_ALLOW_ANY)};
+    return &site->routes[count];
+}
+
+/* Splits `value` at `separator`, which may be NULL. Returns the route of the prefix before the
+ * separator, as obtain_route does, and leaves the rest in `value`. */
+static struct hm_declared_route *split_route(struct hm_site *site, struct hm_bytes *value,
+                                             const uint8_t *separator)
+{
+    if (!separator) {
+        return NULL;
+    }
+    const struct hm_bytes prefix = {value->data, (size_t)(separator - value->data)};
+    *value = (struct hm_bytes){separator + 1, value->size - prefix.size - 1};
+    return obtain_route(site, prefix);
+}
+
+/* `line` begins with its newline. Returns false if the line is malformed. */
+static bool parse_line(struct hm_site *site, struct hm_bytes line)
+{
+    struct hm_bytes value;
+    struct hm_declared_route *route;
+    if (read_value(line, ALLOWLIST, &value)) {
+        site->is_closed = true;
+    } else if (read_value(line, ROUTE, &value)) {
+        route = split_route(site, &value, memrchr(value.data, '=', value.size));
+        return route && hm_name_set(&route->service, (const char *)value.data, value.size);
+    } else if (read_value(line, RESTRICTION, &value)) {
+        route = split_route(site, &value, memchr(value.data, ' ', value.size));
+        if (!route) {
+            return false;
+        }
+        route->omits_allow = hm_text_is(value, OMITTED_ALLOW);
+        route->allow = (struct hm_bytes){value.data, route->omits_allow ? 0 : value.size};
+    } else if (read_value(line, STRIP, &value)) {
+        route = obtain_route(site, value);
+        if (!route) {
+            return false;
+        }
+        route->strip = site->strips = true;
+    } else if (read_value(line, EXEMPTION, &value)) {
+        return obtain_route(site, value) != NULL;
+    } else if (read_value(line, REDIRECT, &value)) {
+        site->target = value;
+    }
+    return true;
+}
+
+static void clear_parsed_rules(struct hm_site *site)
+{
+    site->declaration.routes = site->routes;
+    site->declaration.routes_count = 0;
+    site->target = (struct hm_bytes){0};
+    site->is_closed = site->strips = false;
+}
+
+static void parse_rules(struct hm_site *site)
+{
+    clear_parsed_rules(site);
+    bool is_valid = true;
+    for (const char *line = site->rules, *end; *line && is_valid; line = end) {
+        end = strchrnul(line + 1, '\n');
+        is_valid = parse_line(site, (struct hm_bytes){(const uint8_t *)line, (size_t)(end - line)});
+    }
+    bool needs_declaration = site->declaration.routes_count || site->target.size;
+    if (!is_valid || (needs_declaration && memcmp(site->rules, DECLARED, strlen(DECLARED)) != 0)) {
+        clear_parsed_rules(site);
+        memcpy(site->rules, ALLOWLIST, sizeof ALLOWLIST);
+        site->is_closed = true;
+    }
+}
+
+static void copy_rules(struct hm_site *site, struct hm_bytes text)
+{
+    if (text.size == 0) {
+        site->rules[0] = '\0';
+    } else if (!hm_text_copy(text, site->rules, sizeof site->rules)) {
+        memcpy(site->rules, ALLOWLIST, sizeof ALLOWLIST);
+    }
+}
+
+void hm_site_set_rules(struct hm_site *site, struct hm_bytes text)
+{
+    copy_rules(site, text);
+    parse_rules(site);
+}
+
+/* ---- lookups ---- */
 
 const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
                                    struct hm_bytes name, struct hm_site *site)
@@ -245,30 +254,23 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
         struct hm_route route;
         bool is_found = hm_table_find_domain(&reading, kind, name, &route);
         if (is_found) {
-            site->service = hm_route_service(&route);
+            site->declaration.service = hm_route_service(&route);
             site->number = kind == HM_ROUTE_VHOST ? hm_route_site(hm_route_name(&route)) : 0;
-            (void)hm_text_copy(hm_route_rules(&route), site->rules, sizeof site->rules);
+            site->traits = hm_route_traits(&route);
+            copy_rules(site, hm_route_rules(&route));
         }
         if (hm_table_end(&reading)) {
             site->status = is_found ? HM_OK : HM_NOT_FOUND;
         }
     }
     if (site->status != HM_OK) {
-        site->service = (struct hm_name){0};
+        site->declaration.service = (struct hm_name){0};
         site->number = 0;
+        site->traits = 0;
         site->rules[0] = '\0';
     }
-    site->is_declared = memcmp(site->rules, HM_RULE_DECLARED, strlen(HM_RULE_DECLARED)) == 0;
-    site->is_exclusive = kind == HM_ROUTE_SERVICE && strstr(site->rules, EXCLUSIVE);
-    site->has_routes = (site->rules[0] && strstr(site->rules, ROUTE)) ||
-                       (site->is_declared && strstr(site->rules, HM_RULE_RESTRICTION));
-    char *guards = site->has_routes ? strstr(site->rules, GUARDS) : NULL;
-    site->guards_at = 0;
-    if (guards) {
-        *guards = '\0';
-        site->guards_at = (size_t)(guards - site->rules) + strlen(GUARDS);
-    }
-    site->strips = site->has_routes && strstr(site->rules, STRIP);
+    parse_rules(site);
+    site->is_closed |= site->status == HM_BUSY;
     site->kind = kind;
     site->generation = generation;
     site->name_size = site->status != HM_BUSY && name.size <= sizeof site->name ? name.size : 0;
@@ -276,11 +278,6 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
         memcpy(site->name, name.data, name.size);
     }
     return site;
-}
-
-bool hm_site_is_closed(const struct hm_site *site)
-{
-    return site->status == HM_BUSY || strstr(site->rules, ALLOWLIST);
 }
 
 bool hm_site_next_allowlist(const struct hm_site *site, size_t *cursor, struct hm_bytes *list)
@@ -295,180 +292,19 @@ bool hm_site_next_allowlist(const struct hm_site *site, size_t *cursor, struct h
     return true;
 }
 
-bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool by_itself)
+bool hm_site_allows(const struct hm_site *site, const struct hm_declared_route *route,
+                    const struct hm_addr *addr, bool by_itself)
 {
+    const int least = by_itself ? HM_MATCH_ADDRESS : HM_MATCH_NETWORK;
+    if (route) {
+        return (int)hm_networks_find(route->allow, addr) >= least;
+    }
     bool allows = site->status != HM_BUSY;
     struct hm_bytes list;
     for (size_t cursor = 0; allows && hm_site_next_allowlist(site, &cursor, &list);) {
-        allows = hm_networks_find(list, addr) >= (by_itself ? HM_MATCH_ADDRESS : HM_MATCH_NETWORK);
+        allows = (int)hm_networks_find(list, addr) >= least;
     }
     return allows;
-}
-
-bool hm_site_next_route(const struct hm_site *site, size_t *cursor, struct hm_path_route *route)
-{
-    return read_next_route(site->rules, cursor, route);
-}
-
-bool hm_site_next_guard(const struct hm_site *site, size_t *cursor, struct hm_guard *guard)
-{
-    return site->guards_at && read_next_guard(site->rules + site->guards_at, cursor, guard);
-}
-
-bool hm_site_next_restriction(const struct hm_site *site, size_t *cursor,
-                              struct hm_restriction *restriction)
-{
-    const char *line = strstr(site->rules + *cursor, HM_RULE_RESTRICTION "/");
-    if (!line) {
-        return false;
-    }
-    const char *prefix = line + strlen(HM_RULE_RESTRICTION), *end = strchrnul(prefix, '\n');
-    const char *space = memchr(prefix, ' ', (size_t)(end - prefix));
-    const char *prefix_end = space ? space : end;
-    const char *networks = space ? space + 1 : end;
-    restriction->prefix = (struct hm_bytes){(const uint8_t *)prefix, (size_t)(prefix_end - prefix)};
-    restriction->networks = (struct hm_bytes){(const uint8_t *)networks, (size_t)(end - networks)};
-    *cursor = (size_t)(end - site->rules);
-    return true;
-}
-
-void hm_site_of_restriction(const struct hm_site *site, const struct hm_restriction *restriction,
-                            struct hm_site *out)
-{
-    const size_t start = strlen(ALLOWLIST);
-    memcpy(out->rules, ALLOWLIST, start);
-    (void)hm_text_copy(restriction->networks, out->rules + start, sizeof out->rules - start);
-    memcpy(out->name, site->name, site->name_size);
-    out->name_size = site->name_size;
-    out->is_declared = true;
-}
-
-uint32_t hm_site_route_pool(const struct hm_site *site, struct hm_bytes prefix)
-{
-    if (!site->is_declared || hm_site_is_closed(site)) {
-        return 0;
-    }
-    struct hm_restriction restriction;
-    for (size_t cursor = 0; hm_site_next_restriction(site, &cursor, &restriction);) {
-        if (hm_bytes_equal(restriction.prefix, prefix)) {
-            return 0;
-        }
-    }
-    return HM_POOL_PUBLIC;
-}
-
-struct hm_path_route hm_site_match_route(const struct hm_site *site, struct hm_bytes path)
-{
-    struct hm_path_route route, longest = {.service = hm_name_bytes(&site->service)};
-    for (size_t cursor = 0; site->has_routes && hm_site_next_route(site, &cursor, &route);) {
-        if (route.prefix.size > longest.prefix.size && hm_path_has_prefix(path, route.prefix)) {
-            longest = route;
-        }
-    }
-    return longest;
-}
-
-bool hm_site_route_path(const struct hm_site *site, struct hm_bytes path, struct hm_name *service)
-{
-    if (!site->has_routes) {
-        return false;
-    }
-    const struct hm_path_route route = hm_site_match_route(site, path);
-    return hm_site_route_service(site, &route, service);
-}
-
-bool hm_site_route_service(const struct hm_site *site, const struct hm_path_route *route,
-                           struct hm_name *service)
-{
-    return route->prefix.size &&
-           hm_name_set(service, (const char *)route->service.data, route->service.size) &&
-           !hm_name_equal_nocase(service, &site->service);
-}
-
-bool hm_site_strips(const struct hm_site *site, struct hm_bytes prefix)
-{
-    for (const char *at = site->rules; site->strips && (at = strstr(at, STRIP));) {
-        at += strlen(STRIP);
-        if (hm_bytes_equal(prefix, (struct hm_bytes){(const uint8_t *)at, strcspn(at, "\n")})) {
-            return true;
-        }
-    }
-    return false;
-}
-
-struct hm_bytes hm_site_stripped_prefix(const struct hm_site *site, struct hm_bytes path)
-{
-    struct hm_bytes longest = hm_site_match_route(site, path).prefix;
-    return longest.size && hm_site_strips(site, longest) ? longest : (struct hm_bytes){0};
-}
-
-/* Returns true if `nested` lies below `prefix`, and every backend finds the path in `nested`. */
-static bool is_in_nested_prefix(const struct hm_request_path *path, struct hm_bytes prefix,
-                                struct hm_bytes nested)
-{
-    return nested.size > prefix.size && hm_path_has_prefix(nested, prefix) &&
-           hm_request_path_must_match(path, nested);
-}
-
-static bool is_in_nested_route(const struct hm_site *site, const struct hm_request_path *path,
-                               struct hm_bytes prefix)
-{
-    struct hm_path_route route;
-    for (size_t cursor = 0; hm_site_next_route(site, &cursor, &route);) {
-        if (is_in_nested_prefix(path, prefix, route.prefix)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool covers_path(const struct hm_site *site, struct hm_bytes prefix,
-                        const struct hm_request_path *path)
-{
-    return hm_request_path_may_match(path, prefix) && !is_in_nested_route(site, path, prefix);
-}
-
-static bool is_in_exemption(const struct hm_site *site, const struct hm_request_path *path,
-                            struct hm_bytes prefix)
-{
-    for (const char *at = site->rules; (at = strstr(at, HM_RULE_EXEMPTION));) {
-        at += strlen(HM_RULE_EXEMPTION);
-        const struct hm_bytes exempt = {(const uint8_t *)at, strcspn(at, "\n")};
-        if (is_in_nested_prefix(path, prefix, exempt)) {
-            bool has_service = hm_site_match_route(site, prefix).prefix.size == prefix.size;
-            return !has_service;
-        }
-    }
-    return false;
-}
-
-bool hm_site_restriction_covers(const struct hm_site *site,
-                                const struct hm_restriction *restriction,
-                                const struct hm_request_path *path)
-{
-    return covers_path(site, restriction->prefix, path) &&
-           !is_in_exemption(site, path, restriction->prefix);
-}
-
-bool hm_site_guard_covers(const struct hm_site *site, const struct hm_guard *guard,
-                          const struct hm_request_path *path)
-{
-    return covers_path(site, guard->route.prefix, path);
-}
-
-bool hm_site_next_possible_route(const struct hm_site *site, const struct hm_request_path *path,
-                                 size_t *cursor, struct hm_name *service)
-{
-    struct hm_path_route route;
-    while (hm_site_next_route(site, cursor, &route)) {
-        if (hm_request_path_may_match(path, route.prefix) &&
-            !is_in_nested_route(site, path, route.prefix) &&
-            hm_name_set(service, (const char *)route.service.data, route.service.size) &&
-            !hm_name_equal_nocase(service, &site->service)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name)
@@ -480,17 +316,4 @@ struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name)
         }
     }
     return (struct hm_bytes){0};
-}
-
-struct hm_bytes hm_site_target(const struct hm_table *table, const struct hm_site *site,
-                               struct hm_site *other)
-{
-    const char *rule = strstr(site->rules, REDIRECT); /* a redirect is always the last rule */
-    struct hm_bytes target = hm_bytes_of_text(rule ? rule + strlen(REDIRECT) : "");
-    if (site->is_declared) {
-        return target;
-    }
-    bool leads = rule && hm_site_find(table, HM_ROUTE_VHOST, target, other)->status == HM_OK &&
-                 hm_name_equal(&other->service, &site->service) && !strstr(other->rules, REDIRECT);
-    return leads ? target : (struct hm_bytes){0};
 }

@@ -25,6 +25,7 @@ enum route_word {
     ROUTE_KIND,     /* kind, gone << 8, size of the name << 16, of the service << 24 */
     ROUTE_COUNTS,
     ROUTE_WEIGHTS = ROUTE_COUNTS + HM_TABLE_STATES,
+    ROUTE_TRAITS = ROUTE_WEIGHTS, /* of a virtual host, which has no endpoints */
     ROUTE_WORDS = ROUTE_WEIGHTS + HM_TABLE_STATES
 };
 
@@ -32,7 +33,8 @@ enum endpoint_word {
     ENDPOINT_IP,       /* the IP address: four words in network byte order */
     ENDPOINT_PORT = 4, /* port, family << 16, removed << 20, located << 21,
                           unseen << 22, sites << 23, state << 24 */
-    ENDPOINT_WEIGHT,   /* weight, failing << 16, backup << 17, timed out << 18, local << 19 */
+    ENDPOINT_WEIGHT,   /* weight, failing << 16, backup << 17, timed out << 18, local << 19,
+                          required << 20 */
     ENDPOINT_BEFORE,   /* total weight of the preceding endpoints in the same state */
     ENDPOINT_HOST, /* offset of the name within the route, followed by the optional location and the
                       sites: size << 1 | has_other_sites, then the ids */
@@ -71,8 +73,11 @@ uint32_t hm_route_site(struct hm_bytes vhost)
     return (uint32_t)key.hash | 1;
 }
 
-bool hm_endpoint_serves(const struct hm_table_endpoint *endpoint, uint32_t site)
+bool hm_endpoint_serves(const struct hm_table_endpoint *endpoint, uint32_t site, unsigned traits)
 {
+    if (site && !hm_site_traits_satisfy(traits, endpoint->required)) {
+        return false;
+    }
     bool serves = site == 0 || endpoint->sites.size == 0;
     for (size_t at = 0; !serves && at + sizeof site <= endpoint->sites.size; at += sizeof site) {
         serves = memcmp(endpoint->sites.data + at, &site, sizeof site) == 0;
@@ -190,7 +195,8 @@ static void put_endpoint(const struct encoder *encoder, size_t number,
                            (uint32_t)endpoint->state << 24;
     words[ENDPOINT_WEIGHT] =
         endpoint->weight | (uint32_t)endpoint->failing << 16 | (uint32_t)endpoint->is_backup << 17 |
-        (uint32_t)endpoint->is_timed_out << 18 | (uint32_t)endpoint->is_local << 19;
+        (uint32_t)endpoint->is_timed_out << 18 | (uint32_t)endpoint->is_local << 19 |
+        (uint32_t)endpoint->required << 20;
     words[ENDPOINT_BEFORE] = *words_at(encoder, ROUTE_WEIGHTS + endpoint->state);
     words[ENDPOINT_HOST] = host;
     words[ENDPOINT_HOST_SIZE] = endpoint->host.size;
@@ -265,6 +271,7 @@ static void put_endpoints(const struct encoder *encoder, const struct hm_route_d
                                                   .weight = endpoint.weight,
                                                   .tier = hm_endpoint_tier(&endpoint),
                                                   .sites = endpoint.sites,
+                                                  .required = endpoint.required,
                                                   .tags = next->tags,
                                                   .tag_count = next->tag_count};
     }
@@ -293,9 +300,10 @@ void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
 
 /* A route without endpoints. */
 static void put_texts(struct hm_buf *out, const struct hm_route_key *key, bool gone,
-                      const struct hm_name *service, struct hm_bytes text)
+                      const struct hm_name *service, unsigned traits, struct hm_bytes text)
 {
     struct encoder encoder = begin_words(out, ROUTE_WORDS);
+    *words_at(&encoder, ROUTE_TRAITS) = traits;
     *words_at(&encoder, ROUTE_KIND) = (uint32_t)key->kind | (uint32_t)gone << 8 |
                                       (uint32_t)key->size << 16 | (uint32_t)service->size << 24;
     put_text(&encoder, key->name, key->size);
@@ -305,23 +313,23 @@ static void put_texts(struct hm_buf *out, const struct hm_route_key *key, bool g
 }
 
 void hm_route_put_vhost(struct hm_buf *out, struct hm_bytes name, const struct hm_name *service,
-                        struct hm_bytes rules)
+                        unsigned traits, struct hm_bytes rules)
 {
     struct hm_route_key key;
     bool possible = hm_route_key_set(&key, HM_ROUTE_VHOST, name);
     HM_ASSERT(possible);
-    put_texts(out, &key, false, service, rules);
+    put_texts(out, &key, false, service, traits, rules);
 }
 
 void hm_route_put_certificate(struct hm_buf *out, const struct hm_route_key *site,
                               const struct hm_name *since, struct hm_bytes text)
 {
-    put_texts(out, site, false, since, text);
+    put_texts(out, site, false, since, 0, text);
 }
 
 void hm_route_put_gone(struct hm_buf *out, const struct hm_route_key *key)
 {
-    put_texts(out, key, true, &(struct hm_name){0}, (struct hm_bytes){0});
+    put_texts(out, key, true, &(struct hm_name){0}, 0, (struct hm_bytes){0});
 }
 
 /* ---- reading ---- */
@@ -434,6 +442,7 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
     out->is_backup = weight >> 17 & 1;
     out->is_timed_out = weight >> 18 & 1;
     out->is_local = weight >> 19 & 1;
+    out->required = (uint8_t)((weight >> 20) % HM_SITE_TRAIT_SETS);
     out->state = (enum hm_table_state)state;
     out->removed = port >> 20 & 1;
     out->is_port_unseen = port >> 22 & 1;

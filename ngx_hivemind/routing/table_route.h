@@ -33,8 +33,11 @@ struct hm_table_endpoint {
     struct hm_name host; /* the host that announced the endpoint */
     bool is_located;
     struct hm_location location; /* location of the host; valid if is_located */
+    /* The traits that a name needs for this endpoint to serve it (core/service/site_selection.h).
+     */
+    uint8_t required;
     /* The ids (hm_route_site) of the virtual hosts that the endpoint claims, valid as long as
-     * the route. If empty, the endpoint serves all virtual hosts of its service. */
+     * the route. If empty, the endpoint serves every name that has the required traits. */
     struct hm_bytes sites;
 };
 
@@ -56,8 +59,11 @@ uint64_t hm_endpoint_cookie(const struct hm_table_endpoint *endpoint);
 /* Returns the nonzero id of a virtual host. Virtual hosts with colliding ids would share
  * endpoints. */
 uint32_t hm_route_site(struct hm_bytes vhost);
-/* Returns true if the endpoint serves `site`. Site 0 matches every endpoint. */
-bool hm_endpoint_serves(const struct hm_table_endpoint *endpoint, uint32_t site);
+/* Takes the place of a site's id for a route from another service. No endpoint claims this id. */
+#define HM_ROUTED_SITE 6u
+/* Like hm_instance_serves, for the id of a name with these traits. Site 0 matches every endpoint.
+ */
+bool hm_endpoint_serves(const struct hm_table_endpoint *endpoint, uint32_t site, unsigned traits);
 
 /* Key of a route. Names are compared without case. A service and a virtual host may have the same
  * name. */
@@ -102,9 +108,9 @@ void hm_route_draft_fini(struct hm_route_draft *draft);
 void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
                           const struct hm_route_draft *draft);
 /* Appends the route of a virtual host. `name` has 1 to HM_TABLE_VHOST_MAX bytes, and is lowered.
- * `rules`: see site_rules.h. */
+ * `traits`: see core/service/site_selection.h. `rules`: see site_rules.h. */
 void hm_route_put_vhost(struct hm_buf *out, struct hm_bytes name, const struct hm_name *service,
-                        struct hm_bytes rules);
+                        unsigned traits, struct hm_bytes rules);
 /* Appends a site's certificate route with the PEM `text`. `since` is the Unix time in ms from
  * which the site can be HTTPS-only, or empty if it must not be. */
 void hm_route_put_certificate(struct hm_buf *out, const struct hm_route_key *site,
@@ -139,6 +145,11 @@ bool hm_route_has_valid_checksum(const struct hm_route *route);
 struct hm_bytes hm_route_name(const struct hm_route *route);
 /* The service of a virtual host; `since` of a certificate. */
 struct hm_name hm_route_service(const struct hm_route *route);
+/* The traits of a virtual host; 0 for any other route, and in a table of release 1.3. */
+static inline unsigned hm_route_traits(const struct hm_route *route)
+{
+    return route->kind == HM_ROUTE_VHOST ? route->weights[0] % HM_SITE_TRAIT_SETS : 0;
+}
 /* The text of a certificate; zeros may follow it. */
 struct hm_bytes hm_route_text(const struct hm_route *route);
 /* The rules of a site or service (site_rules.h); empty: it has none. */

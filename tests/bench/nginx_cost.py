@@ -166,8 +166,8 @@ def print_comparison(nginx, stock, routes, backend_port):
     stock_counts = {upstream: count_instructions(stock, upstream) for upstream in list_rows(*UPSTREAMS)}
     for title, other_site, upstreams in [
             ("Instructions per request", [], list_rows(*UPSTREAMS)),
-            ("While another site has an IP allowlist (--internal)", ["closed wiki.example wiki"], list_rows("service", "vhost")),
-            ("While another site has --sticky and --route", [endpoint(backend_port, "wiki"), "tuned wiki.example wiki"], list_rows())]:
+            ("While another site has an IP allowlist", ["closed wiki.example wiki"], list_rows("service", "vhost")),
+            ("While another site has sticky sessions and a route", [endpoint(backend_port, "wiki"), "tuned wiki.example wiki"], list_rows())]:
         expect(nginx.feed(*routes, *other_site), "ok")
         lines = [["upstream", "with the module", "stock nginx", "ratio"]]
         for upstream in upstreams:

@@ -6,6 +6,7 @@
 #include "core/output/json.h"
 #include "core/output/service_errors.h"
 #include "core/service/availability_text.h"
+#include "core/service/site_advice.h"
 #include "core/state/authorization.h"
 #include "core/wire/node_conditions.h"
 #include "core/wire/setting_review.h"
@@ -392,8 +393,15 @@ static void report_site(struct report *report, const struct hm_outage *outage)
                         "site %s is unavailable", site);
     set_cause(report, outage->cause);
     track_service(report, outage->service.text);
-    hm_problem_set_detail(&report->list, "%s. %s", hm_cause_text(outage->cause),
-                          hm_cause_remedy(outage->cause));
+    bool is_route = strchr(site, '/') != NULL;
+    if (is_route && outage->cause == HM_CAUSE_NO_INSTANCE) {
+        HM_LOCAL(hm_buf, advice);
+        hm_site_advise_vhost_only(&outage->service, (struct hm_bytes){0}, &advice);
+        hm_problem_set_detail(&report->list, "%s", hm_buf_text(&advice));
+    } else {
+        hm_problem_set_detail(&report->list, "%s. %s", hm_cause_text(outage->cause),
+                              hm_cause_remedy(outage->cause));
+    }
     hm_problem_set_command(&report->list, NULL, "hivemind services %s", outage->service.text);
 }
 

@@ -343,9 +343,9 @@ const struct hm_name *hm_module_next_service(const struct hm_module_ctx *ctx, si
 void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *service,
                          void (*visit)(void *context, const struct hm_module_instance *instance),
                          void *context);
-/* Returns true if `instance` receives traffic for `vhost`, a lower-case virtual host of its
- * service: the instance claims either that virtual host or none. `instance` must be the current
- * argument of `visit`. */
+/* Returns true if `instance` claims either `vhost`, a lower-case virtual host of its service, or no
+ * virtual host. Declared sites can exclude further instances from the traffic for `vhost`.
+ * `instance` must be the current argument of `visit`. */
 bool hm_module_serves_vhost(const struct hm_module_instance *instance, struct hm_bytes vhost);
 /* Looks up the service that owns a virtual host (lower case). Returns false if there is none. */
 bool hm_module_vhost(const struct hm_module_ctx *ctx, struct hm_bytes vhost,

@@ -730,6 +730,11 @@ hm_catalog_availability(const struct hm_catalog *catalog, const struct hm_indexe
     return hm_service_index_availability(&catalog->entries.service_index, offer, catalog->view);
 }
 
+const struct hm_records *hm_catalog_records(const struct hm_catalog *catalog)
+{
+    return &catalog->view->records;
+}
+
 bool hm_catalog_is_granted(const struct hm_catalog *catalog, struct hm_bytes vhost,
                            const struct hm_name *service)
 {

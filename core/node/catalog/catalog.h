@@ -111,6 +111,8 @@ const struct hm_service_index *hm_catalog_offers(const struct hm_catalog *catalo
 /* Returns the availability of one of these offers; see hm_service_index_availability(). */
 const struct hm_service_availability *
 hm_catalog_availability(const struct hm_catalog *catalog, const struct hm_indexed_service *offer);
+/* Returns the records of the catalog's view. */
+const struct hm_records *hm_catalog_records(const struct hm_catalog *catalog);
 /* Returns true if the virtual host, given in lower case, is granted to the service. */
 bool hm_catalog_is_granted(const struct hm_catalog *catalog, struct hm_bytes vhost,
                            const struct hm_name *service);

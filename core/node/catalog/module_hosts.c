@@ -1,5 +1,7 @@
 #include "core/node/catalog/module_hosts.h"
 
+#include "core/service/site_selection.h"
+
 #include "core/base/memory.h"
 #include "core/node/catalog/host_table.h"
 #include "core/node/catalog/instances.h"
@@ -34,8 +36,9 @@ struct hm_module_instance hm_module_hosts_instance(const struct hm_catalog_insta
 bool hm_module_serves_vhost(const struct hm_module_instance *instance, struct hm_bytes vhost)
 {
     const struct hm_service *service = hm_module_hosts_service(instance);
-    return service->vhosts_count == 0 ||
-           HM_FIND(service->vhosts, service->vhosts_count, one, hm_bytes_equal(one->name, vhost));
+    const struct hm_instance_scope scope = hm_service_scope(service, false);
+    return hm_instance_serves(
+        &scope, &(struct hm_destination){vhost, HM_SITE_DECLARED | HM_SITE_RESTRICTED});
 }
 
 void hm_module_hosts_notify(void *context, const struct hm_catalog_instance *instance)

@@ -1,6 +1,7 @@
 #include "core/node/catalog/outages.h"
 
 #include "core/node/catalog/service_index.h"
+#include "core/state/declared_sites.h"
 
 #define SITE_OUTAGES_MAX 16384u
 
@@ -22,6 +23,37 @@ static void add_site(const struct hm_catalog *catalog, const struct hm_indexed_s
         (struct hm_outage){offer->name, vhost, (uint8_t)cause, hm_cause_is_critical(cause)};
 }
 
+/* Appends the name of a site, followed by the prefix of its first route to the service. */
+static void describe_route(const struct hm_records *records, struct hm_bytes site,
+                           const struct hm_name *service, struct hm_buf *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_name_rules rules = hm_site_rules_of(records, site, service, &arena);
+    const struct hm_declared_route *route = HM_FIND(rules.site.routes, rules.site.routes_count, one,
+                                                    hm_name_equal_nocase(&one->service, service));
+    hm_buf_append(out, site.data, site.size);
+    if (route) {
+        hm_buf_append(out, route->prefix.data, route->prefix.size);
+    }
+}
+
+static void add_route(const struct hm_catalog *catalog, const struct hm_indexed_service *offer,
+                      struct hm_bytes site, struct hm_outages *out)
+{
+    enum hm_cause cause =
+        hm_service_availability_of(hm_catalog_availability(catalog, offer), site).cause;
+    out->work++;
+    if (cause == HM_CAUSE_NONE || out->site_count == SITE_OUTAGES_MAX) {
+        return;
+    }
+    HM_LOCAL(hm_buf, route);
+    describe_route(hm_catalog_records(catalog), site, &offer->name, &route);
+    out->site_count++;
+    HM_APPEND(out->items, out->count) =
+        (struct hm_outage){offer->name, hm_arena_copy(&out->arena, hm_buf_view(&route)),
+                           (uint8_t)cause, hm_cause_is_critical(cause)};
+}
+
 static void add_service(const struct hm_catalog *catalog, const struct hm_indexed_service *offer,
                         struct hm_outages *out)
 {
@@ -36,8 +68,10 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_indexe
         return;
     }
     HM_EACH(service->sites, service->site_count, site) {
-        if (!site->is_redirect) {
+        if (site->role == HM_SITE_ROLE_SITE) {
             add_site(catalog, offer, site->vhost, false, out);
+        } else if (site->role == HM_SITE_ROLE_ROUTE) {
+            add_route(catalog, offer, site->vhost, out);
         }
     }
     const struct hm_lost_site_list lost = hm_catalog_lost_sites(catalog, &offer->name);
@@ -69,4 +103,5 @@ void hm_outages_collect(const struct hm_catalog *catalog, struct hm_outages *out
 void hm_outages_fini(struct hm_outages *outages)
 {
     hm_free(outages->items);
+    hm_arena_fini(&outages->arena);
 }

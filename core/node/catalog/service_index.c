@@ -153,13 +153,25 @@ struct hm_bytes hm_service_split(const struct hm_view *view, const struct hm_nam
 }
 
 static void add_declared_names(const struct hm_records *records, const struct hm_name *service,
-                               enum hm_site_use use, struct hm_service_availability *out)
+                               enum hm_site_use use, enum hm_site_role role,
+                               struct hm_service_availability *out)
 {
     struct hm_range names = hm_site_uses_of(records, service, use);
     for (size_t i = names.first; i < names.end; i++) {
-        hm_service_availability_declare(out, hm_site_use_name(records->items[i]->key),
-                                        use == HM_SITE_USE_REDIRECT);
+        hm_service_availability_declare(out, hm_site_use_name(records->items[i]->key), role);
     }
+}
+
+/* Reading an allowlist is expensive, and matters only to instances with --internal. */
+static bool depends_on_allowlists(const struct hm_service_availability *service)
+{
+    return service->required & HM_SITE_RESTRICTED;
+}
+
+static uint64_t version_of_declarations(const struct hm_view *view)
+{
+    const struct hm_name scope = hm_name_of(HM_SCOPE_SITES);
+    return hm_records_version(&view->records, &scope);
 }
 
 void hm_indexed_service_evaluate(const struct hm_indexed_service *offer, const struct hm_view *view,
@@ -177,22 +189,34 @@ void hm_indexed_service_evaluate(const struct hm_indexed_service *offer, const s
             previous = facts;
         }
     }
-    add_declared_names(&view->records, &offer->name, HM_SITE_USE_SITE, out);
-    add_declared_names(&view->records, &offer->name, HM_SITE_USE_REDIRECT, out);
+    const struct hm_records *records = &view->records;
+    add_declared_names(records, &offer->name, HM_SITE_USE_SITE, HM_SITE_ROLE_SITE, out);
+    add_declared_names(records, &offer->name, HM_SITE_USE_REDIRECT, HM_SITE_ROLE_REDIRECT, out);
+    add_declared_names(records, &offer->name, HM_SITE_USE_ROUTE, HM_SITE_ROLE_ROUTE, out);
+    if (depends_on_allowlists(out)) {
+        HM_EACH(out->sites, out->site_count, site) {
+            site->traits |= hm_site_traits_of(records, site->vhost) & HM_SITE_RESTRICTED;
+        }
+    }
 }
 
 const struct hm_service_availability *
 hm_service_index_availability(const struct hm_service_index *offers,
                               const struct hm_indexed_service *offer, const struct hm_view *view)
 {
-    struct hm_service_availability **cache = &offers->items[offer - offers->items].availability;
-    if (!*cache) {
+    struct hm_indexed_service *entry = &offers->items[offer - offers->items];
+    if (entry->availability && depends_on_allowlists(entry->availability) &&
+        entry->declarations_version != version_of_declarations(view)) {
+        invalidate_offer(entry);
+    }
+    if (!entry->availability) {
         struct hm_split split;
         (void)hm_service_split(view, &offer->name, &split);
-        *cache = hm_alloc(1, sizeof **cache);
-        hm_indexed_service_evaluate(offer, view, &split, NULL, *cache);
+        entry->availability = hm_alloc(1, sizeof *entry->availability);
+        entry->declarations_version = version_of_declarations(view);
+        hm_indexed_service_evaluate(offer, view, &split, NULL, entry->availability);
     }
-    return *cache;
+    return entry->availability;
 }
 
 void hm_service_index_invalidate(struct hm_service_index *offers, const struct hm_name *service)

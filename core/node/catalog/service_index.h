@@ -17,6 +17,7 @@ struct hm_indexed_service {
     struct hm_indexed_instance *items;            /* sorted by host name, host id and position */
     size_t count;                                 /* at least 1 */
     struct hm_service_availability *availability; /* a cache; NULL: not evaluated since a change */
+    uint64_t declarations_version;                /* of the scope of sites, at that evaluation */
 };
 
 /* A zeroed struct is an empty index. */
@@ -42,7 +43,7 @@ hm_service_index_availability(const struct hm_service_index *offers,
  * of all services. */
 void hm_service_index_invalidate(struct hm_service_index *offers, const struct hm_name *service);
 /* Adds the instances of an offer to the empty `out`, except those of the host `omitted`, which may
- * be NULL. Also adds the service's declared names in `view`. */
+ * be NULL. Also adds the declared names in `view` that use the service. */
 void hm_indexed_service_evaluate(const struct hm_indexed_service *offer, const struct hm_view *view,
                                  const struct hm_split *split, const struct hm_id *omitted,
                                  struct hm_service_availability *out);

@@ -29,8 +29,7 @@ struct page_builder {
     struct hm_lost_site_list lost_sites;
     struct hm_bytes implied[IMPLIED_SITES_MAX]; /* see find_implied_sites */
     size_t implied_count;
-    bool has_declaration;      /* a declared site or route leads to the service */
-    bool has_last_resort_site; /* nginx sends the clients of some site to a last resort */
+    bool needs_last_resort; /* of an instance without virtual hosts, for a site or a route */
     struct hm_bytes split_record;
     struct hm_site_settings settings; /* in effect for the current service */
     struct hm_split split;
@@ -167,8 +166,19 @@ static bool is_site(const struct page_builder *builder, const struct hm_name *se
 {
     const struct hm_site_instances *site =
         hm_service_availability_find(builder->availability, vhost);
-    return !(site && site->is_redirect) &&
+    return !(site && site->role == HM_SITE_ROLE_REDIRECT) &&
            hm_catalog_is_granted(builder->node->catalog, vhost, service);
+}
+
+static bool serves_site(const struct page_builder *builder, const struct hm_instance_view *view,
+                        struct hm_bytes vhost)
+{
+    const struct hm_site_instances *site =
+        hm_service_availability_find(builder->availability, vhost);
+    const struct hm_instance_scope scope =
+        hm_instance_scope_of(view->tags, view->tags_count, view->vhosts, view->vhosts_count,
+                             builder->availability->is_declared);
+    return hm_instance_serves(&scope, &(struct hm_destination){vhost, site ? site->traits : 0});
 }
 
 /* An empty `vhost` stands for the service. */
@@ -190,10 +200,11 @@ static bool fails_open(const struct page_builder *builder, const struct hm_insta
     if (!hm_instance_set_has_passing(&builder->availability->all)) {
         return true; /* DNS ignores the split */
     }
-    bool is_needed_by_site =
-        view->vhosts_count ? HM_FIND(view->vhosts, view->vhosts_count, vhost,
-                                     uses_last_resort(builder, &view->service, vhost->name)) != NULL
-                           : builder->has_last_resort_site;
+    bool is_needed_by_site = view->vhosts_count
+                                 ? HM_FIND(view->vhosts, view->vhosts_count, vhost,
+                                           uses_last_resort(builder, &view->service, vhost->name) &&
+                                               serves_site(builder, view, vhost->name)) != NULL
+                                 : builder->needs_last_resort;
     return view->rank == HM_RANK_LAST_RESORT &&
            (is_needed_by_site || uses_last_resort(builder, &view->service, (struct hm_bytes){0}));
 }
@@ -201,11 +212,12 @@ static bool fails_open(const struct page_builder *builder, const struct hm_insta
 static void add_site(const struct page_builder *builder, struct hm_instance_view *view,
                      struct hm_bytes vhost)
 {
-    if (is_site(builder, &view->service, vhost)) {
+    if (is_site(builder, &view->service, vhost) && serves_site(builder, view, vhost)) {
         struct hm_availability site = hm_service_availability_of(builder->availability, vhost);
         struct hm_site_view *added = &view->sites[view->sites_count++];
         *added = (struct hm_site_view){vhost, (uint8_t)site.verdict, (uint8_t)site.cause};
-        if (builder->has_declaration && hm_site_is_declared(&builder->node->view->records, vhost)) {
+        if (builder->availability->is_declared &&
+            hm_site_is_declared(&builder->node->view->records, vhost)) {
             added->cause |= HM_SITE_VIEW_DECLARED;
         }
     }
@@ -226,15 +238,32 @@ static void find_implied_sites(struct page_builder *builder, const struct hm_nam
     const struct hm_records *records = &builder->node->view->records;
     struct hm_range declared = hm_site_uses_of(records, service, HM_SITE_USE_SITE);
     size_t count = 0;
-    for (size_t i = 0; i < builder->lost_sites.count && count < IMPLIED_SITES_MAX; i++) {
+    size_t lost_count = builder->availability->is_declared ? 0 : builder->lost_sites.count;
+    for (size_t i = 0; i < lost_count && count < IMPLIED_SITES_MAX; i++) {
         builder->implied[count++] = builder->lost_sites.items[i].vhost;
     }
     for (size_t i = declared.first; i < declared.end && count < IMPLIED_SITES_MAX; i++) {
         builder->implied[count++] = hm_site_use_name(records->items[i]->key);
     }
     builder->implied_count = count;
-    struct hm_range routes = hm_site_uses_of(records, service, HM_SITE_USE_ROUTE);
-    builder->has_declaration = declared.first < declared.end || routes.first < routes.end;
+}
+
+/* Returns true if a site or route that the instances without virtual hosts serve has only a last
+ * resort. */
+static bool needs_last_resort(const struct page_builder *builder, const struct hm_name *name)
+{
+    const struct hm_service_availability *service = builder->availability;
+    const struct hm_instance_scope scope =
+        hm_instance_scope_of(NULL, 0, NULL, 0, service->is_declared);
+    HM_EACH(service->sites, service->site_count, site) {
+        bool is_in_use = site->role == HM_SITE_ROLE_ROUTE || is_site(builder, name, site->vhost);
+        if (is_in_use && hm_site_traits_satisfy(site->traits, scope.required) &&
+            hm_service_availability_of(service, site->vhost).best_rank == HM_RANK_LAST_RESORT) {
+            return true;
+        }
+    }
+    return HM_FIND(builder->lost_sites.items, builder->lost_sites.count, site,
+                   uses_last_resort(builder, name, site->vhost) && !service->is_declared);
 }
 
 /* ---- the instances of one service ---- */
@@ -256,7 +285,7 @@ static bool is_selected(const struct page_builder *builder,
 {
     const struct hm_instance_selection *selection = builder->selection;
     const struct hm_service *service = instance->service;
-    bool is_published = service->vhosts_count || builder->has_declaration;
+    bool is_published = service->vhosts_count || builder->availability->is_declared;
     if (selection->host && selection->host != instance->host) {
         return false;
     }
@@ -293,23 +322,22 @@ static void add_entry(struct page_builder *builder, const struct hm_catalog_inst
     const struct hm_service *service = instance->service;
     const struct hm_instance_facts facts = hm_catalog_facts_of(instance->host, service);
     const struct hm_availability of_service = hm_instance_set_evaluate(&builder->availability->all);
-    struct hm_instance_view view = {
-        .service = service->name,
-        .host_id = instance->host->id,
-        .host = instance->host->name,
-        .addr = instance->addr,
-        .weight = service->weight,
-        .health = (uint8_t)hm_min(service->health, HM_HEALTH_FAILING),
-        .condition = (uint8_t)facts.condition,
-        .rank = (uint8_t)hm_instance_rank(&facts, &builder->split, (struct hm_bytes){0}),
-        .verdict = (uint8_t)of_service.verdict,
-        .cause = (uint8_t)of_service.cause,
-        .split = builder->split_record,
-        .passing = instance->served && instance->healthy,
-        .tags = service->tags,
-        .tags_count = service->tags_count,
-        .vhosts = service->vhosts,
-        .vhosts_count = service->vhosts_count};
+    struct hm_instance_view view = {.service = service->name,
+                                    .host_id = instance->host->id,
+                                    .host = instance->host->name,
+                                    .addr = instance->addr,
+                                    .weight = service->weight,
+                                    .health = (uint8_t)hm_min(service->health, HM_HEALTH_FAILING),
+                                    .condition = (uint8_t)facts.condition,
+                                    .rank = (uint8_t)hm_instance_rank(&facts, &builder->split),
+                                    .verdict = (uint8_t)of_service.verdict,
+                                    .cause = (uint8_t)of_service.cause,
+                                    .split = builder->split_record,
+                                    .passing = instance->served && instance->healthy,
+                                    .tags = service->tags,
+                                    .tags_count = service->tags_count,
+                                    .vhosts = service->vhosts,
+                                    .vhosts_count = service->vhosts_count};
     view.served = view.passing || fails_open(builder, &view);
     view.reason = reason_of(builder, instance, view.served);
     add_sites(builder, &view);
@@ -367,11 +395,7 @@ static void list_service(struct page_builder *builder, const struct hm_name *nam
     builder->availability = hm_catalog_availability(catalog, offer);
     builder->lost_sites = hm_catalog_lost_sites(catalog, name);
     find_implied_sites(builder, name);
-    builder->has_last_resort_site =
-        HM_FIND(builder->availability->sites, builder->availability->site_count, site,
-                uses_last_resort(builder, name, site->vhost)) ||
-        HM_FIND(builder->lost_sites.items, builder->lost_sites.count, site,
-                uses_last_resort(builder, name, site->vhost));
+    builder->needs_last_resort = needs_last_resort(builder, name);
     hm_catalog_instances(catalog, name, survey_instance, builder);
     hm_catalog_instances(catalog, name, list_instance, builder);
     hm_site_settings_fini(&builder->settings);

@@ -2,30 +2,14 @@
 
 #include "core/node/catalog/service_index.h"
 #include "core/node/runtime/node_struct.h"
-#include "core/service/site_settings.h"
 #include "core/state/declared_sites.h"
 #include "core/wire/setting_review.h"
 
 #define LINES_BYTES_MAX (128u << 10)
 
-static bool is_working(const struct hm_instance_set *set)
-{
-    return hm_instance_set_evaluate(set).cause == HM_CAUSE_NONE;
-}
-
-/* Returns true if an instance works that a public route may use. */
-static bool has_public_instance(const struct hm_records *records,
-                                const struct hm_service_availability *service)
-{
-    return is_working(&service->without_vhost) ||
-           HM_FIND(service->sites, service->site_count, site,
-                   is_working(&site->announced) &&
-                       (site->is_declared || !hm_site_has_allowlist(records, site->vhost)));
-}
-
 /* Appends a route of the site to `target`, or returns false if no route is affected. */
 static bool add_route(const struct hm_module_ctx *ctx, struct hm_bytes name,
-                      const struct hm_name *target, bool only_if_public, struct hm_buf *out)
+                      const struct hm_name *target, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_records *records = hm_module_records(ctx);
@@ -37,13 +21,9 @@ static bool add_route(const struct hm_module_ctx *ctx, struct hm_bytes name,
         return false;
     }
     HM_EACH(declared.site.routes, declared.site.routes_count, route) {
-        bool is_public =
-            hm_site_allow_is_public(declared.site.allow) && hm_site_allow_is_public(route->allow);
-        if (hm_name_equal(&route->service, target) && (is_public || !only_if_public)) {
-            hm_buf_printf(
-                out, "%.*s %s %s " HM_PATH_ROUTE_TAG "%.*s=%s\n", HM_TEXT(name), owner.text,
-                only_if_public ? HM_DECLARED_ROUTE_INTERNAL : HM_DECLARED_ROUTE_UNAVAILABLE,
-                HM_TEXT(route->prefix), target->text);
+        if (hm_name_equal(&route->service, target)) {
+            hm_buf_printf(out, "%.*s %s " HM_DECLARED_ROUTE_UNAVAILABLE " route=%.*s=%s\n",
+                          HM_TEXT(name), owner.text, HM_TEXT(route->prefix), target->text);
             return true;
         }
     }
@@ -57,15 +37,13 @@ static void check_target(const struct hm_module_ctx *ctx, const struct hm_name *
     const struct hm_records *records = hm_module_records(ctx);
     const struct hm_indexed_service *offer =
         hm_service_index_find(hm_catalog_offers(catalog), target);
-    const struct hm_service_availability *service =
-        offer ? hm_catalog_availability(catalog, offer) : NULL;
-    if (service && has_public_instance(records, service)) {
+    if (offer && hm_instance_set_evaluate(&hm_catalog_availability(catalog, offer)->all).cause ==
+                     HM_CAUSE_NONE) {
         return;
     }
     struct hm_range sites = hm_site_uses_of(records, target, HM_SITE_USE_ROUTE);
     for (size_t i = sites.first; i < sites.end; i++) {
-        if (add_route(ctx, hm_site_use_name(records->items[i]->key), target,
-                      service && is_working(&service->all), out)) {
+        if (add_route(ctx, hm_site_use_name(records->items[i]->key), target, out)) {
             return;
         }
     }

@@ -1,4 +1,4 @@
-/* Finds the declared routes that have no working instance. */
+/* Finds the declared routes whose service is unavailable. */
 #pragma once
 
 #include <hivemind/module.h>

@@ -134,8 +134,7 @@ void hm_site_requests_on_change(struct hm_site_requests *requests, struct hm_mod
     if (!hm_site_requests_accept(ctx, request, &arena, &command)) {
         return;
     }
-    if (!hm_state_accepts_sites(hm_module_state_machine(ctx), &command.request, &batch) ||
-        command.dry_run) {
+    if (!hm_state_accepts_sites(hm_module_state_machine(ctx), &command.request, &batch)) {
         send_report(ctx, request->token,
                     &(struct hm_sites_report){.status = (uint16_t)batch.status,
                                               .reason = hm_buf_view(&batch.reason),

@@ -112,9 +112,10 @@ static void describe_exclusions(const struct hm_service_availability *service, j
 {
     json_t *excluded = json_array();
     HM_EACH(service->sites, service->site_count, site) {
-        bool is_site = site->is_granted && !site->is_redirect;
-        bool has_healthy = hm_instance_set_has_passing(&site->announced) ||
-                           hm_instance_set_has_passing(&service->without_vhost);
+        bool is_site = site->is_granted && site->role == HM_SITE_ROLE_SITE;
+        const struct hm_instance_set instances =
+            hm_service_availability_select(service, site->vhost);
+        bool has_healthy = hm_instance_set_has_passing(&instances);
         if (is_site && has_healthy && json_array_size(excluded) < EXCLUDED_VHOSTS_MAX &&
             hm_cause_is_split(hm_service_availability_of(service, site->vhost).cause)) {
             json_array_append_new(excluded, hm_json_text(site->vhost));

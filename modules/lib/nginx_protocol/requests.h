@@ -28,15 +28,8 @@ enum hm_nginx_request {
     /* Body: an epoch and a position in feed `state`, as varints. Returns HM_OK if the workers apply
      * the records up to that position, and otherwise HM_BUSY. Since release 1.3. */
     HM_NGINX_REQUEST_POSITION = 48,
-    /* Body: a line with a position in feed `state`, and a line with each name. Returns HM_BUSY if
-     * the node lags behind that position. Otherwise returns a message sites_page with those
-     * undeclared sites whose rules a declaration can express. `source` is HM_SITE_SOURCE_LOST if
-     * failed hosts contribute rules. Since release 1.3. */
-    HM_NGINX_REQUEST_EFFECTIVE_RULES,
+    /* Release 1.3 also used 49. */
 };
-
-/* The most names in a request HM_NGINX_REQUEST_EFFECTIVE_RULES. */
-#define HM_NGINX_EFFECTIVE_RULES_MAX 64u
 
 /* In the response to HM_NGINX_REQUEST_CERTIFICATES, an entry with a `fix` has the object `details`.
  * These keys of the object are booleans. */

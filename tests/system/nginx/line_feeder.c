@@ -59,7 +59,7 @@ static const struct site_verb {
 } site_verbs[] = {
     {"vhost", "", ""},
     {"closed", "\nonly=127.0.0.2", "\nonly=127.0.0.2"},
-    {"tuned", "\nroute=/api=api", "\nsticky"},
+    {"tuned", "\ndeclared\nroute=/api=api", "\nsticky"},
 };
 
 static enum hm_status add(struct client *client, char *line)
@@ -82,7 +82,7 @@ static enum hm_status add(struct client *client, char *line)
                 client->services[slot].rules = rules;
             }
         }
-        hm_route_put_vhost(&client->vhosts, hm_bytes_of_text(name), &service,
+        hm_route_put_vhost(&client->vhosts, hm_bytes_of_text(name), &service, 0,
                            hm_bytes_of_text(site->site_rules));
         return HM_OK;
     }

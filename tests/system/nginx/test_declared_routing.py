@@ -1,7 +1,6 @@
 """Tests what nginx, DNS and the reports do with declared sites. The tests share a cluster, and use different names."""
 
 import contextlib
-import json
 import shutil
 import socket
 import subprocess
@@ -9,10 +8,12 @@ import subprocess
 import pytest
 
 import dnsquery
-from cluster import hivemind, until
+import site_file
+from cluster import Cluster, free_ports, hivemind, until
 from nginx_acme import Authority, add_nginx, https
 from secure import Secure, run_ok
 from site_cluster import GeneratedProxy, Sites, start_application
+from site_file import apply, force, try_apply
 from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net"), pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
@@ -31,23 +32,11 @@ def host_of(label):
 
 
 def site(service, *routes, **keys):
-    return {"name": host_of(service), "service": service, "allow": "any", "exclusive": [], "routes": routes, **keys}
+    return site_file.site(keys.pop("name", host_of(service)), service, *routes, **keys)
 
 
 def route(prefix, service=None, allow="any", **keys):
-    return {"prefix": prefix, "allow": allow, **({"service": service} if service else {}), **keys}
-
-
-def try_apply(node, *declarations, options=()):
-    file = node.dir / "sites.json"
-    file.write_text(json.dumps({"sites": declarations}))
-    return node.cli("site apply", file, *options)
-
-
-def apply(node, *declarations, options=()):
-    done = try_apply(node, *declarations, options=options)
-    assert done.returncode == 0, done
-    return done.stdout
+    return site_file.route(prefix, service, allow=allow, **keys)
 
 
 def run_service(host, service, *options, name=None, code=0):
@@ -124,34 +113,42 @@ def test_allowlists_of_routes_cover_other_spellings(sites):
     assert responses(sites, "cms", "/admin", OFFICE, X_Forwarded_For=PARTNER) == {"403"}
     assert responses(sites, "files", "/admin", X_Forwarded_Host=host_of("cms")) == {"403"}
 
-    apply(sites.control, site("cms", route("/admin", allow=["127.0.0.1", OFFICE]), allow=[OFFICE, PARTNER]))
+    force(sites.control, site("cms", route("/admin", allow=["127.0.0.1", OFFICE]), allow=[OFFICE, PARTNER]))
     assert [responses(sites, "cms", "/admin", source) for source in ("127.0.0.1", PARTNER, OFFICE)] == [{"403"}, {"403"}, {"200 cms /admin"}]
 
 
-def test_tags_apply_only_after_the_deletion(sites):
-    port, host = start_application("wiki"), sites.hosts[0]
-    apply(sites.control, site("wiki", allow=[OFFICE]))
-    assert "declared" not in announce(host, "wiki", port, "--vhost", host_of("wiki"), f"--allow-from={OFFICE}")
-    done = host.cli("announce", "wiki", port, "--format", "json")
-    assert json.loads(done.stdout)["losses"] == []
+def test_a_canary_without_a_virtual_host_serves_an_undeclared_site_until_it_is_declared(sites):
+    one, two = sites.hosts
+    run_service(one, "news", "--vhost", host_of("news"), "--vhost", host_of("draft"))
+    run_service(two, "news", name="canary")
+    both = {"200 news /", "200 canary /"}
+    assert responses(sites, "news", count=30) == responses(sites, "draft", count=30) == both
+    apply(sites.control, site("news", allow=[OFFICE]))
+    assert responses(sites, "news", source=OFFICE, count=30) == both
+    assert responses(sites, "draft", count=20) == {"200 news /"}, "the undeclared name of an instance stays public"
+    apply(sites.control, site("news", name=host_of("staging"), allow=[OFFICE]))
+    assert responses(sites, "staging", source=OFFICE, count=20) == {"200 canary /"}
 
-    warnings = announce(host, "wiki", port, "--vhost", host_of("wiki"), f"--allow-from={PARTNER}", "--route", "/old=absent")
-    assert f"allow={PARTNER} route=/old=absent" in warnings
-    assert responses(sites, "wiki", "/old", OFFICE) == {"200 wiki /old"}
-    assert responses(sites, "wiki", "/", PARTNER) == {"403"}
-    assert "service absent" not in sites.control.cli("doctor").stdout
-    run_ok(sites.control, "site delete", host_of("wiki"), "--force")
-    assert responses(sites, "wiki", "/old", PARTNER) == {"502"}
-    assert responses(sites, "wiki", "/", OFFICE) == {"403"}
+
+def test_an_internal_instance_serves_a_name_only_while_it_has_an_allowlist(sites):
+    one, two = sites.hosts
+    run_service(one, "hr", "--vhost", host_of("hr"))
+    run_service(two, "hr", "--vhost", host_of("hr"), "--internal", name="internal", code=1)
+    assert responses(sites, "hr", count=20) == {"200 hr /"}
+    apply(sites.control, site("hr", allow=[OFFICE]))
+    assert responses(sites, "hr", source=OFFICE, count=30) == {"200 hr /", "200 internal /"}
+    run_ok(sites.control, "site delete", host_of("hr"), "--force")
+    assert responses(sites, "hr", count=20) == {"200 hr /"}
 
 
 def test_previews_splits_and_problems(sites):
     one, two = sites.hosts
     apply(sites.control, site("app", route("/api", "api"), route("/staff", "api", [OFFICE])), site("app", name=host_of("second")))
     run_service(one, "api")
-    assert "is not declared" in run_service(two, "api", "--vhost", host_of("preview"), f"--allow-from={PARTNER}", name="preview")
+    run_service(two, "api", "--vhost", host_of("preview"), name="preview")
     assert responses(sites, "app", "/api", count=20) == {"200 api /api"}
-    until("a restricted route uses the preview", lambda: "200 preview /staff" in responses(sites, "app", "/staff", OFFICE))
+    assert responses(sites, "app", "/staff", OFFICE, count=20) == {"200 api /staff"}
+    assert responses(sites, "preview", count=20) == {"200 preview /"}
 
     for host, version in (one, "v1"), (two, "v2"):
         run_service(host, "app", "--vhost", host_of("app"), "--tag", version, name=version)
@@ -160,25 +157,18 @@ def test_previews_splits_and_problems(sites):
     assert responses(sites, "app", "/staff") == {"403"}
     assert host_of("second") in sites.control.cli("metrics").stdout
 
-    run_ok(one, "withdraw", "api")
-    assert "no public instance of service api" in sites.control.cli("doctor").stdout
-    assert "/staff" in {loss.get("path") for loss in two.json("withdraw", "api")["losses"]}
+    assert {loss.get("path") for loss in one.json("withdraw", "api")["losses"]} == {"/api", "/staff"}
+    assert sites.proxies[0].get(host_of("app"), "/api") == "502"
+    assert "every instance of api has --vhost" in " ".join(sites.control.cli("doctor").stdout.split())
+    assert f'service="api",site="{host_of("app")}/api"' in sites.control.cli("metrics").stdout
+    run_ok(two, "withdraw", "api")
     assert f"{host_of('app')} points to the unknown service api" in sites.control.cli("doctor").stdout
 
 
-def test_exclusive_and_shared_services(sites):
-    one, two = sites.hosts
-    for service in "crm", "login", "intranet":
-        run_service(one, service)
-    apply(sites.control, site("crm", route("/login", "login", [OFFICE]), exclusive=["crm"]), site("intranet", allow=[OFFICE]))
-    done = two.cli("announce", "crm", start_application("crm"), "--vhost", host_of("leak"))
-    assert done.returncode != 0 and "exclusive" in done.stderr, done
-    assert responses(sites, "leak") == {"404"}
-    assert "crm is exclusive" in run_service(two, "blog", "--vhost", host_of("blog"), "--route", "/crm=crm", "--route", "/login=login",
-                                             "--route", "/in=intranet")
-    assert [responses(sites, "blog", path) for path in ("/crm", "/login", "/in")] == [{"403"}, {"200 login /login"}, {"403"}]
-    assert responses(sites, "blog", "/in", OFFICE) == {"200 intranet /in"}
-
+def test_the_allowlist_of_a_route_leaves_its_service_usable_as_a_login(sites):
+    for service in "crm", "login":
+        run_service(sites.hosts[0], service)
+    apply(sites.control, site("crm", route("/login", "login", [OFFICE])))
     proxy = sites.proxies[0]
     proxy.reload_with({"conf.d/login.conf": f"""
         upstream crm {{ hivemind service=crm; }}
@@ -193,6 +183,24 @@ def test_exclusive_and_shared_services(sites):
     assert proxy.get(host_of("crm")) == "401"
     assert proxy.get(host_of("crm"), Cookie="user=alice") == "200 crm /"
     assert proxy.get("alias", "/login", Cookie="user=alice") == "403"
+
+
+def test_without_nginx_a_name_resolves_to_the_instances_that_serve_it():
+    with Cluster() as cluster:
+        port, dns = free_ports(2)
+        node = cluster.add("c1", port, "control, dns, host",
+                           f"control: {{bootstrap: true}}\ndns: {{listen: ['127.0.0.1:{dns}'], zones: [{{name: corp.internal}}]}}\n").start()
+        until("the node is ready", node.is_healthy)
+
+        def expect(label, *wanted):
+            until(f"{label} resolves to {wanted}", lambda: sorted(map(socket.inet_ntoa, addresses(dns, host_of(label)))) == list(wanted))
+
+        announce(node, "web", 80, "--address", "192.0.2.1", "--check", "none")
+        announce(node, "web", 81, "--address", "192.0.2.2", "--check", "none", "--vhost", host_of("preview"))
+        expect("preview", "192.0.2.1", "192.0.2.2")
+        apply(node, site("web", name=host_of("shop")))
+        expect("shop", "192.0.2.1")
+        expect("preview", "192.0.2.2")
 
 
 def test_hosts_cannot_declare_sites(sites):
@@ -243,7 +251,7 @@ def test_crash_new_nginx_lost_quorum_and_restore():
         assert "200" not in seen
 
         run_ok(control, "control backup", backup)
-        apply(control, site("shop", restricted, allow=[OFFICE]), site("admin", allow=[OFFICE]))
+        force(control, site("shop", restricted, allow=[OFFICE]), site("admin", allow=[OFFICE]))
         control.kill()
         own.proxies[0].stop()
         own.proxies[0].start()

@@ -11,6 +11,7 @@ from cluster import free_ports, until
 from generated_config import SITES
 from paths import ROOT
 from site_cluster import Sites
+from site_file import apply, site
 from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
@@ -53,5 +54,5 @@ def test_grpc_through_nginx():
         first.set_health(grpc_peers.NOT_SERVING)
         until("only the healthy instance receives calls", lambda: set(call("Get", 50)) == {"b 127.0.0.1"})
 
-        announce(sites.hosts[1], "orders", second.port, *options, "--allow-from", "192.0.2.0/24")
+        apply(sites.control, site(SITE, "orders", allow=["192.0.2.0/24"]))
         assert call("Get") == call_cleartext(1) == ["PERMISSION_DENIED"]

@@ -21,6 +21,7 @@ from generated_config import SITES, generate_files
 from nginx_program import nginx_version
 from paths import ROOT
 from site_cluster import Application, Sites, start_application
+from site_file import apply, route, site
 from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
@@ -124,10 +125,11 @@ def test_path_routes():
     with Sites() as sites:
         (one, two), proxy = sites.hosts, sites.proxies[0]
         shop, api = start_application("shop"), start_application("api")
-        site = "shop", shop, "--vhost", SHOP, *(f"--route={route}" for route in ("/api=api", "/api/v2=V2", "/api/docs=shop", "/lost=lost"))
+        routes = route("/api/v2", "v2"), route("/api/docs", "shop"), route("/lost", "lost")
+        apply(sites.control, site(SHOP, "shop", route("/api", "api"), *routes))
         announce(two, "api", api, "--sticky=srv")
-        announce(two, "v2", start_application("v2", proxy.dir / "tls.pem"), "--backend-https")
-        announce(one, *site, "--sticky=srv")
+        announce(two, "V2", start_application("v2", proxy.dir / "tls.pem"), "--backend-https")
+        announce(one, "shop", shop, "--vhost", SHOP, "--sticky=srv")
         for service, paths in {"api": ["/api", "/api/", "/api?a=b", "/api/v22", "//api/x", "/%61pi/x", "/api/a%2Fb;jsessionid=1"],
                                "v2": ["/api/v2", "/api/v2/x"],
                                "shop": ["/", "/apiary", "/API", "/x/api", "/x?/../y", "/api/docs/x"]}.items():
@@ -136,14 +138,7 @@ def test_path_routes():
         sites.expect("502", SHOP, "/lost/x")
         assert [(proxy.cookie(SHOP, path) or "=").split("=")[0] for path in ("/", "/api", "/api/v2")] == ["srv", "srv_api", ""]
 
-        # A service that does not own the virtual host cannot route its paths.
-        announce(two, "thief", api, "--vhost", SHOP, "--route", "/cart=api", code=1)
-        sites.expect("200 shop /cart", SHOP, "/cart")
-
-        announce(two, "api", api, "--vhost", "api.corp.internal", "--allow-from=127.0.0.2,127.0.0.3")
-        sites.expect("403", SHOP, "/api")
-        sites.expect("200 shop /", SHOP)
-        announce(one, *site, "--allow-from=127.0.0.3,127.0.0.4")
+        apply(sites.control, site(SHOP, "shop", route("/api", "api", allow=["127.0.0.2", "127.0.0.3"]), *routes, allow=["127.0.0.3", "127.0.0.4"]))
         for source, wanted in ("127.0.0.2", "403"), ("127.0.0.3", "200 api /api"), ("127.0.0.4", "403"):
             sites.expect(wanted, SHOP, "/api", source=source)
 
@@ -153,8 +148,9 @@ def test_route_spellings():
     """The unit test ngx_paths has more spellings."""
     with Sites() as sites:
         host, proxy, port = sites.hosts[0], sites.proxies[0], start_application("app")
-        announce(host, "admin", port, "--vhost", "admin.corp.internal", "--allow-from=127.0.0.2")
-        announce(host, "shop", port, "--vhost", SHOP, "--route=/admin=admin", "--route=/admin/help=shop")
+        apply(sites.control, site(SHOP, "shop", route("/admin", "admin", allow=["127.0.0.2"]), route("/admin/help", "shop", allow="any")))
+        for service in "admin", "shop":
+            announce(host, service, port)
         announce(host, "wiki", port, "--vhost", WIKI)
         sites.expect("200 app /x/../y", WIKI, "/x/../y")
         for path in "/x/..;/admin/", "/admin/..%2fx", "/admin/../x", "/x/../admin", "/x#/../admin", f"http://{SHOP}/admin/%2e%2e":
@@ -178,7 +174,6 @@ def test_route_spellings():
             assert proxy.headers["X-Page"] == "200", "error_page must keep working"
 
         assert host.cli("withdraw", "admin").returncode == 0
-        sites.expect("403", SHOP, "/ADMIN", source="127.0.0.2")
         sites.expect("403", SHOP, "/ADMIN")
         assert (proxy.get(SHOP, "/admin/down"), proxy.headers["X-Page"]) == ("502", "200")
 
@@ -189,8 +184,7 @@ def test_forwarded_host():
     with Sites() as sites:
         host, proxy, port = sites.hosts[0], sites.proxies[0], start_application("app")
         admin = "admin.corp.internal"
-        announce(host, "admin", port, "--vhost", admin, "--allow-from=127.0.0.2")
-        announce(host, "shop", port, "--vhost", SHOP, "--route=/admin=admin")
+        apply(sites.control, site(admin, "admin", allow=["127.0.0.2"]), site(SHOP, "shop", route("/admin", allow=["127.0.0.2"])))
         announce(host, "wiki", port, "--vhost", WIKI)
         sites.expect("200 app /", WIKI)
         for header in ({"X-Forwarded-Host": admin}, {"X-Forwarded-Host": f"{WIKI}, {admin.upper()}.:443"},
@@ -260,8 +254,6 @@ def test_conflicts():
             return {row["host"]: match[1] for row in sites.control.json("services", "shop")
                     if (match := re.search("conflicting settings: '(.*)'", row["reason"]))}
 
-        for name in "a", "b":
-            announce(one, name, start_application(name))
         announce(one, "shop", ports[0], "--vhost", SHOP, "--sticky=z")
         announce(two, "shop", ports[1], "--vhost", SHOP)
         assert conflicts() == {"h1": "sticky=z"} and proxy.cookie(SHOP).startswith("z=")
@@ -269,33 +261,19 @@ def test_conflicts():
         assert conflicts() == {"h0": "sticky=y"} and proxy.cookie(SHOP).startswith("y=")
         announce(one, "shop", ports[0], "--vhost", SHOP, "--sticky=x")
         assert conflicts() == {"h1": "sticky=x"} and proxy.cookie(SHOP).startswith("x="), "the value decides, not the host"
-        announce(one, "shop", ports[0], "--vhost", SHOP, "--route=/x=b", "--route=/y=b")
-        announce(two, "shop", ports[1], "--vhost", SHOP, "--route=/x=a")
-        assert conflicts() == {"h0": "route=/x=a", "h1": "route=/y=b"}
-        assert [proxy.get(SHOP, path) for path in ("/x", "/y")] == ["200 a /x", "200 b /y"]
-        announce(two, "shop", ports[1], "--vhost", WIKI, "--route=/x=a")
-        assert conflicts() == {}, "the routes of different virtual hosts do not conflict"
-        assert [proxy.get(host, "/x") for host in (SHOP, WIKI)] == ["200 b /x", "200 a /x"]
 
 
 def test_invalid_values():
     """`announce --label` is also the parser of container labels."""
-    site = ["--vhost", SHOP]
     for options, reason in [
             (["--sticky="], "cookie name"), (["--sticky=a;b"], "cookie name"), (["--sticky=a,secure"], "followed only by"),
             (["--sticky=samesite=no"], "lax, strict or none"), (["--sticky=domain=a b"], "domain name"),
             (["--sticky=path=app"], "begin with '/'"), (["--sticky=path=/a;b"], "begin with '/'"),
-            (["--sticky", "--sticky=a"], "given twice"), (["--udp", "--backend-https"], "uses UDP"),
-            (["--route=/api=api"], "needs a virtual host"), ([*site, "--route=/a=x", "--route=/a=y"], "given twice"),
-            *(([*site, f"--route={route}"], reason) for route, reason in [
-                ("api=api", "expected /PREFIX"), ("/api", "expected /PREFIX"), ("/api=", "not a service name"),
-                ("/=api", "cannot be '/'"), ("/api/=api", "cannot end"), ("/api/*=api", "literal path"),
-                ("/a/../b=api", "segments"), ("/a//b=api", "segments"), ("/a=nginx-sites", "loop")])]:
+            (["--sticky", "--sticky=a"], "given twice"), (["--udp", "--backend-https"], "uses UDP")]:
         done = hivemind("announce", "--label", "shop", "80", *options)
         assert done.returncode == 2 and reason in " ".join(done.stderr.split()), (options, done)
     with Cluster() as cluster:
-        for i, (keys, reason) in enumerate([("routes: [api]", "expected /PREFIX"), ("routes: [/a=b]", "needs a virtual host"),
-                                            ("sticky_cookie: srv", "without `sticky: true`"), ("tags: ['sticky=a b']", "cookie name")]):
+        for i, (keys, reason) in enumerate([("sticky_cookie: srv", "without `sticky: true`"), ("tags: ['sticky=a b']", "cookie name")]):
             node = cluster.add(f"n{i}", free_ports(1)[0], "control, host", f"control: {{bootstrap: true}}\nservices: [{{name: a, port: 80, {keys}}}]\n")
             done = hivemind("check-config", node.file)
             assert done.returncode != 0 and reason in done.stderr, (keys, done)
@@ -304,7 +282,7 @@ def test_invalid_values():
 @pytest.mark.namespaces("net")
 def test_yaml_keys_and_udp():
     with Sites(f"""services:
-  - {{name: shop, port: 1, vhosts: [{SHOP}], sticky: true, sticky_cookie: "srv,path=/a", backend_https: true, routes: [/api=api]}}
+  - {{name: shop, port: 1, vhosts: [{SHOP}], sticky: true, sticky_cookie: "srv,path=/a", backend_https: true}}
   - {{name: sip, port: 5060, udp: true, sticky: false}}
 """) as sites:
         def ports(protocol):
@@ -313,7 +291,7 @@ def test_yaml_keys_and_udp():
         until("the SRV record exists", lambda: ports("udp") == ["5060"])
         assert ports("tcp") == []
         assert {row["service"]: row["tags"] for row in sites.control.json("services")} == {
-            "shop": ["sticky=srv,path=/a", "backend-https", "route=/api=api"], "sip": ["udp"]}
+            "shop": ["sticky=srv,path=/a", "backend-https"], "sip": ["udp"]}
         announce(sites.hosts[1], "sip", 5061)
         assert (ports("udp"), ports("tcp")) == (["5060"], ["5061"])
         announce(sites.hosts[1], "sip", 5061, "--udp")
@@ -421,26 +399,18 @@ def test_allowlists_after_prefix_removal():
 
     with Sites() as sites:
         host, proxy = sites.hosts[0], sites.proxies[0]
-        shop, api, files, tools = (start_application(name, handler=RawPath) for name in ("shop", "api", "files", "tools"))
-        for name, port in ("legacy", shop), ("api", api), ("files", files), ("alias", tools):
-            announce(host, name, port)
-        for name, port in ("admin", start_application("admin")), ("keys", api), ("tools", tools):
-            announce(host, name, port, "--vhost", f"{name}.corp.internal", "--allow-from", "192.0.2.1")
-        routes = ("/admin=admin /admin/help=shop /keys=keys /api/users=admin /raw=api /v1=shop,strip /v0=legacy,strip /api=api,strip "
-                  "/api2=api,strip /files=files,strip /tools=tools,strip /alias=alias,strip")
-        announce(host, "shop", shop, "--vhost", SHOP, *(f"--route={route}" for route in routes.split()))
-        for path in "/v1/admin /v1//ADMIN/x /v1/;a%2Fb/admin /v0/admin /api/keys /api2/users /alias/x".split():
+        for name in "shop", "api", "files", "admin":
+            announce(host, name, start_application(name, handler=RawPath))
+        restricted = ("/admin", "admin"), ("/api/users", "admin"), ("/keys", "api")
+        aliases = ("/v1", "shop"), ("/api", "api"), ("/api2", "api"), ("/files", "files")
+        apply(sites.control, site(SHOP, "shop", route("/admin/help", "shop", allow="any"), route("/raw", "api"),
+                                  *(route(*one, allow=["192.0.2.1"]) for one in restricted), *(route(*one, strip=True) for one in aliases)))
+        for path in "/v1/admin /v1//ADMIN/x /v1/;a%2Fb/admin /api/keys /api2/users".split():
             assert proxy.get(SHOP, path) == "403", path
         for path, expected in (("/v1", "shop /"), ("/v1/admin/help", "shop /admin/help"), ("/api/admin", "api /admin"),
                                ("/files/admin", "files /admin"), ("/files/keys", "files /keys"), ("/v1/users", "shop /users"),
                                ("//raw//x", "api /raw//x"), ("/%2f/raw/x?a", "api /raw/x?a")):
             assert proxy.get(SHOP, path) == f"200 {expected}", path
-
-        announce(sites.hosts[1], "keys", files, "--vhost", "keys.corp.internal", "--allow-from", "192.0.2.1")
-        assert proxy.get(SHOP, "/files/keys") == "403"
-        sites.hosts[1].kill()
-        until("nginx has removed the only shared instance", lambda: '"h1"' not in proxy.get("hivemind.localhost"))
-        assert proxy.get(SHOP, "/files/keys") == "403"
 
 
 @pytest.mark.namespaces("net")
@@ -451,7 +421,8 @@ def test_file_server_below_prefix(tmp_path):
     with Sites() as sites:
         host, proxy = sites.hosts[0], sites.proxies[0]
         announce(host, "files", start_application("files", handler=functools.partial(http.server.SimpleHTTPRequestHandler, directory=tmp_path)))
-        announce(host, "shop", start_application("shop"), "--vhost", SHOP, "--route", "/files=files,strip")
+        announce(host, "shop", start_application("shop"), "--vhost", SHOP)
+        apply(sites.control, site(SHOP, "shop", route("/files", "files", strip=True)))
         assert proxy.get(SHOP, "/files/docs") == "301 /docs/"
         proxy.reload_with({"conf.d/shop.conf": server.replace("shop.home.arpa", SHOP)})
         for path, location in ("/files?a", "/files/?a"), ("/files/docs", "/files/docs/"):
@@ -512,12 +483,12 @@ def test_login_and_local_files():
         until("doctor reports no problem", lambda: not diagnose()[0])
         assert [note.split(" differs")[0] for note in diagnose()[1]] == [items[-1]]
         assert "bypass" not in host.cli("doctor").stdout
-        route = host.cli("announce", "shop", start_application("shop"), "--vhost", SHOP, "--route", "/docs=wiki,strip")
-        name = host.cli("announce", "wiki", start_application("wiki"), "--vhost", f"old-{WIKI}")
+        apply(sites.control, site(SHOP, "shop", route("/docs", "wiki", strip=True)))
+        output = announce(host, "wiki", start_application("wiki"), "--vhost", f"old-{WIKI}")
         report = " ".join(host.cli("doctor").stdout.split())
-        for done, bypass in (route, f"route {SHOP}/docs"), (name, f"virtual host old-{WIKI}"):
+        for bypass in f"route {SHOP}/docs", f"virtual host old-{WIKI}":
             warning = f"the {bypass} bypasses the login that service wiki has on {WIKI}"
-            assert warning in done.stderr and warning in report, (done, report)
+            assert warning in output and warning in report, (output, report)
         assert host.cli("withdraw", "login").returncode == 0
         sites.expect("500", WIKI, Cookie="user=alice")
 
@@ -579,7 +550,7 @@ def test_login_with_forged_headers():
 def test_site_list():
     """GET /nginx/sites and /nginx/certificates, which the web UI displays, return what the API reference shows."""
     with Sites() as sites:
-        host, cluster = sites.hosts[0], sites.control.cluster
+        cluster = sites.control.cluster
         port, api = free_ports(2)
         node = cluster.add("ui", port, "http", f"join: ['127.0.0.1:{sites.control.port}']\nhttp: {{listen: '127.0.0.1:{api}'}}\n").start()
         until("the API is ready", node.is_healthy)
@@ -590,12 +561,12 @@ def test_site_list():
             with urllib.request.urlopen(f"http://127.0.0.1:{api}/nginx/{name}", timeout=30) as reply:
                 return json.load(reply)
 
-        assert get("sites") == {"sites": [], "unowned": [], "retained": [], "omitted": 0} and get("certificates") == []
-        announce(host, "shop", 8080, "--vhost", SHOP, "--route", "/api=api,strip", "--allow-from", "10.0.0.0/8")
-        assert get("sites") == {**examples["sites"], "retained": []}, get("sites")
-        assert "still restricted" in announce(host, "shop", 8080, "--vhost", SHOP, "--redirect", WIKI, code=1)
+        assert get("sites") == {"sites": [], "omitted": 0} and get("certificates") == []
+        apply(sites.control, site(SHOP, "shop", route("/api", "api", strip=True), allow=["10.0.0.0/8"]))
+        assert get("sites") == examples["sites"], get("sites")
+        apply(sites.control, site(SHOP, "shop", route("/a", allow=["10.0.0.1"]), route("/a/b", "api"), allow=["10.0.0.0/8"], redirects=[WIKI]))
         shop, wiki = get("sites")["sites"]
-        assert (shop["routes"], shop["allowlists"]) == ([], ["10.0.0.0/8"]), "nginx retains the allowlist until --public"
+        assert shop["restrictions"] == [{"prefix": prefix, "allowlist": "10.0.0.1"} for prefix in ("/a", "/a/b")]
         assert (wiki["site"], wiki["service"], wiki["redirect"]) == (WIKI, "shop", SHOP), wiki
 
         pem = cluster.dir / "shop.pem"

@@ -11,6 +11,7 @@ import pytest
 
 from cluster import ENVIRONMENT, HIVEMIND, free_ports, until
 from paths import ROOT
+from site_file import apply, route, site
 from stalling_backend import StallingBackend
 from traffic_cluster import TrafficCluster, send_request
 
@@ -187,10 +188,12 @@ def test_reasons_in_the_documented_log_format():
             seen.add(reason)
             return line
 
-        cluster.run("announce", "admin", proxy.good, "--vhost", "admin.example", "--allow-from", "10.0.0.0/8")
+        apply(cluster.control, site("admin.example", "admin", allow=["10.0.0.0/8"]),
+              site(SHOP, "shop", route("/admin", "admin", allow=["10.0.0.0/8"]), route("/grpc", "dead", strip=True)))
+        cluster.run("announce", "admin", proxy.good)
         cluster.run("announce", "dead", free_ports(1)[0])
         cluster.run("announce", "loop", proxy.port)
-        cluster.run("announce", "shop", proxy.good, "--vhost", SHOP, "--tag", "v1", "--route", "/admin=admin", "--route", "/grpc=dead,strip")
+        cluster.run("announce", "shop", proxy.good, "--vhost", SHOP, "--tag", "v1")
         cluster.run("split", "shop", "v1=100")
         cluster.run("announce", "shop", proxy.bad, "--vhost", "new.example", "--tag", "v2")
         assert f"backend=127.0.0.1:{proxy.good} " in expect(200, "-", "shop", SHOP)

@@ -9,6 +9,7 @@ import urllib.request
 
 import pytest
 from cluster import BUILD, Cluster, free_ports, hivemind, until
+from site_file import apply, route, site
 
 SHOP, BETA = "shop.test", "beta.test"
 TOKEN = "0123456789abcdef" * 2
@@ -145,7 +146,13 @@ def test_doctor_names_the_check_that_delays_an_undrain(shop):
     assert host.cli("undrain", "--timeout", "1s").returncode == 1
     report = hivemind("doctor", "-c", host.file).stdout
     assert "503" in report.partition("was undrained")[2] and "hivemind undrain" not in report, report
-    shop.change(f"announce front {shop.ports[1]} --vhost {BETA} --route /shop=web")
+
+
+def test_a_route_to_a_drained_service_is_a_warning(shop):
+    shop.change(f"announce front {shop.ports[0]}")
+    shop.change(f"announce web {shop.ports[1]}")
+    apply(shop.node, site(BETA, "front", route("/shop", "web")))
+    assert shop.change("drain web") == {"": "drained", f"{BETA}/shop": "drained"}
     shop.expect_problems(("route_broken", "warning", "front", "drained"))
 
 
@@ -169,23 +176,11 @@ def test_draining_the_last_resort_is_a_loss(shop):
     assert shop.change("withdraw web") == {}
 
 
-def test_losses_include_routed_paths(shop):
-    front, api = shop.ports
-    announce = f"announce web {front} --vhost {SHOP} --route"
-    shop.change(f"announce api {api}")
-    assert shop.change(f"{announce} /api=apj") == {f"{SHOP}/api": "no_instance"}
-    assert f"{SHOP}/api is routed to service apj" in shop.warnings
-    assert shop.change(f"{announce} /api=api") == {}
-    assert shop.change(f"announce web {api} --vhost {SHOP} --route /api=overridden") == {}
-    assert shop.change("drain api") == {"": "drained", f"{SHOP}/api": "drained"}
-
-
 def test_losses_in_the_http_api(shop):
-    front = {"name": "web", "port": shop.ports[0], "vhosts": [SHOP], "tags": ["route=/api=api"]}
-    assert shop.request("POST", "/services", **front) == {f"{SHOP}/api": "no_instance"}
-    assert shop.request("POST", "/services", **front) == {}
+    apply(shop.node, site(BETA, "web", route("/api", "api")))
+    assert shop.request("POST", "/services", name="web", port=shop.ports[0], vhosts=[SHOP, BETA]) == {}
     assert shop.request("POST", "/services", name="api", port=shop.ports[1]) == {}
-    assert shop.request("POST", "/services/api/drain") == {"": "drained", f"{SHOP}/api": "drained"}
+    assert shop.request("POST", "/services/api/drain") == {"": "drained", f"{BETA}/api": "drained"}
     assert shop.request("POST", "/services/api/undrain") == {}
     assert shop.request("POST", "/services", name="web", port=shop.ports[0]) == {SHOP: "no_instance"}
-    assert shop.request("DELETE", "/services/web") == {"": "no_instance"}
+    assert shop.request("DELETE", "/services/web") == {"": "no_instance", BETA: "no_instance"}

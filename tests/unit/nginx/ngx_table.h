@@ -30,7 +30,7 @@ static inline void put_vhost(struct hm_writer *writer, const char *name, const c
 {
     struct hm_name owner = hm_name_of(service);
     struct hm_buf route = {0};
-    hm_route_put_vhost(&route, hm_bytes_of_text(name), &owner, (struct hm_bytes){0});
+    hm_route_put_vhost(&route, hm_bytes_of_text(name), &owner, 0, (struct hm_bytes){0});
     assert_int_equal(hm_writer_put(writer, hm_buf_view(&route)), HM_OK);
     hm_buf_fini(&route);
 }

@@ -42,8 +42,8 @@ TEST(a_service_without_instances, set_up, tear_down)
 static void assert_vhost(struct fixture *fixture, const char *vhost, const char *wanted)
 {
     struct hm_name service = hm_name_of("none");
-    (void)!hm_balance_find_vhost(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text(vhost), &service,
-                                 NULL);
+    (void)!hm_balance_find_vhost(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text(vhost),
+                                 &service);
     assert_string_equal(service.text, wanted);
 }
 

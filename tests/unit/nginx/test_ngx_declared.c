@@ -70,7 +70,7 @@ static bool is_closed(struct proxy *proxy, enum hm_route_kind kind, const char *
     publish(proxy);
     hm_site_find(&proxy->table, kind, hm_bytes_of_text(name), &proxy->site);
     assert_int_equal(proxy->site.status, HM_OK);
-    return hm_site_is_closed(&proxy->site);
+    return proxy->site.is_closed;
 }
 
 TEST(a_change_among_many_sites_rebuilds_two_routes)
@@ -94,20 +94,17 @@ TEST(a_change_among_many_sites_rebuilds_two_routes)
     assert_true(is_closed(&proxy, HM_ROUTE_VHOST, SHOP));
 }
 
-TEST(a_service_borrows_declared_lists_instead_of_tags)
+TEST(a_service_has_the_allowlists_of_its_sites)
 {
     HM_LOCAL(proxy, proxy);
     struct world *world = start_proxy(&proxy);
-    assert_true(announce(world, FIRST, "shop", SHOP, "allow=private"));
-    assert_true(is_closed(&proxy, HM_ROUTE_SERVICE, "shop"));
+    assert_true(announce(world, FIRST, "shop", SHOP, ""));
     declare(world, SHOP, "shop", "any");
     assert_false(is_closed(&proxy, HM_ROUTE_SERVICE, "shop"));
     declare(world, WWW, "shop", "");
     assert_true(is_closed(&proxy, HM_ROUTE_SERVICE, "shop"));
     declare(world, WWW, "other", "");
     assert_false(is_closed(&proxy, HM_ROUTE_SERVICE, "shop"));
-    assert_int_equal(delete_site(world, SHOP, HM_SITE_DELETE), 0);
-    assert_true(is_closed(&proxy, HM_ROUTE_SERVICE, "shop"));
 }
 
 TEST(undeclared_subdomains_follow_a_declared_wildcard)
@@ -127,7 +124,7 @@ TEST(undeclared_subdomains_follow_a_declared_wildcard)
     assert_true(is_closed(&proxy, HM_ROUTE_VHOST, WWW));
     assert_true(is_closed(&proxy, HM_ROUTE_SERVICE, "blog"));
     assert_false(is_closed(&proxy, HM_ROUTE_VHOST, SHOP));
-    fail_host(world, FIRST); /* the site keeps its own rules, but not those of the wildcard */
+    fail_host(world, FIRST);
     assert_true(is_closed(&proxy, HM_ROUTE_VHOST, WWW));
     declare(world, "*.example", "shop", "any");
     assert_false(is_closed(&proxy, HM_ROUTE_VHOST, WWW));
@@ -140,7 +137,8 @@ TEST(an_invalid_record_denies_all_clients)
     declare(world, SHOP, "shop", "any");
     *(uint8_t *)record_of(world, HM_SCOPE_SITES, SHOP)->value.data = 0;
     assert_true(is_closed(&proxy, HM_ROUTE_VHOST, SHOP));
-    assert_false(hm_site_allows(&proxy.site, &(struct hm_addr){.family = 4, .ip = {127}}, false));
+    assert_false(
+        hm_site_allows(&proxy.site, NULL, &(struct hm_addr){.family = 4, .ip = {127}}, false));
 }
 
 static enum hm_cause find_outage(struct proxy *proxy)
@@ -165,5 +163,24 @@ TEST(a_site_without_a_matching_instance_is_unavailable)
     declare(world, PREVIEW, "shop", "any");
     assert_int_equal(find_outage(&proxy), HM_CAUSE_NO_INSTANCE);
     assert_true(announce(world, SECOND, "shop", "", ""));
+    assert_int_equal(find_outage(&proxy), HM_CAUSE_NONE);
+}
+
+TEST(a_route_to_instances_with_virtual_hosts_is_unavailable)
+{
+    HM_LOCAL(proxy, proxy);
+    HM_LOCAL(hm_outages, outages);
+    struct world *world = start_proxy(&proxy);
+    struct hm_site_change change = declaration_of(world, SHOP, "shop", "any");
+    change.site.routes = &(struct hm_declared_route){
+        .prefix = hm_bytes_of_text("/api"), .service = hm_name_of("api"), .omits_allow = true};
+    change.site.routes_count = 1;
+    assert_int_equal(change_site(world, change), 0);
+    assert_true(announce(world, FIRST, "api", PREVIEW, ""));
+    publish(&proxy);
+    hm_outages_collect(proxy.catalog, 0, &outages);
+    assert_int_equal(outages.count, 1);
+    assert_true(hm_text_is(outages.items->vhost, SHOP "/api") && outages.items->alerts);
+    assert_true(announce(world, SECOND, "api", "", ""));
     assert_int_equal(find_outage(&proxy), HM_CAUSE_NONE);
 }

@@ -204,7 +204,7 @@ TEST(a_large_rebuild_takes_several_batches)
     uint32_t small_count = host_count / SMALL_INSTANCES * SMALL_SERVICES;
     assert_int_equal(fleet->writer.routes, 2 + host_count + small_count);
     hm_site_find(&fleet->table, HM_ROUTE_VHOST, hm_bytes_of_text("h7.example"), &site);
-    assert_true(hm_name_is(&site.service, "all"));
+    assert_true(hm_name_is(&site.declaration.service, "all"));
     free_fleet(fleet);
 }
 

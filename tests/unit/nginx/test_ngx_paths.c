@@ -8,23 +8,31 @@
 
 #define REJECTED "rejected"
 
-static const struct hm_site site = {
-    .service = {.size = 4, .text = "shop"},
-    .has_routes = true,
-    .rules = "\nroute=/admin=A\nroute=/admin/help=shop\nroute=/admin/é=shop"
-             "\nroute=/api=B\nroute=/api/keys=C\nroute=/büro=D\nroute=/v;1=E"};
+/* The allowlist of each route is named after its service. */
+static const struct hm_site_declaration *find_site(void)
+{
+    static struct hm_site site;
+    hm_site_set_rules(
+        &site,
+        hm_bytes_of_text("\ndeclared\nroute=/admin=A\nrestrict=/admin A"
+                         "\nroute=/admin/help=shop\nroute=/admin/é=shop"
+                         "\nroute=/api=B\nrestrict=/api B"
+                         "\nroute=/api/keys=C\nrestrict=/api/keys C"
+                         "\nroute=/büro=D\nrestrict=/büro D\nroute=/v;1=E\nrestrict=/v;1 E"));
+    return &site.declaration;
+}
 
 /* Writes REJECTED, or the names of the services whose allowlists apply. */
 static void list_services(struct hm_bytes text, struct hm_buf *out)
 {
     uint8_t *buffer = malloc(text.size + 1);
     struct hm_request_path path = hm_request_path_parse(text, buffer);
-    struct hm_name service;
+    const struct hm_site_declaration *site = find_site();
     if (path.has_dot_segment) {
         hm_buf_append_text(out, REJECTED);
     } else {
-        for (size_t cursor = 0; hm_site_next_possible_route(&site, &path, &cursor, &service);) {
-            hm_buf_append_text(out, service.text);
+        for (hm_route_set set = hm_site_find_restrictions(site, &path); set; set &= set - 1) {
+            hm_buf_append_text(out, site->routes[__builtin_ctz(set)].service.text);
         }
     }
     free(buffer);
@@ -94,14 +102,15 @@ TEST(the_selected_route_applies_to_random_paths)
     for (int i = 0; i < 20000; i++) {
         HM_LOCAL(hm_buf, path);
         HM_LOCAL(hm_buf, services);
-        struct hm_name selected;
         for (int piece = 0; piece < i % 8; piece++) {
             hm_buf_append_text(&path, pieces[hm_random_below(&random, HM_COUNT(pieces))]);
         }
         list_services(hm_buf_view(&path), &services);
-        if (strcmp(hm_buf_text(&services), REJECTED) != 0 &&
-            hm_site_route_path(&site, hm_buf_view(&path), &selected)) {
-            assert_non_null(strstr(hm_buf_text(&services), selected.text));
+        const struct hm_declared_route *selected =
+            hm_site_find_route(find_site(), hm_buf_view(&path));
+        if (strcmp(hm_buf_text(&services), REJECTED) != 0 && selected &&
+            hm_site_route_has_allowlist(selected)) {
+            assert_non_null(strstr(hm_buf_text(&services), selected->service.text));
         }
     }
 }

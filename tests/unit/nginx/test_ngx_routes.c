@@ -1,7 +1,8 @@
 /* Tests how nginx's routing table is built from the catalog: endpoints and their states. */
 #include "core/base/memory.h"
+#include "core/node/catalog/service_index.h"
 #include "core/service/availability.h"
-#include "core/state/authorization.h"
+#include "core/state/declared_sites.h"
 #include "ngx_hivemind/routing/route_builder.h"
 #include "ngx_hivemind/routing/site_rules.h"
 #include "tests/unit/nginx/ngx_table.h"
@@ -211,8 +212,7 @@ static unsigned hosts_of(struct fixture *fixture, const char *vhost)
     unsigned hosts = 0;
     (void)builder(fixture, vhost);
     hm_balance_init(balance, known, 1);
-    assert_int_equal(hm_balance_find_vhost(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text(vhost),
-                                           &target.service, &target.site),
+    assert_int_equal(hm_balance_find_site(&fixture->table, hm_bytes_of_text(vhost), &target),
                      HM_OK);
     for (int i = 0; i < 100; i++) {
         struct hm_balance_tries tries = {0};
@@ -238,12 +238,11 @@ TEST(a_site_has_the_instances_that_claim_it, set_up, tear_down)
     add_vhost(fixture, "b.example", "web");
     add_host(fixture, 2, "b", &web);
     assert_int_equal(hosts_of(fixture, "a.example"), 0); /* its machine is gone */
-    struct hm_name service = web.name;
-    uint32_t site = 7; /* for a request that waits while its site is removed */
-    assert_int_equal(hm_balance_find_vhost(&fixture->table, HM_ROUTE_VHOST,
-                                           hm_bytes_of_text("gone.example"), &service, &site),
-                     HM_NOT_FOUND);
-    assert_int_equal(site, 7);
+    struct hm_balance_target waiting = {.site = 7};      /* its site is removed meanwhile */
+    assert_int_equal(
+        hm_balance_find_site(&fixture->table, hm_bytes_of_text("gone.example"), &waiting),
+        HM_NOT_FOUND);
+    assert_int_equal(waiting.site, 7);
     web.vhosts = a;
     add_host(fixture, 1, "a", &web);
     assert_int_equal(hosts_of(fixture, "a.example"), 1 << 1);
@@ -393,50 +392,37 @@ static void add_intra(struct fixture *fixture, uint8_t number, const char *tag)
     add_host(fixture, number, name, &intra);
 }
 
-static bool allows_colleague(struct fixture *fixture)
+static void set_record(struct fixture *fixture, const char *scope, const char *key,
+                       struct hm_bytes value)
+{
+    const struct hm_change change = {hm_name_of(scope), hm_bytes_of_text(key), true, value};
+    evolve(fixture, &HM_MSG(record_changed, .change = change));
+    hm_catalog_record(fixture->catalog, &change.scope, change.key, 0);
+}
+
+/* Writes the records that declare a site. */
+static void declare_site(struct fixture *fixture, const char *name, const char *service,
+                         const char *allow)
+{
+    HM_LOCAL(hm_buf, value);
+    HM_LOCAL(hm_buf, use);
+    const struct hm_declared_name declared = {
+        .site = {hm_bytes_of_text(name), hm_name_of(service), hm_bytes_of_text(allow)}};
+    hm_declared_name_encode(&declared, &value);
+    hm_site_use_write_key(&declared.site.service, HM_SITE_USE_SITE, declared.site.name, &use);
+    set_record(fixture, HM_SCOPE_SITES, name, hm_buf_view(&value));
+    set_record(fixture, HM_SCOPE_SITE_USES, hm_buf_text(&use), declared.site.allow);
+    add_vhost(fixture, name, service);
+}
+
+static bool allows_colleague(struct fixture *fixture, enum hm_route_kind kind)
 {
     struct hm_site site = {0};
     (void)builder(fixture, "intra.example");
-    hm_site_find(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text("intra.example"), &site);
-    return hm_site_allows(&site, &(struct hm_addr){.family = 4, .ip = {10, 1, 1, 1}}, false);
-}
-
-static bool is_routed(struct fixture *fixture, const char *path)
-{
-    struct hm_site site = {0};
-    struct hm_name service;
-    (void)builder(fixture, "intra.example");
-    hm_site_find(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text("intra.example"), &site);
-    return hm_site_route_path(&site, hm_bytes_of_text(path), &service);
-}
-
-TEST(invalid_routes_are_ignored, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    add_vhost(fixture, "intra.example", "intra");
-    add_intra(fixture, 1, "route=/a\nonly=nobody");
-    add_intra(fixture, 2, "route=/b=api");
-    add_intra(fixture, 3, "route=/=api");
-    assert_true(is_routed(fixture, "/b"));
-    assert_false(is_routed(fixture, "/c"));
-    assert_true(allows_colleague(fixture));
-}
-
-TEST(too_many_long_routes_do_not_displace_the_allowlist, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    char tag[HM_TAG_BYTES_MAX + 1];
-    add_vhost(fixture, "intra.example", "intra");
-    add_intra(fixture, 100, "allow=192.0.2.0/24");
-    for (uint8_t number = 2 * HM_SITE_SETTINGS_MAX; number > 0; number--) {
-        snprintf(tag, sizeof tag, "route=/%0244u=api", number);
-        add_intra(fixture, number, tag);
-    }
-    for (unsigned number = 1; number <= 2 * HM_SITE_SETTINGS_MAX; number++) {
-        snprintf(tag, sizeof tag, "/%0244u", number);
-        assert_int_equal(is_routed(fixture, tag), number <= HM_SITE_SETTINGS_MAX);
-    }
-    assert_false(allows_colleague(fixture));
+    hm_site_find(&fixture->table, kind,
+                 hm_bytes_of_text(kind == HM_ROUTE_VHOST ? "intra.example" : "intra"), &site);
+    return site.status == HM_OK &&
+           hm_site_allows(&site, NULL, &(struct hm_addr){.family = 4, .ip = {10, 1, 1, 1}}, false);
 }
 
 TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)
@@ -444,11 +430,12 @@ TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)
     struct fixture *fixture = *test_state;
     add_vhost(fixture, "intra.example", "intra");
     add_intra(fixture, 1, "other");
-    assert_true(allows_colleague(fixture));
+    assert_true(allows_colleague(fixture, HM_ROUTE_VHOST));
     assert_false(hm_table_details(&fixture->table).has_rules);
     hm_route_keys_fini(&fixture->writer.changes);
-    add_intra(fixture, 2, "allow=private");
-    assert_true(allows_colleague(fixture));
+    add_intra(fixture, 2, HM_INTERNAL_TAG);
+    declare_site(fixture, "intra.example", "intra", "private");
+    assert_true(allows_colleague(fixture, HM_ROUTE_VHOST));
     assert_int_equal(fixture->writer.changes.count, 2);
     assert_int_equal(fixture->writer.changes.items[0].kind, HM_ROUTE_VHOST);
     hm_writer_close(&fixture->writer);
@@ -460,132 +447,64 @@ TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)
     assert_false(hm_table_details(&fixture->table).has_rules);
 }
 
-TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down)
+/* The view has no state machine, so these instances are like an uncommitted config. */
+TEST(rule_tags_limit_the_names_that_an_instance_serves, set_up, tear_down)
 {
+    static const char *const tags[] = {"allow=any",          HM_INTERNAL_TAG, "route=/api=api",
+                                       "allow=192.0.2.0/24", "only=inside",   "redirect=a.example"};
     struct fixture *fixture = *test_state;
-    struct hm_bytes site = hm_bytes_of_text("intra.example");
-    struct hm_route route;
-    HM_LOCAL(hm_buf, reserved);
-    hm_message_encode(&reserved, &HM_MSG(vacant_vhost, .service = hm_name_of("old")));
-    evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of("nginx.vhosts_closed"), site,
-                                                       true, hm_bytes_of_text("private")}));
-    add_intra(fixture, 1, "other");
-    for (int is_reserved = 0; is_reserved < 2; is_reserved++) {
-        fixture->builder.all = true;
-        hm_route_builder_publish(&fixture->builder, &fixture->writer, fixture->catalog,
-                                 &fixture->view, NULL, 0);
-        assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
-        assert_int_equal(hm_route_rules(&route).size == 0, is_reserved);
-        evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of(HM_SCOPE_RESERVED), site,
-                                                           true, hm_buf_view(&reserved)}));
+    add_vhost(fixture, "intra.example", "intra");
+    HM_EACH(tags, HM_COUNT(tags), tag) {
+        add_intra(fixture, (uint8_t)(1 + tag - tags), *tag);
     }
-}
-
-/* An empty value deletes the record. */
-static void set_retained_rules(struct fixture *fixture, const char *key, const char *rules)
-{
-    struct hm_change change = {hm_name_of(HM_SCOPE_RETAINED_RULES), hm_bytes_of_text(key),
-                               *rules != 0, hm_bytes_of_text(rules)};
-    evolve(fixture, &HM_MSG(record_changed, change));
-    hm_catalog_record(fixture->catalog, &change.scope, change.key, 0);
-}
-
-TEST(retained_rules_apply_until_the_returning_host_is_a_member, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    const struct hm_name host = hm_name_of("returning");
-    const struct hm_authorization_record_path path = hm_authorization_path("node", &host);
-    HM_LOCAL(hm_buf, joined);
-    add_vhost(fixture, "intra.example", "intra");
-    add_intra(fixture, 1, "allow=private");
-    set_retained_rules(fixture, "intra.example intra returning", "allow=192.0.2.1\n");
-    assert_false(allows_colleague(fixture));
-    hm_message_encode(&joined, &HM_MSG(authorization, .name = host));
-    evolve(fixture, &HM_MSG(record_changed,
-                            .change = {hm_name_of(HM_SCOPE_PERMITS), hm_bytes_of_text(path.text),
-                                       true, hm_buf_view(&joined)}));
-    set_retained_rules(fixture, "intra.example intra returning", "");
-    assert_int_equal(hm_route_builder_publish(&fixture->builder, &fixture->writer, fixture->catalog,
-                                              &fixture->view, NULL, 0),
-                     0);
-    add_host(fixture, 2, host.text, &(struct hm_service){hm_name_of("intra"), 80, 1});
-    assert_true(allows_colleague(fixture));
-}
-
-static const struct hm_site *publish_intra(struct fixture *fixture)
-{
-    static struct hm_site site;
-    site = (struct hm_site){0};
-    hm_route_builder_publish(&fixture->builder, &fixture->writer, fixture->catalog, &fixture->view,
-                             NULL, 0);
-    return hm_site_find(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text("intra.example"), &site);
-}
-
-TEST(the_retained_routes_of_an_announced_site_are_guards, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    struct hm_name target;
-    struct hm_guard guard;
-    size_t cursor = 0;
-    add_vhost(fixture, "intra.example", "intra");
-    add_intra(fixture, 1, "route=/api=new");
-    set_retained_rules(fixture, "intra.example intra old",
-                       "route=/api=api,strip\nroute=/api=new\nroute=/api/docs=intra\n");
-    const struct hm_site *site = publish_intra(fixture);
-    assert_true(hm_site_route_path(site, hm_bytes_of_text("/api/docs"), &target));
-    assert_string_equal(target.text, "new");
-    assert_false(site->strips);
-    assert_true(hm_site_next_guard(site, &cursor, &guard));
-    assert_true(hm_text_is(guard.route.service, "api") && guard.strips && !guard.is_restricted);
-    assert_false(hm_site_next_guard(site, &cursor, &guard));
-    set_retained_rules(fixture, "api.example api old", "allow=private\n");
-    assert_true(hm_site_next_guard(publish_intra(fixture), &(size_t){0}, &guard));
-    assert_true(guard.is_restricted);
-}
-
-TEST(a_push_that_follows_a_missed_version_ends_no_rule_before_it_is_committed, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    HM_LOCAL(hm_buf, empty);
-    hm_message_encode(&empty, &HM_MSG(host_config));
-    const struct hm_host_state pushed = {
-        .host = {{2}}, .version = {1, 3}, .config = hm_buf_view(&empty)};
-    add_vhost(fixture, "intra.example", "intra");
-    add_intra(fixture, 1, "other");
-    add_intra(fixture, 2, "allow=192.0.2.1");
-    assert_int_equal(hm_catalog_push(fixture->catalog, &pushed), HM_OK);
-    assert_false(allows_colleague(fixture));
-    evolve(fixture, &HM_MSG(host_changed, .state = pushed));
-    hm_catalog_refresh(fixture->catalog, &pushed.host);
-    assert_true(allows_colleague(fixture));
-}
-
-TEST(too_many_guards_close_a_site, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    HM_LOCAL(hm_buf, rules);
-    add_vhost(fixture, "intra.example", "intra");
-    add_intra(fixture, 1, "other");
-    for (unsigned i = 0; rules.size < HM_SITE_RULES_BYTES; i++) {
-        hm_buf_printf(&rules, "route=/%0100u=api\n", i);
-    }
-    set_retained_rules(fixture, "intra.example intra old", hm_buf_text(&rules));
-    assert_false(allows_colleague(fixture));
-}
-
-TEST(malformed_retained_rules_are_ignored, set_up, tear_down)
-{
-    static const char *const keys[] = {"", " ", "intra.example ", "intra.example intra",
-                                       "intra.example intra h"};
-    struct fixture *fixture = *test_state;
-    add_vhost(fixture, "intra.example", "intra");
-    add_intra(fixture, 1, "other");
-    HM_EACH(keys, HM_COUNT(keys), key) {
-        set_retained_rules(fixture, *key,
-                           "\nallow\nroute=\nroute=/\1=a\nroute=/a=b,c\nredirect=\nended ");
-        assert_true(allows_colleague(fixture));
-    }
+    assert_int_equal(hosts_of(fixture, "intra.example"), 1 << 1);
+    assert_int_equal(builder(fixture, "intra.example").endpoint_count, 3); /* for service= */
     assert_false(hm_table_details(&fixture->table).has_rules);
+    declare_site(fixture, "*.example", "intra", "private");
+    assert_int_equal(hosts_of(fixture, "intra.example"), 1 << 1 | 1 << 2);
+    declare_site(fixture, "intra.example", "intra", "any");
+    assert_int_equal(hosts_of(fixture, "intra.example"), 1 << 1 | 1 << 3 | 1 << 6);
+    declare_site(fixture, "intra.example", "intra", "private");
+    assert_int_equal(hosts_of(fixture, "intra.example"), 0x7e);
+    assert_true(allows_colleague(fixture, HM_ROUTE_VHOST));
+}
+
+TEST(the_allowlist_of_another_service_protects_no_instance, set_up, tear_down)
+{
+    struct fixture *fixture = *test_state;
+    struct hm_route route;
+    declare_site(fixture, "*.example", "intra", "private");
+    add_vhost(fixture, "intra.example", "other");
+    add_intra(fixture, 1, HM_INTERNAL_TAG);
+    (void)builder(fixture, "intra.example");
+    assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
+    add_vhost(fixture, "intra.example", "intra");
+    assert_int_equal(builder(fixture, "intra.example").endpoint_count, 1);
+}
+
+TEST(a_saved_table_of_release_1_3_denies_names_with_rules_from_tags, set_up, tear_down)
+{
+    static const struct {
+        const char *rules;
+        bool allows;
+    } rows[] = {
+        {"\nroute=/admin=admin", false},
+        {"\nonly=private\nhistory=1\nguards\nroute=/admin=admin\nrestricted", false},
+        {"\nredirect=shop.example", false},
+        {"\nwildcard\nonly=private\nonly=192.0.2.1\nhistory=1", false},
+        {"\nwildcard\nonly=private\nonly=10.1.1.1\nhistory=1", true},
+        {"\ndeclared\nroute=/admin=admin\nrestrict=/admin 192.0.2.1", true},
+        {"\ndeclared\nrestrict=/admin", false},
+    };
+    struct fixture *fixture = *test_state;
+    const struct hm_name service = hm_name_of("intra");
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        HM_LOCAL(hm_buf, route);
+        hm_route_put_vhost(&route, hm_bytes_of_text("intra.example"), &service, 0,
+                           hm_bytes_of_text(row->rules));
+        assert_int_equal(hm_writer_put(&fixture->writer, hm_buf_view(&route)), HM_OK);
+        assert_int_equal(allows_colleague(fixture, HM_ROUTE_VHOST), row->allows);
+    }
 }
 
 TEST(clients_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
@@ -612,33 +531,20 @@ TEST(clients_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
     }
 }
 
-TEST(an_invalid_list_closes_a_site, set_up, tear_down)
+TEST(too_many_lists_close_a_service, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
+    char name[32], allow[64];
     add_vhost(fixture, "intra.example", "intra");
-    add_intra(fixture, 1, "allow=private,office");
-    assert_false(allows_colleague(fixture));
-}
-
-TEST(the_former_tag_closes_a_site, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    add_vhost(fixture, "intra.example", "intra");
-    add_intra(fixture, 1, "only=inside"); /* old name */
-    assert_false(allows_colleague(fixture));
-}
-
-TEST(too_many_lists_close_a_site, set_up, tear_down)
-{
-    struct fixture *fixture = *test_state;
-    char tag[64];
-    add_vhost(fixture, "intra.example", "intra");
-    for (uint8_t i = 1; i <= 250; i++) { /* duplicates count once */
-        snprintf(tag, sizeof tag, "allow=private,2001:db8:1:1::/64,203.0.113.%u", i <= 130 ? 0 : i);
-        add_intra(fixture, i, tag);
-        assert_true(i > 130 || allows_colleague(fixture));
+    add_intra(fixture, 1, "other");
+    for (unsigned i = 1; i <= 250; i++) { /* duplicates count once */
+        snprintf(name, sizeof name, "s%u.example", i);
+        snprintf(allow, sizeof allow, "private,2001:db8:1:1::/64,203.0.113.%u",
+                 i <= 130 ? i % 2 : i);
+        declare_site(fixture, name, "intra", allow);
+        assert_true(i > 130 || allows_colleague(fixture, HM_ROUTE_SERVICE));
     }
-    assert_false(allows_colleague(fixture));
+    assert_false(allows_colleague(fixture, HM_ROUTE_SERVICE));
 }
 
 TEST(a_full_table_drops_a_site_whose_rules_find_no_space, set_up, tear_down)
@@ -649,25 +555,25 @@ TEST(a_full_table_drops_a_site_whose_rules_find_no_space, set_up, tear_down)
     HM_LOCAL(hm_buf, bytes);
     add_vhost(fixture, "intra.example", "intra");
     add_intra(fixture, 1, "other");
-    assert_true(allows_colleague(fixture));
+    assert_true(allows_colleague(fixture, HM_ROUTE_VHOST));
     size_t map_bytes = fixture->table.map_bytes, count = 0;
     fixture->table.map_bytes = hm_table_details(&fixture->table).bytes;
     do {
         char name[16];
         snprintf(name, sizeof name, "s%zu", count++);
         hm_buf_clear(&bytes);
-        hm_route_put_vhost(&bytes, hm_bytes_of_text(name), &other, (struct hm_bytes){0});
+        hm_route_put_vhost(&bytes, hm_bytes_of_text(name), &other, 0, (struct hm_bytes){0});
     } while (hm_writer_put(&fixture->writer, hm_buf_view(&bytes)) == HM_OK);
-    add_intra(
-        fixture, 2,
-        "allow=private,2001:db8:1:1::/64,2001:db8:1:2::/64,2001:db8:1:3::/64,2001:db8:1:4::/64");
+    declare_site(fixture, "intra.example", "intra",
+                 "private,2001:db8:1:1::/64,2001:db8:1:2::/64,2001:db8:1:3::/64,2001:db8:1:4::/64");
     hm_route_builder_publish(&fixture->builder, &fixture->writer, fixture->catalog, &fixture->view,
                              NULL, 0);
     assert_false(find_route(&fixture->table, HM_ROUTE_VHOST, "intra.example", &route));
     assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
     assert_false(hm_table_details(&fixture->table).has_rules);
     fixture->table.map_bytes = map_bytes;
-    assert_true(allows_colleague(fixture) && hm_table_details(&fixture->table).has_rules);
+    assert_true(allows_colleague(fixture, HM_ROUTE_VHOST) &&
+                hm_table_details(&fixture->table).has_rules);
 }
 
 /* ---- the balancer and the definition of availability ---- */
@@ -678,7 +584,7 @@ TEST(a_full_table_drops_a_site_whose_rules_find_no_space, set_up, tear_down)
 struct random_service {
     struct hm_random random;
     struct hm_split split;
-    struct hm_label tags[RANDOM_HOSTS_MAX][4];
+    struct hm_label tags[RANDOM_HOSTS_MAX][5];
     struct hm_domain vhosts[RANDOM_HOSTS_MAX][2];
     struct hm_instance_facts facts[RANDOM_HOSTS_MAX];
     size_t count;
@@ -691,7 +597,7 @@ static bool is_one_in(struct random_service *web, uint64_t count)
 
 static void add_random_instance(struct fixture *fixture, struct random_service *web)
 {
-    static const char *const tags[] = {"v1", "v2", "v3", HM_BACKUP_TAG};
+    static const char *const tags[] = {"v1", "v2", "v3", HM_BACKUP_TAG, "redirect=a.example"};
     static const char *const vhosts[] = {"a.example", "b.example"};
     size_t at = web->count++;
     struct hm_id id = {{(uint8_t)(at + 1)}};
@@ -745,13 +651,13 @@ static void add_random_split(struct fixture *fixture, struct random_service *web
 static enum hm_rank expect_best_rank(struct fixture *fixture, struct hm_balance *balance,
                                      const struct random_service *web, struct hm_bytes vhost)
 {
-    struct hm_availability expected;
     struct hm_balance_target target = {.service = hm_name_of("web"), .max_fails = 1};
-    hm_availability_of(web->facts, web->count, &web->split, vhost, &expected);
+    const struct hm_service_availability *service = hm_catalog_availability(
+        fixture->catalog,
+        hm_service_index_find(hm_catalog_offers(fixture->catalog), &target.service));
+    const struct hm_availability expected = hm_service_availability_of(service, vhost);
     if (vhost.size) {
-        assert_int_equal(hm_balance_find_vhost(&fixture->table, HM_ROUTE_VHOST, vhost,
-                                               &target.service, &target.site),
-                         HM_OK);
+        assert_int_equal(hm_balance_find_site(&fixture->table, vhost, &target), HM_OK);
     }
     for (unsigned i = 0; i < 8; i++) {
         struct hm_balance_tries tries = {0};
@@ -761,9 +667,13 @@ static enum hm_rank expect_best_rank(struct fixture *fixture, struct hm_balance 
             hm_balance_choose(balance, &fixture->table, &target, &tries, 1, &chosen);
         assert_int_equal(status, expected.best_rank == HM_RANK_NONE ? HM_NOT_FOUND : HM_OK);
         if (status == HM_OK) {
-            assert_int_equal(
-                hm_instance_rank(&web->facts[chosen.addr.ip[3] - 1], &web->split, vhost),
-                expected.best_rank);
+            const struct hm_instance_facts *facts = &web->facts[chosen.addr.ip[3] - 1];
+            const struct hm_instance_scope scope =
+                hm_instance_scope_of(facts->tags, facts->tag_count, facts->vhosts,
+                                     facts->vhost_count, service->is_declared);
+            assert_int_equal(hm_instance_rank(facts, &web->split), expected.best_rank);
+            assert_true(vhost.size == 0 ||
+                        hm_instance_serves(&scope, &(struct hm_destination){vhost, target.traits}));
             hm_balance_ended(balance, &target, &tries, HM_BALANCE_ANSWERED, 1);
         }
     }
@@ -785,6 +695,9 @@ TEST(the_balancer_chooses_from_the_best_rank)
         add_random_split(fixture, &web);
         for (size_t i = 1; i < HM_COUNT(vhosts); i++) {
             add_vhost(fixture, vhosts[i], "web");
+        }
+        if (seed % 2) {
+            declare_site(fixture, "a.example", "web", "any");
         }
         while (web.count < RANDOM_HOSTS_MAX) {
             add_random_instance(fixture, &web);

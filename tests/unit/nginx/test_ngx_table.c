@@ -338,8 +338,7 @@ static void use(const struct hm_table *table, struct hm_balance *balance)
     struct hm_table_endpoint endpoint;
     struct hm_buf out = {0};
     (void)!hm_balance_choose(balance, table, &target, &(struct hm_balance_tries){0}, 0, &endpoint);
-    (void)!hm_balance_find_vhost(table, HM_ROUTE_VHOST, hm_bytes_of_text("shop.example"),
-                                 &target.service, &target.site);
+    (void)!hm_balance_find_site(table, hm_bytes_of_text("shop.example"), &target);
     (void)!hm_balance_choose(balance, table, &target, &(struct hm_balance_tries){0}, 0, &endpoint);
     target.tag = hm_pool_of_tag(hm_bytes_of_text("v1"));
     target.hash_key = 1;
@@ -365,6 +364,7 @@ TEST(any_bytes_are_survived, set_up, tear_down)
     for (uint8_t i = 0; i < 20; i++) {
         struct hm_table_endpoint endpoint = {
             .addr = {.family = 4, .ip = {10, 0, 0, i}, .port = 80},
+            .required = i % 7 ? 0 : HM_SITE_DECLARED,
             .sites = {(const uint8_t *)&sites[i % 3 != 0], i % 5 ? sizeof *sites : 0}};
         hm_route_draft_add_tagged(&draft, &endpoint, &tags[i % 2], 1);
     }

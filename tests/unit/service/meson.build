@@ -1,4 +1,5 @@
 unit_tests += [
   ['availability', files('test_availability.c'), [service]],
+  ['site_access', files('test_site_access.c'), [service, conf]],
   ['name_list', files('test_name_list.c'), [crypto]],
 ]

@@ -75,14 +75,11 @@ TEST(verdicts_causes_and_ranks)
         HM_LOCAL(example, example);
         struct hm_bytes vhost = hm_bytes_of_text(row->vhost);
         read_example(row->instances, row->split, &example);
-        struct hm_availability results[2] = {hm_service_availability_of(&example.service, vhost)};
-        hm_availability_of(example.facts, example.count, &example.split, vhost, &results[1]);
-        HM_EACH(results, HM_COUNT(results), result) {
-            HM_LOCAL(hm_buf, text);
-            hm_buf_printf(&text, "%s %s %s", hm_verdict_name(result->verdict),
-                          hm_cause_name(result->cause), hm_rank_name(result->best_rank));
-            assert_string_equal(hm_buf_text(&text), row->expected);
-        }
+        const struct hm_availability result = hm_service_availability_of(&example.service, vhost);
+        HM_LOCAL(hm_buf, text);
+        hm_buf_printf(&text, "%s %s %s", hm_verdict_name(result.verdict),
+                      hm_cause_name(result.cause), hm_rank_name(result.best_rank));
+        assert_string_equal(hm_buf_text(&text), row->expected);
     }
 }
 
@@ -108,8 +105,7 @@ TEST(losses_are_what_worked_before)
     } rows[] = {
         {"healthy v1 @a", "healthy v2 @a", ":split_excludes a:site_unlisted "},
         {"healthy v1 @a @foreign", "draining v1 @a @foreign", ":drained a:drained "},
-        {"healthy v1 @a @b redirect=b", "", ":no_instance a:no_instance "},
-        {"healthy v1 @a @b", "healthy v1 @a @b redirect=b", ""},
+        {"healthy v1 @a @b", "healthy v1 @a @b allow=private", "a:no_instance b:no_instance "},
         {"failing v1 @a", "", ":no_instance a:no_instance "},
         {"failing v1 @a\nfailing v1 @a", "failing v1 @a", ""},
         {"closed v1 @a", "", ""},
@@ -124,8 +120,8 @@ TEST(losses_are_what_worked_before)
         HM_LOCAL(hm_buf, text);
         read_example(row->before, "v1=100", &before);
         read_example(row->after, "v1=100", &after);
-        hm_service_availability_grant(&before.service, hm_bytes_of_text("a"));
-        hm_service_availability_grant(&before.service, hm_bytes_of_text("b"));
+        hm_service_availability_grant(&before.service, hm_bytes_of_text("a"), 0);
+        hm_service_availability_grant(&before.service, hm_bytes_of_text("b"), 0);
         hm_availability_losses(&before.service, &after.service, &losses);
         HM_EACH(losses.items, losses.count, loss) {
             hm_buf_append(&text, loss->vhost.data, loss->vhost.size);
@@ -133,4 +129,17 @@ TEST(losses_are_what_worked_before)
         }
         assert_string_equal(hm_buf_text(&text), row->expected);
     }
+}
+
+TEST(a_route_is_lost_with_the_last_instance_without_a_virtual_host)
+{
+    HM_LOCAL(example, before);
+    HM_LOCAL(example, after);
+    HM_LOCAL(hm_losses, losses);
+    read_example("healthy\nhealthy @preview", "", &before);
+    read_example("healthy @preview @shop", "", &after);
+    hm_service_availability_declare(&before.service, hm_bytes_of_text("shop"), HM_SITE_ROLE_ROUTE);
+    hm_availability_losses(&before.service, &after.service, &losses);
+    assert_int_equal(losses.count, 1);
+    assert_true(hm_text_is(losses.items->vhost, "shop"));
 }

@@ -1,0 +1,121 @@
+/* Tests the rules of a name, and the clients that they admit to a path. */
+#include "core/base/words.h"
+#include "core/service/site_access.h"
+#include "tests/unit/test.h"
+
+#define OFFICE  "192.0.2.1"
+#define PARTNER "192.0.2.2"
+
+/* Returns a public site of the service shop. Each line of `routes` is "PREFIX SERVICE ALLOW",
+ * optionally followed by "strip". A hyphen stands for an omitted key. */
+static struct hm_site_declaration make_site(const char *routes, struct hm_arena *arena)
+{
+    struct hm_site_declaration site = {hm_bytes_of_text("*.example"), hm_name_of("shop"),
+                                       hm_bytes_of_text(HM_ALLOW_ANY)};
+    site.routes = hm_arena_alloc(arena, HM_SITE_ROUTES_MAX, sizeof *site.routes);
+    for (struct hm_bytes text = hm_bytes_of_text(routes), line; hm_text_line(&text, &line);) {
+        struct hm_declared_route *route = &site.routes[site.routes_count++];
+        route->prefix = hm_text_word(&line);
+        assert_true(hm_text_name(&line, &route->service));
+        if (hm_name_is(&route->service, "-")) {
+            route->service = (struct hm_name){0};
+        }
+        route->allow = hm_text_word(&line);
+        route->omits_allow = hm_text_is(route->allow, "-");
+        if (route->omits_allow) {
+            route->allow.size = 0;
+        }
+        route->strip = hm_text_word(&line).size > 0;
+    }
+    assert_true(hm_site_declaration_is_valid(&site, &(struct hm_site_error){0}));
+    return site;
+}
+
+TEST(a_route_without_allow_changes_no_allowlist)
+{
+    static const struct {
+        const char *routes, *path, *clients;
+    } rows[] = {
+        {"/api api -", "/api", "any"},
+        {"/admin - " OFFICE "\n/admin/reports reports -", "/admin/reports", OFFICE},
+        {"/admin - " OFFICE "\n/admin/reports reports any", "/admin/reports", "any"},
+        {"/a - " OFFICE "\n/a/b b -\n/a/b/help - any", "/a/b/help", "any"},
+        {"/a a " OFFICE "\n/a/b b -\n/a/b/c - " PARTNER, "/a/b/c", ""},
+        /* aliases */
+        {"/admin - " OFFICE "\n/v1 shop - strip", "/v1/admin", OFFICE},
+        {"/admin - " OFFICE "\n/admin/x shop -\n/v1 shop - strip", "/v1/admin/x", OFFICE},
+        {"/admin - " OFFICE "\n/admin/x shop any\n/v1 shop - strip", "/v1/admin/x", "any"},
+        {"/admin - " OFFICE "\n/admin/x api -\n/api api - strip", "/api/admin/x", OFFICE},
+        {"/admin - " OFFICE "\n/admin/x api -\n/api api - strip", "/api/admin", "any"},
+    };
+    HM_EACH(rows, HM_COUNT(rows), row) {
+        HM_LOCAL(hm_arena, arena);
+        HM_LOCAL(hm_buf, clients);
+        const struct hm_site_declaration site = make_site(row->routes, &arena);
+        hm_site_find_clients(&site, hm_bytes_of_text(row->path), &clients);
+        assert_string_equal(hm_buf_text(&clients), row->clients);
+    }
+}
+
+static bool has_conflict(const char *routes)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_site_declaration site = make_site(routes, &arena);
+    const struct hm_declared_route *earlier;
+    return hm_site_find_conflicting_alias(&site, &earlier) != NULL;
+}
+
+TEST(aliases_of_one_service_need_the_same_clients)
+{
+    assert_true(has_conflict("/api api any strip\n/staff api " OFFICE " strip"));
+    assert_true(has_conflict("/api api - strip\n/staff - " OFFICE "\n/staff/api api - strip"));
+    assert_false(has_conflict("/api api any strip\n/v1 api - strip"));
+    assert_false(has_conflict("/api api any strip\n/staff api " OFFICE));
+}
+
+static bool find_wildcard(const void *site, struct hm_bytes name, struct hm_arena *,
+                          struct hm_declared_name *out)
+{
+    const struct hm_site_declaration *wildcard = site;
+    if (!hm_bytes_equal(name, wildcard->name)) {
+        return false;
+    }
+    *out = (struct hm_declared_name){.site = *wildcard};
+    return true;
+}
+
+TEST(a_name_below_a_wildcard_replaces_its_service)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_site_declaration wildcard = make_site("/api api -\n/v1 shop - strip", &arena);
+    const struct hm_name next = hm_name_of("next");
+    wildcard.allow = hm_bytes_of_text(OFFICE);
+    struct hm_name_rules rules = hm_name_rules_find(find_wildcard, &wildcard,
+                                                    hm_bytes_of_text("a.b.example"), &next, &arena);
+    assert_int_equal(rules.traits, HM_SITE_RESTRICTED);
+    assert_string_equal(rules.site.routes[0].service.text, "api");
+    assert_string_equal(rules.site.routes[1].service.text, "next");
+    rules =
+        hm_name_rules_find(find_wildcard, &wildcard, hm_bytes_of_text("example"), &next, &arena);
+    assert_true(rules.traits == 0 && rules.site.routes_count == 0);
+}
+
+static enum hm_message_kind find_record_kind(const char *routes)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, value);
+    const struct hm_declared_name name = {.site = make_site(routes, &arena)};
+    struct hm_declared_name decoded;
+    struct hm_message message;
+    hm_declared_name_encode(&name, &value);
+    assert_true(hm_declared_name_decode(hm_buf_view(&value), &arena, &decoded));
+    assert_int_equal(decoded.site.routes->omits_allow, name.site.routes->omits_allow);
+    assert_int_equal(hm_message_decode_first(hm_buf_view(&value), &arena, &message), HM_OK);
+    return message.kind;
+}
+
+TEST(release_1_3_can_read_every_record_that_omits_no_allow)
+{
+    assert_int_equal(find_record_kind("/api api any"), HM_MSG_declared_name_1_3);
+    assert_int_equal(find_record_kind("/api api -"), HM_MSG_declared_name);
+}
