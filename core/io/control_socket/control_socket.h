@@ -96,8 +96,9 @@ HM_MUST_USE enum hm_status hm_control_receive(struct hm_control_client *client, 
  * HM_BAD_BYTES if the response's kind is not `want`. `answer->kind` is HM_MSG_NONE if no valid
  * response was received.
  *
- * For an instances_page_query, `want` may be HM_MSG_instances_reply. The response then has the
- * instances of all pages (core/service/instance_pager.h), and `timeout` applies to each page. */
+ * The response to an instances_page_query is one instances_reply with the instances of all pages
+ * (core/service/instance_pager.h), unless `want` is a single page. `timeout` applies to each page.
+ */
 HM_MUST_USE enum hm_status hm_control_request(struct hm_control_client *client,
                                               const struct hm_message *question, hm_ms timeout,
                                               enum hm_message_kind want, struct hm_arena *arena,

@@ -230,7 +230,7 @@ enum hm_status hm_control_request(struct hm_control_client *client,
                                   struct hm_message *answer)
 {
     bool wants_all_pages =
-        request->kind == HM_MSG_instances_page_query && want == HM_MSG_instances_reply;
+        request->kind == HM_MSG_instances_page_query && want != HM_MSG_instances_page;
     enum hm_status status =
         wants_all_pages
             ? collect_instances(client, &request->instances_page_query, timeout, arena, answer)
