@@ -73,6 +73,7 @@ nav:
           - Quorum loss: how-to/quorum-loss.md
       - Deployment:
           - Add and remove nodes: how-to/add-and-remove-nodes.md
+          - Set up a cluster by hand: how-to/manual-setup.md
           - Networking and ports: how-to/networking.md
           - Size a large cluster: how-to/size-a-large-cluster.md
           - WireGuard or Tailscale: how-to/wireguard.md
@@ -114,6 +115,7 @@ nav:
       - Virtual IPs: explanation/virtual-ips.md
       - Federation: explanation/federation.md
       - Performance: explanation/performance.md
+      - Comparison with other tools: explanation/comparison.md
   - Develop:
       - Plugin tutorial: develop/plugin-tutorial.md
       - Plugins: develop/plugins.md

@@ -1,6 +1,7 @@
-"""The smoke test: runs the three configuration blocks of the README with real processes, and queries them with dig and curl.
+"""The smoke test: runs the three files of the manual setup with real processes, and queries them with dig and curl. The README
+shows excerpts of these files.
 
-Each machine of the README becomes a loopback address. The test changes only what must differ when all machines share one
+Each machine of the manual becomes a loopback address. The test changes only what must differ when all machines share one
 operating system: addresses, privileged ports, node names and paths."""
 
 import contextlib
@@ -16,23 +17,23 @@ from cluster import BUILD, Cluster, free_ports, hivemind, until
 from nginx_program import nginx_command
 from paths import ROOT
 
-# Runs the configuration blocks of the README.
 pytestmark = [pytest.mark.quick, pytest.mark.needs("nginx", "nginx_module", "dig", "curl")]
 
 README = (ROOT / "README.md").read_text()
+MANUAL = (ROOT / "docs/how-to/manual-setup.md").read_text()
 SERVERS = (1, 2, 3)  # the last byte of each machine's address
 HOSTS = (31, 32)
 PROXY = 21
 
 
-def read_block(language, marker):
-    """Returns the README's only code block in `language` that contains `marker`."""
-    block, = [text for text in re.findall(rf"^```{language}\n(.*?)^```", README, re.M | re.S) if marker in text]
+def read_block(language, marker, page=MANUAL):
+    """Returns the page's only code block in `language` that contains `marker`."""
+    block, = [text for text in re.findall(rf"^```{language}\n(.*?)^```", page, re.M | re.S) if marker in text]
     return block
 
 
 def replace_once(text, old, new):
-    assert text.count(old) == 1, f"the README's block must contain '{old}' exactly once"
+    assert text.count(old) == 1, f"the manual's block must contain '{old}' exactly once"
     return text.replace(old, new)
 
 
@@ -48,7 +49,7 @@ class Backend(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class ReadmeCluster(Cluster):
+class ManualCluster(Cluster):
     def __init__(self):
         super().__init__()
         self.dir.chmod(0o755)  # for nginx's workers
@@ -56,7 +57,7 @@ class ReadmeCluster(Cluster):
         self.dns_port, self.http_port = free_ports(2)
         self.cleanup = contextlib.ExitStack()
         self.keys = self.dir / "keys"
-        assert "`hivemind keygen --cluster DIR`" in README
+        assert "`hivemind keygen --cluster DIR`" in MANUAL
         assert hivemind("keygen", "--cluster", self.keys).returncode == 0
 
     def __exit__(self, *failure):
@@ -126,8 +127,13 @@ def count_voters(node):
     return sum("voter" in member["state"] for member in listing["members"])
 
 
-def test_readme_cluster():
-    with ReadmeCluster() as cluster:
+def test_the_readme_shows_excerpts_of_the_manual_setup():
+    for language, marker in ("nginx", "load_module"), ("yaml", "dns:"), ("yaml", "roles: [host]"):
+        assert set(read_block(language, marker, README).splitlines()) <= set(read_block(language, marker).splitlines())
+
+
+def test_the_manual_setup_serves_through_failures():
+    with ManualCluster() as cluster:
         servers = {machine: cluster.start_node(machine, read_block("yaml", "dns:")) for machine in SERVERS}
         until("the cluster is bootstrapped with three voters", lambda: count_voters(servers[1]) == 3)
 
