@@ -23,6 +23,7 @@ bench    | [NAME] [OPTION..]    | run a benchmark, or list them; --runs N prints
 tidy     |                      | check formatting and coding rules
 lint     | [FILE..]             | run clang-tidy, shellcheck and pyflakes, on the tree or on some files
 docs     |                      | build the manual as a searchable website in build/site
+references |                    | update the generated references in docs/reference
 install  | [PREFIX]             | install under PREFIX (default /usr/local); $DESTDIR is prepended
 deb      | [--sign KEY]         | build packages for this Debian or Ubuntu release, and an apt repository, in build/deb
 tarball  |                      | build a tarball with a static binary for any Linux distribution, in build
@@ -97,7 +98,7 @@ compiler_flags=("-Dc_args=-g1 ${CPPFLAGS:-} ${CFLAGS:-}" "-Dc_link_args=${CFLAGS
 help() {
     echo "usage: ./build.sh [VERB] [ARGUMENTS]; without a verb: build"
     echo
-    echo "$verbs" | awk -F ' *[|] *' 'NF == 3 {printf "  %-8s %-21s %s\n", $1, $2, $3}'
+    echo "$verbs" | awk -F ' *[|] *' 'NF == 3 {printf "  %-10s %-21s %s\n", $1, $2, $3}'
 }
 
 usage_error() {
@@ -573,6 +574,13 @@ do_docs() {
     mkdocs build --strict
     echo "built build/site; to read it at http://127.0.0.1:8000/, run:"
     echo "  python3 -m http.server --bind 127.0.0.1 --directory build/site"
+}
+
+do_references() {
+    need $compiler $libraries
+    configure_plain
+    compile build docs/help
+    docs/assemble_manual.py --update build/docs/help
 }
 
 # build_for PREFIX: builds the product for installation below PREFIX, which is written into units and *.pc.

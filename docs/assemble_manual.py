@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """Usage: assemble_manual.py OUTPUT DEPFILE MODULES [HIVEMIND]
+       assemble_manual.py --update OUTPUT
 
 Assembles the manual for `hivemind help` and MkDocs in the directory OUTPUT. The pages and images below docs/ are
 copied with their folder structure. MODULES is a comma-separated list of folders below modules/. The README.md of the
 folder NAME or dns/NAME becomes the page modules/NAME.md; a link to any other module becomes plain text.
 
-In the pages listed in GENERATORS, the line MARKER is replaced with text from the program HIVEMIND or from its source
-code. Without HIVEMIND, the marker stays.
+In the pages listed in REFERENCES, the text after the line MARKER is generated from the program HIVEMIND or from its
+source code, so that it describes the modules of this build. Without HIVEMIND, only the metrics are generated. The pages
+below docs/ also contain this text, for readers of the repository. `--update` copies the text there from OUTPUT.
 
 DEPFILE tells ninja to run the script again when a page is changed, added or removed.
 """
@@ -21,8 +23,8 @@ import sys
 DOCS = pathlib.Path(__file__).resolve().parent
 ROOT = DOCS.parent
 SUFFIXES = (".md", ".png", ".svg", ".css")
-MARKER = "<!-- The build inserts the generated reference here. -->\n"
-DNS_METRICS_MARKER = "<!-- The build inserts the metrics of the DNS plugins here. -->\n"
+MARKER = "<!-- The rest of this page is generated. To update it, run `./build.sh references`. -->\n"
+METRICS = "reference/metrics.md"
 DNS_PLUGIN_READMES = sorted(ROOT.glob("modules/dns/*/README.md"))
 PRODUCT_FOLDERS = ("core", "dns_processor", "modules", "ngx_hivemind")
 LINK = re.compile(r"\[([^][]*)\]\((?!\w+:)([^)#\s]+)(#[^)\s]*)?\)")  # to a file: text, path, anchor
@@ -54,17 +56,24 @@ def describe_commands(program, group=()):
     return sections
 
 
-def generate_cli(page, program):
-    return page.replace(MARKER, describe_commands(program))
+def describe_configuration(program):
+    return "## Top-level keys\n" + promote_headings(run(program, "schema", "--manual").split("\n", 1)[1])
 
 
-def generate_configuration(page, program):
-    keys = run(program, "schema", "--manual").split("\n", 1)[1]
-    return page.replace(MARKER, "## Top-level keys\n" + promote_headings(keys))
+def describe_http_api(program):
+    return promote_headings(run(program, "http", "document"))
 
 
-def generate_http_api(page, program):
-    return page.replace(MARKER, promote_headings(run(program, "http", "document")))
+GENERATORS = {
+    "reference/cli.md": describe_commands,
+    "reference/configuration.md": describe_configuration,
+    "reference/http-api.md": describe_http_api,
+}
+REFERENCES = [*GENERATORS, METRICS]
+
+
+def replace_generated_text(page, text):
+    return f"{page.partition(MARKER)[0]}{MARKER}\n{text.strip()}\n"
 
 
 def read_metrics():
@@ -81,7 +90,7 @@ def read_metrics():
 
 
 def complete_metrics(page, metrics):
-    """Adds the type and the description to each row "| `metric` | labels |" of the page."""
+    """Sets the type and the description in each row of a metric. A new row has the form "| `metric` | labels |"."""
 
     def complete_row(row):
         name, labels = row.groups()
@@ -90,7 +99,7 @@ def complete_metrics(page, metrics):
         kind, description = metrics[name]
         return f"| `{name}` | {kind} | {labels.strip()} | {description} |"
 
-    page = re.sub(r"^\| `(hivemind_\w+)` \|([^|\n]*)\|$", complete_row, page.replace(MARKER + "\n", ""), flags=re.MULTILINE)
+    page = re.sub(r"^\| `(hivemind_\w+)` \|(?: (?:counter|gauge|histogram) \|)?([^|\n]*)\|.*$", complete_row, page, flags=re.MULTILINE)
     return page.replace("| Metric | Labels |\n|---|---|", "| Metric | Type | Labels | Description |\n|---|---|---|---|")
 
 
@@ -103,8 +112,8 @@ def read_dns_plugin_metrics():
 def write_metrics(output, modules):
     """Completes the metrics tables, and appends the tables of the modules to the metrics reference."""
     metrics = read_metrics()
-    reference = output / "reference/metrics.md"
-    text = reference.read_text(encoding="utf-8").replace(DNS_METRICS_MARKER, read_dns_plugin_metrics())
+    reference = output / METRICS
+    text = f"## Metrics of the DNS plugins\n\n| Metric | Labels |\n|---|---|\n{read_dns_plugin_metrics()}"
     for name in modules:
         path = output / f"modules/{name}.md"
         page = path.read_text(encoding="utf-8")
@@ -112,14 +121,8 @@ def write_metrics(output, modules):
             text += f"\n## Metrics of the {name} module\n\nSee also the [{name} module](../modules/{name}.md#metrics).\n\n"
             text += "\n".join(tables)
             path.write_text(complete_metrics(page, metrics), encoding="utf-8")
+    text = replace_generated_text(reference.read_text(encoding="utf-8"), text)
     reference.write_text(complete_metrics(text, metrics), encoding="utf-8")
-
-
-GENERATORS = {
-    "reference/cli.md": generate_cli,
-    "reference/configuration.md": generate_configuration,
-    "reference/http-api.md": generate_http_api,
-}
 
 
 def rewrite_links(page, copies):
@@ -158,7 +161,16 @@ def write_topic_index(output, modules):
     (output / "topics.tsv").write_text("".join("\t".join(row) + "\n" for row in rows), encoding="utf-8")
 
 
+def read_reference(output, name):
+    """Returns a reference page of the assembled manual, with links that are valid below docs/."""
+    return re.sub(r"\(\.\./modules/(\w+)\.md", r"(../../modules/\1/README.md", (output / name).read_text(encoding="utf-8"))
+
+
 def main():
+    if sys.argv[1] == "--update":
+        for name in REFERENCES:
+            (DOCS / name).write_text(read_reference(pathlib.Path(sys.argv[2]), name), encoding="utf-8")
+        return
     output, depfile = map(pathlib.Path, sys.argv[1:3])
     folders = [ROOT / "modules" / name for name in sorted(sys.argv[3].split(","), key=os.path.basename)]
     modules = {folder.name: folder for folder in folders if (folder / "README.md").exists()}
@@ -169,7 +181,7 @@ def main():
     if len(sys.argv) > 4:
         for name, generate in GENERATORS.items():
             page = output / name
-            page.write_text(generate(page.read_text(encoding="utf-8"), sys.argv[4]), encoding="utf-8")
+            page.write_text(replace_generated_text(page.read_text(encoding="utf-8"), generate(sys.argv[4])), encoding="utf-8")
     depfile.write_text(f"{output}: " + " ".join(str(path).replace(" ", "\\ ") for path in inputs) + "\n")
 
 

@@ -4,6 +4,7 @@ import os
 import pathlib
 import pty
 import re
+import runpy
 import select
 import shutil
 import subprocess
@@ -165,6 +166,17 @@ def test_generated_references():
     assert "dns.zones[].dnssec" in read_help("configuration")
     assert "GET /services/{name}" in read_help("http-api")
     assert "hivemind_disk_sync_seconds | histogram" in read_help("metrics")
+
+
+@pytest.mark.quick
+@pytest.mark.needs("nginx_module")
+def test_the_committed_references_are_current():
+    assembler = runpy.run_path(ROOT / "docs/assemble_manual.py")
+    if any(not (BUILD / "docs/help/modules" / f"{readme.parent.name}.md").exists() for readme in ROOT.glob("modules/*/README.md")):
+        pytest.skip("the build omits modules")
+    stale = [name for name in assembler["REFERENCES"]
+             if assembler["read_reference"](BUILD / "docs/help", name) != (ROOT / "docs" / name).read_text()]
+    assert not stale, "run ./build.sh references"
 
 
 class Shell:
