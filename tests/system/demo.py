@@ -222,6 +222,11 @@ class Cluster:
             found.add(body.strip())
         return found
 
+    def can_nginx_serve(self):
+        """Reads nginx's routing table, without a request to a backend."""
+        status, body = http_get(self.net + "21", "/hivemind")
+        return status == 200 and any(route["name"] == "web" and route["passing"] for route in json.loads(body)["services"])
+
     def addresses(self, *hosts):
         return {self.net + str(HOSTS[host]) for host in hosts}
 
@@ -295,6 +300,9 @@ def bring_up(cluster, story):
         story.fact("skipping nginx: the module is not built, or nginx is not installed")
     until("three voters", lambda: cluster.voters() == 3)
     story.took("three voters ready", time.monotonic() - start)
+    if has_nginx:
+        # A request that arrives earlier would fail, and count as an error of the service.
+        until("nginx knows a healthy instance", cluster.can_nginx_serve)
     wait_served(cluster, story, "first response", ["web-1", "web-2"], has_nginx)
     if has_nginx:
         until("the virtual host is routed",
