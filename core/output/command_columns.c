@@ -6,6 +6,7 @@
 #include "core/service/availability_text.h"
 #include "core/service/name_list.h"
 #include "core/service/tags.h"
+#include "core/state/feature_hold.h"
 
 #include <strings.h>
 #include <time.h>
@@ -119,6 +120,12 @@ static int by_member_name(const void *a, const void *b)
     return strcasecmp(one->member.name.text, other->member.name.text);
 }
 
+static json_t *release_json(const void *row, const void *)
+{
+    const struct hm_member_view *view = row;
+    return json_string(hm_feature_release(hm_member_supported_level(&view->member)));
+}
+
 static const struct hm_column member_columns[] = {
     {"NAME", "name", HM_AT(member_view, member.name)},
     {NULL, "id", HM_AT(member_view, member.id)},
@@ -128,6 +135,8 @@ static const struct hm_column member_columns[] = {
     {NULL, "boot", HM_AT(member_view, member.boot)},
     {"SINCE EVENT", "joined", HM_AT(member_view, member.joined)},
     {"ID", NULL, HM_AT(member_view, member.id)},
+    {"RELEASE", "release", HM_AT(member_view, member.feature), .value = release_json,
+     .value_type = "string"},
     {0}};
 static const struct hm_rows members = {member_columns, sizeof(struct hm_member_view),
                                        by_member_name};

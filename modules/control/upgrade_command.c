@@ -111,7 +111,7 @@ static int run_hold(struct hm_invocation *invocation)
                "is already final\n",
                upgrade.level, release);
     } else {
-        printf("the feature level is held at %u, so each machine can return to release %s\n",
+        printf("the feature level is held at %u, so nodes of release %s can still join\n",
                upgrade.level, release);
     }
     printf("To end the hold after the upgrade, run:\n"

@@ -75,7 +75,7 @@ class Mock(http.server.ThreadingHTTPServer):
                             details={"addr": f"{addr}:9610", "roles": role.split("+")})
         self.members.append({"name": name, "id": f"{event['index']:032x}", "addr": f"{addr}:9610",
                              "roles": role.split("+"), "state": state, "boot": int(time.time() - ago_s),
-                             "joined": event["index"]})
+                             "joined": event["index"], "release": "2.0"})
 
     def serve(self, service, host, addr, reason="", served=True, health="passing", ago_s=3500.0):
         self.services.append({"service": service, "host": host, "addr": addr, "weight": 1, "health": health,

@@ -223,6 +223,14 @@ def list_finding_kinds(cluster):
     return {finding["kind"] for finding in json.loads(result.stdout)["findings"]}
 
 
+def check_site_commands_are_refused(shop, sites):
+    refusal = run_refused(shop.cluster.controls[0], "site apply", sites)
+    assert "runs release 1.3" in refusal and "d1" in refusal and "h1-nginx" in refusal, refusal
+    assert "Run site commands on a node with release 2.0" in run_refused(shop.hosts[0], "site list")
+    releases = {member["name"]: member["release"] for member in shop.cluster.controls[0].json("members", "--all")["members"]}
+    assert (releases["c1"], releases["h1"]) == ("2.0", "1.3"), releases
+
+
 def check_host_of_1_3_returns(shop):
     """The host was switched off before step 1, and so still has its rule tag."""
     shop.cluster.start_build(shop.wiki_host, shop.cluster.old_build)
@@ -248,7 +256,7 @@ def test_upgrade_and_rollback_under_load_fail_no_request_and_open_no_page():
 
             operator.upgrade_control_nodes()
             shop.await_all_pages()
-            assert "h1-nginx" in run_refused(cluster.controls[0], "site delete", f"blog.{ZONE}", "--force")
+            check_site_commands_are_refused(shop, sites)
             operator.upgrade_machines(*shop.servers, *shop.hosts)
             shop.await_all_pages()
             assert previous_release.VERSION not in read_releases(cluster)

@@ -3,6 +3,7 @@
 #include "core/base/random.h"
 #include "core/output/request_builder.h"
 #include "core/output/show.h"
+#include "core/state/members.h"
 #include "tests/unit/test.h"
 
 #include <stdlib.h>
@@ -89,21 +90,25 @@ TEST(members_are_sorted)
         {{.id = {{1}}, .name = hm_name_of("A"), .roles = roles, .roles_count = 2},
          hm_bytes_of_text("self")},
     };
+    views[0].member.feature = views[1].member.feature = HM_FEATURE_1_3;
+    views[1].member.feeds = HM_MEMBER_HOLDS_LEVEL;
     struct hm_message reply = {
         .kind = HM_MSG_members_reply,
         .members_reply = {.epoch = 3, .index = 4, .members = views, .members_count = 2}};
-    expect_table(&reply, "NAME  ADDRESS      ROLES        STATE  SINCE EVENT  ID\n"
+    expect_table(&reply, "NAME  ADDRESS      ROLES        STATE  SINCE EVENT  ID"
+                         "                                RELEASE\n"
                          "A     none         control,dns  self   0            "
-                         "01000000000000000000000000000000\n"
+                         "01000000000000000000000000000000  2.0\n"
                          "b     10.0.0.2:80               alive  9            "
-                         "02000000000000000000000000000000\n");
+                         "02000000000000000000000000000000  1.3\n");
     expect_json(hm_show_json(&reply),
                 "{\"epoch\":3,\"index\":4,\"members\":["
                 "{\"name\":\"A\",\"id\":\"01000000000000000000000000000000\",\"addr\":null,"
-                "\"roles\":[\"control\",\"dns\"],\"state\":\"self\",\"boot\":0,\"joined\":0},"
+                "\"roles\":[\"control\",\"dns\"],\"state\":\"self\",\"boot\":0,\"joined\":0,"
+                "\"release\":\"2.0\"},"
                 "{\"name\":\"b\",\"id\":\"02000000000000000000000000000000\","
                 "\"addr\":\"10.0.0.2:80\",\"roles\":[],\"state\":\"alive\",\"boot\":7,"
-                "\"joined\":9}],\"complete\":true}");
+                "\"joined\":9,\"release\":\"1.3\"}],\"complete\":true}");
     assert_string_equal(views[0].member.name.text, "b");
 }
 
