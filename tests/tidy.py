@@ -32,7 +32,7 @@ DNS_PLUGIN_ROWS = ["dns_processor/plugins.h", "dns_processor/plugin_rows.def"]
 BELOW_CLI = CORE + [ABI, "core/private_api", "core/output", "core/conf", "core/io", "core/local_system"]
 # The commands that administer a machine may include the private headers of the program.
 ADMIN = BELOW_CLI + ["core/cli", "modules/lib"]
-RESTORE = ["modules/control/backup_restore/backup_reader.h", "modules/control/backup_restore/control_restore.h"]
+RESTORE = ["modules/control/backup_restore/backup_reader.h", "modules/control/backup_restore/control_restore.h", "modules/control/backup_restore/upgrade_findings.h"]
 NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/private_api", "modules/lib/common", "modules/lib/nginx_config",
                       "modules/lib/nginx_protocol"]
 NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]

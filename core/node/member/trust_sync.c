@@ -4,6 +4,7 @@
 #include "core/node/control/event_log.h"
 #include "core/node/control/recovery.h"
 #include "core/node/control/root_key_transfer.h"
+#include "core/node/member/joining/join_advice.h"
 #include "core/node/member/joining/joining.h"
 #include "core/node/member/known_members.h"
 #include "core/node/runtime/data_directory.h"
@@ -65,7 +66,8 @@ void hm_trust_sync_on_list(struct hm_node *node, const struct hm_sender *sender,
  * The node therefore restarts. */
 static void handle_control_reply(struct hm_node *node, const struct hm_joined *digest)
 {
-    node->refusal = hm_joining_obstacle_of(digest->status) ? (enum hm_status)digest->status : HM_OK;
+    node->refusal =
+        hm_join_advice_obstacle_of(digest->status) ? (enum hm_status)digest->status : HM_OK;
     bool is_other_generation = digest->status == HM_OK && digest->generation != node->generation &&
                                digest->generation >> 32 <= node->generation >> 32 &&
                                digest->members_feed_position.epoch >= node->trust->date.epoch;

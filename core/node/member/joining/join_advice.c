@@ -30,6 +30,26 @@ unsigned hm_join_advice_append_token(const struct hm_node *node, bool needs_new_
     return HM_NODE_NEEDS_TOKEN | HM_NODE_NEEDS_JOIN;
 }
 
+const char *hm_join_advice_obstacle_of(uint16_t status)
+{
+    switch (status) {
+    case HM_UNREACHABLE:
+        return "udp";
+    case HM_NAME_TAKEN:
+        return "name";
+    case HM_REMOVED:
+    case HM_CONFLICT:
+    case HM_BAD_CONFIG:
+        return "allow";
+    case HM_DENIED:
+        return "copy";
+    case HM_WRONG_CLUSTER:
+        return "cluster";
+    default:
+        return NULL;
+    }
+}
+
 const char *hm_join_advice_for_status(enum hm_status status)
 {
     switch (status) {

@@ -16,3 +16,6 @@ const char *hm_join_advice_for_status(enum hm_status status);
  * anyone with the cluster key can respond. Unless a trusted control node has signed the reason,
  * it is therefore marked as unverified and its commands are removed. */
 void hm_join_advice_quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *out);
+/* Returns the keyword for a join that was rejected with this status, or NULL if the condition is
+ * transient. */
+const char *hm_join_advice_obstacle_of(uint16_t status);

@@ -698,26 +698,6 @@ static bool is_of_before(const struct hm_node *node, const struct hm_joined *dig
            digest->generation >> 32 < node->generation >> 32;
 }
 
-const char *hm_joining_obstacle_of(uint16_t status)
-{
-    switch (status) {
-    case HM_UNREACHABLE:
-        return "udp";
-    case HM_NAME_TAKEN:
-        return "name";
-    case HM_REMOVED:
-    case HM_CONFLICT:
-    case HM_BAD_CONFIG:
-        return "allow";
-    case HM_DENIED:
-        return "copy";
-    case HM_WRONG_CLUSTER:
-        return "cluster";
-    default:
-        return NULL;
-    }
-}
-
 /* Stores the reason why another node did not admit this node. The suggested commands are
  * generated locally, based on the status. See hm_key_commands_admit(). `is_rejection`: the reason
  * is the decision about a join, and is logged. */
@@ -735,7 +715,7 @@ static void record_refusal_reason(struct hm_node *node, const struct hm_sender *
     bool is_revoked = status == HM_CONFLICT && is_proved;
     bool is_clone = status == HM_DENIED && is_proved && hm_phrase_refuses_clone(reason);
     const char *obstacle =
-        status == HM_DENIED && !is_clone ? NULL : hm_joining_obstacle_of((uint16_t)status);
+        status == HM_DENIED && !is_clone ? NULL : hm_join_advice_obstacle_of((uint16_t)status);
     if (status == HM_REMOVED) {
         hm_buf_append_text(&why, "this node is not authorized");
     } else if (status == HM_CONFLICT) {
@@ -783,10 +763,10 @@ static void check_membership(struct hm_node *node, const struct hm_sender *sende
     if (digest->status == HM_OK && digest->cluster == node->cluster && hm_recovery_has_log(node) &&
         digest->generation != node->generation) {
         hm_recovery_on_other_generation(node, sender, digest->generation);
-    } else if (hm_joining_obstacle_of(digest->status) && !hm_recovery_may_claim(node, sender)) {
+    } else if (hm_join_advice_obstacle_of(digest->status) && !hm_recovery_may_claim(node, sender)) {
         /* The sender may be a new leader that is not in the trusted list yet. */
         hm_trust_request_list(node, &sender->peer);
-    } else if (hm_joining_obstacle_of(digest->status)) {
+    } else if (hm_join_advice_obstacle_of(digest->status)) {
         hm_phase_enter(node, HM_PHASE_JOINING, "not admitted by the leader");
     }
 }

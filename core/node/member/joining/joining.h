@@ -65,8 +65,5 @@ bool hm_joining_is_foreign_digest(const struct hm_node *node, const struct hm_jo
 bool hm_joining_is_unanswered(const struct hm_node *node);
 /* Records that an untrusted control node responded from `addr`, for `hivemind status`. */
 void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr);
-/* Returns the keyword for a join that was rejected with this status, or NULL if the condition is
- * transient. */
-const char *hm_joining_obstacle_of(uint16_t status);
 /* Returns the call id of the latest join, or 0. Later joins have higher ids. */
 uint64_t hm_joining_last_call(const struct hm_node *node);
