@@ -128,6 +128,8 @@ nav:
   - Internals:
       - Code tour: internals/code-tour.md
       - How declared sites work: internals/declared-sites.md
+      - How the module lives inside nginx: internals/nginx-processes.md
+      - Where the log deviates from Raft: internals/raft.md
       - Wire format: internals/wire-format.md
       - Protocol messages: internals/protocol.md
   - Security:

@@ -238,6 +238,23 @@ static unsigned settle(struct hm_raft *raft, int notice)
     return count;
 }
 
+TEST(test_an_implausible_term_is_rejected)
+{
+    const struct hm_raft_config config = {.self = {.id = {{1}}}};
+    const struct hm_peer forger = {.id = {{2}}};
+    struct hm_raft *raft = hm_raft_new(&config, 0);
+    assert_int_equal(hm_raft_bootstrap(raft, 0), HM_OK);
+    (void)settle(raft, HM_RAFT_ROLE_CHANGED);
+    uint64_t term = hm_raft_term(raft);
+    struct hm_message request =
+        HM_MSG(vote_request, .term = term + (UINT64_C(1) << 32) + 1, .transfer = true);
+    assert_int_equal(hm_raft_input(raft, 0, &forger, &request), HM_BAD_BYTES);
+    assert_int_equal(hm_raft_term(raft), term);
+    request.vote_request.term--;
+    assert_int_equal(hm_raft_input(raft, 0, &forger, &request), HM_OK);
+    hm_raft_free(raft);
+}
+
 /* Reads normally wait for a round of heartbeat replies, but a sole voter does not wait. */
 TEST(test_a_node_that_is_alone_answers_all_reads)
 {
