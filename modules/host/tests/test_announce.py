@@ -109,7 +109,8 @@ def test_wait_healthy_without_nginx():
 
 def test_an_internal_instance_waits_for_an_allowlist():
     with single_node() as node:
-        expect_report(node, "announce admin 8080 --vhost a.example --internal", "NAME_TAKEN", "has no IP allowlist", code=1)
+        expect_report(node, "announce admin 8080 --vhost a.example --internal", "NAME_TAKEN", code=1)
+        assert "a.example has no IP allowlist" in node.cli("announce admin 8080 --vhost a.example --internal").stderr
         assert "site file" in node.facts()["failing service admin"]
         assert "needs a declaration with an allowlist" in node.cli("services", "admin").stdout
         expect_report(node, "announce admin 8080 --vhost a.example", "OK", "and add: --internal")
