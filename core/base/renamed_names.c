@@ -11,7 +11,6 @@
 #define OPTION(command, old, new) HM_RENAMED_OPTION, command, old, new, RENAMED(old, new)
 #define KEY(old, new)             HM_RENAMED_KEY, "", old, new, RENAMED(old, new)
 #define VARIABLE(old, new)        HM_RENAMED_VARIABLE, "", old, new, RENAMED("$" old, "$" new)
-#define TAG(old, new)             HM_RENAMED_TAG, "", old, new, "the tag " RENAMED(old, new)
 #define TOPIC(old, new)           HM_RENAMED_TOPIC, "", old, new, "the help topic " RENAMED(old, new)
 #define EVENT_KIND(old, new)                                                                     \
     HM_RENAMED_EVENT_KIND, "", old, new,                                                         \
@@ -53,8 +52,6 @@ static const struct hm_renamed table[] = {
 
     {VARIABLE("hivemind_account", "hivemind_acme_thumbprint")},
     {VARIABLE("hivemind_proof", "hivemind_acme_response")},
-
-    {TAG("only=", "allow=") ": use allow=private for only=inside, and allow=any for only=anybody"},
 
     {TOPIC("data-centres", "multi-datacenter")},
     {TOPIC("devices", "lite-client")},

@@ -14,7 +14,6 @@ enum hm_renamed_kind {
     HM_RENAMED_OPTION,     /* a long option, with its dashes and without a value */
     HM_RENAMED_KEY,        /* a YAML key, a role, or a parameter of the HTTP API */
     HM_RENAMED_VARIABLE,   /* an nginx variable, without the dollar sign */
-    HM_RENAMED_TAG,        /* the prefix of a service tag, with its equals sign */
     HM_RENAMED_TOPIC,      /* a topic of `hivemind help` */
     HM_RENAMED_EVENT_KIND, /* a value of `hivemind events --kind` */
 };
@@ -28,7 +27,7 @@ struct hm_renamed {
 };
 
 /* Looks up an old name. `scope` is a command line without the program name, such as "store set",
- * or "" for keys, variables, tags, topics and event kinds. Returns a static row, or NULL if the
+ * or "" for keys, variables, topics and event kinds. Returns a static row, or NULL if the
  * name was not renamed.
  *
  * Keys have no scope. The caller must check that `new_name` is valid where the key was found. */

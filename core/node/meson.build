@@ -6,7 +6,6 @@ node_sources = files(
   'catalog/module_hosts.c',
   'catalog/outages.c',
   'catalog/packed_services.c',
-  'catalog/pending_rules.c',
   'catalog/service_changes.c',
   'catalog/service_counts.c',
   'catalog/service_index.c',

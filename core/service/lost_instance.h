@@ -9,16 +9,3 @@ static inline bool hm_instance_is_lost(const struct hm_service *instance)
 {
     return instance->weight == 0 && instance->health == HM_HEALTH_CLOSED;
 }
-
-/* Returns true if `successor` announces every virtual host of `instance`. */
-static inline bool hm_instance_has_sites_of(const struct hm_service *successor,
-                                            const struct hm_service *instance)
-{
-    HM_EACH(instance->vhosts, instance->vhosts_count, site) {
-        if (!HM_FIND(successor->vhosts, successor->vhosts_count, own,
-                     hm_bytes_equal(own->name, site->name))) {
-            return false;
-        }
-    }
-    return true;
-}

@@ -3,7 +3,6 @@
 #include "core/service/traffic_split.h"
 
 #include <ctype.h>
-#include <hivemind/sites.h>
 #include <string.h>
 #include <strings.h>
 
@@ -101,72 +100,6 @@ const char *hm_path_prefix_error(struct hm_bytes prefix)
     return NULL;
 }
 
-const char *hm_path_route_error(struct hm_bytes route)
-{
-    const uint8_t *equals = route.size ? memrchr(route.data, '=', route.size) : NULL;
-    if (!equals || route.data[0] != '/') {
-        return "expected /PREFIX=SERVICE, such as /api=api";
-    }
-    struct hm_bytes prefix = {route.data, (size_t)(equals - route.data)};
-    struct hm_name service;
-    if (!hm_name_set(&service, (const char *)equals + 1, route.size - prefix.size - 1) ||
-        !hm_name_is_service(&service)) {
-        return "the text after the last '=' is not a service name";
-    }
-    if (equals_nocase(hm_name_bytes(&service), HM_SITES_SERVICE)) {
-        return "that service is the proxy itself, so the route would be a loop";
-    }
-    return hm_path_prefix_error(prefix);
-}
-
-const char *hm_path_route_make_tags(const char *text, struct hm_buf *route_tag,
-                                    struct hm_buf *strip_tag)
-{
-    const char *equals = strrchr(text, '=');
-    const char *option = equals ? strchr(equals, ',') : NULL;
-    struct hm_bytes route = {(const uint8_t *)text,
-                             option ? (size_t)(option - text) : strlen(text)};
-    const char *error = hm_path_route_error(route);
-    if (error) {
-        return error;
-    }
-    if (option && strcmp(option, HM_STRIP_OPTION) != 0) {
-        return "the service can be followed only by " HM_STRIP_OPTION;
-    }
-    hm_buf_printf(route_tag, HM_PATH_ROUTE_TAG "%.*s", HM_TEXT(route));
-    if (option) {
-        hm_buf_printf(strip_tag, HM_STRIP_PREFIX_TAG "%.*s", (int)(equals - text), text);
-    }
-    return NULL;
-}
-
-static bool is_strip_prefix(const char *tag)
-{
-    return strncmp(tag, HM_STRIP_PREFIX_TAG, strlen(HM_STRIP_PREFIX_TAG)) == 0;
-}
-
-bool hm_tags_strip_prefix(const struct hm_label *tags, uint32_t count, struct hm_bytes prefix)
-{
-    char tag[HM_TAG_BYTES_MAX + 1];
-    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
-        if (is_strip_prefix(tag) && hm_text_is(prefix, tag + strlen(HM_STRIP_PREFIX_TAG))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Other tags that begin with "route=" remain free text. */
-static bool is_route(const char *tag)
-{
-    return strncmp(tag, HM_PATH_ROUTE_TAG "/", strlen(HM_PATH_ROUTE_TAG "/")) == 0;
-}
-
-const char *hm_path_route_service(const char *tag)
-{
-    return is_route(tag) ? strrchr(tag, '=') + 1 : NULL;
-}
-
 bool hm_path_has_prefix(struct hm_bytes path, struct hm_bytes prefix)
 {
     return hm_bytes_has_prefix(path, prefix) &&
@@ -192,49 +125,23 @@ static bool is_sticky(const char *tag)
     return strncmp(tag, HM_STICKY_TAG, size) == 0 && (tag[size] == '\0' || tag[size] == '=');
 }
 
-enum setting_scope { SCOPE_SERVICE, SCOPE_VHOST };
-
-static bool is_in_scope(const char *tag, enum setting_scope scope)
+static bool is_setting(const char *tag)
 {
-    return scope == SCOPE_VHOST ? is_route(tag) || is_strip_prefix(tag)
-                                : is_sticky(tag) || strcmp(tag, HM_BACKEND_HTTPS_TAG) == 0;
+    return is_sticky(tag) || strcmp(tag, HM_BACKEND_HTTPS_TAG) == 0;
 }
 
 static const char *find_tag_error(const char *tag)
 {
     struct hm_sticky_cookie cookie;
-    if (is_strip_prefix(tag)) {
-        const char *prefix = tag + strlen(HM_STRIP_PREFIX_TAG);
-        return *prefix == '/' ? hm_path_prefix_error(hm_bytes_of_text(prefix))
-                              : "expected the prefix of a route, such as /api";
-    }
-    if (is_route(tag)) {
-        return hm_path_route_error(hm_bytes_of_text(tag + strlen(HM_PATH_ROUTE_TAG)));
-    }
-    if (is_sticky(tag)) {
-        return hm_sticky_cookie_parse(hm_bytes_of_text(tag), &cookie);
-    }
-    return NULL;
-}
-
-struct hm_bytes hm_site_setting_key(struct hm_bytes tag)
-{
-    if (hm_bytes_has_prefix(tag, hm_bytes_of_text(HM_STRIP_PREFIX_TAG))) {
-        return tag; /* the removal of a prefix has no value */
-    }
-    const uint8_t *equals = hm_bytes_has_prefix(tag, hm_bytes_of_text(HM_PATH_ROUTE_TAG))
-                                ? memrchr(tag.data, '=', tag.size)
-                                : memchr(tag.data, '=', tag.size);
-    return (struct hm_bytes){tag.data, equals ? (size_t)(equals - tag.data) : tag.size};
+    return is_sticky(tag) ? hm_sticky_cookie_parse(hm_bytes_of_text(tag), &cookie) : NULL;
 }
 
 static struct hm_site_setting *find_setting(const struct hm_site_settings *settings,
                                             const char *tag)
 {
-    struct hm_bytes setting = hm_site_setting_key(hm_bytes_of_text(tag));
+    size_t key_size = strcspn(tag, "=");
     return HM_FIND(settings->items, settings->count, one,
-                   strncmp(one->tag, tag, setting.size) == 0 &&
-                       hm_site_setting_key(hm_bytes_of_text(one->tag)).size == setting.size);
+                   strcspn(one->tag, "=") == key_size && strncmp(one->tag, tag, key_size) == 0);
 }
 
 /* Returns the index of the first setting that does not sort before `tag`. */
@@ -256,38 +163,16 @@ static size_t find_position(const struct hm_site_settings *settings, const char 
 static void merge_tag(struct hm_site_settings *settings, const struct hm_site_setting *setting)
 {
     size_t position = find_position(settings, setting->tag);
-    if (position == HM_SITE_SETTINGS_MAX) {
-        return;
-    }
     const struct hm_site_setting *same = find_setting(settings, setting->tag);
-    if (!same && settings->count < HM_SITE_SETTINGS_MAX) {
+    if (!same) {
         HM_APPEND(settings->items, settings->count) = *setting;
     }
-    /* The tag replaces another value of its setting, or else the last item. */
+    /* The tag replaces another value of its setting, or else the appended item. */
     size_t replaced = same ? (size_t)(same - settings->items) : settings->count - 1;
     if (position <= replaced) {
         memmove(&settings->items[position + 1], &settings->items[position],
                 (replaced - position) * sizeof *setting);
         settings->items[position] = *setting;
-    }
-}
-
-void hm_site_settings_merge_set(struct hm_site_settings *settings,
-                                const struct hm_site_settings *other)
-{
-    HM_EACH(other->items, other->count, setting) {
-        merge_tag(settings, setting);
-    }
-}
-
-static void merge_scope(struct hm_site_settings *settings, enum setting_scope scope,
-                        const struct hm_service *instance)
-{
-    struct hm_site_setting one;
-    for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, one.tag);) {
-        if (is_in_scope(one.tag, scope) && !find_tag_error(one.tag)) {
-            merge_tag(settings, &one);
-        }
     }
 }
 
@@ -300,28 +185,15 @@ bool hm_site_settings_apply_to_service(const struct hm_split *split, const struc
 void hm_site_settings_merge_service(struct hm_site_settings *settings, const struct hm_split *split,
                                     const struct hm_service *instance)
 {
-    if (hm_site_settings_apply_to_service(split, instance->tags, instance->tags_count)) {
-        merge_scope(settings, SCOPE_SERVICE, instance);
+    if (!hm_site_settings_apply_to_service(split, instance->tags, instance->tags_count)) {
+        return;
     }
-}
-
-void hm_site_settings_merge_routes(struct hm_site_settings *settings,
-                                   const struct hm_service *instance)
-{
-    merge_scope(settings, SCOPE_VHOST, instance);
-}
-
-static bool has_route(const struct hm_service *instance, const char *prefix)
-{
-    char tag[HM_TAG_BYTES_MAX + 1];
-    for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
-        size_t size = strlen(HM_PATH_ROUTE_TAG) + strlen(prefix);
-        if (is_route(tag) && hm_site_setting_key(hm_bytes_of_text(tag)).size == size &&
-            memcmp(tag + strlen(HM_PATH_ROUTE_TAG), prefix, strlen(prefix)) == 0) {
-            return true;
+    struct hm_site_setting one;
+    for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, one.tag);) {
+        if (is_setting(one.tag) && !find_tag_error(one.tag)) {
+            merge_tag(settings, &one);
         }
     }
-    return false;
 }
 
 /* Returns why a setting is invalid for this instance, or NULL. `earlier` has the instance's
@@ -337,12 +209,6 @@ static const char *find_setting_error(const char *tag, const struct hm_service *
     if (same && strcmp(same->tag, tag) != 0) {
         return "it is given twice, with different values";
     }
-    if (is_route(tag) && instance->vhosts_count == 0) {
-        return "a route needs a virtual host (--vhost)";
-    }
-    if (is_strip_prefix(tag) && !has_route(instance, tag + strlen(HM_STRIP_PREFIX_TAG))) {
-        return "the instance has no route with this prefix";
-    }
     bool is_udp =
         HM_FIND(instance->tags, instance->tags_count, one, hm_name_is(&one->name, HM_UDP_TAG));
     return is_udp ? "it applies only to HTTP, but the service uses UDP" : NULL;
@@ -353,7 +219,7 @@ bool hm_site_settings_are_valid(const struct hm_service *instance, struct hm_buf
     HM_LOCAL(hm_site_settings, earlier);
     struct hm_site_setting one;
     for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, one.tag);) {
-        if (!is_in_scope(one.tag, SCOPE_SERVICE) && !is_in_scope(one.tag, SCOPE_VHOST)) {
+        if (!is_setting(one.tag)) {
             continue;
         }
         const char *error = find_setting_error(one.tag, instance, &earlier);

@@ -2,23 +2,17 @@
  *
  *     sticky, sticky=COOKIE     sticky sessions
  *     backend-https             the proxy connects to the instances with TLS
- *     route=/PREFIX=SERVICE     another service receives the requests for a path
- *     hivemind.strip-prefix=/PREFIX   the route with this prefix removes the prefix from the path
  *
  * One rule resolves conflicts: a setting applies as soon as one instance has it, and of two values
  * for the same setting, the tag that sorts first in byte order applies. The result does not depend
  * on the order, the names or the health of the instances. An instance that a traffic split excludes
- * contributes only its routes. */
+ * contributes no setting. */
 #pragma once
 
 #include "core/service/tags.h"
 
 #define HM_STICKY_TAG        "sticky"
 #define HM_BACKEND_HTTPS_TAG "backend-https"
-#define HM_PATH_ROUTE_TAG    "route="
-#define HM_STRIP_PREFIX_TAG  HM_RESERVED_TAG_PREFIX "strip-prefix="
-/* The option of --route and `routes` that adds HM_STRIP_PREFIX_TAG. */
-#define HM_STRIP_OPTION ",strip"
 
 /* The tag of a standby instance, which nginx and DNS use only while no other instance is healthy.
  * Unlike a site setting, it applies only to its own instance. */
@@ -27,9 +21,6 @@ bool hm_tags_have_backup(const struct hm_label *tags, uint32_t count);
 
 /* ---- single settings ---- */
 
-/* Returns the part of a setting's tag, or of a retained rule, that identifies the setting: the tag
- * without its value. A path prefix is part of the key. The view points into `tag`. */
-struct hm_bytes hm_site_setting_key(struct hm_bytes tag);
 /* Returns true if an instance with these tags has the setting HM_BACKEND_HTTPS_TAG. */
 bool hm_tags_have_backend_https(const struct hm_label *tags, uint32_t count);
 
@@ -49,18 +40,6 @@ HM_MUST_USE const char *hm_sticky_cookie_parse(struct hm_bytes tag, struct hm_st
 /* Returns NULL if `prefix`, which begins with a slash, is a valid prefix of a route, and otherwise
  * a static error message. */
 HM_MUST_USE const char *hm_path_prefix_error(struct hm_bytes prefix);
-/* Returns NULL if `route` is a valid "/PREFIX=SERVICE", and otherwise a static error message. The
- * last equals sign separates the two parts. */
-HM_MUST_USE const char *hm_path_route_error(struct hm_bytes route);
-/* Converts "/PREFIX=SERVICE", optionally followed by HM_STRIP_OPTION, to tags. Appends the route's
- * tag to `route_tag` and, with the option, the second tag to `strip_tag`. Returns NULL, or a static
- * error message. */
-HM_MUST_USE const char *hm_path_route_make_tags(const char *text, struct hm_buf *route_tag,
-                                                struct hm_buf *strip_tag);
-/* Returns the service of a route tag, as a pointer into `tag`, or NULL for any other tag. */
-const char *hm_path_route_service(const char *tag);
-/* Returns true if the tags remove this prefix. */
-bool hm_tags_strip_prefix(const struct hm_label *tags, uint32_t count, struct hm_bytes prefix);
 /* Returns true if `prefix`, which is not empty, matches whole segments at the start of `path`
  * (RFC 6265, section 5.1.4). */
 bool hm_path_has_prefix(struct hm_bytes path, struct hm_bytes prefix);
@@ -71,8 +50,8 @@ HM_MUST_USE bool hm_site_settings_are_valid(const struct hm_service *instance, s
 
 /* ---- the settings of several instances ---- */
 
-/* The maximum number of settings in a set, and so of routes for one virtual host. */
-#define HM_SITE_SETTINGS_MAX HM_TAGS_MAX
+/* The number of settings, and so the maximum size of a set. */
+#define HM_SITE_SETTINGS_MAX 2u
 
 struct hm_site_setting {
     char tag[HM_TAG_BYTES_MAX + 1]; /* valid, and so free of control characters */
@@ -91,16 +70,9 @@ struct hm_split;
 bool hm_site_settings_apply_to_service(const struct hm_split *split, const struct hm_label *tags,
                                        uint32_t count);
 /* Merges those settings into the set of the service, if they apply to the service. The tags are
- * untrusted: invalid tags are ignored. A full set keeps the tags that sort first. */
+ * untrusted: invalid tags are ignored. */
 void hm_site_settings_merge_service(struct hm_site_settings *settings, const struct hm_split *split,
                                     const struct hm_service *instance);
-/* Likewise merges the routes and their options into the set of one of the instance's virtual hosts.
- * Routes do not follow a split. */
-void hm_site_settings_merge_routes(struct hm_site_settings *settings,
-                                   const struct hm_service *instance);
-/* Merges another set into the set, by the same rule, without parsing the tags again. */
-void hm_site_settings_merge_set(struct hm_site_settings *settings,
-                                const struct hm_site_settings *other);
 /* Returns a tag of `settings` that is not in `other`, or NULL. */
 const char *hm_site_settings_find_extra(const struct hm_site_settings *settings,
                                         const struct hm_site_settings *other);

@@ -1,11 +1,9 @@
 #include "core/service/tags.h"
 
-#include "core/base/renamed_names.h"
 #include "core/base/utf8.h"
 
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 /* The continuation marker. A long tag is split into labels: every label except the last ends
  * with the marker, and every label except the first begins with it, so no part equals another
@@ -76,61 +74,4 @@ bool hm_tags_next(const struct hm_label *tags, uint32_t count, uint32_t *at,
     }
     out[size] = '\0';
     return found;
-}
-
-bool hm_tags_redirect(const struct hm_label *tags, uint32_t count, struct hm_bytes vhost)
-{
-    const size_t prefix = strlen(HM_REDIRECT_TAG);
-    char tag[HM_TAG_BYTES_MAX + 1];
-    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
-        size_t size = strlen(tag), end = prefix + vhost.size;
-        if ((size == end || (size == end + 1 && tag[end] == '.')) &&
-            strncmp(tag, HM_REDIRECT_TAG, prefix) == 0 &&
-            strncasecmp(tag + prefix, (const char *)vhost.data, vhost.size) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-const char *hm_tag_renamed_error(struct hm_bytes tag)
-{
-    const uint8_t *equals = tag.size ? memchr(tag.data, '=', tag.size) : NULL;
-    const struct hm_bytes prefix = {tag.data, equals ? (size_t)(equals + 1 - tag.data) : 0};
-    const struct hm_renamed *renamed = hm_renamed_find(HM_RENAMED_TAG, "", prefix);
-    return renamed ? renamed->message : NULL;
-}
-
-const char *hm_tags_renamed_error(const struct hm_label *tags, uint32_t count)
-{
-    const char *error = NULL;
-    for (uint32_t i = 0; i < count && !error; i++) {
-        error = hm_tag_renamed_error(hm_name_bytes(&tags[i].name));
-    }
-    return error;
-}
-
-enum hm_site_access hm_tags_site_access(const struct hm_label *tags, uint32_t count,
-                                        struct hm_buf *list)
-{
-    char tag[HM_TAG_BYTES_MAX + 1];
-    bool found = false;
-    hm_buf_clear(list);
-    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
-        if (strncmp(tag, HM_ALLOW_TAG, strlen(HM_ALLOW_TAG)) == 0) {
-            hm_buf_printf(list, "%s%s", found ? "," : "", tag + strlen(HM_ALLOW_TAG));
-            found = true;
-        } else if (hm_tag_renamed_error(hm_bytes_of_text(tag))) {
-            /* Appends the obsolete tag whole, so that it is rejected as an invalid network. */
-            hm_buf_printf(list, "%s%s", found ? "," : "", tag);
-            found = true;
-        }
-    }
-    if (!found) {
-        return HM_ACCESS_UNSPECIFIED;
-    }
-    if (strcmp(hm_buf_text(list), HM_ALLOW_ANY) == 0) {
-        return HM_ACCESS_PUBLIC;
-    }
-    return HM_ACCESS_ALLOWLIST;
 }

@@ -31,25 +31,10 @@ struct hm_addr hm_tags_address(const struct hm_label *tags, uint32_t count);
 /* Together with HM_UDP_TAG: the instance uses both protocols, and has both SRV records. */
 #define HM_TCP_TAG "tcp"
 
-/* The tag redirect=NAME redirects the virtual host NAME to the instance's first virtual host. */
-#define HM_REDIRECT_TAG "redirect="
-/* Returns true if the virtual host has a redirect tag, ignoring case and a trailing dot. */
-bool hm_tags_redirect(const struct hm_label *tags, uint32_t count, struct hm_bytes vhost);
-
-/* The tag allow=NETWORK,.. restricts an instance's virtual hosts in nginx to these networks
- * (core/conf/networks.h). The allowlist stays with the names until an instance has allow=any. */
+/* The prefix of HM_INTERNAL_TAG (site_selection.h), and of the allowlists of release 1.3. */
 #define HM_ALLOW_TAG "allow="
+/* The allowlist that admits all clients. */
 #define HM_ALLOW_ANY "any"
-/* Returns the static error message for a tag that was renamed in release 1.0 (only=), or NULL. */
-const char *hm_tag_renamed_error(struct hm_bytes tag);
-/* Returns the error message for the first renamed tag in a list, or NULL. */
-const char *hm_tags_renamed_error(const struct hm_label *tags, uint32_t count);
-
-enum hm_site_access { HM_ACCESS_UNSPECIFIED, HM_ACCESS_PUBLIC, HM_ACCESS_ALLOWLIST };
-/* Returns the access rule that the allow= tags specify, and writes their networks to `list`. The
- * former tag only= adds an invalid network, so that the virtual hosts deny all clients. */
-enum hm_site_access hm_tags_site_access(const struct hm_label *tags, uint32_t count,
-                                        struct hm_buf *list);
 
 /* Reassembles the tag that starts at label `*at`, and advances `*at`. Returns false at the end. */
 HM_MUST_USE bool hm_tags_next(const struct hm_label *tags, uint32_t count, uint32_t *at,

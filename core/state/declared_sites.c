@@ -102,8 +102,7 @@ void hm_site_use_write_key(const struct hm_name *service, enum hm_site_use use,
 {
     static const char *const words[] = {[HM_SITE_USE_SITE] = " site ",
                                         [HM_SITE_USE_REDIRECT] = " redirect ",
-                                        [HM_SITE_USE_ROUTE] = " route ",
-                                        [HM_SITE_USE_EXCLUSIVE] = " exclusive "};
+                                        [HM_SITE_USE_ROUTE] = " route "};
     const struct hm_name lower = hm_name_lower(service);
     hm_buf_append_text(out, lower.text);
     hm_buf_append_text(out, words[use]);
@@ -141,12 +140,6 @@ struct hm_bytes hm_site_use_name(struct hm_bytes key)
     (void)hm_text_word(&key);
     (void)hm_text_word(&key);
     return hm_text_word(&key);
-}
-
-bool hm_service_is_exclusive(const struct hm_records *records, const struct hm_name *service)
-{
-    struct hm_range sites = hm_site_uses_of(records, service, HM_SITE_USE_EXCLUSIVE);
-    return sites.first < sites.end;
 }
 
 bool hm_declarations_forbid_claim(const struct hm_records *records, const struct hm_claim *claim,

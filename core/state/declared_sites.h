@@ -43,7 +43,6 @@ enum hm_site_use {
     HM_SITE_USE_SITE,     /* the site's own service; the record's value is the field `allow` */
     HM_SITE_USE_REDIRECT, /* the service of the redirect's target */
     HM_SITE_USE_ROUTE,
-    HM_SITE_USE_EXCLUSIVE,
 };
 
 /* Appends a key of HM_SCOPE_SITE_USES. */
@@ -58,8 +57,6 @@ bool hm_service_is_declared(const struct hm_records *records, const struct hm_na
 struct hm_name hm_site_use_service(struct hm_bytes key);
 struct hm_bytes hm_site_use_name(struct hm_bytes key);
 
-/* Returns true if only declared sites can publish the service. */
-bool hm_service_is_exclusive(const struct hm_records *records, const struct hm_name *service);
 /* Returns true if the claimed name is declared for another service. Then writes the reason, unless
  * `reason` is NULL; its size is HM_REASON_BYTES. */
 bool hm_declarations_forbid_claim(const struct hm_records *records, const struct hm_claim *claim,

@@ -51,14 +51,13 @@ enum hm_site_source {
 /* site_refusal.code */
 enum hm_site_refusal_code {
     HM_SITE_REFUSAL_NONE,
-    HM_SITE_REFUSAL_FEATURE,     /* a member runs an older release */
-    HM_SITE_REFUSAL_INVALID,     /* see hm_site_declaration_is_valid */
-    HM_SITE_REFUSAL_CHANGED,     /* the precondition has failed, so list the sites again */
-    HM_SITE_REFUSAL_DUPLICATE,   /* two declarations would have the name */
-    HM_SITE_REFUSAL_NOT_ALLOWED, /* the name is outside vhosts_allow */
-    HM_SITE_REFUSAL_TAKEN,       /* the name belongs to another service; see `take_over` */
-    HM_SITE_REFUSAL_PUBLISHED,   /* an undeclared site publishes an exclusive service */
-    HM_SITE_REFUSAL_NOT_FOUND,   /* there is nothing to delete, or the name is only a redirect */
-    HM_SITE_REFUSAL_IN_USE,      /* the stored allowlist belongs to a declared or announced site */
+    HM_SITE_REFUSAL_FEATURE,       /* a member runs an older release */
+    HM_SITE_REFUSAL_INVALID,       /* see hm_site_declaration_is_valid */
+    HM_SITE_REFUSAL_CHANGED,       /* the precondition has failed, so list the sites again */
+    HM_SITE_REFUSAL_DUPLICATE,     /* two declarations would have the name */
+    HM_SITE_REFUSAL_NOT_ALLOWED,   /* the name is outside vhosts_allow */
+    HM_SITE_REFUSAL_TAKEN,         /* the name belongs to another service; see `take_over` */
+    HM_SITE_REFUSAL_NOT_FOUND = 8, /* there is nothing to delete, or the name is only a redirect */
+    HM_SITE_REFUSAL_IN_USE,        /* the name to release is declared or announced */
     HM_SITE_REFUSAL_LIMIT,
 };

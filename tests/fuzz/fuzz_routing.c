@@ -26,25 +26,6 @@ static void try_split(struct hm_bytes input)
     hm_split_describe(&split, &value);
 }
 
-/* The tags of an accepted route must be a valid announcement. */
-static void try_route(struct hm_bytes input)
-{
-    HM_LOCAL(hm_buf, text);
-    HM_LOCAL(hm_buf, route_tag);
-    HM_LOCAL(hm_buf, strip_tag);
-    struct hm_label tags[HM_TAGS_MAX];
-    struct hm_domain site = {hm_bytes_of_text("shop.example")};
-    struct hm_service instance = {.tags = tags, .vhosts = &site, .vhosts_count = 1};
-    hm_buf_set(&text, input);
-    if (hm_path_route_make_tags(hm_buf_text(&text), &route_tag, &strip_tag) ||
-        hm_max(route_tag.size, strip_tag.size) > HM_TAG_BYTES_MAX) {
-        return;
-    }
-    HM_ASSERT(hm_tags_add(tags, &instance.tags_count, hm_buf_text(&route_tag)) &&
-              hm_tags_add(tags, &instance.tags_count, hm_buf_text(&strip_tag)));
-    HM_ASSERT(hm_site_settings_are_valid(&instance, &text));
-}
-
 /* The removal must not create a line, except for its own header. */
 static void try_removal(struct hm_bytes input)
 {
@@ -63,7 +44,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct hm_bytes input = {data, size};
     try_split(input);
-    try_route(input);
     try_removal(input);
     return 0;
 }

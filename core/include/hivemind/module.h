@@ -417,8 +417,8 @@ bool hm_module_is_reachable(const struct hm_module_ctx *ctx, const struct hm_add
  * - dns.zones_named: a key "ZONE NODE" for each zone of each DNS server.
  * - dns.vhosts_allow: each value is a domain suffix. If the scope has records, a virtual host that
  *   matches no suffix is rejected.
- * - nginx.vhosts_closed: the stored IP allowlists of virtual hosts. The core maintains them; the
- *   role can only add a missing record. */
+ * - nginx.vhosts_closed: the IP allowlists that release 1.3 has stored. They are read-only, and the
+ *   first change of a site deletes them. */
 #define HM_ROLE_DNS               "dns" /* its nodes may also run commands: see hm_module_authorize_command */
 #define HM_SCOPE_ZONES            "dns.zones"
 #define HM_SCOPE_ZONE_SERVERS     "dns.zones_named"

@@ -8,14 +8,12 @@
 #include "core/crypto/signatures.h"
 #include "core/node/catalog/host_table.h"
 #include "core/node/catalog/packed_services.h"
-#include "core/node/catalog/pending_rules.h"
 #include "core/node/catalog/service_changes.h"
 #include "core/node/catalog/service_index.h"
 #include "core/service/host_config.h"
 #include "core/service/service_rules.h"
 #include "core/state/authorization.h"
 #include "core/state/name_lists.h"
-#include "core/state/retained_rules.h"
 
 #include <string.h>
 
@@ -39,8 +37,7 @@ struct hm_catalog {
     void *context;
     bool is_reloading; /* during a reload, which sends one note for all hosts at the end */
     struct hm_catalog_entries entries;
-    size_t held_bytes; /* total size of all configs */
-    struct hm_pending_table pending;
+    size_t held_bytes;                 /* total size of all configs */
     struct hm_lost_sites *lost_sites;  /* a cache that readers fill */
     struct withdrawn_vhost *withdrawn; /* ordered by expiry */
     size_t withdrawn_count;
@@ -124,8 +121,6 @@ static enum hm_status apply_config(struct hm_catalog *catalog, struct hm_catalog
         held.original = hm_bytes_copy(state->config);
     }
     entry->ended = !hm_id_is_none(&entry->host.lease_holder) && config->addresses_count == 0;
-    hm_pending_rules_add(&entry->pending, &catalog->pending, &entry->host,
-                         entry->ended ? NULL : config, &state->version, &catalog->view->records);
     entry->host.version = state->version;
     entry->shared = shared;
     serve_host(catalog, entry, &held);
@@ -180,7 +175,6 @@ static void update_member(struct hm_catalog *catalog, struct hm_catalog_entry *e
 static void drop_host(struct hm_catalog *catalog, struct hm_catalog_entry *entry)
 {
     serve_host(catalog, entry, NULL);
-    hm_pending_rules_end(&entry->pending, &catalog->pending);
     struct hm_label *roles = entry->roles;
     size_t role_count = entry->role_count;
     entry->roles = NULL;
@@ -196,9 +190,6 @@ static void apply_committed(struct hm_catalog *catalog, struct hm_catalog_entry 
     struct hm_host_state state = {0};
     bool is_found = hm_view_host(catalog->view, &entry->host.id, &arena, &state);
     entry->host.committed = state.version;
-    if (!hm_version_is_newer(&entry->pending.until, &state.version)) {
-        hm_pending_rules_end(&entry->pending, &catalog->pending);
-    }
     if (!is_found) {
         if (entry->host.config && !entry->grace_until &&
             hm_version_is_newer(&entry->host.version, &entry->pushed)) {
@@ -279,7 +270,6 @@ void hm_catalog_refresh_lite(struct hm_catalog *catalog, const struct hm_name *n
     }
     if (entry->joined != lite.joined) {
         /* The entry belongs to an earlier lease, and versions may restart. */
-        hm_pending_rules_end(&entry->pending, &catalog->pending);
         entry->host.version = (struct hm_version){0};
         entry->shared = false;
     }
@@ -325,7 +315,6 @@ static void enforce_name_list(struct hm_catalog *catalog, struct hm_catalog_entr
     }
     entry->pushed = (struct hm_version){0};
     entry->host.version = entry->pushed;
-    hm_pending_rules_end(&entry->pending, &catalog->pending);
     entry->shared = false;
     apply_committed(catalog, entry);
     if (entry->host.config && hm_version_is_same(&entry->host.version, &entry->pushed)) {
@@ -545,7 +534,7 @@ void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, 
         expire_at(catalog, now + WITHDRAWN_MS);
     }
     if (is_vhost || hm_name_is(scope, HM_SCOPE_RESERVED) ||
-        hm_name_is(scope, HM_SCOPE_DISMISSED_SITES) || hm_name_is(scope, HM_SCOPE_RETAINED_RULES)) {
+        hm_name_is(scope, HM_SCOPE_DISMISSED_SITES)) {
         hm_lost_sites_invalidate(catalog->lost_sites);
     }
     struct hm_name service;
@@ -661,7 +650,6 @@ struct hm_catalog *hm_catalog_new(const struct hm_view *view, const struct hm_ad
     catalog->lost_sites = hm_alloc(1, sizeof *catalog->lost_sites);
     catalog->changed = changed ? changed : ignore_note;
     catalog->context = context;
-    catalog->pending = (struct hm_pending_table){.changed = notify_change, .context = catalog};
     catalog->next_expiry = HM_NEVER;
     load_view(catalog);
     return catalog;
@@ -676,18 +664,12 @@ void hm_catalog_free(struct hm_catalog *catalog)
     end_withdrawn(catalog, HM_NEVER);
     hm_free(catalog->withdrawn);
     hm_host_table_fini(&catalog->entries);
-    hm_records_fini(&catalog->pending.records);
     hm_lost_sites_fini(catalog->lost_sites);
     hm_free(catalog->lost_sites);
     hm_free(catalog);
 }
 
 /* ---- lookups ---- */
-
-const struct hm_records *hm_catalog_pending_rules(const struct hm_catalog *catalog)
-{
-    return &catalog->pending.records;
-}
 
 const struct hm_catalog_host *hm_catalog_host(const struct hm_catalog *catalog,
                                               const struct hm_id *host)

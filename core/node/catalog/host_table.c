@@ -74,7 +74,6 @@ struct hm_catalog_entry *hm_host_table_add(struct hm_catalog_entries *entries,
 
 static void free_entry(struct hm_catalog_entry *entry)
 {
-    hm_buf_fini(&entry->pending.keys);
     hm_packed_config_fini(&entry->held);
     hm_free(entry->roles);
     hm_free(entry);

@@ -1,8 +1,8 @@
 /* The hosts of a catalog, indexed by id, by name and by service. */
 #pragma once
 
+#include "core/node/catalog/catalog.h"
 #include "core/node/catalog/packed_services.h"
-#include "core/node/catalog/pending_rules.h"
 #include "core/node/catalog/service_index.h"
 
 /* A host with its newest config, which this node serves and shares with other consumers and with
@@ -12,7 +12,6 @@ struct hm_catalog_entry {
      * removed, so that older configs are still rejected. `host.config` is NULL or &held.config. */
     struct hm_catalog_host host;
     struct hm_packed_config held;
-    struct hm_pending_rules pending;
     /* The newest version that was pushed, not merely committed, since the host joined. */
     struct hm_version pushed;
     struct hm_id signer; /* id of the key in held.signature */
