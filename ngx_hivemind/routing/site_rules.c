@@ -242,7 +242,7 @@ void hm_site_set_rules(struct hm_site *site, struct hm_bytes text)
 const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
                                    struct hm_bytes name, struct hm_site *site)
 {
-    uint64_t generation = hm_table_details(table).generation; /* must be read before the table */
+    uint64_t generation = hm_table_generation(table); /* must be read before the table */
     if (name.size && site->generation == generation && site->kind == kind &&
         site->name_size == name.size && memcmp(site->name, name.data, name.size) == 0) {
         return site;

@@ -168,12 +168,17 @@ bool hm_table_has_rules(const struct hm_table *table)
            __atomic_load_n(&header_of(table)->routes_with_rules, __ATOMIC_ACQUIRE) != 0;
 }
 
+uint64_t hm_table_generation(const struct hm_table *table)
+{
+    return table->map ? __atomic_load_n(&header_of(table)->generation, __ATOMIC_ACQUIRE) : 0;
+}
+
 struct hm_table_details hm_table_details(const struct hm_table *table)
 {
     struct hm_table_details details = {0};
     if (table->map) {
         const struct hm_table_header *header = header_of(table);
-        details.generation = __atomic_load_n(&header->generation, __ATOMIC_ACQUIRE);
+        details.generation = hm_table_generation(table);
         details.bytes = __atomic_load_n(&header->size, __ATOMIC_RELAXED);
         details.is_complete = __atomic_load_n(&header->is_complete, __ATOMIC_RELAXED);
         details.current = __atomic_load_n(&header->current, __ATOMIC_ACQUIRE);

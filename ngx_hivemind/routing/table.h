@@ -66,5 +66,6 @@ struct hm_table_details {
 
 /* All zero when there is no table. */
 struct hm_table_details hm_table_details(const struct hm_table *table);
-/* Returns only the field `has_rules`, which every request needs several times. */
+/* Return only the fields that every request needs several times. */
+uint64_t hm_table_generation(const struct hm_table *table);
 bool hm_table_has_rules(const struct hm_table *table);
