@@ -201,7 +201,8 @@ static bool is_intended(const struct pages *pages, const struct path_change *cha
     }
     const struct hm_declared_route *route = hm_site_route_at(&after->site, path);
     bool is_stated_by_wildcard = route && !route->omits_allow;
-    bool is_removed_route = !route && hm_site_route_at(&before->site, path);
+    bool is_removed_route = !route && hm_site_route_at(&before->site, path) &&
+                            hm_bytes_equal(before->source, after->source);
     if (is_stated_by_wildcard || is_removed_route) {
         return true;
     }

@@ -210,7 +210,7 @@ def test_warnings_of_a_hidden_record_and_a_hidden_site():
         assert sites.control.cli("dns add", "corp.internal", "files", "1h", "A", "192.0.2.7").returncode == 0
         assert "files.corp.internal has a static A record" in declare("files.corp.internal")
         for proxy in sites.proxies:
-            listen = f"listen {proxy.values['http']};"
+            listen = f"listen 127.0.0.1:{proxy.values['http']};"
             proxy.reload_with({"conf.d/old.conf": f"server {{ {listen} server_name {WIKI}; return 301 https://$host; }}\n"
                                                   f"server {{ {listen} server_name {WWW}; location / {{ proxy_pass http://hivemind_sites; }} }}\n"
                                                   f"server {{ listen 127.0.0.1:8099; server_name {DB}; root /srv; }}\n"

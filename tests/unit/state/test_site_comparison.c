@@ -304,11 +304,16 @@ TEST(a_restricted_alias_warns_of_its_original, set_up, tear_down)
     assert_message("shop.example/admin (allow any) reaches the same pages");
 }
 
-TEST(previews_follow_their_wildcard, set_up, tear_down)
+static void allow_wildcard(void)
 {
     assert_int_equal(write_record(&cluster.world, HM_SCOPE_VHOSTS_ALLOW, "a", "example"), HM_OK);
     assert_int_equal(write_record(&cluster.world, HM_SCOPE_VHOSTS_ALLOW, "b", "*.dev.example"),
                      HM_OK);
+}
+
+TEST(previews_follow_their_wildcard, set_up, tear_down)
+{
+    allow_wildcard();
     add_instance("previews", "", "");
     add_instance("shop", "a.dev.example", "");
     ASSERT_CHANGE(SITE("*.dev", "previews", "private", ""), "");
@@ -318,6 +323,15 @@ TEST(previews_follow_their_wildcard, set_up, tear_down)
     ASSERT_CHANGE(SITE("*.dev", "previews", "private", ""), "");
     assert_string_equal(change("", "*.dev.example"),
                         "side_effect a.dev/, deleted_allowlist *.dev/");
+}
+
+TEST(a_declaration_must_state_the_restrictions_that_its_name_has_inherited, set_up, tear_down)
+{
+    allow_wildcard();
+    add_instance("shop", "a.dev.example", "");
+    ASSERT_CHANGE(SITE("*.dev", "previews", "any", "routes: [" ADMIN_ROUTE "]"),
+                  "no_instance *.dev/");
+    ASSERT_CHANGE(SITE("a.dev", "shop", "any", ""), "side_effect a.dev/admin");
 }
 
 /* ---- cost ---- */
