@@ -5,8 +5,10 @@
 #include "core/state/view.h"
 #include "modules/lib/sites/site_file.h"
 
+#include <string.h>
+
 /* A unit of work is one route in one lookup, or this product of the sizes of two allowlists. */
-#define WORK_MAX             2000000u
+#define WORK_MAX             1000000u
 #define ALLOW_BYTES_PER_WORK 256u
 
 /* ---- maps ---- */
@@ -87,6 +89,21 @@ struct hm_compared_name *hm_compared_sites_name(struct hm_compared_sites *sites,
     }
     loaded->has_new_rules = !are_rules_equal(loaded->rules[HM_BEFORE], loaded->rules[HM_AFTER]);
     return loaded;
+}
+
+struct hm_bytes hm_compared_sites_peek_rules(struct hm_compared_sites *sites, struct hm_bytes name)
+{
+    const struct hm_compared_name *loaded = hm_text_map_find(&sites->names, name);
+    const struct hm_record *record = hm_records_of(sites->records[HM_BEFORE], HM_SCOPE_SITES, name);
+    sites->work++;
+    if (!record || record->value.size == 0 || (loaded && loaded->instance_counts[HM_BEFORE])) {
+        return (struct hm_bytes){0};
+    }
+    /* The name is the first field of the record. */
+    const uint8_t *end = record->value.data + record->value.size;
+    const uint8_t *start = memmem(record->value.data, record->value.size, name.data, name.size);
+    return start ? (struct hm_bytes){start + name.size, (size_t)(end - start) - name.size}
+                 : (struct hm_bytes){0};
 }
 
 static bool is_declared_site(const struct hm_name_rules *rules)

@@ -72,6 +72,9 @@ bool hm_compared_sites_is_exhausted(const struct hm_compared_sites *sites);
 /* Returns any lowercase name, and loads the name if necessary. */
 struct hm_compared_name *hm_compared_sites_name(struct hm_compared_sites *sites,
                                                 struct hm_bytes name);
+/* Returns the encoded rules of a declared name that is no subject, without the name itself, or else
+ * an empty text. Names with the same text have the same rules. Nothing is decoded. */
+struct hm_bytes hm_compared_sites_peek_rules(struct hm_compared_sites *sites, struct hm_bytes name);
 /* Returns a new array of the subjects that the instances of `group` can serve. */
 struct hm_compared_name **hm_compared_sites_list_subjects(const struct hm_compared_sites *sites,
                                                           const struct hm_compared_service *service,
