@@ -369,7 +369,7 @@ static const struct hm_cli_command apply_command = {
         "Declare the sites in FILE, with their routes, allowlists and redirects. FILE is YAML "
         "or JSON; - reads standard input. The command prints the difference, and commits all "
         "changes or none. Without --force, it refuses a change that takes a served name down, or "
-        "that opens a restricted page where the file does not say so.\vRun the command on a "
+        "that opens a restricted page where the file omits `allow`.\vRun the command on a "
         "control node. It waits until every nginx "
         "applies the change. After --timeout (at most 45s), it lists the nginx nodes that have "
         "not applied the change, and fails; the change stays committed.",

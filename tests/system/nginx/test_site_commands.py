@@ -10,7 +10,7 @@ import urllib.request
 
 import pytest
 
-from cluster import HIVEMIND, hivemind
+from cluster import HIVEMIND, free_ports, hivemind
 from paths import ROOT
 from site_cluster import Sites, start_application
 from site_proxy import announce
@@ -186,13 +186,15 @@ def test_refusals_print_a_cure_that_works():
 
 @pytest.mark.namespaces("net")
 def test_list_shows_the_clients_that_nginx_admits():
-    routes = [{"prefix": "/v1", "service": "api", "allow": ["10.1.0.1", "10.2.0.1"]}, {"prefix": "/v1/admin", "allow": ["10.1.0.1", "10.3.0.1"]},
+    routes = [{"prefix": "/v1", "service": "api", "allow": ["127.0.0.1", "10.1.0.1", "10.2.0.1"]},
+              {"prefix": "/v1/admin", "allow": ["127.0.0.1", "10.1.0.1", "10.3.0.1"]},
               {"prefix": "/v1/admin/help", "allow": "any"}, {"prefix": "/v1/files", "service": "files"}]
     with Sites() as sites:
-        announce(sites.hosts[0], "app", start_application("app"), "--vhost", "a.dev.corp.internal")
+        for name in "api", "files":
+            announce(sites.hosts[0], name, start_application(name))
         apply_text(sites, json.dumps({"sites": [{"name": SHOP, "service": "shop", "allow": "any", "routes": routes}]}))
         rows = {row.split()[0]: row.split()[-1] for row in run_site(sites, "list").splitlines()}
-        listed = json.loads(run_site(sites, "list", "--format", "json"))[1]["routes"]
+        listed = json.loads(run_site(sites, "list", "--format", "json"))[0]["routes"]
         assert [rows[SHOP + route["prefix"]] for route in listed] == [",".join(route["clients"]) for route in listed]
         for route, client in itertools.product(listed, ["10.1.0.1", "10.2.0.1", "10.3.0.1"]):
             is_listed = any(network.startswith(client) for network in route["clients"])
@@ -213,7 +215,7 @@ def test_warnings_of_a_hidden_record_and_a_hidden_site():
             listen = f"listen 127.0.0.1:{proxy.values['http']};"
             proxy.reload_with({"conf.d/old.conf": f"server {{ {listen} server_name {WIKI}; return 301 https://$host; }}\n"
                                                   f"server {{ {listen} server_name {WWW}; location / {{ proxy_pass http://hivemind_sites; }} }}\n"
-                                                  f"server {{ listen 127.0.0.1:8099; server_name {DB}; root /srv; }}\n"
+                                                  f"server {{ listen 127.0.0.1:{free_ports(1)[0]}; server_name {DB}; root /srv; }}\n"
                                                   f"server {{ {listen} server_name {SHOP}; root /srv; }}\n"})
         for name in WIKI, WWW, DB:
             assert "warning" not in declare(name)
