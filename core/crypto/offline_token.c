@@ -15,7 +15,6 @@ size_t hm_token_roles_bytes(const struct hm_token_terms *terms)
     return HM_SUM(terms->roles, terms->roles_count, role, role->name.size + 1u);
 }
 
-/* A certificate without a name list has the form of release 1.0. */
 static void put_certificate(const struct hm_restricted_certificate *certificate, struct hm_buf *out)
 {
     if (hm_names_are_restricted(certificate->names)) {
@@ -27,8 +26,8 @@ static void put_certificate(const struct hm_restricted_certificate *certificate,
     }
 }
 
-/* Decodes what put_certificate() writes, and nothing else: release 1.0 must be able to read every
- * certificate without a name list. */
+/* Decodes what put_certificate() writes, and nothing else, so that each certificate has one form.
+ */
 static bool read_certificate(struct hm_bytes bytes, struct hm_arena *arena,
                              struct hm_restricted_certificate *out)
 {

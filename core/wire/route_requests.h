@@ -3,5 +3,5 @@
 
 /* The body is "INDEX SERVICE..". The request fails with HM_BUSY until the node has applied the
  * event INDEX. Returns the line "SERVICE SITE PREFIX" for each route that nginx applies, up to a
- * limit. Release 1.2 refuses the request. */
+ * limit. */
 #define HM_ROUTES_TO_SERVICES_REQUEST 40u

@@ -1,7 +1,7 @@
 /* The requests for site settings whose combination has an effect that is probably unintended. */
 #pragma once
 
-/* A request to the role `control`, besides enum hm_split_request. Release 1.1 refuses it.
+/* A request to the role `control`, besides enum hm_split_request.
  *
  * With an empty body, the request reviews all traffic splits. Returns one human-readable warning on
  * each line. */

@@ -24,8 +24,7 @@ void hm_dc_reply_to_offers(struct hm_module_ctx *ctx, uint64_t token,
                         written->status == HM_OK ? name : written->reason);
 }
 
-/* Returns true after rejecting a request for another DC. The rejection has no dc_reply, so that
- * release 1.1 does not count it as a response either. */
+/* Returns true after rejecting a request for another DC. The rejection has no dc_reply. */
 static bool refuse_misdirected(struct hm_module_ctx *ctx, uint64_t token,
                                const struct hm_dc_request *request)
 {
@@ -177,8 +176,7 @@ static void apply_peer_reply(struct hm_module_ctx *ctx, const struct hm_dc_job *
     }
 }
 
-/* Returns true if a DC other than the destination has confirmed offers. Release 1.1 sends no name.
- */
+/* Returns true if the confirmation of offers names a DC other than the destination. */
 static bool is_foreign_confirmation(const struct hm_dc_job *job, const struct hm_reply *reply)
 {
     return job->kind == HM_DC_OFFERS && reply->status == HM_OK && reply->reason.size &&

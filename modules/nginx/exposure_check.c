@@ -98,7 +98,7 @@ static void add_declaration(json_t *services, const struct hm_site_declaration *
     }
 }
 
-/* Extends the result of map_protected_services. A cluster of release 1.2 refuses the request. */
+/* Extends the result of map_protected_services. */
 static void add_declared_sites(struct hm_doctor *doctor, json_t *services,
                                const json_t *certificates)
 {
