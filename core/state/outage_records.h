@@ -19,9 +19,6 @@
 /* The limit for each of those two scopes. The oldest records are evicted. */
 #define HM_EXPIRED_OUTAGES_MAX 1024u
 
-#define HM_LOST_SERVICES_MAX 32768u
-#define HM_LOST_SERVICE_MS   86400000u /* one day: how long a lost service is reported */
-
 struct hm_lost_service {
     struct hm_name name;
     struct hm_name host; /* the last host of the service */

@@ -8,6 +8,9 @@
 #include "core/state/outage_records.h"
 #include "core/state/state_internal.h"
 
+#define HM_LOST_SERVICES_MAX 32768u
+#define HM_LOST_SERVICE_MS   86400000u /* one day: how long a lost service is reported */
+
 #define EVENT_CHANGES_MAX 256u /* capacity of the message records_changed */
 /* Limits the changes of lost services in one request. The leader repeats the request. */
 #define EXPIRY_CHANGES_MAX 4096u
