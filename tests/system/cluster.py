@@ -209,13 +209,6 @@ class Node:
         done = self.cli(command, *arguments, "--format", "json")
         return json.loads(done.stdout) if done.stdout else None
 
-    def declare(self, *sites):
-        """Applies sites on this control node, with --force. Each site is the content of a YAML map."""
-        file = self.dir / "sites.yaml"
-        file.write_text("sites:\n" + "".join(f"  - {{{site}}}\n" for site in sites))
-        done = self.cli("site apply", file, "--force")
-        assert done.returncode == 0, done
-
     def poll(self, *arguments):
         """Like cli(), but the command runs without sanitizers."""
         return hivemind(*arguments, "--socket", self.socket, program=without_sanitizers(self.program))

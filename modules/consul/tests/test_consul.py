@@ -20,6 +20,7 @@ from cluster import Cluster, free_ports, until
 from consul_node import start
 from dnsquery import A, NOERROR, NXDOMAIN, SRV, lookup, serial
 from paths import CLOCK_LIBRARY
+from site_file import force, site
 from web_servers import NAME, serve_tls
 
 DEBIAN_PYTHON = "/usr/bin/python3"  # which has Debian's packages, whatever else is installed
@@ -36,7 +37,7 @@ def test_registration_keeps_the_virtual_hosts_of_the_replaced_instance():
     with Cluster() as cluster:
         node, api = start(cluster, tokens=True)
         ports = free_ports(2)
-        node.declare("name: panel.test, service: admin, allow: [private]")
+        force(node, site("panel.test", "admin", allow=["private"]))
         assert node.cli("announce", "admin", ports[0], "--vhost", "panel.test", "--internal", "--tag", "v1").returncode == 0
         for port in ports:
             assert api.send("PUT", "/v1/agent/service/register", {"Name": "admin", "Port": port, "Tags": ["v2"]})[0] == 200

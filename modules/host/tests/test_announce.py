@@ -8,6 +8,7 @@ import socket
 import subprocess
 
 from cluster import HIVEMIND, Cluster, free_ports, until
+from site_file import force, route, site
 from web_servers import NAME, serve_plain
 
 
@@ -115,7 +116,7 @@ def test_an_internal_instance_waits_for_an_allowlist():
         assert "needs a declaration with an allowlist" in node.cli("services", "admin").stdout
         expect_report(node, "announce admin 8080 --vhost a.example", "OK", "and add: --internal")
         expect_report(node, "announce admin 8080 --vhost a.example --internal", "NAME_TAKEN", code=1)
-        node.declare("name: a.example, service: admin, allow: [private]")
+        force(node, site("a.example", "admin", allow=["private"]))
         until("the host learns of the grant", lambda: "failing service admin" not in node.facts())
         expect_report(node, "announce admin 8080 --vhost a.example --internal", "OK")
         assert "drops settings" not in node.cli("announce", "admin", 8080).stderr
@@ -123,7 +124,7 @@ def test_an_internal_instance_waits_for_an_allowlist():
 
 def test_a_replacement_needs_force_to_take_the_last_instance_from_a_declared_site():
     with single_node() as node:
-        node.declare("name: shop.example, service: shop, allow: any, routes: [{prefix: /api, service: api}]")
+        force(node, site("shop.example", "shop", route("/api", "api")))
         for command in "announce shop 8080", "announce api 8081", "announce shop 8080 --vhost shop.example":
             expect_report(node, command, "OK")
         for command, loss in (("announce shop 8080 --vhost new.example", "shop.example."),

@@ -11,6 +11,7 @@ from api_client import Api
 from api_node import ADMIN, start_node, start_with_tokens
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from nginx_program import NGINX, nginx_command
+from site_file import force, site
 from site_proxy import INTRA, VISITOR, Proxy, start_application
 
 pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
@@ -109,8 +110,8 @@ def test_saved_announcement_with_a_removed_tag_serves_only_a_declared_allowlist(
     need_nginx()
     with Cluster() as cluster:
         node, _ = start_node(cluster)
-        site = "wiki", start_application("wiki"), "--vhost", INTRA
-        assert node.cli("announce", *site, "--tag", "xxxxx=192.0.2.1").returncode == 0
+        instance = "wiki", start_application("wiki"), "--vhost", INTRA
+        assert node.cli("announce", *instance, "--tag", "xxxxx=192.0.2.1").returncode == 0
         node.kill()
         saved = node.data / "host-announcements"
         saved.write_bytes(saved.read_bytes().replace(b"xxxxx=", b"allow="))
@@ -119,10 +120,10 @@ def test_saved_announcement_with_a_removed_tag_serves_only_a_declared_allowlist(
         assert node.logged(TAG_ERROR)
         with Proxy(cluster, "proxy", node.port) as proxy:
             until("nginx does not serve the name", lambda: proxy.get(INTRA) == "404")
-            node.declare(f"name: {INTRA}, service: wiki, allow: [private]")
+            force(node, site(INTRA, "wiki", allow=["private"]))
             until("nginx applies the declared allowlist", lambda: proxy.get(INTRA) == "200 wiki")
             assert proxy.get(INTRA, X_Forwarded_For=VISITOR) == "403"
-            assert node.cli("announce", *site).returncode == 0
+            assert node.cli("announce", *instance).returncode == 0
         assert "failing tag of wiki" not in node.facts()
 
 

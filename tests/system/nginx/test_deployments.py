@@ -19,6 +19,7 @@ from cluster import DEADLINE_S, free_ports, hivemind, until
 from nginx import process_stat
 from paths import ROOT
 from site_cluster import Application, Sites, start_application
+from site_file import force, route, site
 from site_proxy import announce
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
@@ -201,8 +202,8 @@ def check_dns_ignores_split(sites):
 
 
 def check_preview_obeys_allowlist(sites):
-    for allow, status in ("[127.0.0.3]", "502"), ("any", "200"):
-        sites.control.declare(f"name: {SHOP}, service: web, allow: {allow}")
+    for allow, status in (["127.0.0.3"], "502"), ("any", "200"):
+        force(sites.control, site(SHOP, "web", allow=allow))
         until(f"a preview gets status {status}", lambda: sites.proxies[0].get("hashed.example", "/?tag=v2").startswith(status))
     assert sites.control.cli("site delete", SHOP, "--force").returncode == 0
 
@@ -301,9 +302,8 @@ def check_prefix_removal(sites):
     announce(sites.hosts[1], "api", start_application("api", handler=PrefixApplication))
     port = start_application("site", handler=PrefixApplication)
     announce(host, "site", port)
-    site = ("name: site.corp.internal, service: site, allow: any, routes: [{prefix: /api/raw, service: api}, "
-            "{prefix: /old, service: site, strip: true}, {prefix: /api, service: api, strip: %s}]")
-    sites.control.declare(site % "true")
+    routes = route("/api/raw", "api"), route("/old", "site", strip=True)
+    force(sites.control, site("site.corp.internal", "site", *routes, route("/api", "api", strip=True)))
     for path, expected in (("/api/a%2Fb?q=/api", "api /a%2Fb?q=/api /api"), ("/api?q", "api /?q /api"), ("//%61pi//x", "api /x /api"),
                            ("/api/raw/x", "api /api/raw/x forged"), ("/apiary", "site /apiary forged"), ("/old/x", "site /x /old")):
         assert proxy.get("site.corp.internal", path, X_Forwarded_Prefix="forged") == f"200 {expected}"
@@ -311,7 +311,7 @@ def check_prefix_removal(sites):
         assert proxy.get("site.corp.internal", path) == "400", path
     listed = next(one for one in sites.request_api("GET", "/nginx/sites", WEB_TOKEN)[1]["sites"] if one["site"] == "site.corp.internal")
     assert {"prefix": "/api", "service": "api", "strip": True} in listed["routes"]
-    sites.control.declare(site % "false")
+    force(sites.control, site("site.corp.internal", "site", *routes, route("/api", "api")))
     assert proxy.get("site.corp.internal", "/api/x") == "200 api /api/x"
 
 

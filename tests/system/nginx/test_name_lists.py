@@ -9,6 +9,7 @@ import pytest
 from cluster import BUILD, hivemind, until, write_token
 from paths import ROOT
 from secure import Secure, is_served, run_ok, run_refused
+from site_file import force, site
 from site_proxy import Proxy, start_application
 
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
@@ -53,7 +54,7 @@ def test_a_host_cannot_reconfigure_a_site_outside_its_list():
 
         with Proxy(cluster, "w1", c1.port) as proxy:
             wiki_port, shop_port = start_application("wiki"), start_application("shop")
-            c1.declare(f"name: {WIKI}, service: wiki, allow: [127.0.0.2]")
+            force(c1, site(WIKI, "wiki", allow=["127.0.0.2"]))
             run_ok(wiki, "announce wiki", wiki_port)
 
             # The host publishes its configuration before it learns its list, so the cluster must reject the attack.

@@ -5,6 +5,7 @@ import shutil
 import pytest
 
 from cluster import Cluster, free_ports, hivemind, until
+from site_file import force, route, site
 
 SHOP = "--vhost shop.corp.internal"
 
@@ -51,8 +52,8 @@ def test_settings_that_affect_the_live_version(node):
 
 
 def test_announce_describes_the_rules_of_its_names(node):
-    node.declare("name: wiki.corp.internal, service: wiki, allow: [private], redirects: [old.corp.internal]",
-                 "name: '*.apps.corp.internal', service: shop, allow: any, routes: [{prefix: /api, service: api}]")
+    force(node, site("wiki.corp.internal", "wiki", allow=["private"], redirects=["old.corp.internal"]),
+          site("*.apps.corp.internal", "shop", route("/api", "api")))
     output = announce(node, "wiki 8090 --vhost wiki.corp.internal --vhost open.corp.internal")
     assert "open.corp.internal is not declared, so it is public" in output
     assert "declared as a redirect" in announce(node, "wiki 8091 --vhost old.corp.internal")
@@ -63,13 +64,13 @@ def test_announce_describes_the_rules_of_its_names(node):
 
 def test_a_port_of_a_public_and_a_restricted_service(node):
     warning = "the public service web shares 127.0.0.1:8081 with the restricted service wiki"
-    node.declare("name: wiki.corp.internal, service: wiki, allow: [private]")
+    force(node, site("wiki.corp.internal", "wiki", allow=["private"]))
     assert "shares" not in announce(node, "wiki 8082")
     assert warning in announce(node, "wiki 8081"), "an instance without a virtual host serves the restricted site"
     assert warning in announce(node, "wiki 8081 --vhost wiki.corp.internal")
     assert warning in announce(node, f"web 8081 {SHOP} --tag v1")
     assert warning in hivemind("doctor", "-c", node.file).stdout
-    node.declare("name: shop.corp.internal, service: web, allow: [private]")
+    force(node, site("shop.corp.internal", "web", allow=["private"]))
     assert "shares" not in announce(node, f"web 8081 {SHOP} --tag v1")
 
 

@@ -18,6 +18,7 @@ from api_node import Observer
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from paths import CLOCK_LIBRARY, ROOT
 from secure import run_ok
+from site_file import force, route, site
 from web_servers import Webhook
 
 GUIDE = (ROOT / "docs/how-to/alerts.md").read_text()
@@ -230,7 +231,7 @@ def test_a_broken_route_sends_one_alert():
     with Cluster() as cluster:
         observer = Observer(cluster)
         host = observer.add("h1", "host", "services: [{name: shop, port: 1}]\n")
-        observer.node.declare("name: shop.test, service: shop, allow: any, routes: [{prefix: /a, service: api}, {prefix: /b, service: api}]")
+        force(observer.node, site("shop.test", "shop", route("/a", "api"), route("/b", "api")))
         with watch_problems(host) as expect:
             expect("+route_broken:api")
             until("the alert is saved", lambda: json.loads((host.dir / "alerts.state").read_text()).get("problems"))

@@ -5,6 +5,7 @@ import socket
 
 from api_node import Observer
 from cluster import Cluster, free_ports, hivemind, until, write_token
+from site_file import force, route, site
 
 
 def test_failed_hosts():
@@ -91,8 +92,7 @@ def test_route_to_an_unknown_service():
     with Cluster() as cluster:
         observer = Observer(cluster)
         host = observer.add("h1", "host", "services: [{name: shop, port: 1}]\n")
-        observer.node.declare("name: shop.test, service: shop, allow: any, "
-                                 "routes: [{prefix: /a, service: API}, {prefix: /b, service: api}, {prefix: /c, service: Shop}]")
+        force(observer.node, site("shop.test", "shop", route("/a", "API"), route("/b", "api"), route("/c", "Shop")))
         observer.expect(("route_broken", "shop"))
         assert "unknown service api" in observer.problems()[0]["title"]
         assert host.cli("announce", "api", free_ports(1)[0]).returncode == 0

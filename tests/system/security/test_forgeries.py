@@ -30,6 +30,7 @@ from forged_values import Reader, forge_key, forge_value
 from nginx import start_backend
 from nginx_acme import Authority, add_nginx, https
 from secure import Secure, run_ok
+from site_file import force, route, site
 
 pytestmark = [
     pytest.mark.plain,
@@ -111,8 +112,7 @@ dns:
 
     def fill(self):
         c1, port = self.nodes[0], start_backend()
-        c1.declare("name: in.home.arpa, service: in, allow: [private]",
-                   "name: shop.example, service: web, allow: any, routes: [{prefix: /routed, service: web, strip: true}]")
+        force(c1, site("in.home.arpa", "in", allow=["private"]), site("shop.example", "web", route("/routed", "web", strip=True)))
         for node, lines in (
                 (self.nodes[1], [f"announce web {port} --tag v2 --backup"]),
                 (c1, [f"announce web {port} --vhost shop.example --vhost own.example --tag v1", "split web v1=100 v2=0",

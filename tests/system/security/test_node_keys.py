@@ -13,6 +13,7 @@ import pytest
 import commands
 from cluster import BUILD, HIVEMIND, hivemind, until
 from secure import Secure, allow_pending_node, run_ok, is_served, run_refused, status_line, set_roles, voters
+from site_file import force, site
 
 pytestmark = pytest.mark.slow
 
@@ -53,7 +54,7 @@ def test_revoked_host_reports_no_commit():
     with Secure() as cluster:
         c1 = cluster.found()
         host = cluster.admit("h1", "host", WEB)
-        c1.declare("name: wiki.home.arpa, service: wiki, allow: [private]")
+        force(c1, site("wiki.home.arpa", "wiki", allow=["private"]))
         wiki = ("announce", "wiki", "8082", "--vhost", "wiki.home.arpa", "--internal")
         until("the internal site is committed", lambda: host.cli(*wiki).returncode == 0)
         run_ok(c1, "revoke", "h1")
