@@ -56,6 +56,7 @@ cli_files_without_main = files(
   'framework/plugin_loading/module_output.c',
   'framework/printer.c',
   'framework/prompt.c',
+  'framework/machine_history.c',
   'framework/reviews.c',
   'framework/settings_reader.c',
 )

@@ -3,6 +3,7 @@
 #include "core/output/show.h"
 #include "core/service/availability_text.h"
 #include "core/state/authorization.h"
+#include "core/state/departures.h"
 #include "core/state/members.h"
 #include "core/state/name_lists.h"
 #include "core/state/outage_records.h"
@@ -210,6 +211,22 @@ static void put_declared_value(const struct hm_event_hosts *hosts, struct hm_buf
     }
 }
 
+static void put_departure(struct hm_buf *out, struct hm_bytes value)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_departure departure;
+    if (!hm_departure_read(&(struct hm_record){.value = value}, &arena, &departure)) {
+        return;
+    }
+    if (departure.has_successor) {
+        hm_buf_append_text(out, " has a successor");
+    } else if (departure.is_dismissed) {
+        hm_buf_append_text(out, " is dismissed");
+    } else {
+        hm_buf_append_text(out, hm_departure_is_missing(&departure) ? " is missing" : " has left");
+    }
+}
+
 static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
                        const struct hm_change *change)
 {
@@ -245,6 +262,8 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
     } else if (hm_name_is(&change->scope, HM_SCOPE_EXPIRED_SERVICES) ||
                hm_name_is(&change->scope, HM_SCOPE_EXPIRED_SITES)) {
         hm_buf_append_text(out, " still has no host");
+    } else if (hm_name_is(&change->scope, HM_SCOPE_DEPARTED)) {
+        put_departure(out, change->value);
     } else if (hm_name_is(&change->scope, HM_SCOPE_RESERVED)) {
         put_reserved(out, change->value);
     } else {

@@ -2,6 +2,7 @@
 #include "core/state/authorization_rules.h"
 
 #include "core/base/words.h"
+#include "core/state/departure_rules.h"
 #include "core/state/join_token_rules.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/state_internal.h"
@@ -151,6 +152,10 @@ void hm_authorization_remove_key(struct hm_state *state, struct hm_id key, enum 
     } else {
         retire_key(state, machine, fate, out);
         delete_record(state, hm_authorization_path("node", &machine.name), out);
+        struct hm_name_list names;
+        if (hm_view_name_list(&state->view, hm_name_list_path(&machine.name), &names)) {
+            hm_departure_rules_lose_name_list(state, &machine.name, out);
+        }
         hm_state_delete_name_list(state, hm_name_list_path(&machine.name), out);
     }
 }

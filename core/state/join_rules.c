@@ -2,6 +2,7 @@
  * has a status and states a fact. The node that made the request adds the advice. */
 #include "core/state/authorization_rules.h"
 #include "core/state/control_release.h"
+#include "core/state/departure_rules.h"
 #include "core/state/feature_hold.h"
 #include "core/state/outage_rules.h"
 #include "core/state/scopes.h"
@@ -11,13 +12,14 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Emits the event `body` for a new or changed member, then updates the member's consumer and
- * authorization records. The outcome's index is the index of `body`. */
+/* Emits the event `body` for a new or changed member, then updates the member's departure,
+ * consumer and authorization records. The outcome's index is the index of `body`. */
 static void emit_member(struct hm_state *state, const struct hm_message *body,
                         const struct hm_member *member, struct hm_outcome *out)
 {
     hm_state_emit(state, body, out);
     uint64_t index = out->index;
+    hm_departure_rules_admit(state, &member->id, &member->name, out);
     hm_state_write_consumer(state, member, out);
     hm_state_note_authorization(state, member, true, false, out);
     out->index = index;
@@ -53,6 +55,7 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
                .last_index = state->view.index, .last_history = state->view.history);
     hm_state_emit(state, &raised, out);
     uint64_t index = out->index;
+    hm_departure_rules_adopt_events(state, raised.epoch_raised.last_index, out);
     hm_state_end_tokens(state, out);
     /* Release 1.3 has granted claims that must wait. A removed host would leave such a grant. */
     hm_state_review_claims(state, out);
@@ -67,7 +70,7 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
                             hm_name_equal_nocase(&member->name, &request->survivor.name);
         if ((is_displaced || hm_member_has_role(member, "control")) &&
             !hm_id_equal(&id, &request->survivor.id)) {
-            hm_state_remove_member(state, &id, HM_REMOVAL_FAILED, false, out);
+            hm_state_remove_member(state, &id, HM_REMOVAL_EXCLUDED, false, out);
         }
     }
     hm_state_authorize_control(state, &request->survivor, request->key, out);
@@ -252,6 +255,7 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id,
         body = HM_MSG(member_failed, *member);
     }
     hm_state_emit(state, &body, out);
+    hm_departure_rules_remove_member(state, &was, how, out);
     if (!is_held && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &gone)) {
         if (how != HM_REMOVAL_LEFT) {
             hm_outage_rules_fail_host(state, &gone, &name, out);

@@ -1,6 +1,7 @@
 /* The rules for lite clients. A lite client is not a member: a member, its lease holder, manages
  * its lease. */
 #include "core/state/authorization.h"
+#include "core/state/departure_rules.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/outage_rules.h"
 #include "core/state/state_internal.h"
@@ -28,6 +29,7 @@ void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bo
                           struct hm_outcome *out)
 {
     if (expired) {
+        hm_departure_rules_expire_lite(state, lite, out);
         hm_outage_rules_fail_host(state, &lite->id, &lite->name, out);
     } else {
         hm_state_forget_recent_failure(state, &lite->id);
@@ -123,6 +125,7 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
         hm_state_forget_recent_failure(
             state, &requester->id); /* the keepalive shows that the host is alive */
         hm_state_unbrake_lite(state, &requester->id, out);
+        hm_departure_rules_admit(state, &requester->id, &requester->name, out);
         out->index = state->view.index;
     } else if (!hm_state_refuses_config(state, &request->state, committed.config, claims, count,
                                         out)) {
@@ -144,6 +147,7 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
         hm_outage_rules_apply_config(state, &requester->id, out);
         hm_state_forget_recent_failure(state, &requester->id);
         hm_state_unbrake_lite(state, &requester->id, out);
+        hm_departure_rules_admit(state, &requester->id, &requester->name, out);
         out->index = index;
     }
 }

@@ -1,5 +1,5 @@
 /* Finds records by a field of their value, so that a join need not read all records of a scope:
- * the hosts that the removal brake holds by name, and reservations by host. The
+ * departed and braked hosts by name, and reservations by host. The
  * table hm_state.lookups has one record "FIELD KEY" for each such record, in the same scope. It
  * depends only on the records, so snapshots need not contain it. */
 #include "core/base/memory.h"
@@ -11,10 +11,14 @@ static bool write_field(const struct hm_record *record, struct hm_buf *out)
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     struct hm_vacant_vhost reserved;
+    struct hm_departure departure;
     if (hm_name_is(&record->scope, HM_SCOPE_BRAKED) &&
         hm_message_decode_only(record->value, HM_MSG_braked, &arena, &message) == HM_OK) {
         struct hm_name name = hm_name_lower(&message.braked.name);
         hm_buf_printf(out, "%s ", name.text);
+    } else if (hm_name_is(&record->scope, HM_SCOPE_DEPARTED) &&
+               hm_departure_read(record, &arena, &departure)) {
+        hm_buf_printf(out, "%s ", hm_name_lower(&departure.name).text);
     } else if (hm_name_is(&record->scope, HM_SCOPE_RESERVED) &&
                hm_view_read_reserved(record->value, &reserved)) {
         hm_buf_printf(out, "%s ", HM_ID_TEXT(&reserved.host));
@@ -40,6 +44,7 @@ static void index_record(struct hm_state *state, const struct hm_record *record,
 void hm_lookups_index(struct hm_state *state, const struct hm_change *change, bool is_added)
 {
     if (hm_name_is(&change->scope, HM_SCOPE_BRAKED) ||
+        hm_name_is(&change->scope, HM_SCOPE_DEPARTED) ||
         hm_name_is(&change->scope, HM_SCOPE_RESERVED)) {
         index_record(state, hm_records_find(&state->view.records, &change->scope, change->key),
                      is_added);

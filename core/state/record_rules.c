@@ -141,14 +141,14 @@ static bool is_core_scope(const struct hm_name *scope)
                                          HM_SCOPE_LITES,
                                          HM_SCOPE_BRAKED,
                                          HM_SCOPE_PERMITS,
-
                                          HM_SCOPE_LOST_SERVICES,
                                          HM_SCOPE_DISMISSED_SITES,
                                          HM_SCOPE_SITES,
                                          HM_SCOPE_SITE_USES,
                                          HM_SCOPE_DEPLOYED_SERVICES,
                                          HM_SCOPE_EXPIRED_SERVICES,
-                                         HM_SCOPE_EXPIRED_SITES};
+                                         HM_SCOPE_EXPIRED_SITES,
+                                         HM_SCOPE_DEPARTED};
     return HM_FIND(scopes, HM_COUNT(scopes), name, hm_name_is(scope, *name)) != NULL;
 }
 

@@ -8,6 +8,7 @@
 #include "core/base/memory.h"
 #include "core/base/search.h"
 #include "core/state/authorization.h"
+#include "core/state/departure_rules.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/outage_rules.h"
 #include "core/state/state_internal.h"
@@ -191,6 +192,7 @@ static void release_host(struct hm_state *state, const struct hm_id *id, const s
     struct hm_message gone = HM_MSG(host_removed, .host = *id);
     if (hm_view_lite(&state->view, name, &lite) && hm_id_equal(&lite.id, id)) {
         gone = HM_MSG(lite_gone, .id = *id, .name = lite.name, .expired = true);
+        hm_departure_rules_expire_lite(state, &lite, out);
     }
     hm_outage_rules_fail_host(state, id, name, out);
     hm_state_emit(state, &gone, out);
@@ -443,6 +445,7 @@ static void dismiss_reports(struct hm_state *state, const struct hm_member *orig
         return;
     }
     hm_outage_rules_forget(state, &name, out);
+    hm_departure_rules_dismiss(state, &name, out);
     /* Other members must not weaken the brake. The record of an nginx also shows that a holder of
      * the role's secret may return. */
     if (hm_member_has_role(origin, "control")) {

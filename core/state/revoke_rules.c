@@ -1,5 +1,6 @@
 /* The rules of `hivemind revoke`. The result is a message `revocation`. */
 #include "core/state/authorization_rules.h"
+#include "core/state/departure_rules.h"
 #include "core/state/join_token_rules.h"
 #include "core/state/scopes.h"
 #include "core/state/state_internal.h"
@@ -140,6 +141,7 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name, b
     }
     note_roles(&machine, report);
     hm_authorization_remove_key(state, machine.key.id, HM_KEY_DENIED, out);
+    hm_departure_rules_dismiss(state, name, out);
     if (!defers_record) {
         record_revocation(state, name, out);
     }
@@ -165,11 +167,13 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
         report->result.is_lite = true;
         report->result.allows_all_lites = hm_authorization_allows_all_lites(view);
         hm_authorization_revoke_lite(state, name, out);
+        hm_departure_rules_dismiss(state, name, out);
     } else if (is_bound && !hm_authorization_get(view, hm_authorization_path("node", name),
                                                  &report->arena, &machine)) {
         note_node(view, name, report); /* the name refers only to a machine's nginx key */
         note_roles(&authorization, report);
         hm_authorization_remove_key(state, authorization.key.id, HM_KEY_DENIED, out);
+        hm_departure_rules_dismiss(state, name, out);
     } else {
         /* A node that has the record must have removed the services of both machines. */
         revoke_machine(state, name, true, report, out);

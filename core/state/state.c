@@ -1,6 +1,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/state/authorization.h"
+#include "core/state/departure_rules.h"
 #include "core/state/outage_rules.h"
 #include "core/state/state_internal.h"
 
@@ -267,6 +268,7 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
         hm_state_refuse(out, HM_REMOVED, "the requesting node was revoked");
     } else {
         hm_state_decide(state, &message, out);
+        hm_departure_rules_trim(state, out);
         hm_state_write_host_addresses(state, out);
     }
 }

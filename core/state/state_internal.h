@@ -5,6 +5,7 @@
 #include "core/state/allowed_vhosts.h"
 #include "core/state/authorization.h"
 #include "core/state/claim_table.h"
+#include "core/state/departures.h"
 
 /* A host whose name or address may have changed. `lite` is the name of a lite client, or empty. */
 struct hm_moved_host {
@@ -185,14 +186,8 @@ void hm_state_keep_last_nginx(struct hm_state *state, const struct hm_name *name
 
 /* ---- join_rules.c ---- */
 
-/* The reason for removing a member. The member's host config, consumer record, claims and
- * session are removed too, but the config and the claims stay if the removal brake holds the
- * member (`is_held`). */
-enum hm_removal_reason {
-    HM_REMOVAL_LEFT,
-    HM_REMOVAL_FAILED,
-    HM_REMOVAL_STOPPED, /* like HM_REMOVAL_FAILED, but the member had announced a graceful stop */
-};
+/* Removes a member with its host config, consumer record, claims and session. The config and the
+ * claims stay if the removal brake holds the member (`is_held`). */
 void hm_state_remove_member(struct hm_state *state, const struct hm_id *id,
                             enum hm_removal_reason how, bool is_held, struct hm_outcome *out);
 
@@ -261,8 +256,8 @@ void hm_lookups_load(struct hm_state *state);
  */
 void hm_lookups_index(struct hm_state *state, const struct hm_change *change, bool is_added);
 /* Lists the keys of the records whose field has this text, in `arena` and in ascending order, and
- * returns their number. The field is the lower-case name in HM_SCOPE_BRAKED, and the host's ID in
- * HM_SCOPE_RESERVED. */
+ * returns their number. The field is the lower-case name in HM_SCOPE_BRAKED and HM_SCOPE_DEPARTED,
+ * and the host's ID in HM_SCOPE_RESERVED. */
 size_t hm_lookups_find(const struct hm_state *state, const char *scope, const char *field,
                        struct hm_arena *arena, struct hm_bytes **keys);
 

@@ -4,6 +4,7 @@
 #include "core/node/role_messages.h"
 #include "core/private_api/availability_calls.h"
 #include "core/service/traffic_split.h"
+#include "core/wire/departure_requests.h"
 #include "core/wire/recovery_requests.h"
 #include "core/wire/setting_review.h"
 #include "core/wire/site_requests.h"
@@ -13,6 +14,7 @@
 #include "modules/control/declared_sites/site_listing.h"
 #include "modules/control/declared_sites/site_requests.h"
 #include "modules/control/declared_sites/site_review.h"
+#include "modules/control/departure_listing.h"
 #include "modules/control/route_listing.h"
 #include "modules/control/setting_review.h"
 #include "modules/control/shared_ports.h"
@@ -49,6 +51,7 @@ static const struct hm_request_type request_types[] = {
     /* The handler applies HM_ACCESS_COMMAND, and also admits the role http. */
     {HM_TRAFFIC_REQUEST_FIGURES, "traffic", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_TRAFFIC_REQUEST_ERRORS, "list failing services", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DEPARTURES_REQUEST, "list departed machines", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_VERIFIED_MEMBERS_REQUEST, "verify members", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_SHORT_LIVED_TOKENS_REQUEST, "list short-lived tokens", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
@@ -141,6 +144,9 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
     case HM_TRAFFIC_REQUEST_FIGURES:
     case HM_TRAFFIC_REQUEST_ERRORS:
         hm_traffic_collector_on_request(&role->traffic, ctx, request);
+        break;
+    case HM_DEPARTURES_REQUEST:
+        hm_departure_listing_on_request(ctx, request);
         break;
     case HM_VERIFIED_MEMBERS_REQUEST:
         report_verification(ctx, request);

@@ -21,6 +21,7 @@ module = {
     'declared_sites/site_paths.c',
     'declared_sites/site_requests.c',
     'declared_sites/site_review.c',
+    'departure_listing.c',
     'nginx_fanout.c',
     'nginx_report.c',
     'route_listing.c',

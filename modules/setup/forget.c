@@ -1,7 +1,8 @@
 /* `hivemind forget`: commits the event that dismisses a machine or a service, and reports what the
  * event has changed. The control plane decides the effects (hm_decide_forget). */
 #include "core/cli/framework/cli.h"
-#include "core/cli/problems/failed_nodes.h"
+#include "core/cli/framework/machine_history.h"
+#include "core/service/availability.h"
 #include "core/state/authorization.h"
 #include "core/state/members.h"
 #include "core/state/outage_records.h"
@@ -13,14 +14,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define EVENT_PAGES_MAX 64u
-
 struct dismissal {
     struct hm_name name;
     /* The state before the event. */
     bool is_member;
     bool is_lost_service;
-    struct hm_node_history history;
+    struct hm_machine_history history;
     /* The event and its effects. */
     uint64_t index;
     bool ends_outages;
@@ -29,27 +28,10 @@ struct dismissal {
 
 static void dismissal_fini(struct dismissal *dismissal)
 {
-    hm_node_history_fini(&dismissal->history);
+    hm_machine_history_fini(&dismissal->history);
 }
 
 /* ---- the state before the event ---- */
-
-static int read_history(struct hm_client *client, uint64_t last_index,
-                        struct hm_node_history *history)
-{
-    uint64_t from = 0;
-    for (unsigned page = 0; page < EVENT_PAGES_MAX && from <= last_index; page++) {
-        struct hm_message reply;
-        int code = hm_client_answer(client, &HM_MSG(events_query, .from = from), 0,
-                                    HM_MSG_events_reply, &reply);
-        if (code != EXIT_OK || reply.events_reply.events_count == 0) {
-            return code;
-        }
-        hm_node_history_apply(history, &reply.events_reply);
-        from = reply.events_reply.next;
-    }
-    return EXIT_OK;
-}
 
 static int examine_name(struct hm_client *client, struct dismissal *dismissal)
 {
@@ -62,7 +44,7 @@ static int examine_name(struct hm_client *client, struct dismissal *dismissal)
     const struct hm_members_reply *members = &reply.members_reply;
     dismissal->is_member = HM_FIND(members->members, members->members_count, view,
                                    hm_name_equal_nocase(&view->member.name, &dismissal->name));
-    code = read_history(client, members->index, &dismissal->history);
+    code = hm_machine_history_fetch(client, &dismissal->name, &dismissal->history);
     if (code == EXIT_OK) {
         code = hm_client_request(client, &HM_MSG(outages_query), 0, HM_MSG_instances_reply, &reply);
     }
@@ -143,8 +125,8 @@ static int commit_event(struct hm_client *client, struct dismissal *dismissal)
 static bool is_absent_with_role(const struct dismissal *dismissal, const struct hm_name *name,
                                 const char *role)
 {
-    const struct hm_failed_node *node = hm_node_history_find(&dismissal->history, name);
-    return node && node->index && hm_roles_have(node->roles, node->role_count, role);
+    const struct hm_departure *node = hm_machine_history_find(&dismissal->history, name);
+    return node && hm_departure_is_missing(node) && hm_departure_has_role(node, role);
 }
 
 /* Names the command that removes a DNS server or an nginx node whose record remains. */
@@ -173,11 +155,11 @@ static void print_next_step(const struct dismissal *dismissal)
 static void describe_effects(const struct dismissal *dismissal, struct hm_buf *out)
 {
     const char *name = dismissal->name.text;
-    const struct hm_failed_node *node = hm_node_history_find(&dismissal->history, &dismissal->name);
-    bool has_failed = node && node->time_ms != 0;
+    const struct hm_departure *node =
+        hm_machine_history_find(&dismissal->history, &dismissal->name);
     if (dismissal->is_lost_service) {
         hm_buf_printf(out, "service %s is no longer reported as down\n", name);
-    } else if (dismissal->is_member && (has_failed || dismissal->ends_outages)) {
+    } else if (dismissal->is_member && dismissal->ends_outages) {
         hm_buf_printf(out,
                       "%s is a member again; its former services are no longer reported as down\n",
                       name);
@@ -204,9 +186,10 @@ static int print_result(const struct hm_invocation *invocation, const struct dis
         return EXIT_FAILED;
     }
     if (effects.size == 0) {
-        hm_print_error("machine %s not found in the recent events, and no lost service has that "
-                       "name. Run `hivemind doctor` to see the names",
-                       name);
+        hm_print_error(
+            "machine %s not found among the departed machines, and no lost service has that "
+            "name. Run `hivemind doctor` to see the names",
+            name);
         return EXIT_FAILED;
     }
     if (invocation->options.json) {
@@ -235,7 +218,8 @@ static int run_forget(struct hm_invocation *invocation)
     HM_LOCAL(dismissal, dismissal);
     dismissal.name = *(const struct hm_name *)invocation->own;
     int code = examine_name(&invocation->client, &dismissal);
-    /* Records outlast the events of their machine, so even an unknown name can have an effect. */
+    /* Other records can outlast the record of a departure, so even an unknown name can have an
+     * effect. */
     if (code == EXIT_OK) {
         code = commit_event(&invocation->client, &dismissal);
     }

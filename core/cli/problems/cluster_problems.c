@@ -1,13 +1,16 @@
 #include "core/cli/problems/cluster_problems.h"
 
+#include "core/base/search.h"
 #include "core/base/utf8.h"
 #include "core/base/words.h"
+#include "core/cli/problems/failed_nodes.h"
 #include "core/cli/problems/problem_tracking.h"
 #include "core/output/json.h"
 #include "core/output/service_errors.h"
 #include "core/service/availability_text.h"
 #include "core/service/site_advice.h"
 #include "core/state/authorization.h"
+#include "core/state/departures.h"
 #include "core/wire/node_conditions.h"
 #include "core/wire/setting_review.h"
 
@@ -22,7 +25,7 @@ struct report {
     struct hm_problem_list list;
     struct hm_cluster_survey *survey;
     struct hm_name own; /* the surveyed node */
-    const struct hm_failed_node **failed;
+    struct hm_failed_node *failed;
     size_t failed_count;
     uint64_t now_ms; /* Unix milliseconds */
 };
@@ -32,9 +35,9 @@ static bool contains_text(struct hm_bytes text, const char *part)
     return text.size && memmem(text.data, text.size, part, strlen(part));
 }
 
-static const char *describe_outage(const struct hm_failed_node *node)
+static const char *describe_outage(const struct hm_departure *node)
 {
-    return node->was_stopped ? "was shut down" : "failed";
+    return node->reason == HM_REMOVAL_STOPPED ? "was shut down" : "failed";
 }
 
 /* ---- the surveyed node and the control plane ---- */
@@ -122,7 +125,7 @@ static void check_queries(struct report *report)
         [HM_SURVEY_CONTROL] = "control plane",
         [HM_SURVEY_MEMBERS] = "members",
         [HM_SURVEY_SERVICES] = "services",
-        [HM_SURVEY_EVENTS] = "event log",
+        [HM_SURVEY_DEPARTURES] = "departed machines",
         [HM_SURVEY_TOKENS] = "join tokens",
         [HM_SURVEY_BROKEN_ROUTES] = "routes",
         [HM_SURVEY_TOKEN_LIFETIMES] = "lifetimes of the join tokens",
@@ -147,13 +150,13 @@ static bool is_nginx_of_failed_machine(const struct report *report, const struct
     struct hm_name machine;
     return hm_authorization_is_nginx_name(name, &machine) &&
            HM_FIND(report->failed, report->failed_count, node,
-                   hm_name_equal_nocase(&(*node)->name, &machine));
+                   hm_name_equal_nocase(&node->departure->name, &machine));
 }
 
-static void report_absent_node(struct report *report, const struct hm_failed_node *node)
+static void report_absent_node(struct report *report, const struct hm_departure *node)
 {
     const char *name = node->name.text;
-    if (node->was_stopped && report->now_ms < node->time_ms + REBOOT_MS) {
+    if (node->reason == HM_REMOVAL_STOPPED && report->now_ms < node->time_ms + REBOOT_MS) {
         hm_problem_list_add(&report->list, HM_PROBLEM_NODE_STOPPED, name, "node %s was shut down",
                             name);
         hm_problem_set_detail(&report->list, "it stopped gracefully at %s, and may be rebooting",
@@ -168,12 +171,25 @@ static void report_absent_node(struct report *report, const struct hm_failed_nod
     hm_problem_set_command(&report->list, NULL, "hivemind token create --like %s", name);
 }
 
+static int compare_names(const void *left, const void *right)
+{
+    const struct hm_failed_node *a = left;
+    const struct hm_failed_node *b = right;
+    return strcmp(a->departure->name.text, b->departure->name.text);
+}
+
 static void check_nodes(struct report *report)
 {
+    struct hm_failed_node *by_name =
+        hm_arena_alloc(&report->survey->arena, report->failed_count, sizeof *by_name);
+    for (size_t i = 0; i < report->failed_count; i++) {
+        by_name[i] = report->failed[i];
+    }
+    HM_SORT(by_name, report->failed_count, compare_names);
     const struct hm_members_reply *members = &report->survey->members;
-    HM_EACH(report->failed, report->failed_count, node) {
-        if (!is_nginx_of_failed_machine(report, &(*node)->name)) {
-            report_absent_node(report, *node);
+    HM_EACH(by_name, report->failed_count, node) {
+        if (!is_nginx_of_failed_machine(report, &node->departure->name)) {
+            report_absent_node(report, node->departure);
         }
     }
     HM_EACH(members->members, members->members_count, view) {
@@ -196,10 +212,9 @@ static void check_roles(struct report *report)
         const struct hm_control_hooks *hooks = module->hooks;
         const char *outage = hooks->role && hooks->problems ? hooks->problems->outage : NULL;
         bool is_missing = outage && !hm_cluster_survey_has_role(report->survey, hooks->role);
-        for (size_t i = 0; is_missing && i < report->failed_count; i++) {
-            const struct hm_failed_node *node = report->failed[i];
-            if (HM_FIND(node->roles, node->role_count, role,
-                        hm_name_is(&role->name, hooks->role))) {
+        for (size_t i = report->failed_count; is_missing && i > 0; i--) {
+            const struct hm_departure *node = report->failed[i - 1].departure;
+            if (hm_departure_has_role(node, hooks->role)) {
                 hm_problem_list_add(&report->list, HM_PROBLEM_ROLE_DOWN, hooks->role,
                                     "no node with role %s is running", hooks->role);
                 hm_problem_set_detail(&report->list, "%s, because node %s %s", outage,
@@ -302,7 +317,7 @@ static void add_missing_service(struct report *report, const struct hm_name *ser
 
 /* Reports a service without instances, once. `host` is its last host; NULL: not known. */
 static void check_lost_service(struct report *report, json_t *seen, const struct hm_name *service,
-                               const struct hm_failed_node *host)
+                               const struct hm_departure *host)
 {
     if (!mark_missing_service(report, seen, service)) {
         return;
@@ -321,15 +336,15 @@ static void check_lost_service(struct report *report, json_t *seen, const struct
     }
 }
 
-/* The list of outages decides which services are lost, and the event log adds their hosts. */
+/* The list of outages decides which services are lost, and the departures add their last hosts. */
 static void check_lost_services(struct report *report, json_t *seen)
 {
     const struct hm_cluster_survey *survey = report->survey;
-    HM_EACH(report->failed, report->failed_count, node) {
-        HM_EACH((*node)->services, (*node)->service_count, service) {
-            if (hm_service_survey_has_outage(&survey->services, service) &&
-                !hm_node_history_is_service_updated(&survey->history, *node, service)) {
-                check_lost_service(report, seen, service, *node);
+    for (size_t i = report->failed_count; i > 0; i--) {
+        const struct hm_failed_node *node = &report->failed[i - 1];
+        HM_EACH(node->config.services, node->config.services_count, service) {
+            if (hm_service_survey_has_outage(&survey->services, &service->name)) {
+                check_lost_service(report, seen, &service->name, node->departure);
             }
         }
     }
@@ -517,13 +532,10 @@ static void check_modules(struct report *report)
 
 json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_ms)
 {
-    HM_AUTO_FREE const struct hm_failed_node **failed =
-        hm_alloc(survey->history.count, sizeof *failed);
-    struct report report = {.survey = survey, .failed = failed, .now_ms = now_ms};
+    struct report report = {.survey = survey, .now_ms = now_ms};
     struct hm_bytes own = hm_cluster_survey_status_field(survey, "name");
     (void)!hm_name_set(&report.own, (const char *)own.data, own.size);
-    report.failed_count = hm_node_history_find_failed(&survey->history, &survey->members,
-                                                      &survey->services, now_ms, report.failed);
+    report.failed_count = hm_failed_nodes_list(survey, now_ms, &report.failed);
     hm_problem_list_init(&report.list);
     report.list.is_tracked = survey->is_for_alerts;
     report.list.source = HM_PROBLEM_SOURCE_NODE;

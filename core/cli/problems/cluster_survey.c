@@ -5,14 +5,13 @@
 #include "core/output/service_errors.h"
 #include "core/service/traffic_split.h"
 #include "core/state/members.h"
+#include "core/wire/departure_requests.h"
 #include "core/wire/node_conditions.h"
 #include "core/wire/setting_review.h"
 
 #include <hivemind/sites.h>
 
 #define ROLE_TIMEOUT_MS 2000u
-/* Maximum pages of events to fetch; the retained events need 4 pages unless they are large. */
-#define EVENT_PAGES_MAX 16u
 
 struct hm_bytes hm_cluster_survey_status_field(const struct hm_cluster_survey *survey,
                                                const char *key)
@@ -97,8 +96,9 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
     case HM_SURVEY_SITES:
         *query = HM_MSG(outages_query);
         return is_member(survey) && !survey->errors[HM_SURVEY_SERVICES];
-    case HM_SURVEY_EVENTS:
-        *query = HM_MSG(events_query, .from = survey->next_event);
+    case HM_SURVEY_DEPARTURES:
+        *query = HM_MSG(role_call, .role = hm_name_of("control"), .number = HM_DEPARTURES_REQUEST,
+                        .timeout_ms = ROLE_TIMEOUT_MS);
         return reaches_control && !survey->errors[HM_SURVEY_MEMBERS];
     case HM_SURVEY_TOKENS:
         *query = HM_MSG(tokens_query);
@@ -166,22 +166,24 @@ static struct hm_message copy_reply(struct hm_cluster_survey *survey,
                                                                         : (struct hm_message){0};
 }
 
-/* Returns true if another page is to be requested. */
-static bool record_events(struct hm_cluster_survey *survey, const struct hm_events_reply *page)
+static void record_departures(struct hm_cluster_survey *survey, const struct hm_answer *answer)
 {
-    if (page->status != HM_COMPACTED && !check_status(survey, page->status, page->reason)) {
-        return false;
+    if (!check_status(survey, answer->status, answer->reason)) {
+        return;
     }
-    hm_node_history_apply(&survey->history, page);
-    survey->next_event = page->next;
-    return page->events_count > 0 && page->next <= survey->members.index &&
-           ++survey->event_pages < EVENT_PAGES_MAX;
+    struct hm_message listing;
+    enum hm_status status =
+        hm_message_decode_only(hm_arena_copy(&survey->arena, answer->data),
+                               HM_MSG_departure_listing, &survey->arena, &listing);
+    if (check_status(survey, (uint16_t)status, (struct hm_bytes){0})) {
+        survey->departures = listing.departure_listing;
+    }
 }
 
 static const enum hm_message_kind reply_kinds[HM_SURVEY_DONE] = {
     [HM_SURVEY_STATUS] = HM_MSG_status_reply,   [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
     [HM_SURVEY_MEMBERS] = HM_MSG_members_reply, [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
-    [HM_SURVEY_EVENTS] = HM_MSG_events_reply,   [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
+    [HM_SURVEY_DEPARTURES] = HM_MSG_answer,     [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
     [HM_SURVEY_BROKEN_ROUTES] = HM_MSG_answer,  [HM_SURVEY_TOKEN_LIFETIMES] = HM_MSG_answer,
     [HM_SURVEY_SPLITS] = HM_MSG_answer,         [HM_SURVEY_TRAFFIC] = HM_MSG_answer,
     [HM_SURVEY_ROLES] = HM_MSG_answer,          [HM_SURVEY_SITES] = HM_MSG_instances_reply,
@@ -209,7 +211,6 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
     case HM_SURVEY_MEMBERS:
         if (check_status(survey, reply->members_reply.status, reply->members_reply.reason)) {
             survey->members = copy_reply(survey, reply).members_reply;
-            hm_event_hosts_note_members(&survey->history.names, &survey->members);
         }
         break;
     case HM_SURVEY_SERVICES:
@@ -224,10 +225,8 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
             hm_service_survey_add_outages(&survey->services, &reply->instances_reply);
         }
         break;
-    case HM_SURVEY_EVENTS:
-        if (record_events(survey, &reply->events_reply)) {
-            return;
-        }
+    case HM_SURVEY_DEPARTURES:
+        record_departures(survey, &reply->answer);
         break;
     case HM_SURVEY_TOKENS:
         survey->tokens = copy_reply(survey, reply).tokens_reply;
@@ -263,6 +262,5 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
 void hm_cluster_survey_fini(struct hm_cluster_survey *survey)
 {
     hm_service_survey_fini(&survey->services);
-    hm_node_history_fini(&survey->history);
     hm_arena_fini(&survey->arena);
 }

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "core/cli/problems/failed_nodes.h"
+#include "core/cli/problems/service_survey.h"
 #include "core/cli/problems/token_lifetimes.h"
 #include "core/state/scopes.h"
 
@@ -19,7 +19,7 @@ enum hm_survey_step {
     HM_SURVEY_SERVICES, /* before the large results, because this step may have to wait */
     HM_SURVEY_SITES,
     HM_SURVEY_MEMBERS,
-    HM_SURVEY_EVENTS,
+    HM_SURVEY_DEPARTURES,
     HM_SURVEY_TOKENS,
     HM_SURVEY_TOKEN_LIFETIMES,
     HM_SURVEY_BROKEN_ROUTES,
@@ -46,7 +46,7 @@ struct hm_cluster_survey {
      * without instances. */
     struct hm_service_survey services;
     bool has_all_outages; /* the list of outages is current, so an absent outage has ended */
-    struct hm_node_history history;
+    struct hm_departure_listing departures; /* the missing machines, and the new members */
     struct hm_tokens_reply tokens;
     struct hm_bytes short_lived_tokens; /* the JSON of HM_SHORT_LIVED_TOKENS_REQUEST */
     struct hm_bytes splits;             /* the JSON of HM_SPLIT_REQUEST_LIST */
@@ -56,8 +56,6 @@ struct hm_cluster_survey {
         const char *error;               /* why the query failed; NULL: it did not fail */
     } roles[HM_CONTROL_SIDES_MAX];       /* in the order of `modules` */
     const char *errors[HM_SURVEY_ROLES]; /* why a step failed; NULL: it did not fail */
-    uint64_t next_event;
-    unsigned event_pages;
     struct hm_arena arena;
 };
 

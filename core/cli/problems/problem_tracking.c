@@ -36,7 +36,7 @@ static bool has_expired(const json_t *problem, const struct hm_service_survey *s
            json_object_get(services->expired_services, hm_name_lower(&service).text);
 }
 
-/* Returns true if a role is still missing, and its last node is not known to be retired. */
+/* Returns true if a role is still missing, and its last node is too. */
 static bool is_role_unaccounted(const json_t *problem, const struct hm_cluster_survey *survey)
 {
     const char *role = hm_problem_tracking_text(problem, "role");
@@ -46,7 +46,8 @@ static bool is_role_unaccounted(const json_t *problem, const struct hm_cluster_s
         !hm_name_set(&name, node, strlen(node))) {
         return false;
     }
-    return !hm_node_history_is_resolved(&survey->history, &name);
+    return HM_FIND(survey->departures.departures, survey->departures.departures_count, missing,
+                   hm_name_equal_nocase(&missing->name, &name)) != NULL;
 }
 
 /* Returns true if the module with this role could not report its problems. */

@@ -54,18 +54,19 @@ struct hm_lost_voter {
     bool left;        /* the node left voluntarily, and will be removed from the voters */
 };
 
-/* Looks up the removal of a former member. Returns false if the node is a member, or if its
- * removal event is no longer retained. */
+/* Looks up the removal of a former member. Returns false if the node is a member, or has no
+ * record of its departure. */
 bool hm_lost_voters_find(const struct hm_node *node, const struct hm_id *id,
                          struct hm_lost_voter *out);
 
 struct hm_excluded_voter {
     struct hm_name name;
     struct hm_addr addr;
+    bool is_missing; /* see hm_departure_is_missing */
 };
 
-/* Finds the control nodes that the last recovery or restore excluded, as far as the events are
- * retained, and returns their count. If those nodes run, they are fenced until they rejoin. */
+/* Finds the control nodes that the last recovery or restore excluded,
+ * and returns their count. If those nodes run, they are fenced until they rejoin. */
 size_t hm_lost_voters_find_excluded(const struct hm_node *node,
                                     struct hm_excluded_voter out[HM_RAFT_VOTERS_MAX]);
 /* Appends "control node NAME (ADDRESS) was revoked; " for each revoked voter. `hivemind doctor`

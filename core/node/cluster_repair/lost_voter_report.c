@@ -1,9 +1,10 @@
 /* Voters of the event log that are no longer members, or run without role control. The names of
- * former members come from the retained events. */
+ * former members come from the records of departed machines. */
 #include "core/node/cluster_repair/cluster_repair.h"
 
 #include "core/node/runtime/peers.h"
 #include "core/state/authorization.h"
+#include "core/state/departures.h"
 #include "core/wire/legacy_phrases.h"
 
 #include <stdio.h>
@@ -11,74 +12,40 @@
 
 #define TIME_BYTES 32u
 
-/* Returns the member that an event removed, or NULL. Decodes the event into `body` only if it is
- * a removal or starts an epoch, because there are thousands of events, some with complete host
- * configs. */
-static const struct hm_member *member_gone(const struct hm_event *event, struct hm_arena *arena,
-                                           struct hm_message *body)
-{
-    struct hm_reader in = hm_reader_of(event->body);
-    uint64_t kind = hm_get_varint(&in);
-    bool removes =
-        kind == HM_MSG_member_failed || kind == HM_MSG_member_stopped || kind == HM_MSG_member_left;
-    hm_arena_clear(arena);
-    return (removes || kind == HM_MSG_epoch_raised) &&
-                   hm_message_decode_first(event->body, arena, body) == HM_OK && removes
-               ? hm_event_member(body)
-               : NULL;
-}
-
 bool hm_lost_voters_find(const struct hm_node *node, const struct hm_id *id,
                          struct hm_lost_voter *out)
 {
-    uint64_t oldest;
-    uint64_t newest;
     HM_LOCAL(hm_arena, arena);
-    bool found = false;
-    if (!node->control.state || hm_members_find(&node->view->members, id)) {
+    struct hm_departure departure;
+    if (!hm_departure_find(&node->view->records, id, &arena, &departure)) {
         return false;
     }
-    hm_state_events_held(node->control.state, &oldest, &newest);
-    for (uint64_t i = newest + 1; i > oldest && !found; i--) {
-        const struct hm_event *event = hm_state_event(node->control.state, i - 1);
-        struct hm_message body;
-        const struct hm_member *member = member_gone(event, &arena, &body);
-        if (member && hm_id_equal(&member->id, id)) {
-            *out = (struct hm_lost_voter){member->name, event->time_ms,
-                                          body.kind == HM_MSG_member_left};
-            found = true;
-        }
-    }
-    return found;
+    *out = (struct hm_lost_voter){departure.name, departure.time_ms,
+                                  departure.reason == HM_REMOVAL_LEFT};
+    return true;
 }
 
 size_t hm_lost_voters_find_excluded(const struct hm_node *node,
                                     struct hm_excluded_voter out[HM_RAFT_VOTERS_MAX])
 {
-    uint64_t oldest;
-    uint64_t newest;
-    /* Time of the recovery, which removed the nodes in the same log entry. */
-    uint64_t recovered_ms = 0;
-    size_t count = 0;
-    bool begins_list = false; /* a recovery that removes no node leaves the list unchanged */
     HM_LOCAL(hm_arena, arena);
-    hm_state_events_held(node->control.state, &oldest, &newest);
-    for (uint64_t i = oldest; i <= newest; i++) {
-        const struct hm_event *event = hm_state_event(node->control.state, i);
-        struct hm_message body = {0};
-        const struct hm_member *member = member_gone(event, &arena, &body);
-        bool is_other_control = member && hm_member_has_role(member, "control") &&
-                                !hm_addr_equal(&member->addr, &node->config.addr);
-        if (body.kind == HM_MSG_epoch_raised) {
-            recovered_ms = event->time_ms;
-            begins_list = true;
-        } else if (is_other_control && event->time_ms == recovered_ms &&
-                   (begins_list || count < HM_RAFT_VOTERS_MAX)) {
-            if (begins_list) {
-                count = 0;
-                begins_list = false;
-            }
-            out[count++] = (struct hm_excluded_voter){member->name, member->addr};
+    struct hm_departure *departures;
+    size_t departure_count = hm_departures_list(&node->view->records, &arena, &departures);
+    uint64_t recovered_ms = 0; /* a recovery removes all its nodes in one log entry */
+    size_t count = 0;
+    HM_EACH(departures, departure_count, departure) {
+        if (departure->reason != HM_REMOVAL_EXCLUDED ||
+            !hm_departure_has_role(departure, "control") ||
+            hm_addr_equal(&departure->addr, &node->config.addr)) {
+            continue;
+        }
+        if (departure->time_ms != recovered_ms) {
+            recovered_ms = departure->time_ms;
+            count = 0;
+        }
+        if (count < HM_RAFT_VOTERS_MAX) {
+            out[count++] = (struct hm_excluded_voter){departure->name, departure->addr,
+                                                      hm_departure_is_missing(departure)};
         }
     }
     return count;

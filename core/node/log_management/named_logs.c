@@ -4,6 +4,7 @@
 
 #include "core/base/hash.h"
 #include "core/node/runtime/io_queue.h"
+#include "core/state/departures.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -488,16 +489,12 @@ void hm_named_logs_forget_left(struct hm_node *node, const struct hm_id *id)
 
 void hm_named_logs_find_departed_voters(struct hm_node *node)
 {
-    uint64_t oldest;
-    uint64_t newest;
-    hm_state_events_held(node->control.state, &oldest, &newest);
-    for (uint64_t i = oldest; i <= newest; i++) {
-        HM_LOCAL(hm_arena, arena);
-        struct hm_message left;
-        if (hm_message_decode_only(hm_state_event(node->control.state, i)->body, HM_MSG_member_left,
-                                   &arena, &left) == HM_OK &&
-            !hm_members_find(&node->view->members, &left.member_left.member.id)) {
-            hm_named_logs_note_left(node, &left.member_left.member.id);
+    HM_LOCAL(hm_arena, arena);
+    struct hm_departure *departures;
+    size_t count = hm_departures_list(&node->view->records, &arena, &departures);
+    HM_EACH(departures, count, departure) {
+        if (departure->reason == HM_REMOVAL_LEFT) {
+            hm_named_logs_note_left(node, &departure->id);
         }
     }
 }

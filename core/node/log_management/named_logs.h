@@ -87,8 +87,8 @@ const struct hm_name *hm_named_logs_find_sole_replica(const struct hm_node *node
 /* Record for all logs that a member has left, or has rejoined. */
 void hm_named_logs_note_left(struct hm_node *node, const struct hm_id *id);
 void hm_named_logs_forget_left(struct hm_node *node, const struct hm_id *id);
-/* Finds the voters that have left by scanning the retained events, because a snapshot has no
- * list of those voters. */
+/* Finds the voters that have left in the records of departed machines, because a snapshot
+ * dispatches no events. */
 void hm_named_logs_find_departed_voters(struct hm_node *node);
 
 /* Returns the local replica of the event log. `maintenance.raft` is NULL except on control nodes.

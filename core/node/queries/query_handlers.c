@@ -115,8 +115,7 @@ static void add_control_fields(struct hm_node *node)
     count = node->generation ? hm_lost_voters_find_excluded(node, left) : 0;
     for (size_t i = 0; i < count; i++) {
         char addr[HM_ADDR_TEXT_BYTES];
-        if (!hm_members_find_name(&node->view->members, &left[i].name) &&
-            !hm_members_find_addr(&node->view->members, &left[i].addr)) {
+        if (left[i].is_missing && !hm_members_find_addr(&node->view->members, &left[i].addr)) {
             hm_buf_printf(&fenced, "%s%s (%s)", fenced.size ? ", " : "", left[i].name.text,
                           hm_addr_format(&left[i].addr, addr));
         }

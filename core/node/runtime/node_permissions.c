@@ -8,6 +8,7 @@
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
 #include "core/state/authorization_rules.h"
+#include "core/state/departures.h"
 #include "core/state/scopes.h"
 #include "core/wire/role_request.h"
 
@@ -307,19 +308,10 @@ static bool has_left_as_control(const struct hm_node *node, const struct hm_id *
                                 uint64_t time_ms)
 {
     HM_LOCAL(hm_arena, arena);
-    uint64_t oldest;
-    uint64_t newest;
-    hm_state_events_held(node->control.state, &oldest, &newest);
-    for (uint64_t i = newest; time_ms && i >= oldest && i > 0; i--) {
-        const struct hm_event *event = hm_state_event(node->control.state, i);
-        struct hm_message left;
-        if (event->time_ms == time_ms &&
-            hm_message_decode_only(event->body, HM_MSG_member_left, &arena, &left) == HM_OK &&
-            hm_id_equal(&left.member_left.member.id, id)) {
-            return hm_member_has_role(&left.member_left.member, "control");
-        }
-    }
-    return false;
+    struct hm_departure departure;
+    return hm_departure_find(&node->view->records, id, &arena, &departure) &&
+           departure.reason == HM_REMOVAL_LEFT && departure.time_ms == time_ms &&
+           hm_departure_has_role(&departure, "control");
 }
 
 bool hm_permissions_keeps_vote(const struct hm_node *node, const struct hm_id *id,

@@ -1,5 +1,7 @@
 """The list of cluster problems: `hivemind doctor` and GET /problems, which the web UI displays, agree."""
 
+import itertools
+import json
 import re
 import socket
 
@@ -86,6 +88,27 @@ def test_forget_services_of_a_replaced_machine():
         observer.expect(("service_down", "mail"))
         assert (done := forget("h1")).returncode == 0, done
         observer.expect()
+
+
+def test_a_failure_is_reported_after_its_events_are_gone():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        server = observer.add("d1", "dns", f"dns: {{listen: ['127.0.0.1:{free_ports(1)[0]}'], zones: [{{name: test}}]}}\n")
+        large = [{"name": f"s{i}", "port": 1, "tags": [letter * 250 for letter in "abc"]} for i in range(60)]
+        busy = observer.add("h1", "host", f"services: {json.dumps(large)}\n")
+
+        def list_failures():
+            return {(one["kind"], one["subject"]) for one in observer.problems() if one["kind"] in ("role_down", "node_failed")}
+
+        server.kill()
+        until("the failure is reported", lambda: list_failures() == {("role_down", "dns"), ("node_failed", "d1")})
+        changes = itertools.count()
+        until("the event is gone", lambda: all(busy.cli("announce", "shop", 80, "--tag", f"t{next(changes)}").returncode == 0 for _ in range(30))
+              and "member_failed" not in observer.node.cli("events", "--kind", "member_failed").stdout, 120)
+        assert list_failures() == {("role_down", "dns"), ("node_failed", "d1")}
+        assert "--roles dns" in observer.node.cli("token create", "--like", "d1").stderr
+        assert observer.node.cli("revoke", "d1").returncode == 0
+        assert list_failures() == set()
 
 
 def test_route_to_an_unknown_service():

@@ -356,6 +356,9 @@ services: [{name: mail, port: 25, tags: [own-address=127.0.0.9]}, {name: shop, p
         assert lines() == wanted, like()
         for change in range(120):  # more than HM_STATE_EVENTS_BYTES_MAX
             assert busy.cli("announce", "shop", 80, "--tag", f"t{change}").returncode == 0
-        assert lines() == wanted and "health checks from the configuration" in like(), like()
+        assert lines() == wanted, like()
         quiet.kill()
-        until("the limit is named", lambda: "cannot find any services of h1" in like())
+        busy.kill()
+        until("both hosts are removed", lambda: len(control.members()) == 1)
+        assert lines() == wanted, like()
+        assert "more services than" in control.cli("token create", "--like", "h2").stderr

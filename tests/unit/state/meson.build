@@ -1,5 +1,6 @@
 unit_tests += [
   ['committed', files('test_committed.c', 'state_fixture.c'), [state]],
+  ['departures', files('test_departures.c', 'state_fixture.c'), [state]],
   ['forged_records', files('test_forged_records.c'), [state]],
   ['members', files('test_members.c'), [state]],
   ['removal_brake', files('test_removal_brake.c'), [state]],

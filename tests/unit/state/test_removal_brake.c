@@ -431,7 +431,8 @@ TEST(test_lite_hosts_that_lapse_together_stay)
     lapse(&world, 53, 5, false); /* returns in order to withdraw */
     assert_false(is_served(&world, 53) || is_lite(&world, 53) || is_braked(&world, 53));
     world.now_ms += BRAKE_MS;
-    assert_int_equal(release(&world), 5); /* two events each for 51 and 54, plus their addresses */
+    assert_int_equal(release(&world),
+                     7); /* three events each for 51 and 54, plus their addresses */
     for (uint8_t i = 51; i <= 55; i++) {
         bool lives = i == 52 || i == 55;
         assert_true(is_served(&world, i) == lives && is_lite(&world, i) == lives);

@@ -31,7 +31,7 @@ TEST(test_joins_are_decided)
     assert_int_equal(join(state, 9, "not a label").status, HM_BAD_ARGUMENT);
     /* The name is free once its holder has left. */
     struct hm_message leave = {.kind = HM_MSG_request_leave, .request_leave = {.id = id_of(2)}};
-    assert_int_equal(apply(state, 2, 0, &leave).events, 1);
+    assert_int_equal(apply(state, 2, 0, &leave).events, 2); /* with the departure */
     assert_int_equal(join(state, 3, "WEB1").status, HM_OK);
     free_state(state);
 }
@@ -404,8 +404,8 @@ TEST(test_no_request_emits_more_than_is_held)
         assert_all_held(state, &failed);
     }
     assert_int_equal(hm_state_view(state)->members.count, 1);
-    /* The reservations end, and only the copies of the latest expired sites remain. */
-    while (hm_state_view(state)->records.count != FOUNDED_RECORDS + HM_EXPIRED_OUTAGES_MAX) {
+    /* The reservations end, and only the departures and the latest expired sites remain. */
+    while (hm_state_view(state)->records.count != FOUNDED_RECORDS + 6 + HM_EXPIRED_OUTAGES_MAX) {
         struct hm_outcome released = release_at(state, 2 * RESERVED_MS);
         assert_true(released.events > 0);
         assert_all_held(state, &released);
@@ -711,7 +711,9 @@ TEST(test_few_failed_consumers_are_kept)
                         "none"); /* the oldest failures are dropped */
     assert_string_equal(format_consumer(state, "d89"), "none");
     assert_string_equal(format_consumer(state, "d88"), "10.0.0.12 dns failed");
-    assert_int_equal(hm_state_view(state)->records.count, CONSUMERS_FAILED_MAX + FOUNDED_RECORDS);
+    struct hm_range consumers =
+        hm_records_range(&hm_state_view(state)->records, HM_SCOPE_CONSUMERS);
+    assert_int_equal(consumers.end - consumers.first, CONSUMERS_FAILED_MAX);
     free_state(state);
 }
 

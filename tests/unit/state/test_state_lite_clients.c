@@ -125,7 +125,7 @@ TEST(test_lite_hosts_end_once_and_by_the_right_word)
     assert_int_equal(lapse(state, 2, 51, "cam", 5, true).events, 0);         /* another id */
     struct hm_outcome gone = lapse(state, 2, 50, "cam", 5, true);
     assert_int_equal(gone.status, HM_OK);
-    assert_int_equal(gone.events, 4); /* also its lost service, reserved vhost and address */
+    assert_int_equal(gone.events, 5); /* also its departure, lost service, vhost and address */
     struct hm_lite lite;
     struct hm_name name = hm_name_of("cam");
     assert_false(hm_view_lite(hm_state_view(state), &name, &lite));
@@ -139,7 +139,7 @@ TEST(test_lite_hosts_end_once_and_by_the_right_word)
     struct hm_message leave = {.kind = HM_MSG_request_leave, .request_leave = {.id = id_of(2)}};
     assert_int_equal(lapse(state, 1, 50, "cam", 3, true).status, HM_DENIED);
     assert_int_equal(apply(state, 2, 0, &leave).status, HM_OK);
-    assert_int_equal(lapse(state, 1, 50, "cam", 3, true).events, 3); /* its lease holder is gone */
+    assert_int_equal(lapse(state, 1, 50, "cam", 3, true).events, 4); /* its lease holder is gone */
     assert_int_equal(keep(state, 1, 50, "cam", 2, "").status, HM_OK);
     hm_state_machine.snapshot(state, &snapshot);
     struct hm_state *other = new_state();

@@ -58,8 +58,8 @@ TEST(test_a_service_keeps_its_vhost_while_offline)
     fail_host(state, 4);
     release_at(state, 3 * RESERVED_MS);
     assert_string_equal(owner_of(state, "shop.test"), "nobody");
-    /* Only the record of the expired outage remains. */
-    assert_int_equal(hm_state_view(state)->records.count, FOUNDED_RECORDS + 1);
+    /* Only the records of the expired outage and of three departures remain. */
+    assert_int_equal(hm_state_view(state)->records.count, FOUNDED_RECORDS + 4);
     free_state(state);
 }
 

@@ -6,6 +6,7 @@
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/cli/commands/authorization/name_lists.h"
+#include "core/cli/framework/machine_history.h"
 #include "core/conf/value.h"
 #include "core/crypto/node_key.h"
 #include "core/io/disk/key_file.h"
@@ -26,8 +27,6 @@
 #include <string.h>
 
 #define ROLES_SENT 8u /* maximum number of roles in a token_change message */
-
-#define PAGE_EVENTS 256u
 
 /* ---- create ---- */
 
@@ -247,75 +246,9 @@ void hm_token_copy_roles(struct hm_token_spec *spec, const char *name,
     }
 }
 
-/* What the retained events say about the machine of --like. */
-struct machine_history {
-    struct hm_token_spec *spec;
-    const char *name;
-    struct hm_buf *config; /* the last host config of the member whose roles were copied */
-    enum { MACHINE_AUTHORIZED, MACHINE_REMOVED, MACHINE_REMOVED_WITH_LIST } status;
-};
-
-static void visit_roles(struct machine_history *history, const struct hm_message *body)
-{
-    if (hm_event_member(body)) {
-        hm_token_copy_roles(history->spec, history->name, hm_event_member(body));
-    }
-}
-
-static void visit_config(struct machine_history *history, const struct hm_message *body)
-{
-    const struct hm_host_state *state = &body->host_changed.state;
-    if (body->kind == HM_MSG_host_changed && hm_id_equal(&state->host, &history->spec->like)) {
-        hm_buf_set(history->config, state->config);
-    }
-}
-
-/* The removal of a machine deletes its authorization, and then its name list. */
-static void visit_removal(struct machine_history *history, const struct hm_message *body)
-{
-    const struct hm_change *change = &body->record_changed.change;
-    const struct hm_name machine = hm_name_of(history->name);
-    if (body->kind != HM_MSG_record_changed || !hm_name_is(&change->scope, HM_SCOPE_PERMITS)) {
-        return;
-    }
-    if (hm_text_is(change->key, hm_authorization_path("node", &machine).text)) {
-        history->status = change->present ? MACHINE_AUTHORIZED : MACHINE_REMOVED;
-    } else if (history->status == MACHINE_REMOVED &&
-               hm_text_is(change->key, hm_name_list_path(&machine).text)) {
-        history->status = MACHINE_REMOVED_WITH_LIST;
-    }
-}
-
-/* Visits the retained events, the oldest first. */
-static int read_events(struct hm_client *client,
-                       void (*visit)(struct machine_history *, const struct hm_message *body),
-                       struct machine_history *history)
-{
-    struct hm_message reply;
-    struct hm_message query = HM_MSG(events_query, .max_count = PAGE_EVENTS);
-    int code;
-    while ((code = hm_client_request(client, &query, 0, HM_MSG_events_reply, &reply)) == EXIT_OK &&
-           reply.events_reply.events_count > 0) {
-        HM_EACH(reply.events_reply.events, reply.events_reply.events_count, event) {
-            HM_LOCAL(hm_arena, arena);
-            struct hm_message body;
-            if (hm_message_decode_first(event->body, &arena, &body) == HM_OK) {
-                visit(history, &body);
-            }
-        }
-        query.events_query.from = reply.events_reply.next;
-    }
-    return code;
-}
-
-int hm_token_copy_past_roles(struct hm_client *client, const char *name, struct hm_token_spec *spec)
-{
-    return read_events(client, visit_roles, &(struct machine_history){spec, name});
-}
-
-/* Finds a machine's roles in the member list or, for a former member, in the events. */
+/* Finds a machine's roles in the member list or, for a former member, in its history. */
 static int find_roles(struct hm_invocation *invocation, const char *name,
-                      struct hm_token_spec *spec)
+                      const struct hm_machine_history *history, struct hm_token_spec *spec)
 {
     struct hm_message reply;
     struct hm_message query = HM_MSG(members_query, .all = true);
@@ -324,11 +257,18 @@ static int find_roles(struct hm_invocation *invocation, const char *name,
         hm_token_copy_roles(spec, name, &reply.members_reply.members[i].member);
     }
     if (code == EXIT_OK && spec->role_count == 0) {
-        code = hm_token_copy_past_roles(&invocation->client, name, spec);
+        HM_EACH(history->listing.departures, history->listing.departures_count, departure) {
+            const struct hm_member former = {.id = departure->id,
+                                             .name = departure->name,
+                                             .roles = departure->roles,
+                                             .roles_count = departure->roles_count};
+            hm_token_copy_roles(spec, name, &former);
+        }
     }
     if (code == EXIT_OK && spec->role_count == 0) {
-        hm_print_error(
-            "cannot find the roles of %s in the recent events. Specify them with --roles", name);
+        hm_print_error("cannot find the roles of %s among the members and the departed machines. "
+                       "Specify them with --roles",
+                       name);
         code = EXIT_NOT_FOUND;
     }
     if (spec->nginx) {
@@ -347,7 +287,7 @@ static int find_roles(struct hm_invocation *invocation, const char *name,
 
 /* Copies the name list of machine `name`, unless --names replaces it. The list stays in `lists`. */
 static int find_names(struct hm_invocation *invocation, const char *name,
-                      struct hm_name_lists *lists)
+                      const struct hm_machine_history *history, struct hm_name_lists *lists)
 {
     struct hm_token_spec *spec = invocation->own;
     struct hm_name machine;
@@ -362,11 +302,9 @@ static int find_names(struct hm_invocation *invocation, const char *name,
         hm_print_error("--like %s means --names '%.*s'", name, HM_TEXT(option));
         return EXIT_OK;
     }
-    struct machine_history history = {spec, name};
-    if (code == EXIT_OK) {
-        code = read_events(&invocation->client, visit_removal, &history);
-    }
-    if (code == EXIT_OK && history.status == MACHINE_REMOVED_WITH_LIST) {
+    const struct hm_departure *departure = hm_machine_history_find(history, &machine);
+    if (code == EXIT_OK && departure && departure->has_lost_name_list &&
+        !departure->has_successor) {
         hm_print_error("cannot copy the name list of %s: the list was deleted when the machine was "
                        "revoked or expired. Specify the list with --names",
                        name);
@@ -403,52 +341,29 @@ static void put_announce(const struct hm_service *service, struct hm_buf *lines)
     }
 }
 
-/* Appends the commands for the instances that a member has in the state. */
-static void put_instances(struct hm_invocation *invocation, const struct hm_id *host,
-                          struct hm_buf *lines)
-{
-    struct hm_message reply;
-    if (hm_client_answer(&invocation->client, &HM_MSG(instances_page_query), 0,
-                         HM_MSG_instances_reply, &reply) != EXIT_OK) {
-        return;
-    }
-    HM_EACH(reply.instances_reply.instances, reply.instances_reply.instances_count, one) {
-        const struct hm_service service = {one->service,
-                                           one->addr.port,
-                                           one->weight,
-                                           .tags = one->tags,
-                                           .tags_count = one->tags_count,
-                                           .vhosts = one->vhosts,
-                                           .vhosts_count = one->vhosts_count,
-                                           .draining = one->condition == HM_CONDITION_DRAINING};
-        if (hm_id_equal(&one->host_id, host)) {
-            put_announce(&service, lines);
-        }
-    }
-}
-
 /* Prints the commands that announce the machine's services, for the operator to run once the
  * applications are installed on its replacement. */
-static void print_services(struct hm_invocation *invocation, const char *name)
+static void print_services(const char *name, const struct hm_id *machine,
+                           const struct hm_departure_listing *history)
 {
-    HM_LOCAL(hm_buf, bytes);
     HM_LOCAL(hm_buf, lines);
     HM_LOCAL(hm_arena, arena);
+    const struct hm_departure *departure = HM_FIND(history->departures, history->departures_count,
+                                                   one, hm_id_equal(&one->id, machine));
+    struct hm_bytes bytes = {0};
+    if (departure) {
+        bytes = departure->config;
+    } else if (history->members_count > 0) {
+        bytes = history->members->config;
+    }
     struct hm_message config;
-    /* Prefer the config from the events, which shows which services have configured checks. */
-    struct machine_history history = {invocation->own, name, &bytes};
-    if (read_events(&invocation->client, visit_config, &history) == EXIT_OK &&
-        hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_host_config, &arena, &config) == HM_OK) {
+    if (hm_message_decode_only(bytes, HM_MSG_host_config, &arena, &config) == HM_OK) {
         HM_EACH(config.host_config.services, config.host_config.services_count, service) {
             put_announce(service, &lines);
         }
-    } else {
-        put_instances(invocation, &((struct hm_token_spec *)invocation->own)->like, &lines);
-        hm_print_error(
-            lines.size
-                ? "the commands below lack any health checks from the configuration files of %s"
-                : "cannot find any services of %s",
-            name);
+    }
+    if (departure && departure->is_config_partial) {
+        hm_print_error("%s had more services than the cluster has recorded", name);
     }
     if (lines.size) {
         hm_print_error("when the applications run on the new machine, announce the services of %s:",
@@ -506,6 +421,21 @@ static void recommend_host_role(struct hm_client *client, const struct hm_token_
     }
 }
 
+/* Copies the roles and the name list of the machine of --like into the token's properties. */
+static int copy_machine(struct hm_invocation *invocation, const char *like,
+                        struct hm_machine_history *history, struct hm_name_lists *lists)
+{
+    struct hm_name name;
+    int code = EXIT_OK;
+    if (*like && hm_name_set(&name, like, strlen(like))) {
+        code = hm_machine_history_fetch(&invocation->client, &name, history);
+    }
+    if (code == EXIT_OK) {
+        code = find_roles(invocation, like, history, invocation->own);
+    }
+    return code == EXIT_OK ? find_names(invocation, like, history, lists) : code;
+}
+
 static int run_create(struct hm_invocation *invocation)
 {
     struct hm_created_token made;
@@ -521,10 +451,8 @@ static int run_create(struct hm_invocation *invocation)
         hm_print_error("--root requires --roles, for example --roles host");
         return EXIT_USAGE;
     }
-    int code = like ? find_roles(invocation, like, spec) : EXIT_OK;
-    if (like && code == EXIT_OK) {
-        code = find_names(invocation, like, &lists);
-    }
+    HM_LOCAL(hm_machine_history, history);
+    int code = like ? copy_machine(invocation, like, &history, &lists) : EXIT_OK;
     /* The default roles include dns and nginx, which handle the traffic of all names. */
     if (hm_names_are_restricted(get_names(spec)) && spec->role_count == 0) {
         spec->roles[spec->role_count++].name = hm_name_of(HM_ROLE_HOST);
@@ -556,7 +484,7 @@ static int run_create(struct hm_invocation *invocation)
         print_local_config(invocation, like, &role->name);
     }
     if (like && HM_FIND(spec->roles, spec->role_count, role, hm_name_is(&role->name, "host"))) {
-        print_services(invocation, like);
+        print_services(like, &spec->like, &history.listing);
     }
     return EXIT_OK;
 }

@@ -38,10 +38,6 @@ struct hm_created_token {
  * member with the same name replaces an earlier one. */
 void hm_token_copy_roles(struct hm_token_spec *spec, const char *name,
                          const struct hm_member *member);
-/* Calls hm_token_copy_roles for each member in the retained events, so `spec` stays unchanged if
- * they do not mention the machine. Returns EXIT_OK, or the exit code after printing the reason. */
-int hm_token_copy_past_roles(struct hm_client *client, const char *name,
-                             struct hm_token_spec *spec);
 /* Creates a token through the node; only root and the node's user may. Returns EXIT_OK, or the exit
  * code after printing the reason. */
 int hm_token_make(struct hm_client *client, const struct hm_token_spec *spec,

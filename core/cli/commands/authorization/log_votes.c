@@ -1,6 +1,6 @@
 #include "core/cli/commands/authorization/log_votes.h"
 
-#include "core/cli/commands/authorization/join_token.h"
+#include "core/cli/framework/machine_history.h"
 
 #include <hivemind/system.h>
 
@@ -45,13 +45,16 @@ static bool send_request(struct vote_survey *survey, const struct hm_message *re
  */
 static bool find_former_control_node(struct vote_survey *survey, const struct hm_name *name)
 {
-    struct hm_token_spec machine = {0};
-    if (hm_token_copy_past_roles(survey->client, name->text, &machine) != EXIT_OK) {
+    HM_LOCAL(hm_machine_history, history);
+    if (hm_machine_history_fetch(survey->client, name, &history) != EXIT_OK) {
         return false;
     }
-    survey->target = (struct hm_control_node){.id = machine.like, .name = *name};
-    return HM_FIND(machine.roles, machine.role_count, role, hm_name_is(&role->name, "control")) !=
-           NULL;
+    const struct hm_departure *departure = hm_machine_history_find(&history, name);
+    if (!departure || departure->has_successor) {
+        return false;
+    }
+    survey->target = (struct hm_control_node){.id = departure->id, .name = *name};
+    return hm_departure_has_role(departure, "control");
 }
 
 /* Uses only the local node, so that the revocation of any other machine waits for nothing. */
