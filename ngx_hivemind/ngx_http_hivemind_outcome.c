@@ -124,6 +124,12 @@ static struct hm_counter_slot *find_service_slot(const struct ngx_hivemind_peer 
                                      ngx_current_msec);
 }
 
+/* Returns true if a failed request has found no working instance. */
+static bool is_unserved(const struct ngx_http_hivemind_outcome *outcome)
+{
+    return !outcome->was_connected || !summarize_service(&outcome->peer->target).has_healthy;
+}
+
 /* The cleanup handler. A request that reached no instance counts only if the service is at fault.
  */
 static void count_outcome(void *data)
@@ -135,10 +141,12 @@ static void count_outcome(void *data)
     }
     bool is_error = (outcome->reason || outcome->has_error_status) && !outcome->is_preview;
     if (outcome->was_tried || is_error) {
-        const struct hm_traffic_counts request = {.requests = 1,
-                                                  .errors = is_error,
-                                                  .unserved = !outcome->was_tried,
-                                                  .first_byte_ms = outcome->first_byte_ms};
+        struct hm_traffic_counts request = {.requests = 1, .errors = is_error};
+        if (is_error && is_unserved(outcome)) {
+            request.unserved = 1;
+        } else {
+            request.first_byte_ms = outcome->first_byte_ms;
+        }
         struct hm_counter_slot *slot = find_service_slot(outcome->peer);
         hm_counter_slot_add(slot, &request, ngx_current_msec);
         if (outcome->has_hidden_error && !is_error && !outcome->is_preview) {
@@ -299,6 +307,7 @@ void ngx_http_hivemind_record_attempt(struct ngx_http_hivemind_outcome *outcome,
 {
     ngx_msec_t since = outcome->peer->since;
     outcome->was_tried = true;
+    outcome->was_connected = state->connect_time != (ngx_msec_t)-1;
     outcome->has_error_status = state->status >= NGX_HTTP_INTERNAL_SERVER_ERROR;
     outcome->reason = has_failed ? NGX_HIVEMIND_INSTANCES_FAILED : NGX_HIVEMIND_NO_REASON;
     outcome->first_byte_ms =

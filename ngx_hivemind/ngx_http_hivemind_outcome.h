@@ -32,6 +32,7 @@ struct ngx_http_hivemind_outcome {
     const struct ngx_hivemind_peer *peer; /* NULL: the request was refused before any upstream */
     enum ngx_hivemind_reason reason;
     bool is_preview;       /* a variable has selected a tag */
+    bool was_connected;    /* the last attempt has established its connection */
     bool was_tried;        /* an attempt to reach an instance has ended */
     bool has_error_status; /* the last attempt returned a 5xx status */
     bool has_hidden_error; /* the last attempt failed although no HTTP status shows that */

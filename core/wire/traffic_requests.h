@@ -19,6 +19,8 @@ enum hm_traffic_request {
     /* Needs no privilege, and returns a JSON object without figures:
      *
      *   failing     for each failing service, the array of its failing versions
+     *   alerting    has a key for each service that is failing even without the requests that found
+     *               no working instance
      *   elevated    has a key for each other service with too many errors for an alert to end
      *   conclusive  true if every service that is not listed is known to have few errors */
     HM_TRAFFIC_REQUEST_ERRORS,

@@ -59,8 +59,10 @@ const struct hm_http_route hm_http_get_traffic = {
     .right = HM_HTTP_READ,
     .help =
         "list the services that had HTTP requests in the last minute, worst first, summed over all "
-        "nginx nodes. An unknown figure is null. `unserved` counts the errors for which nginx had "
-        "no instance, and `omitted` the services beyond the limit. `instances_with_errors` counts "
+        "nginx nodes. An unknown figure is null. `unserved` counts the errors for which nginx "
+        "found "
+        "no working instance, and `omitted` the services beyond the limit. `instances_with_errors` "
+        "counts "
         "the instances that failed at least 5% of the attempts of an nginx. The `state` of an "
         "nginx is `ok`, `starting`, `unreachable` or `failed`. "
         "`complete` is false if a state is not `ok`, or if `overflow` reports too many services or "

@@ -125,9 +125,9 @@ static const struct hm_metric service_requests = {"hivemind_nginx_service_reques
 static const struct hm_metric service_errors = {
     "hivemind_nginx_service_errors_total",
     "Requests for a service that finally got no response or a 5xx status", HM_METRIC_COUNTER, 0};
-static const struct hm_metric service_unserved = {"hivemind_nginx_service_unserved_total",
-                                                  "Errors for which nginx had no instance to try",
-                                                  HM_METRIC_COUNTER, 0};
+static const struct hm_metric service_unserved = {
+    "hivemind_nginx_service_unserved_total", "Errors for which nginx found no working instance",
+    HM_METRIC_COUNTER, 0};
 static const struct hm_metric service_seconds = {
     "hivemind_nginx_service_first_byte_seconds_total",
     "Total time to first byte of a service, without unserved requests", HM_METRIC_COUNTER, 3};

@@ -57,8 +57,8 @@ static void add_figure_cells(struct hm_cli *cli, const json_t *row)
     }
     long long unserved = read_integer(row, "unserved");
     if (unserved) {
-        hm_buf_printf(&note, "%sno instance for %lld request%s", note.size ? "; " : "", unserved,
-                      unserved == 1 ? "" : "s");
+        hm_buf_printf(&note, "%sno working instance for %lld request%s", note.size ? "; " : "",
+                      unserved, unserved == 1 ? "" : "s");
     }
     hm_cli_cell(cli, "%s", hm_buf_text(&note));
 }

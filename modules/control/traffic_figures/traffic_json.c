@@ -280,18 +280,21 @@ json_t *hm_traffic_describe_errors(const struct hm_module_ctx *ctx,
                                    const struct hm_traffic_round *round)
 {
     struct listing listing = {.ctx = ctx, .round = round};
-    json_t *failing = json_object(), *elevated = json_object();
+    json_t *failing = json_object(), *elevated = json_object(), *alerting = json_object();
     size_t listed = 0;
     select_services(&listing, HM_ERRORS_ELEVATED);
     for (size_t rows = 0; listed < listing.count && rows < ROWS_MAX; listed++) {
         const struct hm_traffic_sum *sum = listing.entries[listed].sum;
         json_t *tags = list_failing_versions(&listing, &sum->row.service);
         rows += 1 + json_array_size(tags);
+        if (sum->alerts) {
+            json_object_set_new(alerting, sum->row.service.text, json_true());
+        }
         json_object_set_new(sum->level == HM_ERRORS_FAILING ? failing : elevated,
                             sum->row.service.text, tags);
     }
     hm_free(listing.entries);
     bool is_conclusive = listed == listing.count && has_figures(round) && !lacks_source(round);
-    return json_pack("{s:o, s:o, s:b}", "failing", failing, "elevated", elevated, "conclusive",
-                     is_conclusive);
+    return json_pack("{s:o, s:o, s:o, s:b}", "failing", failing, "alerting", alerting, "elevated",
+                     elevated, "conclusive", is_conclusive);
 }

@@ -6,7 +6,8 @@
 #define SUMS_MAX         (2 * HM_TRAFFIC_REPLY_ROWS_MAX)
 #define ELEVATED_PERCENT 2u
 /* With fewer errors, nothing is failing, whatever the ratio. */
-#define FAILING_ERRORS_MIN 10u
+#define FAILING_ERRORS_MIN   10u
+#define REQUEST_ATTEMPTS_MAX 3u
 
 static uint64_t hash_key(const struct hm_traffic_sums *sums, const struct hm_traffic_row *key)
 {
@@ -41,6 +42,15 @@ static enum hm_error_level classify_errors(const struct hm_traffic_counts *count
     return percent >= ELEVATED_PERCENT ? HM_ERRORS_ELEVATED : HM_ERRORS_LOW;
 }
 
+/* Returns true if the counts are failing even without `ignored` of their errors. */
+static bool is_failing_without(struct hm_traffic_counts counts, uint64_t ignored)
+{
+    ignored = hm_min(ignored, counts.errors);
+    counts.requests -= ignored;
+    counts.errors -= ignored;
+    return classify_errors(&counts) == HM_ERRORS_FAILING;
+}
+
 static void raise_level(struct hm_traffic_sum *sum, enum hm_error_level level)
 {
     if (level > sum->level) {
@@ -68,6 +78,7 @@ static void add_row(struct hm_traffic_sums *sums, const struct hm_traffic_row *r
     /* The requests of other nginx nodes, which may be forged, must not hide these errors. */
     if (row->counts.errors >= FAILING_ERRORS_MIN) {
         raise_level(sum, classify_errors(&row->counts));
+        sum->alerts |= is_failing_without(row->counts, row->counts.unserved);
     }
 }
 
@@ -98,10 +109,22 @@ bool hm_traffic_sums_merge(struct hm_traffic_sums *sums, struct hm_bytes reply, 
     return true;
 }
 
+/* A version counts attempts, and does not know which of them belong to the `unserved` requests of
+ * its service. */
+static bool is_version_alerting(const struct hm_traffic_sum *version, uint64_t unserved)
+{
+    if (unserved == 0) {
+        return version->alerts;
+    }
+    uint64_t attempts = REQUEST_ATTEMPTS_MAX * hm_min(unserved, UINT64_MAX / REQUEST_ATTEMPTS_MAX);
+    return is_failing_without(version->row.counts, attempts);
+}
+
 void hm_traffic_sums_finish(struct hm_traffic_sums *sums)
 {
     HM_EACH(sums->items, sums->count, sum) {
         raise_level(sum, classify_errors(&sum->row.counts));
+        sum->alerts |= is_failing_without(sum->row.counts, sum->row.counts.unserved);
         if (sum->row.tag.size == 0 && hm_addr_is_none(&sum->row.addr)) {
             continue;
         }
@@ -109,6 +132,7 @@ void hm_traffic_sums_finish(struct hm_traffic_sums *sums)
             hm_traffic_sums_find(sums, &(struct hm_traffic_row){.service = sum->row.service});
         if (service && sum->row.tag.size) {
             raise_level(service, sum->level);
+            service->alerts |= is_version_alerting(sum, service->row.counts.unserved);
         } else if (service && sum->has_high_error_ratio) {
             service->instances_with_errors++;
         }

@@ -134,7 +134,7 @@ function createTrafficRow({service: {service}}) {
 function describeTrafficErrors(service) {
     const notes = [];
     if (service.instances_with_errors && !service.failing) notes.push(`errors on ${count(service.instances_with_errors, "instance")}`);
-    if (service.unserved) notes.push(`no instance for ${count(service.unserved, "request")}`);
+    if (service.unserved) notes.push(`no working instance for ${count(service.unserved, "request")}`);
     return notes.join("; ");
 }
 

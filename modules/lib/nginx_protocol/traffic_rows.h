@@ -12,7 +12,7 @@
 struct hm_traffic_counts {
     uint64_t requests;
     uint64_t errors;
-    uint64_t unserved;      /* requests that failed without an attempt to reach an instance */
+    uint64_t unserved;      /* requests that failed because they found no working instance */
     uint64_t first_byte_ms; /* total time to first byte of the other requests */
 };
 

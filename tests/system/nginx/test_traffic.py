@@ -128,6 +128,21 @@ def test_errors_without_an_error_status():
         assert set(re.findall(r"^hivemind_nginx\w+errors_total\S+ (\d+)", metrics, re.M)) == {"0"}
 
 
+def test_requests_without_a_working_instance_send_no_error_alert():
+    with TrafficCluster() as cluster:
+        proxy = cluster.add_proxy("n1")
+        for service, port in (("drained", proxy.good), ("dead", free_ports(1)[0]), ("broken", proxy.bad)):
+            cluster.run("announce", service, port, "--vhost", f"{service}.{SHOP}")
+        cluster.run("drain", "drained")
+        for service, status in (("drained", 502), ("dead", 502), ("broken", 500)):
+            assert {proxy.get(f"{service}.{SHOP}")[0] for _ in range(20)} == {status}
+        until("all requests are counted", lambda: {one["service"]: (one["errors"], one["unserved"]) for one in cluster.get("/traffic")["services"]}
+              == {"drained": (20, 20), "dead": (20, 20), "broken": (20, 0)})
+        list_events = follow_errors(cluster, cluster.control)[1]
+        until("the alert is sent", lambda: "broken" in [event["service"] for event in list_events()])
+        assert len(list_events()) == 1
+
+
 def test_readers_of_many_services_wait_for_their_turn():
     with TrafficCluster() as cluster, concurrent.futures.ThreadPoolExecutor(12) as pool:
         names = [f"s{i}" for i in range(12)]

@@ -50,7 +50,8 @@ void hm_error_watch_poll(struct hm_error_watch *watch, struct hm_client *client,
     }
     json_auto_t *previous = json_copy(watch->failing);
     json_object_foreach(failing, service, versions) {
-        if (!json_object_get(previous, service)) {
+        if (json_object_get(json_object_get(errors, "alerting"), service) &&
+            !json_object_get(previous, service)) {
             json_object_set(watch->failing, service, versions);
             report(context, service, versions);
         }
