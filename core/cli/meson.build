@@ -21,6 +21,7 @@ cli_files_without_main = files(
   'commands/events/event_delivery.c',
   'commands/events/events.c',
   'commands/events/outage_watch.c',
+  'commands/events/problem_levels.c',
   'commands/events/problem_watch.c',
   'commands/events/recovery_watch.c',
   'commands/logs/log.c',

@@ -40,6 +40,12 @@ static const char *describe_outage(const struct hm_departure *node)
     return node->reason == HM_REMOVAL_STOPPED ? "was shut down" : "failed";
 }
 
+/* Returns what clients lose without a node of the module's role, or NULL if they lose nothing. */
+static const char *find_outage_text(const struct hm_control_hooks *hooks)
+{
+    return hooks->role && hooks->problems ? hooks->problems->outage : NULL;
+}
+
 /* ---- the surveyed node and the control plane ---- */
 
 static void check_reachability(struct report *report)
@@ -95,6 +101,28 @@ static void check_health(struct report *report)
     }
 }
 
+/* Gives a failure the ID of the problem whose symptom it is, so that one outage sends one alert.
+ * `subject` is the key of the status field without its prefix. */
+static void track_failure(struct report *report, struct hm_bytes subject)
+{
+    const struct hm_control_sides *modules = report->survey->modules;
+    struct hm_bytes name = subject;
+    struct hm_bytes kind = hm_text_word(&name);
+    name = hm_text_word(&name);
+    bool is_role_outage =
+        hm_text_is(kind, "role") &&
+        HM_FIND(modules->items, modules->count, module,
+                find_outage_text(module->hooks) && hm_text_is(name, module->hooks->role));
+    if (is_role_outage) {
+        hm_problem_list_track(&report->list, "id", "role_down:%.*s", HM_TEXT(name));
+    } else if (hm_text_is(kind, "log") && hm_cluster_survey_lacks_quorum(report->survey)) {
+        hm_problem_list_track(&report->list, "id", HM_PROBLEM_ID_CONTROL_PLANE);
+    } else {
+        hm_problem_list_track(&report->list, "id", "role_failing:%s",
+                              hm_json_text_at(report->list.last, "title"));
+    }
+}
+
 /* Roles report their own failures as status fields, with a command that the node has quoted. */
 static void check_failing_roles(struct report *report)
 {
@@ -112,8 +140,8 @@ static void check_failing_roles(struct report *report)
                                 (const char *)field->key.data + skipped);
             hm_problem_set_detail(&report->list, "%.*s", (int)(separator - value), value);
             hm_problem_list_set_raw_command(&report->list, &report->own, separator + 2);
-            hm_problem_list_track(&report->list, "id", "role_failing:%s",
-                                  hm_json_text_at(report->list.last, "title"));
+            track_failure(report,
+                          (struct hm_bytes){field->key.data + skipped, field->key.size - skipped});
         }
     }
 }
@@ -210,7 +238,7 @@ static void check_roles(struct report *report)
     const struct hm_control_sides *modules = report->survey->modules;
     HM_EACH(modules->items, modules->count, module) {
         const struct hm_control_hooks *hooks = module->hooks;
-        const char *outage = hooks->role && hooks->problems ? hooks->problems->outage : NULL;
+        const char *outage = find_outage_text(hooks);
         bool is_missing = outage && !hm_cluster_survey_has_role(report->survey, hooks->role);
         for (size_t i = report->failed_count; is_missing && i > 0; i--) {
             const struct hm_departure *node = report->failed[i - 1].departure;

@@ -1,5 +1,6 @@
 """`hivemind events --kind` and `--exec`, the webhook of docs/how-to/alerts.md, and the event for a graceful stop."""
 
+import concurrent.futures
 import contextlib
 import http.server
 import json
@@ -191,6 +192,22 @@ def test_retry_survives_a_restart_and_drops_a_rejected_event():
             assert list_delivered(read_output()) == ["later"] and "dropped an event user_event" in read_output()
 
 
+def test_retry_never_drops_the_current_state_of_an_alert():
+    with Cluster() as cluster:
+        node = Observer(cluster).node
+        state, online = cluster.dir / "state", cluster.dir / "online"
+        history = {"a": "se", "b": "s", "c": "ses", "d": "e", "rejected1": "s", "rejected2": "s", "rejected3": "s", "z": "es", "y": "s"}
+        kinds = {"s": "problem_started", "e": "problem_ended"}
+        queue = [{"kind": kinds[kind], "topic": topic, "time_ms": 1, "input": json.dumps({"summary": f"{topic}:{kind}"}) + "\n"}
+                 for topic, events in history.items() for kind in events]
+        state.write_text(json.dumps({"index": 0, "epoch": 0, "time_ms": 0, "down": {}, "queue": queue}))
+        with run_events(node, "events", "--follow", "--state", state, "--kind", "problem_started,problem_ended", "--retry", "1s",
+                        "--exec", f"test -e {online} && grep -v rejected") as read_output:
+            until("the pairs are dropped", lambda: read_output().count("dropped an event") == 3)
+            online.touch()
+            until("the current states are delivered", lambda: sorted(list_delivered(read_output())) == ["b:s", "c:s", "d:e", "y:s"], 60)
+
+
 def test_outages_and_dismissals_reach_a_node_that_starts_later():
     with Cluster() as cluster:
         observer = Observer(cluster)
@@ -225,6 +242,59 @@ def watch_problems(node, env=ENVIRONMENT):
             assert list_alerts() == expected, read_output()
 
         yield expect
+
+
+def test_a_crash_loop_sends_one_alert():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        host, stop = observer.add("h1", "host"), threading.Event()
+        file = cluster.dir / "sites.yaml"
+        file.write_text("sites: [{name: shop.test, service: shop, allow: any}]\n")
+        run_ok(observer.node, "site apply", file)
+
+        def crash_repeatedly():
+            while not stop.is_set():
+                run_ok(host, "withdraw", "shop")
+                stop.wait(3)
+                run_ok(host, "announce", "shop", 80)
+                stop.wait(1.5)
+
+        run_ok(host, "announce", "shop", 80)
+        with watch_problems(observer.node) as expect, concurrent.futures.ThreadPoolExecutor() as pool:
+            loop = pool.submit(crash_repeatedly)
+            try:
+                expect("+service_down:shop")
+            finally:
+                stop.set()
+            loop.result()
+            expect("-service_down:shop")
+
+
+@pytest.mark.full
+def test_a_lost_quorum_alerts_although_the_log_never_reaches_the_saved_index():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        control, others = observer.node, [observer.add(name, "control") for name in ("c2", "c3")]
+        until("there are three voters", lambda: control.cli("control status").stdout.count("voter") >= 2 and len(control.members()) == 3
+              and "learner" not in control.cli("control status").stdout)
+        (control.dir / "alerts.state").write_text(json.dumps({"index": 10**6, "epoch": 1, "time_ms": 2**50, "down": {}}))
+        for node in others:
+            node.kill()
+        with watch_problems(control) as expect:
+            expect("+control_plane")
+
+
+@pytest.mark.full
+def test_the_loss_of_the_last_store_node_sends_one_alert():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        control, store = observer.node, observer.add("s1", "store")
+        until("the dataset exists", lambda: store.cli("store create", "flags").returncode == 0)
+        with watch_problems(control) as expect:
+            store.kill()
+            expect("+role_down:store")
+            store.start()
+            expect("-role_down:store")
 
 
 def test_a_broken_route_sends_one_alert():

@@ -7,8 +7,10 @@
 /* A zeroed struct with `command` is valid. */
 struct hm_event_delivery {
     const char *command;
-    uint32_t retry_ms; /* how long an event is retried; 0: each event gets one attempt */
-    /* The undelivered events, oldest first, or NULL. Each item has `kind`, `input` (the line for
+    /* How long an event is retried; 0: each event gets one attempt. The latest event of an alert is
+     * retried without a limit. */
+    uint32_t retry_ms;
+    /* The undelivered events, or NULL. Each item has `kind`, `input` (the line for
      * the command), `topic` and `time_ms` (Unix time). The events of one topic are delivered in
      * order. */
     json_t *queue;
@@ -19,8 +21,8 @@ struct hm_event_delivery {
 /* Called whenever an event has left the queue. */
 typedef void hm_event_delivery_progress(const void *context);
 
-/* Appends a copy of an event to the queue. If the queue is full, drops the oldest events and prints
- * a warning. */
+/* Appends a copy of an event to the queue. If the queue is full, drops old events, the latest state
+ * of an alert last, and prints a warning. */
 void hm_event_delivery_add(struct hm_event_delivery *delivery, const json_t *event);
 /* Runs the command for the queued events, unless a pause after a failure lasts. Prints the
  * command's output and its failures. Each attempt blocks for at most 30 seconds. */

@@ -403,7 +403,9 @@ static void poll_watches(struct hm_invocation *invocation)
     if (own->watches_errors && own->is_caught_up) {
         hm_error_watch_poll(&own->error_watch, client, report_errors, invocation);
     }
-    if (own->watches_problems && (own->is_caught_up || own->is_failing)) {
+    if (own->watches_problems) {
+        /* Without a quorum, a restarted node may never reach the cursor. */
+        own->problem_watch.is_replaying = !own->is_caught_up && !own->is_failing;
         own->problem_watch.is_urgent |= own->is_failing;
         hm_problem_watch_poll(&own->problem_watch, client, own->may_end, report_problem,
                               invocation);

@@ -14,7 +14,7 @@
  */
 #define START_MS      5000u
 #define SLOW_START_MS 15000u
-#define END_MS        2000u
+#define END_MS        5000u
 
 /* The pause between surveys is a multiple of this process's CPU time for a survey, so that a large
  * catalog costs no more than a small catalog. Unlike the duration, the CPU time excludes timeouts.
@@ -32,7 +32,7 @@ struct survey_round {
     struct hm_problem_watch *watch;
     hm_problem_watch_report *report;
     void *context;
-    json_t *changing; /* `changing` of the previous survey */
+    json_t *ending; /* `ending` of the previous survey */
     hm_ms started_at;
 };
 
@@ -41,9 +41,16 @@ static uint64_t read_cpu_us(void)
     return (uint64_t)clock() * 1000 / (CLOCKS_PER_SEC / 1000);
 }
 
+/* Returns true if a start or an end awaits its confirmation. */
+static bool is_changing(const struct hm_problem_watch *watch)
+{
+    return json_object_size(watch->ending) > 0 ||
+           HM_FIND(watch->levels.items, watch->levels.count, problem, problem->level < 1);
+}
+
 static hm_ms choose_pause(const struct hm_problem_watch *watch)
 {
-    bool is_urgent = watch->is_urgent || json_object_size(watch->changing) > 0;
+    bool is_urgent = watch->is_urgent || is_changing(watch);
     hm_ms factor = is_urgent ? URGENT_PAUSE_FACTOR : IDLE_PAUSE_FACTOR;
     hm_ms shortest = is_urgent ? URGENT_PAUSE_MIN_MS : IDLE_PAUSE_MIN_MS;
     hm_ms pause = hm_max(factor * watch->survey_cpu_us / 1000, shortest);
@@ -59,15 +66,37 @@ static hm_ms choose_start_delay(const json_t *problem)
     return is_in_catalog && !is_waiting ? START_MS : SLOW_START_MS;
 }
 
-/* Notes that this survey shows a change. Returns true if all surveys for `delay` have shown it. */
-static bool confirm_change(const struct survey_round *round, const char *id, hm_ms delay)
+static bool may_start(const struct hm_problem_watch *watch, const json_t *problem)
 {
-    const json_t *earlier = json_object_get(round->changing, id);
+    bool is_of_node =
+        strcmp(hm_problem_tracking_text(problem, "source"), HM_PROBLEM_SOURCE_NODE) == 0;
+    return strcmp(hm_json_text_at(problem, "severity"), "critical") == 0 &&
+           (is_of_node || !watch->is_replaying);
+}
+
+static void update_levels(struct hm_problem_watch *watch, json_t *listed, hm_ms elapsed_ms)
+{
+    const char *id;
+    json_t *problem;
+    json_object_foreach(listed, id, problem) {
+        if (may_start(watch, problem)) {
+            hm_problem_levels_observe(&watch->levels, id, choose_start_delay(problem));
+        }
+    }
+    hm_problem_levels_advance(&watch->levels, elapsed_ms);
+}
+
+/* Notes that this survey shows the end of a problem. Returns true if all surveys for END_MS have
+ * shown the end. A problem that was intermittent must also have lost its level. */
+static bool confirm_end(const struct survey_round *round, const char *id)
+{
+    const struct hm_problem_level *level = hm_problem_levels_find(&round->watch->levels, id);
+    const json_t *earlier = json_object_get(round->ending, id);
     hm_ms since = earlier ? (hm_ms)json_integer_value(earlier) : round->started_at;
-    if (earlier && round->watch->surveyed_at >= since + delay) {
+    if (earlier && round->watch->surveyed_at >= since + END_MS && !(level && level->has_returned)) {
         return true;
     }
-    json_object_set_new(round->watch->changing, id, json_integer((json_int_t)since));
+    json_object_set_new(round->watch->ending, id, json_integer((json_int_t)since));
     return false;
 }
 
@@ -77,10 +106,10 @@ static void report_starts(const struct survey_round *round, json_t *listed)
     const char *id;
     json_t *problem;
     json_object_foreach(listed, id, problem) {
-        bool is_new = strcmp(hm_json_text_at(problem, "severity"), "critical") == 0 &&
-                      !json_object_get(reported, id);
-        if (is_new && json_object_size(reported) < REPORTED_MAX &&
-            confirm_change(round, id, choose_start_delay(problem))) {
+        const struct hm_problem_level *level = hm_problem_levels_find(&round->watch->levels, id);
+        bool is_persistent = level && level->was_present && level->level >= 1;
+        if (is_persistent && !json_object_get(reported, id) &&
+            json_object_size(reported) < REPORTED_MAX) {
             json_t *stored = json_copy(problem);
             json_object_del(stored, "detail");
             json_object_del(stored, "command");
@@ -97,8 +126,7 @@ static void report_ends(const struct survey_round *round, const struct hm_cluste
     const char *id;
     json_t *problem;
     json_object_foreach(reported, id, problem) {
-        if (hm_problem_has_ended(problem, survey, listed, reported) &&
-            confirm_change(round, id, END_MS)) {
+        if (hm_problem_has_ended(problem, survey, listed, reported) && confirm_end(round, id)) {
             json_object_del(round->watch->reported, id);
             round->report(round->context, problem, false);
         }
@@ -130,8 +158,8 @@ void hm_problem_watch_poll(struct hm_problem_watch *watch, struct hm_client *cli
     if (!watch->reported) {
         watch->reported = json_object();
     }
-    json_auto_t *changing = watch->changing;
-    const struct survey_round round = {watch, report, context, changing, hm_now_ms()};
+    json_auto_t *ending = watch->ending;
+    const struct survey_round round = {watch, report, context, ending, hm_now_ms()};
     uint64_t cpu_before_us = read_cpu_us();
     HM_LOCAL(hm_cluster_survey, survey);
     survey.modules = watch->modules;
@@ -139,8 +167,10 @@ void hm_problem_watch_poll(struct hm_problem_watch *watch, struct hm_client *cli
     hm_cluster_survey_run(&survey, &client->control, client->timeout_ms + REPLY_MARGIN_MS);
     json_auto_t *listed = list_problems(&survey);
     watch->survey_cpu_us = read_cpu_us() - cpu_before_us;
-    watch->surveyed_at = hm_now_ms();
-    watch->changing = json_object();
+    hm_ms now = hm_now_ms();
+    update_levels(watch, listed, now - watch->surveyed_at);
+    watch->surveyed_at = now;
+    watch->ending = json_object();
     watch->is_urgent = !may_end;
     report_starts(&round, listed);
     if (may_end) {
@@ -151,5 +181,6 @@ void hm_problem_watch_poll(struct hm_problem_watch *watch, struct hm_client *cli
 void hm_problem_watch_fini(struct hm_problem_watch *watch)
 {
     json_decref(watch->reported);
-    json_decref(watch->changing);
+    json_decref(watch->ending);
+    hm_problem_levels_fini(&watch->levels);
 }

@@ -1,6 +1,7 @@
 /* Detects critical problems that start or end, by repeating the survey of `hivemind doctor`. */
 #pragma once
 
+#include "core/cli/commands/events/problem_levels.h"
 #include "core/cli/framework/cli.h"
 
 /* A zeroed struct with `modules` is a valid watch, which has reported nothing yet. The keys of the
@@ -8,8 +9,12 @@
 struct hm_problem_watch {
     const struct hm_control_sides *modules; /* borrowed */
     json_t *reported; /* the problems whose start was reported, without `detail` and `command` */
-    json_t *changing; /* for each unconfirmed start or end, the time of its first observation */
-    bool is_urgent;   /* set by the caller after a sign of a change, to advance the next survey */
+    json_t *ending;   /* for each unconfirmed end, the time of its first observation */
+    struct hm_problem_levels levels;
+    /* Set by the caller while the node may still replay old states of the cluster. Only the
+     * problems of the node and of the control plane start then. */
+    bool is_replaying;
+    bool is_urgent; /* set by the caller after a sign of a change, to advance the next survey */
     hm_ms surveyed_at;
     uint64_t survey_cpu_us; /* CPU time of this process for the last survey */
 };
