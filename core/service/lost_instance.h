@@ -9,3 +9,9 @@ static inline bool hm_instance_is_lost(const struct hm_service *instance)
 {
     return instance->weight == 0 && instance->health == HM_HEALTH_CLOSED;
 }
+
+/* Returns true for a drained instance that still exists. */
+static inline bool hm_instance_is_standby(const struct hm_service *instance)
+{
+    return instance->draining && !hm_instance_is_lost(instance);
+}

@@ -1,13 +1,12 @@
 #include "core/state/departure_rules.h"
 
 #include "core/base/memory.h"
+#include "core/state/change_batch.h"
 #include "core/state/name_lists.h"
 #include "core/state/state_internal.h"
 #include "core/wire/limits.h"
 
 #include <string.h>
-
-#define EVENT_CHANGES_MAX 256u /* capacity of the message records_changed */
 
 /* ---- records ---- */
 
@@ -202,23 +201,17 @@ void hm_departure_rules_trim(struct hm_state *state, struct hm_outcome *out)
     HM_LOCAL(hm_arena, arena);
     struct hm_departure *departures;
     size_t count = hm_departures_list(&state->view.records, &arena, &departures);
-    struct hm_change *evictions = hm_arena_alloc(&arena, count, sizeof *evictions);
-    size_t eviction_count = 0;
+    HM_LOCAL(hm_change_batch, evictions);
     for (enum eviction_rank rank = 0; rank < RANK_COUNT; rank++) {
-        for (size_t i = 0; i < count && count - eviction_count > HM_DEPARTURES_MAX; i++) {
+        for (size_t i = 0; i < count && count - evictions.count > HM_DEPARTURES_MAX; i++) {
             if (rank_departure(&departures[i]) == rank) {
-                evictions[eviction_count++] = (struct hm_change){
-                    .scope = hm_name_of(HM_SCOPE_DEPARTED),
-                    .key = hm_arena_copy(&arena, hm_bytes_of_text(HM_ID_TEXT(&departures[i].id)))};
+                hm_change_batch_delete(
+                    &evictions,
+                    hm_records_of_host(&state->view.records, HM_SCOPE_DEPARTED, &departures[i].id));
             }
         }
     }
-    uint64_t index = out->index;
-    for (size_t first = 0; first < eviction_count; first += EVENT_CHANGES_MAX) {
-        size_t batch = hm_min(eviction_count - first, (size_t)EVENT_CHANGES_MAX);
-        hm_state_emit_changes(state, &evictions[first], (uint32_t)batch, out);
-    }
-    out->index = index;
+    hm_change_batch_emit(state, &evictions, out);
 }
 
 /* ---- a backup of release 1.3 ---- */

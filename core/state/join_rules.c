@@ -6,6 +6,7 @@
 #include "core/state/feature_hold.h"
 #include "core/state/outage_rules.h"
 #include "core/state/scopes.h"
+#include "core/state/standby_rules.h"
 #include "core/state/state_internal.h"
 #include "core/wire/legacy_phrases.h"
 
@@ -123,6 +124,8 @@ static void decide_rejoin(struct hm_state *state, const struct hm_member *known,
     emit_member(state, &changed, requester, out);
     if (ends_host && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &requester->id)) {
         uint64_t index = out->index; /* without role host, the node cannot withdraw its services */
+        hm_standby_rules_replace_config(state, &requester->id, &requester->name,
+                                        (struct hm_bytes){0}, out);
         hm_state_emit(state, &HM_MSG(host_removed, .host = requester->id), out);
         hm_state_change_claims(state, (struct hm_claims_change){.host = &requester->id}, out);
         out->index = index;
@@ -259,6 +262,8 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id,
     if (!is_held && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &gone)) {
         if (how != HM_REMOVAL_LEFT) {
             hm_outage_rules_fail_host(state, &gone, &name, out);
+        } else {
+            hm_standby_rules_replace_config(state, &gone, &name, (struct hm_bytes){0}, out);
         }
         hm_state_emit(state, &HM_MSG(host_removed, .host = gone), out);
     }

@@ -7,6 +7,7 @@
 #include "core/state/state_internal.h"
 
 #include "core/service/host_config.h"
+#include "core/state/standby_rules.h"
 
 static bool same_lite(const struct hm_lite *a, const struct hm_lite *b)
 {
@@ -32,6 +33,7 @@ void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bo
         hm_departure_rules_expire_lite(state, lite, out);
         hm_outage_rules_fail_host(state, &lite->id, &lite->name, out);
     } else {
+        hm_standby_rules_replace_config(state, &lite->id, &lite->name, (struct hm_bytes){0}, out);
         hm_state_forget_recent_failure(state, &lite->id);
     }
     hm_state_unbrake_lite(state, &lite->id, out);
@@ -130,6 +132,8 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
     } else if (!hm_state_refuses_config(state, &request->state, committed.config, claims, count,
                                         out)) {
 
+        hm_standby_rules_replace_config(state, &requester->id, &requester->name,
+                                        request->state.config, out);
         struct hm_message lease_event =
             HM_MSG(lite_kept, .lite = *requester, .state = request->state);
         lease_event.lite_kept.lite.joined = have_known ? known.joined : state->view.index + 1;

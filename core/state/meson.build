@@ -5,6 +5,7 @@ state_sources += files('outage_records.c', 'outage_rules.c')
 state_sources += files('declared_sites.c', 'site_changes.c', 'site_batch.c', 'site_preview.c', 'obsolete_rules.c', 'waiting_claims.c')
 state_sources += files('control_release.c')
 state_sources += files('departures.c', 'departure_rules.c')
+state_sources += files('change_batch.c', 'standby_records.c', 'standby_rules.c')
 state_lib = static_library('hm_state', state_sources,
   dependencies: [log, gossip, push])
 state = declare_dependency(link_with: state_lib, dependencies: [log, gossip, push, conf])

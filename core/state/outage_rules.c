@@ -1,84 +1,25 @@
 #include "core/state/outage_rules.h"
 
-#include "core/base/hash.h"
-#include "core/base/hash_index.h"
 #include "core/base/memory.h"
 #include "core/base/search.h"
+#include "core/state/change_batch.h"
 #include "core/state/declared_sites.h"
 #include "core/state/outage_records.h"
+#include "core/state/standby_rules.h"
 #include "core/state/state_internal.h"
 
 #define HM_LOST_SERVICES_MAX 32768u
 #define HM_LOST_SERVICE_MS   86400000u /* one day: how long a lost service is reported */
 
-#define EVENT_CHANGES_MAX 256u /* capacity of the message records_changed */
 /* Limits the changes of lost services in one request. The leader repeats the request. */
 #define EXPIRY_CHANGES_MAX 4096u
 
-/* ---- batches of changes ---- */
-
-/* Changes are collected first, because each event moves the records. */
-struct change_batch {
-    struct hm_change *items;
-    size_t count;
-    struct hm_index by_key;
-    struct hm_arena arena;
-};
-
-static void change_batch_fini(struct change_batch *batch)
-{
-    hm_free(batch->items);
-    hm_index_fini(&batch->by_key);
-    hm_arena_fini(&batch->arena);
-}
-
-/* Only the first change of a record counts: a service can have several ports and sites. */
-static void add_change(struct change_batch *batch, struct hm_change change)
-{
-    uint64_t hash = hm_hash(0, change.key);
-    uint32_t earlier = HM_INDEX_FIND(&batch->by_key, hash, slot,
-                                     hm_name_equal(&batch->items[slot].scope, &change.scope) &&
-                                         hm_bytes_equal(batch->items[slot].key, change.key));
-    if (earlier == HM_INDEX_END) {
-        change.key = hm_arena_copy(&batch->arena, change.key);
-        hm_index_add(&batch->by_key, hash, (uint32_t)batch->count);
-        HM_APPEND(batch->items, batch->count) = change;
-    }
-}
-
-static void put_record(struct change_batch *batch, const char *scope, struct hm_bytes key,
-                       struct hm_bytes value)
-{
-    add_change(batch, (struct hm_change){.scope = hm_name_of(scope),
-                                         .key = key,
-                                         .value = hm_arena_copy(&batch->arena, value),
-                                         .present = true});
-}
-
-/* Does nothing if `record` is NULL. */
-static void delete_record(struct change_batch *batch, const struct hm_record *record)
-{
-    if (record) {
-        add_change(batch, (struct hm_change){.scope = record->scope, .key = record->key});
-    }
-}
-
-static void put_lost_service(struct change_batch *batch, struct hm_bytes key,
+static void put_lost_service(struct hm_change_batch *batch, struct hm_bytes key,
                              const struct hm_lost_service *lost)
 {
     HM_LOCAL(hm_buf, value);
     hm_lost_service_write(lost, &value);
-    put_record(batch, HM_SCOPE_LOST_SERVICES, key, hm_buf_view(&value));
-}
-
-static void emit_batch(struct hm_state *state, struct change_batch *batch, struct hm_outcome *out)
-{
-    uint64_t index = out->index;
-    for (size_t first = 0; first < batch->count; first += EVENT_CHANGES_MAX) {
-        size_t count = hm_min(batch->count - first, (size_t)EVENT_CHANGES_MAX);
-        hm_state_emit_changes(state, &batch->items[first], (uint32_t)count, out);
-    }
-    out->index = index;
+    hm_change_batch_put(batch, HM_SCOPE_LOST_SERVICES, key, hm_buf_view(&value));
 }
 
 /* ---- declared sites ---- */
@@ -91,37 +32,38 @@ static const struct hm_record *find_service(const struct hm_state *state, const 
 }
 
 static void update_deployed(const struct hm_state *state, const struct hm_name *service,
-                            struct change_batch *batch)
+                            struct hm_change_batch *batch)
 {
     const struct hm_records *records = &state->view.records;
     const struct hm_record *deployed = find_service(state, HM_SCOPE_DEPLOYED_SERVICES, service);
     struct hm_range sites = hm_site_uses_of(records, service, HM_SITE_USE_SITE);
     if (sites.first == sites.end) {
-        delete_record(batch, deployed);
+        hm_change_batch_delete(batch, deployed);
         return;
     }
     bool has_had_instance =
         hm_shares_count_providers(state, service) > 0 || hm_lost_service_find(records, service);
     if (has_had_instance && !deployed) {
         const struct hm_name key = hm_name_lower(service);
-        put_record(batch, HM_SCOPE_DEPLOYED_SERVICES, hm_name_bytes(&key), hm_bytes_of_text(""));
+        hm_change_batch_put(batch, HM_SCOPE_DEPLOYED_SERVICES, hm_name_bytes(&key),
+                            hm_bytes_of_text(""));
     }
 }
 
 void hm_outage_rules_apply_sites(struct hm_state *state, const struct hm_change *changes,
                                  size_t count, struct hm_outcome *out)
 {
-    HM_LOCAL(change_batch, batch);
+    HM_LOCAL(hm_change_batch, batch);
     HM_EACH(changes, count, change) {
         if (hm_name_is(&change->scope, HM_SCOPE_SITE_USES)) {
             const struct hm_name service = hm_site_use_service(change->key);
             update_deployed(state, &service, &batch);
         } else if (hm_name_is(&change->scope, HM_SCOPE_SITES)) {
-            delete_record(&batch,
-                          hm_records_of(&state->view.records, HM_SCOPE_EXPIRED_SITES, change->key));
+            hm_change_batch_delete(
+                &batch, hm_records_of(&state->view.records, HM_SCOPE_EXPIRED_SITES, change->key));
         }
     }
-    emit_batch(state, &batch, out);
+    hm_change_batch_emit(state, &batch, out);
 }
 
 /* ---- hosts ---- */
@@ -147,7 +89,7 @@ static struct hm_host_config read_config(const struct hm_state *state, const str
 void hm_outage_rules_fail_host(struct hm_state *state, const struct hm_id *host,
                                const struct hm_name *name, struct hm_outcome *out)
 {
-    HM_LOCAL(change_batch, batch);
+    HM_LOCAL(hm_change_batch, batch);
     struct hm_host_config config = read_config(state, host, &batch.arena);
     /* A recovery has the log time of the backup, which can be more than a day old. */
     bool is_recovery = state->survivor_feature != 0;
@@ -157,11 +99,16 @@ void hm_outage_rules_fail_host(struct hm_state *state, const struct hm_id *host,
         const struct hm_name key = hm_name_lower(&service->name);
         if (known_count + batch.count < HM_LOST_SERVICES_MAX &&
             hm_shares_count_providers(state, &key) == 1) {
+            /* If this host was only the standby, the outage began with an earlier failure. */
+            struct hm_instance_removal last =
+                hm_last_removal_of_service(&state->view.records, &key);
+            const struct hm_name *culprit = last.kind == HM_INSTANCE_FAILED ? &last.host : name;
             put_lost_service(&batch, hm_name_bytes(&key),
-                             &(struct hm_lost_service){service->name, *name, until_ms});
+                             &(struct hm_lost_service){service->name, *culprit, until_ms});
         }
     }
-    emit_batch(state, &batch, out);
+    hm_change_batch_emit(state, &batch, out);
+    hm_standby_rules_fail_host(state, host, name, out);
 }
 
 /* In a cluster without these records, a config need not be decoded. */
@@ -178,30 +125,32 @@ void hm_outage_rules_apply_config(struct hm_state *state, const struct hm_id *ho
     if (!may_config_change_records(state)) {
         return;
     }
-    HM_LOCAL(change_batch, batch);
+    HM_LOCAL(hm_change_batch, batch);
     struct hm_host_config config = read_config(state, host, &batch.arena);
     HM_EACH(config.services, config.services_count, service) {
         update_deployed(state, &service->name, &batch);
-        delete_record(&batch, find_service(state, HM_SCOPE_LOST_SERVICES, &service->name));
-        delete_record(&batch, find_service(state, HM_SCOPE_EXPIRED_SERVICES, &service->name));
+        hm_change_batch_delete(&batch, find_service(state, HM_SCOPE_LOST_SERVICES, &service->name));
+        hm_change_batch_delete(&batch,
+                               find_service(state, HM_SCOPE_EXPIRED_SERVICES, &service->name));
     }
     uint32_t claim_count;
     const struct hm_claim *claims = hm_claims_of(&state->claims, host, &claim_count);
     HM_EACH(claims, claim_count, claim) {
-        delete_record(&batch,
-                      hm_records_of(&state->view.records, HM_SCOPE_EXPIRED_SITES, claim->key));
+        hm_change_batch_delete(
+            &batch, hm_records_of(&state->view.records, HM_SCOPE_EXPIRED_SITES, claim->key));
     }
-    emit_batch(state, &batch, out);
+    hm_change_batch_emit(state, &batch, out);
 }
 
 /* ---- dismissal ---- */
 
-static void delete_unused_dismissals(const struct hm_records *records, struct change_batch *batch)
+static void delete_unused_dismissals(const struct hm_records *records,
+                                     struct hm_change_batch *batch)
 {
     struct hm_range all = hm_records_range(records, HM_SCOPE_DISMISSED_SITES);
     for (size_t i = all.first; i < all.end; i++) {
         if (!hm_records_of(records, HM_SCOPE_RESERVED, records->items[i]->key)) {
-            delete_record(batch, records->items[i]);
+            hm_change_batch_delete(batch, records->items[i]);
         }
     }
 }
@@ -259,7 +208,7 @@ static bool is_site_reported(const struct hm_records *records, struct hm_bytes v
 }
 
 static void dismiss_sites(const struct hm_state *state, const struct hm_name *name,
-                          struct change_batch *batch)
+                          struct hm_change_batch *batch)
 {
     const struct hm_records *records = &state->view.records;
     HM_LOCAL(host_identities, identities);
@@ -268,19 +217,19 @@ static void dismiss_sites(const struct hm_state *state, const struct hm_name *na
     for (size_t i = all.first; i < all.end; i++) {
         const struct hm_record *record = records->items[i];
         if (is_reserved_for(record, name, &identities) && is_site_reported(records, record->key)) {
-            put_record(batch, HM_SCOPE_DISMISSED_SITES, record->key, hm_bytes_of_text(""));
+            hm_change_batch_put(batch, HM_SCOPE_DISMISSED_SITES, record->key, hm_bytes_of_text(""));
         }
     }
     struct hm_range expired = hm_records_range(records, HM_SCOPE_EXPIRED_SITES);
     for (size_t i = expired.first; i < expired.end; i++) {
         if (is_reserved_for(records->items[i], name, &identities)) {
-            delete_record(batch, records->items[i]);
+            hm_change_batch_delete(batch, records->items[i]);
         }
     }
 }
 
 static void dismiss_services(const struct hm_state *state, const char *scope,
-                             const struct hm_name *name, struct change_batch *batch)
+                             const struct hm_name *name, struct hm_change_batch *batch)
 {
     const struct hm_records *records = &state->view.records;
     struct hm_range all = hm_records_range(records, scope);
@@ -288,7 +237,7 @@ static void dismiss_services(const struct hm_state *state, const char *scope,
         struct hm_lost_service lost;
         if (hm_lost_service_read(records->items[i]->value, &lost) &&
             (hm_name_equal_nocase(&lost.name, name) || hm_name_equal_nocase(&lost.host, name))) {
-            delete_record(batch, records->items[i]);
+            hm_change_batch_delete(batch, records->items[i]);
         }
     }
 }
@@ -297,7 +246,7 @@ void hm_outage_rules_forget(struct hm_state *state, const struct hm_name *name,
                             struct hm_outcome *out)
 {
     const struct hm_records *records = &state->view.records;
-    HM_LOCAL(change_batch, batch);
+    HM_LOCAL(hm_change_batch, batch);
     dismiss_sites(state, name, &batch);
     if (batch.count > 0) {
         delete_unused_dismissals(records, &batch); /* bounds the number of dismissals */
@@ -305,15 +254,16 @@ void hm_outage_rules_forget(struct hm_state *state, const struct hm_name *name,
     dismiss_services(state, HM_SCOPE_LOST_SERVICES, name, &batch);
     dismiss_services(state, HM_SCOPE_EXPIRED_SERVICES, name, &batch);
     if (hm_shares_count_providers(state, name) == 0) {
-        delete_record(&batch, find_service(state, HM_SCOPE_DEPLOYED_SERVICES, name));
+        hm_change_batch_delete(&batch, find_service(state, HM_SCOPE_DEPLOYED_SERVICES, name));
     }
-    emit_batch(state, &batch, out);
+    hm_change_batch_emit(state, &batch, out);
+    hm_standby_rules_forget(state, name, out);
 }
 
 /* ---- expiry ---- */
 
 static void expire_sites(const struct hm_state *state, uint64_t until_ms,
-                         struct change_batch *batch)
+                         struct hm_change_batch *batch)
 {
     const struct hm_records *records = &state->view.records;
     struct hm_range all = hm_records_range(records, HM_SCOPE_RESERVED);
@@ -326,38 +276,9 @@ static void expire_sites(const struct hm_state *state, uint64_t until_ms,
             hm_view_read_reserved(record->value, &reserved) && reserved.until_ms <= until_ms;
         if (is_due && is_site_reported(records, record->key) &&
             !hm_claims_next_owner(&state->claims, record->key, &successor)) {
-            put_record(batch, HM_SCOPE_EXPIRED_SITES, record->key, record->value);
+            hm_change_batch_put(batch, HM_SCOPE_EXPIRED_SITES, record->key, record->value);
         }
     }
-}
-
-static int compare_ages(const void *left, const void *right)
-{
-    const struct hm_record *a = *(const struct hm_record *const *)left;
-    const struct hm_record *b = *(const struct hm_record *const *)right;
-    if (a->index == b->index) {
-        return hm_bytes_compare(a->key, b->key);
-    }
-    return a->index < b->index ? -1 : 1;
-}
-
-static void evict_oldest(struct hm_state *state, const char *scope, struct hm_outcome *out)
-{
-    struct hm_range all = hm_records_range(&state->view.records, scope);
-    size_t count = all.end - all.first;
-    if (count <= HM_EXPIRED_OUTAGES_MAX) {
-        return;
-    }
-    HM_LOCAL(change_batch, batch);
-    const struct hm_record **sorted = hm_arena_alloc(&batch.arena, count, sizeof *sorted);
-    for (size_t i = 0; i < count; i++) {
-        sorted[i] = state->view.records.items[all.first + i];
-    }
-    HM_SORT(sorted, count, compare_ages);
-    for (size_t i = 0; i < count - HM_EXPIRED_OUTAGES_MAX; i++) {
-        delete_record(&batch, sorted[i]);
-    }
-    emit_batch(state, &batch, out);
 }
 
 void hm_outage_rules_expire(struct hm_state *state, uint64_t until_ms, struct hm_outcome *out)
@@ -366,24 +287,24 @@ void hm_outage_rules_expire(struct hm_state *state, uint64_t until_ms, struct hm
         return;
     }
     const struct hm_records *records = &state->view.records;
-    HM_LOCAL(change_batch, batch);
+    HM_LOCAL(hm_change_batch, batch);
     struct hm_range all = hm_records_range(records, HM_SCOPE_LOST_SERVICES);
     for (size_t i = all.first; i < all.end && batch.count < EXPIRY_CHANGES_MAX; i++) {
         const struct hm_record *record = records->items[i];
         struct hm_lost_service lost;
         if (!hm_lost_service_read(record->value, &lost)) {
-            delete_record(&batch, record);
+            hm_change_batch_delete(&batch, record);
         } else if (lost.until_ms == 0) {
             lost.until_ms = state->time_ms + HM_LOST_SERVICE_MS;
             put_lost_service(&batch, record->key, &lost);
         } else if (lost.until_ms <= until_ms) {
-            put_record(&batch, HM_SCOPE_EXPIRED_SERVICES, record->key, record->value);
-            delete_record(&batch, record);
+            hm_change_batch_put(&batch, HM_SCOPE_EXPIRED_SERVICES, record->key, record->value);
+            hm_change_batch_delete(&batch, record);
         }
     }
     expire_sites(state, until_ms, &batch);
     delete_unused_dismissals(records, &batch);
-    emit_batch(state, &batch, out);
-    evict_oldest(state, HM_SCOPE_EXPIRED_SERVICES, out);
-    evict_oldest(state, HM_SCOPE_EXPIRED_SITES, out);
+    hm_change_batch_emit(state, &batch, out);
+    hm_state_evict_oldest(state, HM_SCOPE_EXPIRED_SERVICES, HM_EXPIRED_OUTAGES_MAX, out);
+    hm_state_evict_oldest(state, HM_SCOPE_EXPIRED_SITES, HM_EXPIRED_OUTAGES_MAX, out);
 }

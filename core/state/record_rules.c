@@ -9,6 +9,7 @@
 #include "core/state/outage_records.h"
 #include "core/state/outage_rules.h"
 #include "core/state/scopes.h"
+#include "core/state/standby_rules.h"
 #include "core/state/state_internal.h"
 
 #include <stdio.h>
@@ -98,6 +99,8 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
                !hm_state_refuses_config(state, &request->state, known.config, claims, count, out)) {
         /* Copied, because the record is about to be replaced. */
         struct hm_bytes before = hm_arena_copy(&arena, known.config);
+        hm_standby_rules_replace_config(state, &member->id, &member->name, request->state.config,
+                                        out);
         hm_state_emit(state, &HM_MSG(host_changed, .state = request->state), out);
         uint64_t index = out->index;
         hm_state_change_claims(state,
@@ -148,7 +151,8 @@ static bool is_core_scope(const struct hm_name *scope)
                                          HM_SCOPE_DEPLOYED_SERVICES,
                                          HM_SCOPE_EXPIRED_SERVICES,
                                          HM_SCOPE_EXPIRED_SITES,
-                                         HM_SCOPE_DEPARTED};
+                                         HM_SCOPE_DEPARTED,
+                                         HM_SCOPE_INSTANCE_REMOVALS};
     return HM_FIND(scopes, HM_COUNT(scopes), name, hm_name_is(scope, *name)) != NULL;
 }
 

@@ -11,6 +11,7 @@
 #include "core/state/departure_rules.h"
 #include "core/state/name_list_rules.h"
 #include "core/state/outage_rules.h"
+#include "core/state/standby_rules.h"
 #include "core/state/state_internal.h"
 
 #define WINDOW_MS           10000u
@@ -247,6 +248,7 @@ static void bring_one_back(struct hm_state *state, const struct hm_id *id,
     mark_braked(state, id,
                 &(struct hm_braked){.name = host->name, .addr = host->addr, .until_ms = until_ms},
                 out);
+    hm_standby_rules_replace_config(state, id, &host->name, host->state.config, out);
     struct hm_message back = HM_MSG(host_changed, .state = host->state);
     if (!hm_id_is_none(&host->lease_holder)) {
         back = HM_MSG(lite_kept,

@@ -7,6 +7,7 @@
 #include "core/base/hash.h"
 #include "core/base/hash_index.h"
 #include "core/base/memory.h"
+#include "core/service/lost_instance.h"
 #include "core/state/state_internal.h"
 
 #define LOST_PERCENT 50u /* the removal brake engages above this percentage of loss */
@@ -18,6 +19,7 @@ struct share {
     uint64_t lost;      /* on the hosts in `failures`, at the time of their failure */
     uint64_t others;    /* in the committed configs of all other hosts */
     uint64_t providers; /* number of committed configs that have the service */
+    uint64_t standbys;  /* number of drained instances in those configs */
     uint64_t last_pass; /* the call of count_provider that last changed `providers` */
 };
 
@@ -38,7 +40,8 @@ struct hm_shares {
     struct failure *failures; /* unordered */
     size_t failure_count;
     struct hm_index by_id;
-    uint64_t pass; /* number of calls of count_provider */
+    uint64_t standbys; /* the sum over all services */
+    uint64_t pass;     /* number of calls of count_provider */
 };
 
 bool hm_shares_read_config(struct hm_bytes config, struct hm_arena *arena,
@@ -135,10 +138,33 @@ static void count_instances(struct hm_shares *shares, const struct hm_host_confi
     }
 }
 
+/* The services of the config must be counted in `providers`. */
+static void count_standbys(struct hm_shares *shares, const struct hm_host_config *config,
+                           bool is_added)
+{
+    HM_EACH(config->services, config->services_count, service) {
+        if (!hm_instance_is_standby(service)) {
+            continue;
+        }
+        struct share *share = &shares->items[find_share(shares, &service->name)];
+        if (is_added) {
+            share->standbys++;
+            shares->standbys++;
+        } else {
+            HM_ASSERT(share->standbys > 0);
+            share->standbys--;
+            shares->standbys--;
+        }
+    }
+}
+
 /* Adds a config to the `providers` of its services, or subtracts it; once for each service. */
 static void count_provider(struct hm_shares *shares, const struct hm_host_config *config,
                            bool is_added)
 {
+    if (!is_added) {
+        count_standbys(shares, config, false);
+    }
     shares->pass++;
     HM_EACH(config->services, config->services_count, service) {
         uint32_t slot = is_added ? find_or_add_share(shares, &service->name)
@@ -155,6 +181,18 @@ static void count_provider(struct hm_shares *shares, const struct hm_host_config
             remove_share_if_unused(shares, slot);
         }
     }
+    if (is_added) {
+        count_standbys(shares, config, true);
+    }
+}
+
+uint64_t hm_shares_count_standbys(const struct hm_state *state, const struct hm_name *service)
+{
+    if (!service) {
+        return state->shares->standbys;
+    }
+    uint32_t slot = find_share(state->shares, service);
+    return slot == HM_INDEX_END ? 0 : state->shares->items[slot].standbys;
 }
 
 uint64_t hm_shares_count_providers(const struct hm_state *state, const struct hm_name *service)

@@ -234,6 +234,9 @@ void hm_shares_load(struct hm_state *state);
 void hm_shares_count_host(struct hm_state *state, const struct hm_id *id, bool is_added);
 /* Returns the number of hosts whose committed config has the service. */
 uint64_t hm_shares_count_providers(const struct hm_state *state, const struct hm_name *service);
+/* Returns the number of drained instances of a service in the committed configs; for NULL, of all
+ * services. */
+uint64_t hm_shares_count_standbys(const struct hm_state *state, const struct hm_name *service);
 /* Start and stop counting the instances of a failed host as lost. Removing a host that is not
  * counted does nothing. */
 void hm_shares_add_failure(struct hm_state *state, const struct hm_recent_failure *recent_failure);

@@ -21,9 +21,7 @@ bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service
     return host->drain_all != (find_exception(host, own) != NULL);
 }
 
-/* Returns true if the machine is shutting down. The systemd unit creates this marker, which does
- * not survive a reboot, and then drains the host before its services stop. */
-static bool is_machine_shutting_down(void)
+bool hm_host_is_machine_shutting_down(void)
 {
     const char *directory = getenv("RUNTIME_DIRECTORY");
     char path[200];
@@ -34,7 +32,7 @@ static bool is_machine_shutting_down(void)
 /* Persists the drain state, except during a shutdown: that drain must end with the reboot. */
 static void persist_drains(struct hm_host *host)
 {
-    if (is_machine_shutting_down()) {
+    if (hm_host_is_machine_shutting_down()) {
         return;
     }
     struct hm_message message =

@@ -94,6 +94,9 @@ bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service
 void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own, bool draining);
 /* Drains or undrains all services. With `keeps`, the state persists across restarts. */
 void hm_host_drain_all(struct hm_host *host, bool draining, bool keeps);
+/* Returns true if the machine is shutting down. The systemd unit creates this marker, which does
+ * not survive a reboot, and then drains the host before its services stop. */
+bool hm_host_is_machine_shutting_down(void);
 /* Returns true if the instance has the service, port and address of `selector`. A field that is
  * not set matches any instance. */
 bool hm_host_is_selected(const struct hm_host *host, const struct hm_host_service *instance,

@@ -8,6 +8,7 @@
 #include "core/service/rule_tags.h"
 #include "core/service/tags.h"
 #include "core/service/ttl_tag.h"
+#include "core/state/standby_records.h"
 #include "core/wire/feature.h"
 #include "core/wire/legacy_phrases.h"
 #include "modules/host/extension.h"
@@ -46,6 +47,18 @@ bool hm_host_is_selected(const struct hm_host *host, const struct hm_host_servic
     return hm_addr_is_none(&selector->address) || hm_addr_same_ip(&selector->address, &addr);
 }
 
+/* After `undrain`, an instance gets no new clients until its check passes. While the instance seems
+ * healthy, it stays drained, so that it keeps its sessions. Otherwise the drain must not hide the
+ * failure, and the instance must not become a last resort. */
+static void hold_back(struct hm_service *service)
+{
+    if (!service->checked || service->health == HM_HEALTH_PASSING) {
+        service->draining = true;
+    } else if (service->health != HM_HEALTH_CLOSED) {
+        service->health = HM_HEALTH_UNKNOWN;
+    }
+}
+
 /* Returns the service with its current health. The result borrows the service's lists. */
 static struct hm_service describe_service(const struct hm_host_service *own)
 {
@@ -63,7 +76,9 @@ static struct hm_service describe_service(const struct hm_host_service *own)
     if (service.health == HM_HEALTH_FAILING && hm_check_is_timed_out(own->check)) {
         service.health = HM_HEALTH_TIMED_OUT;
     }
-    service.draining = own->service.draining || hm_check_waits(own->check);
+    if (!service.draining && hm_check_waits(own->check)) {
+        hold_back(&service);
+    }
     return service;
 }
 
@@ -106,6 +121,20 @@ static uint32_t describe_services(const struct hm_host *host, struct hm_arena *a
     return count;
 }
 
+/* Does nothing if the host has no room for another tag. */
+static void add_shutdown_tag(struct hm_host_config *config, struct hm_arena *arena)
+{
+    if (config->tags_count == HM_TAGS_MAX) {
+        return;
+    }
+    struct hm_label *tags = hm_arena_alloc(arena, config->tags_count + 1, sizeof *tags);
+    for (uint32_t i = 0; i < config->tags_count; i++) {
+        tags[i] = config->tags[i];
+    }
+    tags[config->tags_count++].name = hm_name_of(HM_SHUTDOWN_TAG);
+    config->tags = tags;
+}
+
 uint64_t hm_host_publish(struct hm_host *host)
 {
     if (host->undecided) {
@@ -120,6 +149,9 @@ uint64_t hm_host_publish(struct hm_host *host)
         HM_MSG(host_config, .addresses = host->settings.addresses,
                .addresses_count = host->settings.addresses_count, .tags = host->settings.tags,
                .tags_count = host->settings.tags_count, .services = list, .services_count = count);
+    if (host->drain_all && hm_host_is_machine_shutting_down()) {
+        add_shutdown_tag(&config.host_config, &arena);
+    }
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &config);
     host->version = hm_module_publish(host->ctx, hm_buf_view(&bytes));

@@ -6,6 +6,7 @@
 #include "core/state/authorization.h"
 #include "core/state/members.h"
 #include "core/state/outage_records.h"
+#include "core/state/standby_records.h"
 #include "core/wire/limits.h"
 #include "modules/setup/commands.h"
 
@@ -67,7 +68,8 @@ static int examine_name(struct hm_client *client, struct dismissal *dismissal)
 static void note_change(struct dismissal *dismissal, const struct hm_change *change)
 {
     static const char *const outages[] = {HM_SCOPE_LOST_SERVICES, HM_SCOPE_DISMISSED_SITES,
-                                          HM_SCOPE_EXPIRED_SERVICES, HM_SCOPE_EXPIRED_SITES};
+                                          HM_SCOPE_EXPIRED_SERVICES, HM_SCOPE_EXPIRED_SITES,
+                                          HM_SCOPE_INSTANCE_REMOVALS};
     if (hm_name_is(&change->scope, HM_SCOPE_CONSUMERS)) {
         dismissal->removes_nginx = true;
     } else if (HM_FIND(outages, HM_COUNT(outages), scope, hm_name_is(&change->scope, *scope))) {

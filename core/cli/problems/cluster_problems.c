@@ -289,6 +289,28 @@ static void report_exclusion(struct report *report, enum hm_problem_kind kind, c
     hm_problem_set_command(&report->list, NULL, "hivemind split %s", service);
 }
 
+/* Reports a service that has only drained instances, unless a drain is the cause. */
+static void check_drained_service(struct report *report, const struct hm_name *service)
+{
+    enum hm_cause cause = hm_service_survey_outage_cause(&report->survey->services, service);
+    if (cause != HM_CAUSE_HOST_FAILED && cause != HM_CAUSE_NO_INSTANCE) {
+        return;
+    }
+    const char *name = service->text;
+    hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, name, "service %s is down", name);
+    set_cause(report, cause);
+    track_service(report, name);
+    hm_problem_set_detail(&report->list,
+                          "%s, and the other instances are drained. Restore the instance, or run "
+                          "`hivemind undrain` on a standby. If the service was retired, run "
+                          "`hivemind forget %s`",
+                          cause == HM_CAUSE_HOST_FAILED
+                              ? "the host of its last undrained instance failed or was shut down"
+                              : "its last undrained instance was deregistered",
+                          name);
+    hm_problem_set_command(&report->list, NULL, "hivemind services %s", name);
+}
+
 /* Draining is intentional, and so is an instance that awaits its first check while another instance
  * is healthy. */
 static void check_service(struct report *report, const struct hm_service_summary *service)
@@ -297,6 +319,8 @@ static void check_service(struct report *report, const struct hm_service_summary
     enum hm_cause cause = hm_instance_set_evaluate(&service->instances).cause;
     if (cause == HM_CAUSE_SPLIT_EXCLUDES) {
         report_exclusion(report, HM_PROBLEM_SERVICE_DOWN, name, name);
+    } else if (cause == HM_CAUSE_DRAINED) {
+        check_drained_service(report, &service->name);
     }
     bool has_healthy = cause == HM_CAUSE_NONE || cause == HM_CAUSE_SPLIT_EXCLUDES;
     const struct hm_faulty_instances *faulty =
@@ -437,7 +461,8 @@ static void report_site(struct report *report, const struct hm_outage *outage)
     set_cause(report, outage->cause);
     track_service(report, outage->service.text);
     bool is_route = strchr(site, '/') != NULL;
-    if (is_route && outage->cause == HM_CAUSE_NO_INSTANCE) {
+    if (is_route && outage->cause == HM_CAUSE_NO_INSTANCE &&
+        !hm_service_survey_has_drained(&report->survey->services, &outage->service)) {
         HM_LOCAL(hm_buf, advice);
         hm_site_advise_vhost_only(&outage->service, (struct hm_bytes){0}, &advice);
         hm_problem_set_detail(&report->list, "%s", hm_buf_text(&advice));

@@ -41,6 +41,7 @@ static void count_instance(struct hm_service_summary *summary,
     (void)hm_split_read(instance->split, &split, NULL);
     hm_instance_set_add(&summary->instances, &facts, &split);
     summary->count++;
+    summary->has_drained |= facts.condition == HM_CONDITION_DRAINING;
     if (!hm_condition_is_working(facts.condition) && facts.condition != HM_CONDITION_DRAINING) {
         add_faulty(&summary->unhealthy, instance);
         if (facts.condition != HM_CONDITION_WAITING) {
@@ -129,7 +130,11 @@ void hm_service_survey_add_outages(struct hm_service_survey *survey,
             HM_APPEND(survey->site_outages, survey->site_outage_count) = copy;
             continue;
         }
-        (void)add_name(&survey->unavailable_names, &outage->service);
+        if (!survey->unavailable_names) {
+            survey->unavailable_names = json_object();
+        }
+        json_object_set_new_nocheck(survey->unavailable_names, hm_name_lower(&outage->service).text,
+                                    json_integer(outage->cause));
         if (outage->cause == HM_CAUSE_HOST_FAILED) {
             HM_APPEND(survey->lost_services, survey->lost_service_count) = outage->service;
         } else if (outage->cause == HM_CAUSE_NO_INSTANCE) {
@@ -145,6 +150,20 @@ enum hm_cause hm_service_survey_cause(const struct hm_service_survey *survey,
     return index ? hm_instance_set_evaluate(&survey->services[json_integer_value(index)].instances)
                        .cause
                  : HM_CAUSE_NO_INSTANCE;
+}
+
+bool hm_service_survey_has_drained(const struct hm_service_survey *survey,
+                                   const struct hm_name *service)
+{
+    const json_t *index = json_object_get(survey->service_names, hm_name_lower(service).text);
+    return index && survey->services[json_integer_value(index)].has_drained;
+}
+
+enum hm_cause hm_service_survey_outage_cause(const struct hm_service_survey *survey,
+                                             const struct hm_name *service)
+{
+    const json_t *cause = json_object_get(survey->unavailable_names, hm_name_lower(service).text);
+    return (enum hm_cause)json_integer_value(cause);
 }
 
 bool hm_service_survey_has_outage(const struct hm_service_survey *survey,

@@ -18,6 +18,7 @@ struct hm_service_summary {
     struct hm_name name;
     struct hm_name first_host;
     size_t count;
+    bool has_drained; /* an instance is drained */
     struct hm_instance_set instances;
     struct hm_faulty_instances unhealthy; /* not healthy, and not drained */
     struct hm_faulty_instances failing;   /* the same, without those that await their first check */
@@ -46,7 +47,7 @@ struct hm_service_survey {
     json_t *service_names; /* the values are indexes in `services` */
     json_t *host_names;
     json_t *route_targets;
-    json_t *unavailable_names; /* the services in the list of outages */
+    json_t *unavailable_names; /* the services in the list of outages, with their causes */
     json_t *expired_services;
     json_t *expired_sites;
     struct hm_arena arena;
@@ -63,6 +64,13 @@ void hm_service_survey_add_outages(struct hm_service_survey *survey,
 /* Returns why a service is unavailable, which may be HM_CAUSE_NO_INSTANCE, or HM_CAUSE_NONE. */
 enum hm_cause hm_service_survey_cause(const struct hm_service_survey *survey,
                                       const struct hm_name *service);
+/* Returns true if an instance of the service is drained. */
+bool hm_service_survey_has_drained(const struct hm_service_survey *survey,
+                                   const struct hm_name *service);
+/* Returns the cause in the list of outages, or HM_CAUSE_NONE. Unlike the instances, that list shows
+ * whether a drain or a loss has left only drained instances. */
+enum hm_cause hm_service_survey_outage_cause(const struct hm_service_survey *survey,
+                                             const struct hm_name *service);
 /* Returns true if the list of outages has the service, with any cause. */
 bool hm_service_survey_has_outage(const struct hm_service_survey *survey,
                                   const struct hm_name *service);

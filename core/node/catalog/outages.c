@@ -2,8 +2,18 @@
 
 #include "core/node/catalog/service_index.h"
 #include "core/state/declared_sites.h"
+#include "core/state/standby_records.h"
 
 #define SITE_OUTAGES_MAX 16384u
+
+/* Returns why only drained instances are left, given the last removal of an undrained instance. */
+static enum hm_cause explain_drained(struct hm_instance_removal last)
+{
+    static const enum hm_cause causes[] = {[HM_INSTANCE_DRAINED] = HM_CAUSE_DRAINED,
+                                           [HM_INSTANCE_WITHDRAWN] = HM_CAUSE_NO_INSTANCE,
+                                           [HM_INSTANCE_FAILED] = HM_CAUSE_HOST_FAILED};
+    return causes[last.kind];
+}
 
 static void add_site(const struct hm_catalog *catalog, const struct hm_indexed_service *offer,
                      struct hm_bytes vhost, bool is_lost, struct hm_outages *out)
@@ -17,6 +27,9 @@ static void add_site(const struct hm_catalog *catalog, const struct hm_indexed_s
     }
     if (cause == HM_CAUSE_NO_INSTANCE && is_lost) {
         cause = HM_CAUSE_HOST_FAILED;
+    } else if (cause == HM_CAUSE_DRAINED) {
+        cause = explain_drained(
+            hm_last_removal_of_site(hm_catalog_records(catalog), &offer->name, vhost));
     }
     out->site_count++;
     HM_APPEND(out->items, out->count) =
@@ -46,6 +59,10 @@ static void add_route(const struct hm_catalog *catalog, const struct hm_indexed_
     if (cause == HM_CAUSE_NONE || out->site_count == SITE_OUTAGES_MAX) {
         return;
     }
+    if (cause == HM_CAUSE_DRAINED) {
+        cause = explain_drained(hm_last_removal_of_site(hm_catalog_records(catalog), &offer->name,
+                                                        (struct hm_bytes){0}));
+    }
     HM_LOCAL(hm_buf, route);
     describe_route(hm_catalog_records(catalog), site, &offer->name, &route);
     out->site_count++;
@@ -60,6 +77,10 @@ static void add_service(const struct hm_catalog *catalog, const struct hm_indexe
     const struct hm_service_availability *service = hm_catalog_availability(catalog, offer);
     enum hm_cause cause = hm_instance_set_evaluate(&service->all).cause;
     out->work++;
+    if (cause == HM_CAUSE_DRAINED) {
+        cause =
+            explain_drained(hm_last_removal_of_service(hm_catalog_records(catalog), &offer->name));
+    }
     if (cause != HM_CAUSE_NONE) {
         HM_APPEND(out->items, out->count) =
             (struct hm_outage){.service = offer->name,
