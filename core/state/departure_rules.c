@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/state/change_batch.h"
+#include "core/state/feature_hold.h"
 #include "core/state/name_lists.h"
 #include "core/state/state_internal.h"
 #include "core/wire/limits.h"
@@ -115,6 +116,7 @@ static struct hm_departure describe_member(const struct hm_member *member,
                                  .addr = member->addr,
                                  .roles = member->roles,
                                  .roles_count = member->roles_count,
+                                 .feature = hm_member_supported_level(member),
                                  .reason = (uint8_t)reason};
 }
 
