@@ -325,7 +325,7 @@ static bool check_server(struct search *search, const struct hm_nginx_directive 
         ngx_log_error(NGX_LOG_WARN, log, 0,
                       "hivemind: the stream server in %s:%ui can pass connections to the HTTP "
                       "servers of this nginx (listen %s) without the client's address, so sites "
-                      "announced with --internal or --allow-from are open to all of its clients. "
+                      "with an IP allowlist are open to all of its clients. "
                       "Add \"proxy_protocol on;\" to the stream server, and pass its connections "
                       "to an HTTP \"listen\" that has the parameter \"proxy_protocol\"",
                       server->file, (ngx_uint_t)server->line, listener->text);
