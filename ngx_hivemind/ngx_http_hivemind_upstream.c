@@ -18,6 +18,9 @@
 
 #include <ngx_http.h>
 
+/* Takes the place of a site's id for a route from another service. No site or pool has this id. */
+#define ROUTED_SITE 6u
+
 /* An invalid descriptor, so that any query of the socket's state fails. */
 #define NO_SOCKET INT_MAX
 
@@ -154,7 +157,7 @@ static void follow_path_route(struct request *request)
     }
     if (peer->has_path_route) {
         peer->target.service = route->service;
-        peer->target.site = HM_ROUTED_SITE;
+        peer->target.site = ROUTED_SITE;
         peer->target.traits = hm_destination_of_route(site->traits).traits;
         peer->route_generation = site->generation;
     }

@@ -8,11 +8,6 @@ unsigned hm_module_site_traits(const struct hm_records *records, struct hm_bytes
     return hm_site_traits_of(records, name);
 }
 
-bool hm_module_is_service_declared(const struct hm_records *records, const struct hm_name *service)
-{
-    return hm_service_is_declared(records, service);
-}
-
 struct hm_name hm_module_site_change_service(const struct hm_change_note *note)
 {
     if (!hm_name_is(&note->scope, HM_SCOPE_SITE_USES)) {
@@ -21,9 +16,17 @@ struct hm_name hm_module_site_change_service(const struct hm_change_note *note)
     return hm_site_use_service(note->key);
 }
 
-struct hm_instance_scope hm_module_instance_scope(const struct hm_name *instance,
-                                                  bool is_service_declared)
+struct hm_site_selector hm_module_site_selector(const struct hm_records *records,
+                                                struct hm_bytes name, const struct hm_name *service)
+{
+    return (struct hm_site_selector){{name, hm_site_traits_of(records, name)},
+                                     hm_service_is_declared(records, service)};
+}
+
+bool hm_module_site_selects(const struct hm_site_selector *site, const struct hm_name *instance)
 {
     const struct hm_module_instance owner = {.service = instance};
-    return hm_service_scope(hm_module_hosts_service(&owner), is_service_declared);
+    const struct hm_instance_scope scope =
+        hm_service_scope(hm_module_hosts_service(&owner), site->is_service_declared);
+    return hm_instance_serves(&scope, &site->destination);
 }

@@ -265,22 +265,6 @@ static bool is_public_site(const struct hm_module_ctx *ctx, const struct hm_dns_
            !(hm_module_site_traits(hm_module_records(ctx), site) & HM_SITE_RESTRICTED);
 }
 
-struct hm_dns_site hm_dns_cluster_site(const struct hm_module_ctx *ctx, const char *name,
-                                       const struct hm_name *service)
-{
-    const struct hm_records *records = hm_module_records(ctx);
-    const struct hm_bytes text = hm_bytes_of_text(name);
-    return (struct hm_dns_site){{text, hm_module_site_traits(records, text)},
-                                hm_module_is_service_declared(records, service)};
-}
-
-bool hm_dns_site_is_served_by(const struct hm_dns_site *site, const struct hm_name *instance)
-{
-    const struct hm_instance_scope scope =
-        hm_module_instance_scope(instance, site->is_service_declared);
-    return hm_instance_serves(&scope, &site->destination);
-}
-
 bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *view,
                           const char *name, struct hm_name *service, struct hm_dns_targets *out)
 {
@@ -323,9 +307,10 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
     }
     if (out->address_count == 0) {
         (void)view->service(view->context, &owner, out);
-        const struct hm_dns_site site = hm_dns_cluster_site(ctx, name, &owner);
+        const struct hm_site_selector site =
+            hm_module_site_selector(hm_module_records(ctx), hm_bytes_of_text(name), &owner);
         HM_FILTER(out->instances, out->instance_count, one,
-                  hm_dns_site_is_served_by(&site, one->service));
+                  hm_module_site_selects(&site, one->service));
     }
     return true;
 }

@@ -1,7 +1,6 @@
 /* Reads the source data for zones from the node's service catalog and committed records. */
 #pragma once
 
-#include "core/service/site_selection.h"
 #include "dns_processor/answers/view.h"
 #include <hivemind/module.h>
 
@@ -22,18 +21,6 @@ void hm_dns_collect_host(const struct hm_module_host *host, bool is_reached,
  * instances without such a tag from `services`. */
 bool hm_dns_host_matches_filter(const struct hm_module_host *host, struct hm_dns_targets *services,
                                 const struct hm_dns_tag_filter *tag_filter);
-
-/* What selects the instances of a virtual host. */
-struct hm_dns_site {
-    struct hm_destination destination;
-    bool is_service_declared;
-};
-
-/* Looks up a virtual host that belongs to `service`. The result points into `name`. */
-struct hm_dns_site hm_dns_cluster_site(const struct hm_module_ctx *ctx, const char *name,
-                                       const struct hm_name *service);
-/* `instance` is the field `service` of an hm_module_instance, which identifies the instance. */
-bool hm_dns_site_is_served_by(const struct hm_dns_site *site, const struct hm_name *instance);
 
 /* Implements the `is_declared` callback of a view. */
 bool hm_dns_cluster_is_declared(const struct hm_module_ctx *ctx, const char *name);

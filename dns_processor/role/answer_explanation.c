@@ -2,6 +2,7 @@
  * dns query`. */
 
 #include "core/base/memory.h"
+#include "core/private_api/site_calls.h"
 #include "core/service/site_settings.h"
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/adapter/cluster_view.h"
@@ -98,10 +99,10 @@ static json_t *list_records(const struct answer *answer)
 struct trace {
     struct answer answer;
     uint16_t type;
-    bool proxied;              /* the answer has the addresses of nginx members */
-    bool is_other_type;        /* the name has records, but none of `type` */
-    const struct hm_name *tag; /* tag in the name; empty: none */
-    struct hm_dns_site site;   /* its name is empty unless the name is a virtual host */
+    bool proxied;                 /* the answer has the addresses of nginx members */
+    bool is_other_type;           /* the name has records, but none of `type` */
+    const struct hm_name *tag;    /* tag in the name; empty: none */
+    struct hm_site_selector site; /* its name is empty unless the name is a virtual host */
     const struct hm_dns_tag_filter *tag_filter;
     json_t *instances;
 };
@@ -145,7 +146,7 @@ static const char *explain_absence(const struct trace *trace,
         return "does not have the requested tag";
     }
     if (trace->site.destination.name.size &&
-        !hm_dns_site_is_served_by(&trace->site, instance->service)) {
+        !hm_module_site_selects(&trace->site, instance->service)) {
         return "announced for other virtual hosts of the service";
     }
     if (trace->proxied) {
@@ -310,7 +311,9 @@ static void add_answer(const struct hm_module_ctx *ctx, const struct hm_dns_map 
         hm_dns_cluster_proxies(ctx, &proxies);
         bool is_vhost = source->holder == holders[HM_DNS_HOLDER_VHOST];
         if (is_vhost) {
-            trace.site = hm_dns_cluster_site(ctx, hm_dns_name_format(name, text), &source->service);
+            trace.site = hm_module_site_selector(hm_module_records(ctx),
+                                                 hm_bytes_of_text(hm_dns_name_format(name, text)),
+                                                 &source->service);
         }
         trace.proxied = is_vhost && proxies.address_count > 0;
         urcu_qsbr_thread_online();

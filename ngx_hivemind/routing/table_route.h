@@ -59,8 +59,6 @@ uint64_t hm_endpoint_cookie(const struct hm_table_endpoint *endpoint);
 /* Returns the nonzero id of a virtual host. Virtual hosts with colliding ids would share
  * endpoints. */
 uint32_t hm_route_site(struct hm_bytes vhost);
-/* Takes the place of a site's id for a route from another service. No endpoint claims this id. */
-#define HM_ROUTED_SITE 6u
 /* Like hm_instance_serves, for the id of a name with these traits. Site 0 matches every endpoint.
  */
 bool hm_endpoint_serves(const struct hm_table_endpoint *endpoint, uint32_t site, unsigned traits);

@@ -201,7 +201,7 @@ def test_tls(nginx):
     expect([connect_with_sni(nginx, name) for name in ("mail.example", "other.example", None)], ["mail.example", None, None])
     session = Session(nginx, "tls", b"GET / HTTP/1.0\r\n\r\n")
     assert session.socket.makefile().read().endswith(str(port)), "proxy_ssl"
-    # `announce --internal` holds here, too.
+    # The allowlist of a site holds here, too.
     nginx.feed(db(port), "closed mail.example db")
     expect([connect_with_sni(nginx, "mail.example", source) for source in ("127.0.0.1", "127.0.0.2")], [None, "mail.example"])
     expect(Session(nginx, "tls", b"GET / HTTP/1.0\r\n\r\n").port(), None, "by its service")

@@ -178,7 +178,7 @@ TEST(a_route_to_instances_with_virtual_hosts_is_unavailable)
     assert_int_equal(change_site(world, change), 0);
     assert_true(announce(world, FIRST, "api", PREVIEW, ""));
     publish(&proxy);
-    hm_outages_collect(proxy.catalog, 0, &outages);
+    hm_outages_collect(proxy.catalog, &outages);
     assert_int_equal(outages.count, 1);
     assert_true(hm_text_is(outages.items->vhost, SHOP "/api") && outages.items->alerts);
     assert_true(announce(world, SECOND, "api", "", ""));
