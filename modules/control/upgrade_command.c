@@ -1,4 +1,5 @@
 /* `hivemind upgrade hold` and `finalize` (core/state/feature_hold.h). */
+#include "core/cli/framework/machine_history.h"
 #include "core/state/feature_gate.h"
 #include "core/state/feature_hold.h"
 #include "modules/control/commands.h"
@@ -119,6 +120,29 @@ static int run_hold(struct hm_invocation *invocation)
     return EXIT_OK;
 }
 
+/* Names the failed and stopped nodes that last ran a release below the level `target`. */
+static int warn_of_offline_nodes(struct hm_client *client, uint32_t target)
+{
+    HM_LOCAL(hm_machine_history, missing);
+    HM_LOCAL(hm_buf, names);
+    struct hm_outdated_members offline = {0};
+    int code = hm_machine_history_fetch(client, &(struct hm_name){0}, &missing);
+    HM_EACH(missing.listing.departures, missing.listing.departures_count, departure) {
+        bool is_lite_client = departure->roles_count == 0;
+        if (!is_lite_client && departure->feature < target) {
+            hm_outdated_members_add(&offline, &departure->name);
+        }
+    }
+    if (offline.total) {
+        hm_outdated_members_print(&offline, &names);
+        hm_print_error(
+            "warning: once the upgrade is final, these offline nodes cannot rejoin until "
+            "you upgrade them: %s",
+            hm_buf_text(&names));
+    }
+    return code;
+}
+
 /* Returns true if the upgrade can be finalized, and the operator agrees. Otherwise prints why. */
 static bool confirm_finalization(const struct hm_invocation *invocation,
                                  const struct upgrade *upgrade)
@@ -145,6 +169,9 @@ static int run_finalize(struct hm_invocation *invocation)
     struct hm_client *client = &invocation->client;
     struct upgrade upgrade = {0};
     int code = read_upgrade(client, &upgrade);
+    if (code == EXIT_OK && upgrade.older.total == 0 && upgrade.level < upgrade.target) {
+        code = warn_of_offline_nodes(client, upgrade.target);
+    }
     if (code != EXIT_OK) {
         return code;
     }

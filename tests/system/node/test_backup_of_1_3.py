@@ -97,7 +97,8 @@ def test_the_restore_needs_force_and_sets_the_hold():
         assert node.stop() == 0
         assert hivemind("control", "restore", backup, "--replace", "--yes", "-c", node.file).returncode == 0
         until("the node is healthy again", node.start().is_healthy)
-        assert node.cli("upgrade finalize").returncode == 1, "the command needs a confirmation"
+        unconfirmed = node.cli("upgrade finalize")
+        assert unconfirmed.returncode == 1 and "cannot rejoin until you upgrade them: h1\n" in unconfirmed.stderr, unconfirmed
         assert "upgrade_hold" in node.facts()
         for _ in range(2):
             assert node.json("upgrade finalize", "--yes") == {"feature_level": 11, "held": False}
