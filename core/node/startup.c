@@ -213,7 +213,7 @@ static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_d
     } else if (with_log) {
         hm_buf_printf(error, ", and role %s may have its only copy here", (*with_log)->name);
     } else if (is_read && HM_FIND(hm_named_logs_all(node), hm_named_logs_count(node), one,
-                                  is_needed(node, (*one)->maintenance.raft))) {
+                                  is_needed(node, (*one)->selection.raft))) {
         hm_buf_append_text(error, ", and a named log has no quorum without this node");
     } else {
         hm_buf_append_text(error,

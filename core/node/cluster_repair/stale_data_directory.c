@@ -44,8 +44,7 @@ void hm_stale_data_directory_note_rollback(struct hm_node *node, const char *sig
 
 static bool waits_alone(const struct hm_named_log *named)
 {
-    return hm_raft_is_sole_voter(named->maintenance.raft) &&
-           hm_raft_abstains(named->maintenance.raft);
+    return hm_raft_is_sole_voter(named->selection.raft) && hm_raft_abstains(named->selection.raft);
 }
 
 /* Formats the line of MARK_FILE for a log. The line contains the generation of the event log, so
@@ -67,9 +66,9 @@ static void load_mark(struct hm_node *node, struct hm_bytes mark)
     node->stale_data_directory->marked = true;
     HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
         struct hm_bytes line = mark_line(node, *named, text);
-        if (hm_raft_is_sole_voter((*named)->maintenance.raft) && mark.size &&
+        if (hm_raft_is_sole_voter((*named)->selection.raft) && mark.size &&
             memmem(mark.data, mark.size, line.data, line.size)) {
-            hm_raft_note_rollback((*named)->maintenance.raft);
+            hm_raft_note_rollback((*named)->selection.raft);
         }
     }
 }
@@ -102,7 +101,7 @@ static void check_named_logs(struct hm_node *node)
         }
     }
     HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
-        struct hm_raft *raft = (*named)->maintenance.raft;
+        struct hm_raft *raft = (*named)->selection.raft;
         hm_raft_note_all_present(raft, hm_raft_abstains(raft) && are_all_present(node, raft));
     }
     bool waits =
@@ -127,8 +126,8 @@ static void check_named_logs(struct hm_node *node)
 static bool has_leaders(const struct hm_node *node)
 {
     HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
-        struct hm_id leader = hm_raft_leader((*named)->maintenance.raft);
-        if (hm_raft_votes((*named)->maintenance.raft, &node->id) && hm_id_is_none(&leader)) {
+        struct hm_id leader = hm_raft_leader((*named)->selection.raft);
+        if (hm_raft_votes((*named)->selection.raft, &node->id) && hm_id_is_none(&leader)) {
             return false;
         }
     }

@@ -50,8 +50,8 @@ static hm_ms next_query(const struct hm_node *node)
 static bool is_in_named_log(const struct hm_node *node)
 {
     return HM_FIND(hm_named_logs_all(node), hm_named_logs_count(node), named,
-                   hm_raft_voter((*named)->maintenance.raft, &node->id) &&
-                       hm_raft_has_quorum((*named)->maintenance.raft, node->now));
+                   hm_raft_voter((*named)->selection.raft, &node->id) &&
+                       hm_raft_has_quorum((*named)->selection.raft, node->now));
 }
 
 void hm_voter_demotion_answered(struct hm_node *node, struct hm_call *call,

@@ -67,7 +67,7 @@ enum hm_status hm_event_log_open(struct hm_node *node, const struct hm_disk_file
     *hm_named_logs_event_log(node) =
         (struct hm_named_log){.name = hm_name_of(HM_EVENT_LOG),
                               .participant = control->log,
-                              .maintenance = {.raft = control->raft, .log = HM_EVENT_LOG}};
+                              .selection = {.raft = control->raft, .log = HM_EVENT_LOG}};
     hm_named_logs_adopt(node);
     return status;
 }
@@ -546,7 +546,7 @@ static void persist_commit_indexes(struct hm_node *node)
     struct hm_event_log *event_log = node->event_log;
     uint64_t commit = hm_raft_commit(node->control.raft) +
                       HM_SUM(hm_named_logs_all(node), hm_named_logs_count(node), named,
-                             hm_raft_commit((*named)->maintenance.raft));
+                             hm_raft_commit((*named)->selection.raft));
     if (event_log->commit_at == 0 && commit != event_log->commit) {
         event_log->commit_at = node->now + COMMIT_SAVE_MS;
     } else if (event_log->commit_at != 0 && node->now >= event_log->commit_at) {

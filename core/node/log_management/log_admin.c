@@ -433,11 +433,11 @@ void hm_log_admin_reply_members(struct hm_node *node, uint64_t token,
     HM_LOCAL(hm_arena, arena);
     struct hm_message message = HM_MSG(log_members_reply);
     struct hm_log_members_reply *reply = &message.log_members_reply;
-    struct hm_id leader = hm_raft_leader(named->maintenance.raft);
+    struct hm_id leader = hm_raft_leader(named->selection.raft);
     size_t count;
-    const struct hm_voter *voters = hm_raft_voters(named->maintenance.raft, &count);
+    const struct hm_voter *voters = hm_raft_voters(named->selection.raft, &count);
     reply->members =
-        hm_arena_alloc(&arena, count + named->maintenance.excluded_count, sizeof *reply->members);
+        hm_arena_alloc(&arena, count + named->selection.excluded_count, sizeof *reply->members);
     for (size_t i = 0; i < count; i++) {
         const char *state = "learner";
         if (voters[i].voting) {
@@ -449,10 +449,10 @@ void hm_log_admin_reply_members(struct hm_node *node, uint64_t token,
                                    .name = member_name(node, &voters[i].id),
                                    .state = hm_bytes_of_text(state)};
     }
-    HM_EACH(named->maintenance.excluded, named->maintenance.excluded_count, id) {
+    HM_EACH(named->selection.excluded, named->selection.excluded_count, id) {
         const struct hm_member *member = hm_members_find(&node->view->members, id);
         /* An excluded node that is still a voter was listed above. */
-        if (member && !hm_raft_voter(named->maintenance.raft, id)) {
+        if (member && !hm_raft_voter(named->selection.raft, id)) {
             reply->members[reply->members_count++] =
                 (struct hm_log_member){.id = *id,
                                        .addr = member->addr,
@@ -469,12 +469,12 @@ static void describe_log(const struct hm_node *node, const struct hm_named_log *
                          struct hm_log_info *info)
 {
     const struct hm_replica *replica = hm_participant_replica(named->participant);
-    struct hm_id leader = hm_raft_leader(named->maintenance.raft);
+    struct hm_id leader = hm_raft_leader(named->selection.raft);
     info->leader = member_name(node, &leader);
     info->newest = replica->index;
     info->oldest = hm_replica_oldest(replica);
     size_t count;
-    const struct hm_voter *voters = hm_raft_voters(named->maintenance.raft, &count);
+    const struct hm_voter *voters = hm_raft_voters(named->selection.raft, &count);
     for (size_t i = 0; i < count; i++) {
         info->voters += voters[i].voting;
         info->learners += !voters[i].voting;
@@ -515,8 +515,8 @@ void hm_log_admin_reply_logs(struct hm_node *node, uint64_t token, const struct 
 static void tick_log_admin(struct hm_node *node)
 {
     if (hm_raft_role(node->control.raft) == HM_RAFT_LEADER) {
-        hm_named_logs_event_log(node)->maintenance.adds_no_learners = must_remain_sole_voter(node);
-        hm_voter_selection_tick(node, &hm_named_logs_event_log(node)->maintenance);
+        hm_named_logs_event_log(node)->selection.adds_no_learners = must_remain_sole_voter(node);
+        hm_voter_selection_tick(node, &hm_named_logs_event_log(node)->selection);
     }
     create_role_logs(node);
 }
@@ -524,7 +524,7 @@ static void tick_log_admin(struct hm_node *node)
 static hm_ms log_admin_deadline(const struct hm_node *node)
 {
     bool leads = hm_raft_role(node->control.raft) == HM_RAFT_LEADER;
-    return leads ? hm_named_logs_event_log(node)->maintenance.next_check_at : HM_NEVER;
+    return leads ? hm_named_logs_event_log(node)->selection.next_check_at : HM_NEVER;
 }
 
 const struct hm_subsystem hm_subsystem_log_admin = {

@@ -186,7 +186,7 @@ static void transfer_locally(struct hm_node *node, const struct hm_call *call,
                         log);
     } else {
         enum hm_status status =
-            hm_raft_transfer(named->maintenance.raft, node->now, to ? &to->id : NULL);
+            hm_raft_transfer(named->selection.raft, node->now, to ? &to->id : NULL);
         const char *successor = to ? to->name.text : "the most up-to-date voter";
         if (status == HM_OK) {
             end_with_status(node, call, status, "%s is becoming the leader of log %s", successor,
@@ -371,7 +371,7 @@ static bool next_stop(struct hm_node *node, const struct hm_call *call, const st
     if (!named || hm_named_logs_is_excluded(node, named)) {
         return pick_replica_node(node, log, call->attempt, out);
     }
-    struct hm_id leader = hm_raft_leader(named->maintenance.raft);
+    struct hm_id leader = hm_raft_leader(named->selection.raft);
     return !hm_id_is_none(&leader) && !hm_id_equal(&leader, &node->id) &&
            hm_peers_find(node, &leader, out);
 }
@@ -527,7 +527,7 @@ static void send_on(struct hm_node *node, struct hm_call *call, struct hm_messag
                             "log %s does not exist: see `hivemind log list`",
                             name_of(message)->text);
         }
-    } else if (named && hm_raft_role(named->maintenance.raft) == HM_RAFT_LEADER) {
+    } else if (named && hm_raft_role(named->selection.raft) == HM_RAFT_LEADER) {
         if (needs_session) {
             begin_session(node, call, message, hm_log_clock_now(node, named));
         } else {

@@ -18,7 +18,7 @@
 /* A zeroed struct is a valid initial state. */
 struct hm_named_logs {
     struct hm_named_log
-        events; /* the event log; `maintenance.raft` is NULL except on control nodes */
+        events; /* the event log; `selection.raft` is NULL except on control nodes */
     struct hm_named_log **named; /* the named logs */
     size_t named_count;
     uint64_t logs_version; /* version of scope `control.logs` at the last hm_named_logs_sync */
@@ -47,8 +47,8 @@ struct hm_named_log *hm_named_logs_find(const struct hm_node *node, const struct
 
 bool hm_named_logs_is_excluded(const struct hm_node *node, const struct hm_named_log *named)
 {
-    return hm_raft_role(named->maintenance.raft) != HM_RAFT_LEADER &&
-           HM_FIND(named->maintenance.excluded, named->maintenance.excluded_count, id,
+    return hm_raft_role(named->selection.raft) != HM_RAFT_LEADER &&
+           HM_FIND(named->selection.excluded, named->selection.excluded_count, id,
                    hm_id_equal(id, &node->id));
 }
 
@@ -133,10 +133,10 @@ static struct hm_named_log *add_log(struct hm_node *node, uint32_t id,
     const struct hm_module_ctx *ctx = module_of(node, id);
     named->id = id;
     named->participant = participant;
-    named->maintenance = (struct hm_voter_selection){.raft = hm_participant_raft(participant),
-                                                     .log = named->name.text,
-                                                     .role = ctx ? ctx->module->roles[0] : NULL,
-                                                     .next_check_at = node->now};
+    named->selection = (struct hm_voter_selection){.raft = hm_participant_raft(participant),
+                                                   .log = named->name.text,
+                                                   .role = ctx ? ctx->module->roles[0] : NULL,
+                                                   .next_check_at = node->now};
     HM_APPEND(carried->named, carried->named_count) = named;
     return named;
 }
@@ -174,8 +174,8 @@ static struct hm_named_log *open_log(struct hm_node *node, const struct hm_log_r
 static void bootstrap_if_voter(struct hm_node *node, struct hm_named_log *named,
                                const struct hm_log_record *record)
 {
-    if (hm_raft_bootstrap_with(named->maintenance.raft, node->now, record->generation,
-                               record->voters, record->voters_count) == HM_OK) {
+    if (hm_raft_bootstrap_with(named->selection.raft, node->now, record->generation, record->voters,
+                               record->voters_count) == HM_OK) {
         hm_named_logs_find_departed_voters(node);
     }
 }
@@ -185,7 +185,7 @@ enum hm_status hm_named_logs_recover(struct hm_node *node, struct hm_named_log *
 {
     enum hm_status status = hm_participant_recover(named->participant, node->now, generation, NULL);
     if (status == HM_OK) {
-        named->recovered = hm_raft_last_index(named->maintenance.raft);
+        named->recovered = hm_raft_last_index(named->selection.raft);
     }
     return status;
 }
@@ -194,7 +194,7 @@ enum hm_status hm_named_logs_recover(struct hm_node *node, struct hm_named_log *
 bool hm_named_logs_are_recovered(const struct hm_node *node)
 {
     return !HM_FIND(node->named_logs->named, node->named_logs->named_count, named,
-                    hm_raft_commit((*named)->maintenance.raft) < (*named)->recovered);
+                    hm_raft_commit((*named)->selection.raft) < (*named)->recovered);
 }
 
 /* Recovers a log that is still in the generation before a control plane recovery. Its other
@@ -205,7 +205,7 @@ static void recover_if_left(struct hm_node *node, struct hm_named_log *named,
                             const struct hm_log_record *record)
 {
     if (record->generation != node->generation &&
-        hm_raft_generation(named->maintenance.raft) < node->generation &&
+        hm_raft_generation(named->selection.raft) < node->generation &&
         hm_named_logs_recover(node, named, node->generation) == HM_OK) {
         hm_io_queue_log(node, HM_LOG_WARN, "log recovered", "log=%s id=%u", named->name.text,
                         named->id);
@@ -215,15 +215,15 @@ static void recover_if_left(struct hm_node *node, struct hm_named_log *named,
 bool hm_named_logs_may_continue(struct hm_node *node, struct hm_named_log *named)
 {
     size_t voters = 0;
-    (void)hm_raft_voters(named->maintenance.raft, &voters);
+    (void)hm_raft_voters(named->selection.raft, &voters);
     if (voters == 0) {
-        return hm_raft_may_bootstrap(named->maintenance.raft, node->generation);
+        return hm_raft_may_bootstrap(named->selection.raft, node->generation);
     }
-    if (hm_raft_generation(named->maintenance.raft) < node->generation &&
+    if (hm_raft_generation(named->selection.raft) < node->generation &&
         hm_named_logs_recover(node, named, node->generation) != HM_OK) {
         return false;
     }
-    return hm_raft_commit(named->maintenance.raft) >= named->recovered;
+    return hm_raft_commit(named->selection.raft) >= named->recovered;
 }
 
 static void forget_log(struct hm_node *node, size_t at)
@@ -248,9 +248,9 @@ static void follow_record(struct hm_node *node, const struct hm_listed_log *log)
         return;
     }
     named->name = log->name;
-    named->maintenance.excluded_count = 0;
+    named->selection.excluded_count = 0;
     for (uint32_t i = 0; i < record->excluded_count; i++) {
-        named->maintenance.excluded[named->maintenance.excluded_count++] = record->excluded[i].id;
+        named->selection.excluded[named->selection.excluded_count++] = record->excluded[i].id;
     }
     hm_participant_keep(named->participant,
                         (struct hm_log_retention){record->keep_entries, record->keep_bytes});
@@ -309,10 +309,10 @@ static void handle_notice(struct hm_node *node, struct hm_named_log *named,
                           const struct hm_log_effect *effect)
 {
     if (effect->notice == HM_RAFT_ROLE_CHANGED &&
-        hm_raft_role(named->maintenance.raft) == HM_RAFT_LEADER) {
+        hm_raft_role(named->selection.raft) == HM_RAFT_LEADER) {
         hm_io_queue_log(node, HM_LOG_INFO, "became leader", "log=%s term=%llu", named->name.text,
                         (unsigned long long)effect->number);
-        named->maintenance.next_check_at = node->now;
+        named->selection.next_check_at = node->now;
     } else if (effect->notice == HM_RAFT_REMOVED && node->phase == HM_PHASE_LEAVING &&
                !hm_named_logs_votes(node)) {
         node->stop_at = node->now;
@@ -344,8 +344,8 @@ static void tick_named(struct hm_node *node)
 {
     for (size_t i = 0; i < node->named_logs->named_count; i++) {
         struct hm_named_log *named = node->named_logs->named[i];
-        if (hm_raft_role(named->maintenance.raft) == HM_RAFT_LEADER && named->name.size) {
-            hm_voter_selection_tick(node, &named->maintenance);
+        if (hm_raft_role(named->selection.raft) == HM_RAFT_LEADER && named->name.size) {
+            hm_voter_selection_tick(node, &named->selection);
         }
     }
 }
@@ -355,9 +355,9 @@ static hm_ms named_deadline(const struct hm_node *node)
     hm_ms soonest = HM_NEVER;
     for (size_t i = 0; i < node->named_logs->named_count; i++) {
         const struct hm_named_log *named = node->named_logs->named[i];
-        if (hm_raft_role(named->maintenance.raft) == HM_RAFT_LEADER && named->name.size &&
-            named->maintenance.next_check_at < soonest) {
-            soonest = named->maintenance.next_check_at;
+        if (hm_raft_role(named->selection.raft) == HM_RAFT_LEADER && named->name.size &&
+            named->selection.next_check_at < soonest) {
+            soonest = named->selection.next_check_at;
         }
     }
     return soonest;
@@ -367,7 +367,7 @@ void hm_named_logs_persist_commits(struct hm_node *node)
 {
     hm_raft_persist_commit(node->control.raft);
     HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
-        hm_raft_persist_commit((*named)->maintenance.raft);
+        hm_raft_persist_commit((*named)->selection.raft);
     }
 }
 
@@ -375,7 +375,7 @@ void hm_named_logs_defer(struct hm_node *node)
 {
     if (!node->caught_up && !hm_raft_is_sole_voter(node->control.raft)) {
         HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
-            hm_raft_defer_sole_voter((*named)->maintenance.raft, node->now);
+            hm_raft_defer_sole_voter((*named)->selection.raft, node->now);
         }
     }
 }
@@ -387,11 +387,11 @@ void hm_named_logs_note_forgotten(struct hm_node *node)
         struct hm_listed_log log;
         struct hm_peer other;
         size_t replica_nodes;
-        (void)hm_raft_voters((*named)->maintenance.raft, &replica_nodes);
+        (void)hm_raft_voters((*named)->selection.raft, &replica_nodes);
         if (replica_nodes > 1 ||
             (hm_log_records_of_id(&node->view->records, (*named)->id, &arena, &log) &&
              hm_named_logs_replica_nodes(node, &log, &other, 1))) {
-            hm_raft_note_rollback((*named)->maintenance.raft);
+            hm_raft_note_rollback((*named)->selection.raft);
         }
     }
 }
@@ -401,8 +401,8 @@ bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named_lo
     HM_LOCAL(hm_arena, arena);
     struct hm_listed_log log;
     size_t count, voting = 0, available = 0;
-    const struct hm_voter *voters = hm_raft_voters(named->maintenance.raft, &count);
-    if (hm_raft_has_quorum(named->maintenance.raft, node->now) ||
+    const struct hm_voter *voters = hm_raft_voters(named->selection.raft, &count);
+    if (hm_raft_has_quorum(named->selection.raft, node->now) ||
         hm_named_logs_is_excluded(node, named) ||
         !hm_log_records_of_id(&node->view->records, named->id, &arena, &log)) {
         return false;
@@ -424,7 +424,7 @@ void hm_named_logs_hand_over(struct hm_node *node)
 {
     struct hm_named_logs *carried = node->named_logs;
     for (size_t i = 0; i < carried->named_count; i++) {
-        struct hm_raft *raft = carried->named[i]->maintenance.raft;
+        struct hm_raft *raft = carried->named[i]->selection.raft;
         if (hm_raft_role(raft) == HM_RAFT_LEADER &&
             hm_raft_transfer(raft, node->now, NULL) != HM_OK) {
             hm_io_queue_log(node, HM_LOG_DEBUG, "leadership not transferred",
@@ -437,7 +437,7 @@ bool hm_named_logs_votes(const struct hm_node *node)
 {
     return hm_raft_votes(node->control.raft, &node->id) ||
            HM_FIND(node->named_logs->named, node->named_logs->named_count, named,
-                   hm_raft_votes((*named)->maintenance.raft, &node->id));
+                   hm_raft_votes((*named)->selection.raft, &node->id));
 }
 
 static void free_named(struct hm_node *node)
@@ -463,7 +463,7 @@ const struct hm_name *hm_named_logs_find_sole_replica(const struct hm_node *node
     const struct hm_named_logs *carried = node->named_logs;
     struct hm_named_log *const *found =
         HM_FIND(carried->named, carried->named_count, named,
-                hm_named_logs_has_all(node, (*named)->maintenance.raft));
+                hm_named_logs_has_all(node, (*named)->selection.raft));
     return found ? &(*found)->name : NULL;
 }
 
@@ -471,19 +471,19 @@ void hm_named_logs_note_left(struct hm_node *node, const struct hm_id *id)
 {
     struct hm_named_logs *carried = node->named_logs;
     if (node->control.raft) {
-        hm_voter_selection_note_left(&carried->events.maintenance, id);
+        hm_voter_selection_note_left(&carried->events.selection, id);
     }
     for (size_t i = 0; i < carried->named_count; i++) {
-        hm_voter_selection_note_left(&carried->named[i]->maintenance, id);
+        hm_voter_selection_note_left(&carried->named[i]->selection, id);
     }
 }
 
 void hm_named_logs_forget_left(struct hm_node *node, const struct hm_id *id)
 {
     struct hm_named_logs *carried = node->named_logs;
-    hm_voter_selection_forget_left(&carried->events.maintenance, id);
+    hm_voter_selection_forget_left(&carried->events.selection, id);
     for (size_t i = 0; i < carried->named_count; i++) {
-        hm_voter_selection_forget_left(&carried->named[i]->maintenance, id);
+        hm_voter_selection_forget_left(&carried->named[i]->selection, id);
     }
 }
 

@@ -18,7 +18,7 @@ struct hm_named_log {
     uint32_t id;
     struct hm_name name; /* empty: the log's record is not known yet */
     struct hm_participant *participant;
-    struct hm_voter_selection maintenance;
+    struct hm_voter_selection selection;
     uint64_t recovered; /* Raft index of the last entry at the recovery; 0: not recovered */
 };
 
@@ -91,7 +91,7 @@ void hm_named_logs_forget_left(struct hm_node *node, const struct hm_id *id);
  * dispatches no events. */
 void hm_named_logs_find_departed_voters(struct hm_node *node);
 
-/* Returns the local replica of the event log. `maintenance.raft` is NULL except on control nodes.
+/* Returns the local replica of the event log. `selection.raft` is NULL except on control nodes.
  */
 struct hm_named_log *hm_named_logs_event_log(const struct hm_node *node);
 /* Return the local replicas of the named logs, without the event log, and the number of replicas.

@@ -19,28 +19,28 @@ static bool is_among(const struct hm_id *ids, size_t count, const struct hm_id *
     return HM_FIND(ids, count, one, hm_id_equal(one, id)) != NULL;
 }
 
-void hm_voter_selection_note_left(struct hm_voter_selection *maintenance, const struct hm_id *id)
+void hm_voter_selection_note_left(struct hm_voter_selection *selection, const struct hm_id *id)
 {
-    if (hm_raft_voter(maintenance->raft, id) &&
-        !is_among(maintenance->left, maintenance->left_count, id) &&
-        maintenance->left_count < HM_COUNT(maintenance->left)) {
-        maintenance->left[maintenance->left_count++] = *id;
+    if (hm_raft_voter(selection->raft, id) &&
+        !is_among(selection->left, selection->left_count, id) &&
+        selection->left_count < HM_COUNT(selection->left)) {
+        selection->left[selection->left_count++] = *id;
     }
 }
 
-void hm_voter_selection_forget_left(struct hm_voter_selection *maintenance, const struct hm_id *id)
+void hm_voter_selection_forget_left(struct hm_voter_selection *selection, const struct hm_id *id)
 {
-    HM_FILTER(maintenance->left, maintenance->left_count, left, !hm_id_equal(left, id));
+    HM_FILTER(selection->left, selection->left_count, left, !hm_id_equal(left, id));
 }
 
 /* Returns true if this member must not replicate the log, because it was excluded or lacks the
  * log's role. */
-static bool is_unwanted(const struct hm_node *node, const struct hm_voter_selection *maintenance,
+static bool is_unwanted(const struct hm_node *node, const struct hm_voter_selection *selection,
                         const struct hm_id *id)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, id);
-    return is_among(maintenance->excluded, maintenance->excluded_count, id) ||
-           (member && maintenance->role && !hm_member_has_role(member, maintenance->role));
+    return is_among(selection->excluded, selection->excluded_count, id) ||
+           (member && selection->role && !hm_member_has_role(member, selection->role));
 }
 
 bool hm_voter_selection_may_vote(const struct hm_node *node, const struct hm_raft *raft,
@@ -62,15 +62,15 @@ struct tally {
 };
 
 static struct tally count_candidates(struct hm_node *node,
-                                     const struct hm_voter_selection *maintenance)
+                                     const struct hm_voter_selection *selection)
 {
     struct tally tally = {0};
-    const struct hm_voter *voters = hm_raft_voters(maintenance->raft, &tally.replicas);
+    const struct hm_voter *voters = hm_raft_voters(selection->raft, &tally.replicas);
     HM_EACH(voters, tally.replicas, voter) {
-        bool unwanted = is_unwanted(node, maintenance, &voter->id);
+        bool unwanted = is_unwanted(node, selection, &voter->id);
         bool member = hm_peers_stays_control(node, &voter->id) && !unwanted;
         /* A node that is giving up the role and has left the event log receives no more events. */
-        bool left = unwanted || is_among(maintenance->left, maintenance->left_count, &voter->id) ||
+        bool left = unwanted || is_among(selection->left, selection->left_count, &voter->id) ||
                     (!member && hm_peers_is_control(node, &voter->id) &&
                      !hm_raft_voter(node->control.raft, &voter->id));
         bool leaves = !member && (left || !voter->voting);
@@ -90,7 +90,7 @@ static struct tally count_candidates(struct hm_node *node,
                     tally.first_dead = voter;
                 }
             }
-        } else if (member && hm_voter_selection_may_vote(node, maintenance->raft, &voter->id)) {
+        } else if (member && hm_voter_selection_may_vote(node, selection->raft, &voter->id)) {
             tally.caught_up++;
             if (!tally.candidate) {
                 tally.candidate = voter;
@@ -105,11 +105,11 @@ static struct tally count_candidates(struct hm_node *node,
  * while the leaving voter still votes. This does not apply to a revoked voter, which no longer
  * votes. */
 static const struct hm_voter *failed_before(const struct hm_node *node,
-                                            const struct hm_voter_selection *maintenance,
+                                            const struct hm_voter_selection *selection,
                                             const struct tally *tally)
 {
     size_t count;
-    const struct hm_voter *voters = hm_raft_voters(maintenance->raft, &count);
+    const struct hm_voter *voters = hm_raft_voters(selection->raft, &count);
     bool is_majority = 2 * (tally->voting - tally->dead) > tally->voting - 1;
     if (!tally->leaver || !tally->leaver->voting || is_majority ||
         hm_authorization_is_revoked(node->view, &tally->leaver->id)) {
@@ -117,25 +117,25 @@ static const struct hm_voter *failed_before(const struct hm_node *node,
     }
     return HM_FIND(voters, count, voter,
                    voter->voting && !hm_peers_is_control(node, &voter->id) &&
-                       !is_among(maintenance->left, maintenance->left_count, &voter->id));
+                       !is_among(selection->left, selection->left_count, &voter->id));
 }
 
 /* Adds one control node as a learner, or updates its changed address. Returns true if it made a
  * change. */
-static bool add_newcomer(struct hm_node *node, const struct hm_voter_selection *maintenance)
+static bool add_newcomer(struct hm_node *node, const struct hm_voter_selection *selection)
 {
     struct hm_members_walk walk = {0};
     const struct hm_member *member;
     while ((member = hm_members_next(&node->view->members, "control", &walk))) {
-        const struct hm_voter *voter = hm_raft_voter(maintenance->raft, &member->id);
-        if (is_unwanted(node, maintenance, &member->id) ||
+        const struct hm_voter *voter = hm_raft_voter(selection->raft, &member->id);
+        if (is_unwanted(node, selection, &member->id) ||
             (voter ? hm_addr_equal(&voter->addr, &member->addr)
                    : member->feeds & HM_MEMBER_LEAVES_CONTROL)) {
             continue;
         }
         struct hm_peer peer = {member->id, member->addr};
-        if (hm_raft_add_learner(maintenance->raft, node->now, &peer) == HM_OK) {
-            hm_io_queue_log(node, HM_LOG_INFO, "learner added", "log=%s name=%s", maintenance->log,
+        if (hm_raft_add_learner(selection->raft, node->now, &peer) == HM_OK) {
+            hm_io_queue_log(node, HM_LOG_INFO, "learner added", "log=%s name=%s", selection->log,
                             member->name.text);
             return true;
         }
@@ -146,10 +146,9 @@ static bool add_newcomer(struct hm_node *node, const struct hm_voter_selection *
 /* Removes the second of two voters when its revocation is applied. Returns true if that voter is
  * revoked or about to be revoked, so that no other change may begin. Such a change would never
  * receive the voter's acknowledgement, and would block the voter's removal. */
-static bool remove_revoked_partner(struct hm_node *node,
-                                   const struct hm_voter_selection *maintenance)
+static bool remove_revoked_partner(struct hm_node *node, const struct hm_voter_selection *selection)
 {
-    struct tally tally = count_candidates(node, maintenance);
+    struct tally tally = count_candidates(node, selection);
     if (tally.voting != 2) {
         return false;
     }
@@ -158,29 +157,29 @@ static bool remove_revoked_partner(struct hm_node *node,
         return node->now < node->control.revoking_until &&
                hm_id_equal(&node->control.revoking, &partner.id);
     }
-    if (hm_raft_remove(maintenance->raft, node->now, &partner) == HM_OK) {
+    if (hm_raft_remove(selection->raft, node->now, &partner) == HM_OK) {
         hm_io_queue_log(node, HM_LOG_INFO, "changing voters",
-                        "log=%s voting=%zu caught_up_learners=%zu", maintenance->log, tally.voting,
+                        "log=%s voting=%zu caught_up_learners=%zu", selection->log, tally.voting,
                         tally.caught_up);
     }
     return true;
 }
 
-void hm_voter_selection_tick(struct hm_node *node, struct hm_voter_selection *maintenance)
+void hm_voter_selection_tick(struct hm_node *node, struct hm_voter_selection *selection)
 {
-    if (node->now < maintenance->next_check_at) {
+    if (node->now < selection->next_check_at) {
         return;
     }
-    if (remove_revoked_partner(node, maintenance)) {
-        maintenance->next_check_at = node->now + CHECK_INTERVAL_MS;
+    if (remove_revoked_partner(node, selection)) {
+        selection->next_check_at = node->now + CHECK_INTERVAL_MS;
         return;
     }
-    bool has_added = !maintenance->adds_no_learners && add_newcomer(node, maintenance);
-    struct tally tally = count_candidates(node, maintenance);
+    bool has_added = !selection->adds_no_learners && add_newcomer(node, selection);
+    struct tally tally = count_candidates(node, selection);
     /* A learner reports that it is ready when it has caught up, so its promotion must not lag. */
     bool will_grow =
         tally.voting < node->config.voters_target && tally.replicas >= node->config.voters_target;
-    maintenance->next_check_at = node->now + (will_grow ? GROWTH_INTERVAL_MS : CHECK_INTERVAL_MS);
+    selection->next_check_at = node->now + (will_grow ? GROWTH_INTERVAL_MS : CHECK_INTERVAL_MS);
     if (has_added) {
         return;
     }
@@ -197,28 +196,28 @@ void hm_voter_selection_tick(struct hm_node *node, struct hm_voter_selection *ma
     /* A learner was promoted just as the voter that it was meant to replace returned. An even
      * number of voters tolerates no more failures than the next lower odd number. */
     bool is_one_too_many = tally.voting > node->config.voters_target && tally.voting % 2 == 0;
-    const struct hm_voter *failed_voter = failed_before(node, maintenance, &tally);
+    const struct hm_voter *failed_voter = failed_before(node, selection, &tally);
     if (!failed_voter && !succeeds) {
         failed_voter = tally.leaver;
     }
     if (failed_voter) {
         peer = (struct hm_peer){failed_voter->id, failed_voter->addr};
-        status = hm_raft_remove(maintenance->raft, node->now, &peer);
+        status = hm_raft_remove(selection->raft, node->now, &peer);
     } else if (tally.dead > 0 &&
                (tally.voting > node->config.voters_target ||
                 (tally.voting == 2 && hm_peers_is_control(node, &tally.first_dead->id)))) {
         peer = (struct hm_peer){tally.first_dead->id, tally.first_dead->addr};
-        status = hm_raft_remove(maintenance->raft, node->now, &peer);
+        status = hm_raft_remove(selection->raft, node->now, &peer);
     } else if (is_one_too_many) {
         peer = (struct hm_peer){tally.follower->id, tally.follower->addr};
-        status = hm_raft_remove(maintenance->raft, node->now, &peer);
+        status = hm_raft_remove(selection->raft, node->now, &peer);
     } else if ((grows || replaces || succeeds) && tally.candidate) {
         peer = (struct hm_peer){tally.candidate->id, tally.candidate->addr};
-        status = hm_raft_promote(maintenance->raft, node->now, &peer);
+        status = hm_raft_promote(selection->raft, node->now, &peer);
     }
     if (status == HM_OK) {
         hm_io_queue_log(node, HM_LOG_INFO, "changing voters",
-                        "log=%s voting=%zu caught_up_learners=%zu", maintenance->log, tally.voting,
+                        "log=%s voting=%zu caught_up_learners=%zu", selection->log, tally.voting,
                         tally.caught_up);
     }
 }

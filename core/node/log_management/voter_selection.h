@@ -17,10 +17,10 @@ struct hm_voter_selection {
 
 /* Makes the next required change to the voters, if any, in a log of which this node is the
  * leader. */
-void hm_voter_selection_tick(struct hm_node *node, struct hm_voter_selection *maintenance);
+void hm_voter_selection_tick(struct hm_node *node, struct hm_voter_selection *selection);
 /* Record that a member has left, or has rejoined. */
-void hm_voter_selection_note_left(struct hm_voter_selection *maintenance, const struct hm_id *id);
-void hm_voter_selection_forget_left(struct hm_voter_selection *maintenance, const struct hm_id *id);
+void hm_voter_selection_note_left(struct hm_voter_selection *selection, const struct hm_id *id);
+void hm_voter_selection_forget_left(struct hm_voter_selection *selection, const struct hm_id *id);
 /* Returns true if a learner has caught up and is not stopping. Promoting a stopping learner
  * could cost the quorum. */
 bool hm_voter_selection_may_vote(const struct hm_node *node, const struct hm_raft *raft,

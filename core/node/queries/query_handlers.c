@@ -93,7 +93,7 @@ static void add_control_fields(struct hm_node *node)
     HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
         char key[HM_NAME_MAX + 16];
         snprintf(key, sizeof key, "failing log %s", (*named)->name.text);
-        const struct hm_raft *log = (*named)->maintenance.raft;
+        const struct hm_raft *log = (*named)->selection.raft;
         if (hm_raft_abstains(log) && !hm_raft_has_quorum(log, node->now)) {
             add_field(
                 node, key,

@@ -529,7 +529,7 @@ static void run_restored(struct disk *disk, uint64_t epoch, uint64_t index)
     struct hm_name audit = hm_name_of("audit");
     const struct hm_named_log *named = hm_named_logs_find(node, &audit);
     assert_non_null(named);
-    assert_int_equal(hm_raft_role(named->maintenance.raft), HM_RAFT_LEADER);
+    assert_int_equal(hm_raft_role(named->selection.raft), HM_RAFT_LEADER);
     const struct hm_replica *replica = hm_participant_replica(named->participant);
     assert_int_equal(replica->index, 3);
     struct hm_log_item item;
@@ -586,7 +586,7 @@ TEST(test_restoring_a_backup_of_1_3_sets_the_hold)
         const struct hm_named_log *log = hm_named_logs_find(running.node, &hold);
         assert_int_equal(log != NULL, level == HM_FEATURE_1_3);
         /* A log without a leader would make every backup fail. */
-        assert_true(!log || hm_raft_role(log->maintenance.raft) == HM_RAFT_LEADER);
+        assert_true(!log || hm_raft_role(log->selection.raft) == HM_RAFT_LEADER);
         end_restored(&running);
         end_disk(&disk);
         hm_buf_fini(&file);

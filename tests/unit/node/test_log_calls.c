@@ -22,7 +22,7 @@ static size_t leader_of_moves(const struct cluster *cluster)
 {
     for (size_t i = 0; i < CONTROLS; i++) {
         const struct hm_named_log *named = hm_named_logs_find(cluster->nodes[i], &moves);
-        if (!cluster->dead[i] && named && hm_raft_role(named->maintenance.raft) == HM_RAFT_LEADER) {
+        if (!cluster->dead[i] && named && hm_raft_role(named->selection.raft) == HM_RAFT_LEADER) {
             return i;
         }
     }

@@ -230,9 +230,8 @@ TEST(test_named_logs_are_waited_for)
     boot_survivor(&survivor);
     tick_for(&survivor, 3000);
     const struct hm_named_log *named = hm_named_logs_find(survivor.node, &audit);
-    assert_int_equal(hm_raft_generation(named->maintenance.raft),
-                     hm_node_generation(survivor.node));
-    assert_int_equal(hm_raft_role(named->maintenance.raft), HM_RAFT_LEADER);
+    assert_int_equal(hm_raft_generation(named->selection.raft), hm_node_generation(survivor.node));
+    assert_int_equal(hm_raft_role(named->selection.raft), HM_RAFT_LEADER);
     end(&survivor);
 }
 
@@ -315,11 +314,11 @@ TEST(test_it_stays_alone_until_its_logs_are_settled)
     for (size_t voters = 1; voters == 1;) {
         bool settled = recorded_generation(&survivor, &audit) == generation;
         tick_for(&survivor, 10);
-        voters = voters_of(hm_named_logs_event_log(survivor.node)->maintenance.raft);
+        voters = voters_of(hm_named_logs_event_log(survivor.node)->selection.raft);
         assert_true(voters == 1 || settled);
         assert_true(survivor.now < 20000);
     }
     const struct hm_named_log *named = hm_named_logs_find(survivor.node, &audit);
-    assert_int_equal(hm_raft_generation(named->maintenance.raft), generation);
+    assert_int_equal(hm_raft_generation(named->selection.raft), generation);
     end(&survivor);
 }

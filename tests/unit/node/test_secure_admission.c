@@ -435,7 +435,7 @@ TEST(test_a_joining_control_node_does_not_block_the_removal_of_a_revoked_voter)
         revoke_node(&cluster, 2);
         cluster.dead[2] = true;
         run_for(&cluster, 1000);
-        struct hm_voter_selection *events = &hm_named_logs_event_log(cluster.nodes[0])->maintenance;
+        struct hm_voter_selection *events = &hm_named_logs_event_log(cluster.nodes[0])->selection;
         events->next_check_at = HM_NEVER;
         size_t joiner = start(&cluster, "c4", &control_module, false);
         run_for(&cluster, 300);

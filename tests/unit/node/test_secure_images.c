@@ -142,7 +142,7 @@ TEST(test_the_only_voter_hands_all_logs_over_when_it_leaves)
     run_for(&cluster, 3000);
     send_command(&cluster, 0, &HM_MSG(leave));
     run_for(&cluster, 20);
-    hm_named_logs_find(cluster.nodes[0], &orders)->maintenance.next_check_at = cluster.now + 1000;
+    hm_named_logs_find(cluster.nodes[0], &orders)->selection.next_check_at = cluster.now + 1000;
     run_for(&cluster, 15000);
     do_on(&cluster, 1, &HM_MSG(log_write, .name = orders, .data = hm_bytes_of_text("one")));
     finish(&cluster);
