@@ -57,7 +57,6 @@ dns_sources = files(
   'server/tcp.c',
   'server/tsig_handler.c',
   'server/udp.c',
-  'settings/prefixes.c',
   'settings/server_settings.c',
   'settings/zone_options.c',
   'settings/zone_settings.c',

@@ -19,7 +19,7 @@
 #define PLUGIN_OPTION(name, encode)                                    \
     void encode(const struct hm_conf_node *zone, struct hm_buf *value, \
                 struct hm_conf_errors *errors);
-#define PLUGIN_FILTER(name, is_acl) extern const struct hm_dns_filter hm_dns_##name##_filter;
+#define PLUGIN_FILTER(name)         extern const struct hm_dns_filter hm_dns_##name##_filter;
 #define PLUGIN_RECORD_COMMAND(name) extern const struct hm_cli_command hm_dns_command_##name;
 #define PLUGIN_TRANSFER_COMMAND     PLUGIN_RECORD_COMMAND
 #define PLUGIN_KEY_COMMAND          PLUGIN_RECORD_COMMAND

@@ -5,9 +5,8 @@
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
 
-/* Returns SipHash-2-4 with a 128-bit key, given as two little-endian words. The key may be
- * secret. */
-uint64_t hm_siphash(const uint64_t key[2], struct hm_bytes bytes);
+#include <hivemind/keyed_hash.h>
+
 /* Returns a fast hash of an address, at a tenth of SipHash's cost, because nginx workers call it
  * about ten times per request. The values appear in sticky session cookies and in nginx's
  * routing table, and decide which instance gets a hash key. */

@@ -4,19 +4,18 @@
 #include "core/base/memory.h"
 #include "dns_processor/plugins.h"
 #include "dns_processor/server/filter_loader.h"
+#include "dns_processor/wire/counters.h"
 #include "dns_processor/wire/packet.h"
+#include "dns_processor/wire/record_types.h"
 
 #include <sys/random.h>
 #include <urcu/urcu-qsbr.h>
 
-/* The filters of the enabled plugins. The last row has no filter. */
-static const struct {
-    const struct hm_dns_filter *filter;
-    bool is_acl;
-} builtin[] = {
-#define PLUGIN_FILTER(name, is_acl) {&hm_dns_##name##_filter, is_acl},
+/* The filters of the enabled plugins. The last item is NULL. */
+static const struct hm_dns_filter *const builtin[] = {
+#define PLUGIN_FILTER(name) &hm_dns_##name##_filter,
 #include "dns_processor/plugin_rows.def"
-    {0},
+    NULL,
 };
 
 static const struct hm_conf_key keys[] = {
@@ -36,10 +35,10 @@ static const struct hm_dns_filter *find_filter(const struct hm_conf_node *item,
                                                const struct hm_conf_node **settings,
                                                struct hm_conf_errors *errors)
 {
-    for (size_t i = 0; builtin[i].filter; i++) {
-        if (hm_conf_is_set(item, builtin[i].filter->name)) {
-            *settings = hm_conf_get(item, builtin[i].filter->name);
-            return builtin[i].filter;
+    for (size_t i = 0; builtin[i]; i++) {
+        if (hm_conf_is_set(item, builtin[i]->name)) {
+            *settings = hm_conf_get(item, builtin[i]->name);
+            return builtin[i];
         }
     }
     const struct hm_dns_filter *filter = NULL;
@@ -64,6 +63,30 @@ static void make_secret(const struct hm_module_io *io, const char *filter,
     }
 }
 
+_Static_assert(HM_DNS_TEXT_BYTES >= HM_DNS_NAME_TEXT_BYTES, "a filter's buffer holds any name");
+
+static const char *format_name(struct hm_bytes wire, char text[HM_DNS_TEXT_BYTES])
+{
+    HM_ASSERT(wire.size > 0 && wire.size <= HM_DNS_NAME_MAX);
+    struct hm_dns_name name = {.size = (uint8_t)wire.size};
+    memcpy(name.wire, wire.data, wire.size);
+    return hm_dns_name_format(&name, text);
+}
+
+static const char *format_rcode(uint16_t rcode, char text[HM_DNS_TEXT_BYTES])
+{
+    unsigned index = hm_dns_code_index((enum hm_dns_rcode)rcode);
+    if (index == HM_DNS_CODE_OTHER) {
+        (void)snprintf(text, HM_DNS_TEXT_BYTES, "RCODE%u", rcode);
+    } else {
+        (void)snprintf(text, HM_DNS_TEXT_BYTES, "%s", hm_dns_counted_code(index));
+    }
+    return text;
+}
+
+static const struct hm_dns_formatters formatters = {
+    .name = format_name, .type = hm_dns_type_text, .rcode = format_rcode};
+
 static enum hm_dns_filter_action select_backends(void *, struct hm_dns_exchange *exchange)
 {
     bool is_transfer = exchange->type == HM_DNS_AXFR || exchange->type == HM_DNS_IXFR;
@@ -86,8 +109,11 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
     for (const struct hm_conf_node *item = list->first; item; item = item->next) {
         struct hm_dns_filter_instance *instance = &filters->items[filters->count];
         const struct hm_conf_node *settings = NULL;
-        struct hm_dns_filter_environment environment = {
-            .threads = threads, .node = node, .wait_for_readers = urcu_qsbr_synchronize_rcu};
+        struct hm_dns_filter_environment environment = {.threads = threads,
+                                                        .node = node,
+                                                        .wait_for_readers =
+                                                            urcu_qsbr_synchronize_rcu,
+                                                        .format = &formatters};
         instance->filter = find_filter(item, &instance->loader, &settings, errors);
         if (!instance->filter) {
             continue;
@@ -123,11 +149,6 @@ void hm_dns_filters_free(struct hm_dns_filters *filters)
     hm_free(filters);
 }
 
-static bool is_acl(const struct hm_dns_filter *filter)
-{
-    return HM_FIND(builtin, HM_COUNT(builtin), row, row->filter == filter && row->is_acl) != NULL;
-}
-
 bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_addr *client,
                           struct hm_bytes name)
 {
@@ -135,7 +156,7 @@ bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_
     bool allowed = true;
     for (size_t i = 0; filters && i < filters->count && allowed; i++) {
         const struct hm_dns_filter_instance *instance = &filters->items[i];
-        allowed = !is_acl(instance->filter) ||
+        allowed = !instance->filter->is_acl || !instance->filter->query ||
                   instance->filter->query(instance->state, &exchange) == HM_DNS_CONTINUE;
     }
     return allowed;

@@ -92,8 +92,8 @@ static inline void hm_dns_filters_sent(const struct hm_dns_filters *filters,
     }
 }
 
-/* Returns true if all `acl` filters allow this client to query `name` (lower-case wire format).
- * `filters` may be NULL. */
+/* Returns true if all filters with `is_acl` allow this client to query `name` (lower-case wire
+ * format). `filters` may be NULL. */
 bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_addr *client,
                           struct hm_bytes name);
 

@@ -32,6 +32,7 @@ extern "C" {
 
 #define HM_DNS_REPLY_OPTIONS_MAX 128u
 #define HM_DNS_SECRET_BYTES      32u
+#define HM_DNS_TEXT_BYTES        1024u
 #define HM_DNS_WIRE_NAME_MAX     255u
 
 /* The action that a hook returns. */
@@ -139,6 +140,18 @@ static inline bool hm_dns_add_record(struct hm_dns_lookup *lookup, enum hm_dns_s
 
 /* ---- filter definition ---- */
 
+/* Functions that convert the fields of an exchange to text, for example for a log. Each function
+ * writes a NUL-terminated string to `text`, and returns `text`. Any thread may call them. */
+struct hm_dns_formatters {
+    /* Formats a valid name in wire form, with the escapes of RFC 1035 and without the final dot.
+     * The root is ".". */
+    const char *(*name)(struct hm_bytes name, char text[HM_DNS_TEXT_BYTES]);
+    /* Formats a record type: "MX", or "TYPE123" if it has no mnemonic (RFC 3597). */
+    const char *(*type)(uint16_t type, char text[HM_DNS_TEXT_BYTES]);
+    /* Formats a response code: "NXDOMAIN", or "RCODE23" if the server has no mnemonic for it. */
+    const char *(*rcode)(uint16_t rcode, char text[HM_DNS_TEXT_BYTES]);
+};
+
 /* The server in which a filter runs. */
 struct hm_dns_filter_environment {
     unsigned threads;           /* number of threads that call the hooks */
@@ -149,6 +162,7 @@ struct hm_dns_filter_environment {
      * shared data, store the new pointer atomically, call this function, and free the old data.
      * Call it only from `tick`. The function pointer stays valid after `init`. */
     void (*wait_for_readers)(void);
+    const struct hm_dns_formatters *format; /* stays valid after `init`; since ABI 16 */
 };
 
 /* A filter. Hooks that it does not need are NULL. */
@@ -184,6 +198,10 @@ struct hm_dns_filter {
      * false while the filter is still loading its data; the previous filters then keep answering,
      * for at most 30 seconds. NULL: the filter is ready after its first `tick`. Since ABI 13. */
     bool (*is_ready)(void *state);
+    /* The `query` hook decides which names a client may read. The node's thread then also calls the
+     * hook for each prerequisite of a dynamic update, so that an update cannot reveal a hidden
+     * name. In that call, only `client` and `name` are set. Since ABI 16. */
+    bool is_acl;
     /* Later releases add hooks here. */
 };
 

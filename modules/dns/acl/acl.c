@@ -1,8 +1,7 @@
 /* Filter `acl`: answers only clients with permitted addresses. */
-#include "core/base/memory.h"
-#include "dns_processor/plugins.h"
-#include "dns_processor/settings/prefixes.h"
-#include "dns_processor/wire/name.h"
+#include <hivemind/base.h>
+#include <hivemind/dns.h>
+#include <hivemind/prefix_set.h>
 
 #include <arpa/nameser.h>
 
@@ -23,10 +22,16 @@ const struct hm_conf_schema hm_dns_acl_schema = {
     "Allows or denies queries by client address. Does not restrict zone transfers that a zone's "
     "`transfer` setting permits."};
 
+/* A name in wire form and lower case. */
+struct zone {
+    size_t size;
+    uint8_t wire[HM_DNS_WIRE_NAME_MAX];
+};
+
 struct acl {
-    struct hm_dns_prefixes allow;
-    struct hm_dns_prefixes deny;
-    struct hm_dns_name *zones;
+    struct hm_prefix_set allow;
+    struct hm_prefix_set deny;
+    struct zone *zones;
     size_t zone_count;
     enum hm_dns_filter_action default_action;
 };
@@ -37,13 +42,13 @@ static void init_acl(void *state, const struct hm_conf_node *settings,
     struct acl *acl = state;
     const struct hm_conf_node *zones = hm_conf_get(settings, "zones");
     bool drops = strcmp(hm_conf_text(settings, "action"), "drop") == 0;
-    hm_dns_prefixes_init(&acl->allow, hm_conf_get(settings, "allow"));
-    hm_dns_prefixes_init(&acl->deny, hm_conf_get(settings, "deny"));
+    hm_prefix_set_init(&acl->allow, hm_conf_get(settings, "allow"));
+    hm_prefix_set_init(&acl->deny, hm_conf_get(settings, "deny"));
     acl->default_action = drops ? HM_DNS_DROP : HM_DNS_REPLY;
     acl->zones = hm_alloc(zones->count + 1, sizeof *acl->zones);
     for (const struct hm_conf_node *at = zones->first; at; at = at->next) {
-        struct hm_dns_name *zone = &acl->zones[acl->zone_count++];
-        zone->size = (uint8_t)hm_dns_wire_name(at->text, zone->wire);
+        struct zone *zone = &acl->zones[acl->zone_count++];
+        zone->size = hm_dns_wire_name(at->text, zone->wire);
         if (zone->size < 2) {
             hm_conf_error(errors, &at->origin,
                           "zones: '%s' is not a valid domain name, such as corp.internal",
@@ -59,23 +64,24 @@ static void init_acl(void *state, const struct hm_conf_node *settings,
 static void fini_acl(void *state)
 {
     struct acl *acl = state;
-    hm_dns_prefixes_fini(&acl->allow);
-    hm_dns_prefixes_fini(&acl->deny);
+    hm_prefix_set_fini(&acl->allow);
+    hm_prefix_set_fini(&acl->deny);
     hm_free(acl->zones);
 }
 
 static bool matches_acl_name(const struct acl *acl, struct hm_bytes name)
 {
-    return acl->zone_count == 0 || HM_FIND(acl->zones, acl->zone_count, zone,
-                                           hm_dns_is_within(name, hm_dns_name_bytes(zone)));
+    return acl->zone_count == 0 ||
+           HM_FIND(acl->zones, acl->zone_count, zone,
+                   hm_dns_is_within(name, (struct hm_bytes){zone->wire, zone->size}));
 }
 
 static enum hm_dns_filter_action check_client(void *state, struct hm_dns_exchange *exchange)
 {
     const struct acl *acl = state;
     bool allowed =
-        (acl->allow.count == 0 || hm_dns_prefixes_have(&acl->allow, &exchange->client)) &&
-        !hm_dns_prefixes_have(&acl->deny, &exchange->client);
+        (acl->allow.count == 0 || hm_prefix_set_contains(&acl->allow, &exchange->client)) &&
+        !hm_prefix_set_contains(&acl->deny, &exchange->client);
     if (allowed || exchange->secondary || !matches_acl_name(acl, exchange->name)) {
         return HM_DNS_CONTINUE;
     }
@@ -91,4 +97,5 @@ const struct hm_dns_filter hm_dns_acl_filter = {
     .init = init_acl,
     .fini = fini_acl,
     .query = check_client,
+    .is_acl = true,
 };

@@ -1,7 +1,7 @@
 /* Filter `chaos`: answers queries of class CH for the version and name of the server, such as `dig
  * CH TXT version.bind` (RFC 4892). */
-#include "core/base/memory.h"
-#include "dns_processor/plugins.h"
+#include <hivemind/base.h>
+#include <hivemind/dns.h>
 
 #include <arpa/nameser.h>
 

@@ -1,8 +1,8 @@
 /* Filter `cookies`: DNS cookies (RFC 7873), which show that a client's address is not spoofed.
  * Uses the format of RFC 9018 with a secret derived from the cluster key, so every DNS node
  * accepts the cookies of the others. */
-#include "core/base/hash.h"
-#include "dns_processor/plugins.h"
+#include <hivemind/dns.h>
+#include <hivemind/keyed_hash.h>
 
 #include <arpa/nameser.h>
 #include <endian.h>

@@ -1,12 +1,9 @@
 /* Filter `log`: logs every query or a random sample. Each worker thread writes to a separate
  * ring buffer, which the node's thread drains. */
-#include "core/base/memory.h"
-#include "dns_processor/plugins.h"
-#include "dns_processor/wire/counters.h"
-#include "dns_processor/wire/record_types.h"
+#include <hivemind/base.h>
+#include <hivemind/dns.h>
 
 #include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 static const struct hm_conf_key keys[] = {
@@ -29,7 +26,8 @@ struct entry {
     uint32_t size;
     bool tcp;
     enum hm_dns_filter_action next;
-    struct hm_dns_name name;
+    uint8_t name_size; /* 0: the question is malformed */
+    uint8_t name[HM_DNS_WIRE_NAME_MAX];
 };
 
 /* A ring buffer. One worker thread writes and the node's thread reads: written - read <= RING. */
@@ -43,6 +41,7 @@ struct ring {
 
 struct log {
     uint64_t sample_threshold; /* a query is logged if a random number is below this, out of 2^32 */
+    const struct hm_dns_formatters *format;
     unsigned threads;
     struct ring **rings;
     uint32_t lost; /* lost queries reported so far */
@@ -70,6 +69,7 @@ static void init_log(void *state, const struct hm_conf_node *settings,
         hm_conf_error(errors, &sample->origin,
                       "sample must be a percentage above 0%% and up to 100%%, such as 1%%");
     }
+    log->format = environment->format;
     log->threads = environment->threads;
     log->rings = hm_alloc(environment->threads, sizeof *log->rings);
     for (unsigned i = 0; i < environment->threads; i++) {
@@ -81,7 +81,10 @@ static void init_log(void *state, const struct hm_conf_node *settings,
 static void fini_log(void *state)
 {
     struct log *log = state;
-    HM_FREE_ALL(log->rings, log->threads, ring, hm_free(*ring));
+    HM_EACH(log->rings, log->threads, ring) {
+        hm_free(*ring);
+    }
+    hm_free(log->rings);
 }
 
 static void note_answer(void *state, const struct hm_dns_exchange *exchange)
@@ -106,32 +109,29 @@ static void note_answer(void *state, const struct hm_dns_exchange *exchange)
     entry->size = exchange->size;
     entry->tcp = exchange->tcp;
     entry->next = exchange->next;
-    entry->name.size = (uint8_t)exchange->name.size;
-    memcpy(entry->name.wire, exchange->name.data, exchange->name.size);
+    entry->name_size = (uint8_t)exchange->name.size;
+    memcpy(entry->name, exchange->name.data, exchange->name.size);
     __atomic_store_n(&ring->written, written + 1, __ATOMIC_RELEASE);
 }
 
-static void write_line(struct hm_module_ctx *ctx, const struct entry *entry)
+static void write_line(const struct log *log, struct hm_module_ctx *ctx, const struct entry *entry)
 {
-    char name[HM_DNS_NAME_TEXT_BYTES] = "-";
-    char code[16];
-    if (entry->name.size) {
-        (void)hm_dns_name_format(&entry->name, name);
+    char name[HM_DNS_TEXT_BYTES] = "-";
+    char type[HM_DNS_TEXT_BYTES];
+    char rcode[HM_DNS_TEXT_BYTES];
+    if (entry->name_size) {
+        (void)log->format->name((struct hm_bytes){entry->name, entry->name_size}, name);
     }
-    (void)snprintf(code, sizeof code, "RCODE%u", entry->rcode);
-    unsigned index = hm_dns_code_index((enum hm_dns_rcode)entry->rcode);
-    const char *answer = code;
+    const char *answer = log->format->rcode(entry->rcode, rcode);
     if (entry->next == HM_DNS_DROP) {
         answer = "none";
     } else if (entry->next == HM_DNS_TRUNCATE) {
         answer = "truncated";
-    } else if (index != HM_DNS_CODE_OTHER) {
-        answer = hm_dns_counted_code(index);
     }
     hm_module_log(ctx, HM_LOG_INFO, "dns query",
                   "client=%s over=%s name=\"%s\" type=%s answer=%s records=%u bytes=%u",
                   HM_ADDR_TEXT(&entry->client), entry->tcp ? "tcp" : "udp", name,
-                  HM_DNS_TYPE_TEXT(entry->type), answer, entry->records, entry->size);
+                  log->format->type(entry->type, type), answer, entry->records, entry->size);
 }
 
 static void write_lines(void *state, struct hm_module_ctx *ctx)
@@ -143,7 +143,7 @@ static void write_lines(void *state, struct hm_module_ctx *ctx)
         struct ring *ring = log->rings[(i + log->ticks) % log->threads]; /* rotate for fairness */
         uint32_t written = __atomic_load_n(&ring->written, __ATOMIC_ACQUIRE);
         for (; ring->read != written && left > 0; left--) {
-            write_line(ctx, &ring->entries[ring->read % RING]);
+            write_line(log, ctx, &ring->entries[ring->read % RING]);
             __atomic_store_n(&ring->read, ring->read + 1, __ATOMIC_RELEASE);
         }
         lost += __atomic_load_n(&ring->lost, __ATOMIC_RELAXED);

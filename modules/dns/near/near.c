@@ -4,7 +4,8 @@
 #include "modules/dns/near/near.h"
 #include "core/base/memory.h"
 #include "dns_processor/plugins.h"
-#include "dns_processor/settings/prefixes.h"
+
+#include <hivemind/prefix_set.h>
 
 static const struct hm_conf_key keys[] = {
     {"clients", HM_CONF_PREFIX, HM_CONF_LISTS, .names = HM_CONF_LABEL, .required = true,
@@ -16,7 +17,7 @@ const struct hm_conf_schema hm_dns_near_schema = {
 
 struct site {
     uint8_t label[1 + HM_DNS_WIRE_NAME_MAX]; /* length-prefixed label, such as "_sto" */
-    struct hm_dns_prefixes clients;
+    struct hm_prefix_set clients;
 };
 
 struct near {
@@ -35,14 +36,14 @@ static void init_near(void *state, const struct hm_conf_node *settings,
         (void)hm_dns_wire_name(at->name, site->label + 1);
         site->label[0] = (uint8_t)(site->label[1] + 1);
         site->label[1] = '_';
-        hm_dns_prefixes_init(&site->clients, at);
+        hm_prefix_set_init(&site->clients, at);
     }
 }
 
 static void fini_near(void *state)
 {
     const struct near *near = state;
-    HM_FREE_ALL(near->sites, near->count, site, hm_dns_prefixes_fini(&site->clients));
+    HM_FREE_ALL(near->sites, near->count, site, hm_prefix_set_fini(&site->clients));
 }
 
 static enum hm_dns_filter_action choose_name(void *state, struct hm_dns_exchange *exchange)
@@ -52,7 +53,7 @@ static enum hm_dns_filter_action choose_name(void *state, struct hm_dns_exchange
     for (size_t i = 0; i < near->count && name.size; i++) {
         const struct site *site = &near->sites[i];
         size_t size = 1u + site->label[0];
-        if (hm_dns_prefixes_have(&site->clients, &exchange->client) &&
+        if (hm_prefix_set_contains(&site->clients, &exchange->client) &&
             size + name.size <= HM_DNS_WIRE_NAME_MAX) {
             memcpy(exchange->rewritten_name, site->label, size);
             memcpy(exchange->rewritten_name + size, name.data, name.size);

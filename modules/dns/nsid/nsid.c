@@ -1,7 +1,7 @@
 /* Filter `nsid`: adds the name of the server to the answers, for clients that ask for it (RFC
  * 5001). */
-#include "core/base/memory.h"
-#include "dns_processor/plugins.h"
+#include <hivemind/base.h>
+#include <hivemind/dns.h>
 
 static const struct hm_conf_key keys[] = {
     {"name", HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX, .absent = "the node's name",

@@ -3,10 +3,10 @@
  * limit, some responses are truncated, so that a legitimate client retries over TCP, and the
  * rest are dropped. A truncated response is no larger than the query, so it provides no
  * amplification. */
-#include "core/base/hash.h"
-#include "core/base/memory.h"
-#include "dns_processor/plugins.h"
-#include "dns_processor/settings/prefixes.h"
+#include <hivemind/base.h>
+#include <hivemind/dns.h>
+#include <hivemind/keyed_hash.h>
+#include <hivemind/prefix_set.h>
 
 #include <arpa/nameser.h>
 
@@ -33,7 +33,7 @@ const struct hm_conf_schema hm_dns_rrl_schema = {
 #define ROW  32768u
 
 struct rrl {
-    struct hm_dns_prefixes exempt;
+    struct hm_prefix_set exempt;
     uint32_t rate_limit;
     uint32_t slip;
     unsigned ipv4_bits;
@@ -49,7 +49,7 @@ static void init_rrl(void *state, const struct hm_conf_node *settings,
                      const struct hm_dns_filter_environment *environment, struct hm_conf_errors *)
 {
     struct rrl *rrl = state;
-    hm_dns_prefixes_init(&rrl->exempt, hm_conf_get(settings, "exempt"));
+    hm_prefix_set_init(&rrl->exempt, hm_conf_get(settings, "exempt"));
     rrl->rate_limit = (uint32_t)hm_conf_integer(settings, "responses_per_second");
     rrl->slip = (uint32_t)hm_conf_integer(settings, "slip");
     rrl->ipv4_bits = (unsigned)hm_conf_integer(settings, "ipv4_bits");
@@ -61,7 +61,7 @@ static void init_rrl(void *state, const struct hm_conf_node *settings,
 static void fini_rrl(void *state)
 {
     struct rrl *rrl = state;
-    hm_dns_prefixes_fini(&rrl->exempt);
+    hm_prefix_set_fini(&rrl->exempt);
     hm_free(rrl->cells);
 }
 
@@ -99,7 +99,7 @@ static enum hm_dns_filter_action limit_rate(void *state, struct hm_dns_exchange 
 {
     const struct rrl *rrl = state;
     if (exchange->verified || exchange->next == HM_DNS_DROP ||
-        hm_dns_prefixes_have(&rrl->exempt, &exchange->client)) {
+        hm_prefix_set_contains(&rrl->exempt, &exchange->client)) {
         return HM_DNS_CONTINUE;
     }
     struct {

@@ -180,8 +180,8 @@ static void end_outgoing(struct hm_dns_stream *stream, bool is_complete)
 
 static bool is_named(const struct zone *zone, const struct hm_addr *client)
 {
-    const struct hm_dns_prefixes *to = &zone->secondaries.to;
-    return to->count == 0 || hm_dns_prefixes_have(to, client);
+    const struct hm_prefix_set *to = &zone->secondaries.to;
+    return to->count == 0 || hm_prefix_set_contains(to, client);
 }
 
 static struct apex_owner *find_owned(const struct hm_dns_outgoing_transfers *transfers,

@@ -144,7 +144,7 @@ void hm_dns_secondaries_option(const struct hm_conf_node *zone, struct hm_buf *v
 {
     const struct hm_conf_node *transfer = hm_conf_get(zone, "transfer");
     HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_dns_prefixes, prefixes);
+    HM_LOCAL(hm_prefix_set, prefixes);
     struct hm_dns_name key = {0};
     struct hm_addr *notify;
     if (!hm_conf_is_set(zone, "transfer")) {
@@ -158,7 +158,7 @@ void hm_dns_secondaries_option(const struct hm_conf_node *zone, struct hm_buf *v
             "transfer: set `to` (the secondaries' addresses), `tsig` (their key), or both");
     }
     size_t notify_count = read_notify(transfer, &to, &arena, &notify, errors);
-    hm_dns_prefixes_init(&prefixes, &to);
+    hm_prefix_set_init(&prefixes, &to);
     hm_put_varint(value, prefixes.count);
     for (size_t i = 0; i < prefixes.count; i++) {
         hm_wire_put_addr(value, prefixes.ranges[i].first);
@@ -216,7 +216,7 @@ bool hm_dns_secondaries_accept_key(const struct hm_dns_secondaries *secondaries,
 void hm_dns_secondaries_fini(struct hm_dns_secondaries *secondaries)
 {
     hm_free(secondaries->keys);
-    hm_dns_prefixes_fini(&secondaries->to);
+    hm_prefix_set_fini(&secondaries->to);
     hm_free(secondaries->notify);
     *secondaries = (struct hm_dns_secondaries){0};
 }

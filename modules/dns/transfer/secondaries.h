@@ -2,8 +2,9 @@
  * NOTIFY. Without this setting, all transfers are refused. */
 #pragma once
 
-#include "dns_processor/settings/prefixes.h"
 #include "dns_processor/wire/name.h"
+
+#include <hivemind/prefix_set.h>
 
 /* The committed options (zone_options.h). "transfer": who may transfer the zone. */
 #define HM_DNS_OPTION_TRANSFER "transfer"
@@ -14,10 +15,10 @@ extern const struct hm_conf_schema hm_dns_transfer_schema;
 
 /* If both addresses and keys are configured, a client must match both. */
 struct hm_dns_secondaries {
-    struct hm_dns_prefixes to; /* networks that may transfer the zone; empty: any address */
-    struct hm_dns_name *keys;  /* TSIG keys */
-    size_t key_count;          /* number of `keys`; 0: transfers need no signature */
-    struct hm_addr *notify;    /* IP addresses and ports that receive NOTIFY messages */
+    struct hm_prefix_set to;  /* networks that may transfer the zone; empty: any address */
+    struct hm_dns_name *keys; /* TSIG keys */
+    size_t key_count;         /* number of `keys`; 0: transfers need no signature */
+    struct hm_addr *notify;   /* IP addresses and ports that receive NOTIFY messages */
     size_t notify_count;
 };
 

@@ -1,11 +1,37 @@
 """Compiles the plugins that tests load."""
 
+import json
 import os
 import pathlib
+import re
+import shutil
 import subprocess
 
 from cluster import BUILD
 from paths import ROOT
+
+# The compiler options for a directory that install_headers has filled.
+FLAGS = ["-std=gnu11", "-D_GNU_SOURCE", "-Werror=implicit-function-declaration", "-Iinclude", "-I."]
+
+
+def read_introspection(subject):
+    return json.loads((BUILD / "meson-info" / f"intro-{subject}.json").read_text())
+
+
+def install_headers(stage):
+    """Copies the headers that `meson install` installs to stage/include/hivemind."""
+    (stage / "include/hivemind").mkdir(parents=True)
+    for source, destination in read_introspection("installed").items():
+        if re.search(r"/include/hivemind/[^/]+$", destination):
+            shutil.copy(source, stage / "include/hivemind")
+
+
+def find_private_symbols(stage, library):
+    """Returns the undefined hm_ symbols of a shared object that no header in `stage` declares."""
+    includes = "".join(f"#include <hivemind/{header.name}>\n" for header in sorted(stage.glob("include/hivemind/*.h")))
+    code = subprocess.check_output(["cc", *FLAGS, "-E", "-P", "-"], input=includes, cwd=stage, text=True)
+    undefined = subprocess.check_output(["nm", "--dynamic", "--undefined-only", library], text=True)
+    return sorted(set(re.findall(r"\bhm_\w+", undefined)) - set(re.findall(r"\bhm_\w+", code)))
 
 
 def install(directory):

@@ -1,7 +1,6 @@
 """Bundled plugins that use only the public API: they compile against the installed headers alone, and their shared
 objects need no symbol that these headers do not declare."""
 
-import json
 import pathlib
 import re
 import shutil
@@ -12,35 +11,15 @@ import pytest
 
 from cluster import BUILD
 from paths import ROOT
+from plugin_builds import FLAGS, find_private_symbols, install_headers, read_introspection
 
 PLUGINS = ["autoscaler", "dc", "store", "vip"]
-FLAGS = ["-std=gnu11", "-D_GNU_SOURCE", "-Werror=implicit-function-declaration", "-Iinclude", "-I."]
-
-
-def read_introspection(subject):
-    return json.loads((BUILD / "meson-info" / f"intro-{subject}.json").read_text())
-
-
-def install_headers(stage):
-    """Copies the headers that `meson install` installs to stage/include/hivemind."""
-    (stage / "include/hivemind").mkdir(parents=True)
-    for source, destination in read_introspection("installed").items():
-        if re.search(r"/include/hivemind/[^/]+$", destination):
-            shutil.copy(source, stage / "include/hivemind")
 
 
 def find_compile_errors(stage, sources):
     """Compiles the sources with only `stage` on the include path. Returns the compiler's error messages."""
     result = subprocess.run(["cc", *FLAGS, "-fsyntax-only", *sources], cwd=stage, capture_output=True, text=True, check=False)
     return [] if result.returncode == 0 else re.findall(r".*error.*", result.stderr) or [result.stderr]
-
-
-def find_private_symbols(stage, library):
-    """Returns the undefined hm_ symbols of a shared object that no header in `stage` declares."""
-    includes = "".join(f"#include <hivemind/{header.name}>\n" for header in sorted(stage.glob("include/hivemind/*.h")))
-    code = subprocess.check_output(["cc", *FLAGS, "-E", "-P", "-"], input=includes, cwd=stage, text=True)
-    undefined = subprocess.check_output(["nm", "--dynamic", "--undefined-only", library], text=True)
-    return sorted(set(re.findall(r"\bhm_\w+", undefined)) - set(re.findall(r"\bhm_\w+", code)))
 
 
 def find_violations(name, target):

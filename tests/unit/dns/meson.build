@@ -11,7 +11,6 @@ endforeach
 unit_tests += [
   ['dns_backends', files('test_dns_backends.c'), [dns_fixture]],
   ['dns_committed', files('test_dns_committed.c'), [dns_node]],
-  ['dns_prefixes', files('test_dns_prefixes.c'), [dns]],
   ['dns_history', files('test_dns_history.c'), [dns]],
   ['dns_image', files('test_dns_image.c'), [dns]],
   ['dns_missing_plugins', files('test_dns_missing_plugins.c'), [dns_node]],

@@ -32,7 +32,7 @@ static bool may(const struct hm_dns_secondaries *secondaries, const char *text)
 {
     struct hm_addr addr;
     assert_true(hm_addr_parse(text, 0, &addr));
-    return hm_dns_prefixes_have(&secondaries->to, &addr);
+    return hm_prefix_set_contains(&secondaries->to, &addr);
 }
 
 static struct hm_dns_name name_of(const char *text)

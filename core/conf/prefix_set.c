@@ -1,7 +1,5 @@
-#include "dns_processor/settings/prefixes.h"
-
-#include "core/base/memory.h"
-#include "core/base/search.h"
+#include <hivemind/base.h>
+#include <hivemind/prefix_set.h>
 
 #include <endian.h>
 
@@ -30,13 +28,13 @@ static int compare_prefixes(const struct hm_addr *a, const struct hm_addr *b)
 
 static int compare_ranges(const void *a, const void *b)
 {
-    return compare_prefixes(&((const struct hm_dns_range *)a)->first,
-                            &((const struct hm_dns_range *)b)->first);
+    return compare_prefixes(&((const struct hm_prefix_range *)a)->first,
+                            &((const struct hm_prefix_range *)b)->first);
 }
 
-static struct hm_dns_range range_of(const struct hm_addr *addr, unsigned bits)
+static struct hm_prefix_range range_of(const struct hm_addr *addr, unsigned bits)
 {
-    struct hm_dns_range range = {*addr, *addr};
+    struct hm_prefix_range range = {*addr, *addr};
     unsigned all = addr->family == 4 ? 32 : 128;
     for (unsigned bit = bits; bit < all; bit++) {
         range.last.ip[bit / 8] |= (uint8_t)(0x80 >> bit % 8);
@@ -44,13 +42,13 @@ static struct hm_dns_range range_of(const struct hm_addr *addr, unsigned bits)
     return range;
 }
 
-void hm_dns_prefixes_init(struct hm_dns_prefixes *prefixes, const struct hm_conf_node *list)
+void hm_prefix_set_init(struct hm_prefix_set *set, const struct hm_conf_node *list)
 {
-    *prefixes = (struct hm_dns_prefixes){0};
+    *set = (struct hm_prefix_set){0};
     if (list->count == 0) {
         return;
     }
-    struct hm_dns_range *ranges = hm_alloc(list->count, sizeof *ranges);
+    struct hm_prefix_range *ranges = hm_alloc(list->count, sizeof *ranges);
     size_t found = 0;
     for (const struct hm_conf_node *at = list->first; at; at = at->next) {
         ranges[found++] = range_of(&at->addr, (unsigned)at->integer);
@@ -65,18 +63,18 @@ void hm_dns_prefixes_init(struct hm_dns_prefixes *prefixes, const struct hm_conf
             ranges[count - 1].last = ranges[i].last;
         }
     }
-    *prefixes = (struct hm_dns_prefixes){ranges, count};
+    *set = (struct hm_prefix_set){ranges, count};
 }
 
-void hm_dns_prefixes_fini(struct hm_dns_prefixes *prefixes)
+void hm_prefix_set_fini(struct hm_prefix_set *set)
 {
-    hm_free(prefixes->ranges);
-    *prefixes = (struct hm_dns_prefixes){0};
+    hm_free(set->ranges);
+    *set = (struct hm_prefix_set){0};
 }
 
-bool hm_dns_prefixes_have(const struct hm_dns_prefixes *prefixes, const struct hm_addr *addr)
+bool hm_prefix_set_contains(const struct hm_prefix_set *set, const struct hm_addr *addr)
 {
-    const struct hm_dns_range *ranges = prefixes->ranges;
-    size_t index = HM_SEARCH(prefixes->count, at, compare_prefixes(&ranges[at].last, addr) < 0);
-    return index < prefixes->count && compare_prefixes(&ranges[index].first, addr) <= 0;
+    const struct hm_prefix_range *ranges = set->ranges;
+    size_t index = HM_SEARCH(set->count, at, compare_prefixes(&ranges[at].last, addr) < 0);
+    return index < set->count && compare_prefixes(&ranges[index].first, addr) <= 0;
 }

@@ -1,9 +1,10 @@
 /* Tests the lists of networks that filters and zone transfers use. */
 #include "core/base/memory.h"
 #include "core/conf/parser.h"
-#include "dns_processor/settings/prefixes.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/test.h"
+
+#include <hivemind/prefix_set.h>
 
 static const struct hm_conf_key key = {"allow", HM_CONF_PREFIX, HM_CONF_LIST};
 static const struct hm_conf_schema schema = {&key, 1, ""};
@@ -29,16 +30,16 @@ TEST(test_prefixes)
     };
     struct hm_conf_errors errors = {0};
     struct hm_conf *conf;
-    struct hm_dns_prefixes prefixes;
+    struct hm_prefix_set prefixes;
     assert_int_equal(hm_conf_parse(&schema, "acl", hm_bytes_of_text(text), &errors, &conf), HM_OK);
-    hm_dns_prefixes_init(&prefixes, hm_conf_get(hm_conf_root(conf), "allow"));
+    hm_prefix_set_init(&prefixes, hm_conf_get(hm_conf_root(conf), "allow"));
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct hm_addr addr;
         assert_true(hm_addr_parse(cases[i].addr, 0, &addr));
-        if (hm_dns_prefixes_have(&prefixes, &addr) != cases[i].has) {
+        if (hm_prefix_set_contains(&prefixes, &addr) != cases[i].has) {
             fail_msg("%s", cases[i].addr);
         }
     }
-    hm_dns_prefixes_fini(&prefixes);
+    hm_prefix_set_fini(&prefixes);
     hm_conf_free(conf);
 }
