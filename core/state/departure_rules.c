@@ -9,6 +9,8 @@
 
 #include <string.h>
 
+#define HM_DEPARTURE_CONFIG_BYTES_MAX 4096u /* further services are not recorded */
+
 /* ---- records ---- */
 
 /* Emits nothing if the record is up to date. */

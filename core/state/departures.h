@@ -7,9 +7,8 @@
 /* The key is the ID. The value is a message departure_record. */
 #define HM_SCOPE_DEPARTED "departed"
 
-#define HM_DEPARTURES_MAX             4096u
-#define HM_DEPARTURE_CONFIG_BYTES_MAX 4096u     /* further services are not recorded */
-#define HM_DEPARTURE_REPORTED_MS      86400000u /* one day: how long a missing node is reported */
+#define HM_DEPARTURES_MAX        4096u
+#define HM_DEPARTURE_REPORTED_MS 86400000u /* one day: how long a missing node is reported */
 
 /* The values are stored in the field `reason` of a departure, so they never change. */
 enum hm_removal_reason {

@@ -10,8 +10,6 @@
 #define HM_SCOPE_INSTANCE_REMOVALS "instance_removals"
 #define HM_NO_VHOST                "-"
 
-#define HM_INSTANCE_REMOVALS_MAX 4096u /* the oldest records are evicted */
-
 /* A tag of a host: its machine is shutting down, so a drain is not the choice of an operator. */
 #define HM_SHUTDOWN_TAG "hivemind-shutdown"
 

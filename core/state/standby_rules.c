@@ -6,6 +6,7 @@
 #include "core/state/outage_records.h"
 #include "core/state/state_internal.h"
 
+#define HM_INSTANCE_REMOVALS_MAX 4096u /* the oldest records are evicted */
 /* An eviction makes room for this many records, so that a mass failure needs few evictions. */
 #define EVICTION_BATCH 512u
 
