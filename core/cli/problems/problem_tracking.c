@@ -9,7 +9,7 @@ const char *hm_problem_tracking_text(const json_t *problem, const char *key)
     return hm_json_text_at(json_object_get(problem, "tracking"), key);
 }
 
-static bool has_cluster_state(const struct hm_cluster_survey *survey)
+bool hm_problem_survey_is_complete(const struct hm_cluster_survey *survey)
 {
     return survey->has_all_outages &&
            !HM_FIND(survey->errors, HM_COUNT(survey->errors), error, *error != NULL);
@@ -76,7 +76,8 @@ bool hm_problem_has_ended(const json_t *problem, const struct hm_cluster_survey 
     if (strcmp(source, HM_PROBLEM_SOURCE_NODE) == 0) {
         return true;
     }
-    if (!has_cluster_state(survey) || is_module_unknown(survey, source, listed, reported) ||
+    if (!hm_problem_survey_is_complete(survey) ||
+        is_module_unknown(survey, source, listed, reported) ||
         is_role_unaccounted(problem, survey) || has_expired(problem, &survey->services)) {
         return false;
     }

@@ -24,6 +24,8 @@
 
 /* Returns a tracking key of a problem; empty if the key is missing. */
 const char *hm_problem_tracking_text(const json_t *problem, const char *key);
+/* Returns true if all queries have succeeded, and the list of outages is current. */
+bool hm_problem_survey_is_complete(const struct hm_cluster_survey *survey);
 /* Returns true if a complete survey proves that an earlier problem has ended. `listed` has the IDs
  * of the survey's problems, of any severity, as its keys, and `reported` has the IDs of the open
  * alerts. */

@@ -86,8 +86,8 @@ static void update_levels(struct hm_problem_watch *watch, json_t *listed, hm_ms 
     hm_problem_levels_advance(&watch->levels, elapsed_ms);
 }
 
-/* Notes that this survey shows the end of a problem. Returns true if all surveys for END_MS have
- * shown the end. A problem that was intermittent must also have lost its level. */
+/* Notes that this survey shows the end of a problem. Returns true if no survey for END_MS has
+ * shown the problem. A problem that was intermittent must also have lost its level. */
 static bool confirm_end(const struct survey_round *round, const char *id)
 {
     const struct hm_problem_level *level = hm_problem_levels_find(&round->watch->levels, id);
@@ -129,6 +129,18 @@ static void report_ends(const struct survey_round *round, const struct hm_cluste
         if (hm_problem_has_ended(problem, survey, listed, reported) && confirm_end(round, id)) {
             json_object_del(round->watch->reported, id);
             round->report(round->context, problem, false);
+        }
+    }
+}
+
+/* Missing information neither confirms an end nor restarts its delay. */
+static void keep_unconfirmed_ends(const struct survey_round *round, const json_t *listed)
+{
+    const char *id;
+    json_t *since;
+    json_object_foreach(round->ending, id, since) {
+        if (!json_object_get(listed, id) && json_object_get(round->watch->reported, id)) {
+            json_object_set(round->watch->ending, id, since);
         }
     }
 }
@@ -175,6 +187,9 @@ void hm_problem_watch_poll(struct hm_problem_watch *watch, struct hm_client *cli
     report_starts(&round, listed);
     if (may_end) {
         report_ends(&round, &survey, listed);
+    }
+    if (!may_end || !hm_problem_survey_is_complete(&survey)) {
+        keep_unconfirmed_ends(&round, listed);
     }
 }
 
