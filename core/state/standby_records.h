@@ -10,9 +10,6 @@
 #define HM_SCOPE_INSTANCE_REMOVALS "instance_removals"
 #define HM_NO_VHOST                "-"
 
-/* A tag of a host: its machine is shutting down, so a drain is not the choice of an operator. */
-#define HM_SHUTDOWN_TAG "hivemind-shutdown"
-
 enum hm_instance_removal_kind {
     HM_INSTANCE_DRAINED,
     HM_INSTANCE_WITHDRAWN, /* counts as a loss only for declared sites and routes */

@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/service/lost_instance.h"
+#include "core/service/shutdown_tag.h"
 #include "core/state/change_batch.h"
 #include "core/state/outage_records.h"
 #include "core/state/state_internal.h"
