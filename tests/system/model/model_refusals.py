@@ -30,6 +30,10 @@ def has_conflicting_aliases(declaration):
     return len(aliases) > len(dict(aliases))
 
 
+def has_allowlist(declaration):
+    return declaration.allowlist or any(route.allowlist for route in declaration.routes)
+
+
 def list_entries(state):
     """Returns {(site, prefix): its instances}. The prefix of the site itself is empty, and a redirect has its target's instances."""
     entries = {}
@@ -89,13 +93,20 @@ class Comparison:
             others = {entry: old for entry, old in self.old_ways.items() if old.has_same_page(way) and key in old.instances}
             if not others or way.clients <= frozenset().union(*(old.clients for old in others.values())):
                 continue
-            if not self.is_in_file(domain):
+            if not self.is_in_file(domain) or self.has_lost_allow(domain, path, way):
                 return True
             is_new_way = old_way not in others.values()
             is_stated = any(route.allowlist is not None and has_prefix(path, route.prefix) for route in self.declaration.routes)
             if is_new_way and not is_stated and all(self.is_restricted_by_route(*entry) for entry in others):
                 return True
         return False
+
+    def has_lost_allow(self, domain, path, way):
+        """Whether a route that has denied a client of the way stays, but without `allow`."""
+        site = Router(self.before).site_of(domain)
+        omitting = {route.prefix for route in self.declaration.routes if route.allowlist is None}
+        return site and any(route.prefix in omitting and not is_on_allowlists(client, [route.allowlist])
+                            for route in guarding_routes(self.before.committed.rules_of(site), path) for client in way.clients)
 
     def is_restricted_by_route(self, domain, path):
         rules = self.before.committed.rules_of(Router(self.before).site_of(domain))
@@ -105,7 +116,7 @@ class Comparison:
         """The way opens no restricted page, or the file has changed the `allow` of a way that stays."""
         old_way = self.old_ways.get((domain, path))
         if old_way and old_way.has_same_page(way) and way.instances <= old_way.instances:
-            if way.clients <= old_way.clients or self.is_in_file(domain) and way.page == path:
+            if way.clients <= old_way.clients or self.is_in_file(domain) and way.page == path and not self.has_lost_allow(domain, path, way):
                 return True
         return all(way.clients <= old.clients for old in self.old_ways.values() if old.has_same_page(way))
 
@@ -113,7 +124,7 @@ class Comparison:
 def permitted_refusals(before, after, name, declaration):
     """Returns the permitted answers to the question whether a site command needs --force. Both answers are permitted for a
     change that opens a page, but is neither one of the manual's examples of a side effect nor stated in place."""
-    if emptied_entries(before, after) or not declaration and before.committed.declared[name].allowlist:
+    if emptied_entries(before, after) or not declaration and has_allowlist(before.committed.declared[name]):
         return {True}
     comparison = Comparison(before, after, declaration)
     ways = [(*entry, way) for entry, way in comparison.new_ways.items()]

@@ -65,17 +65,20 @@ def backend_path(route, path):
     return (path[len(route.prefix):] or "/") if route and route.strip else path
 
 
+def canonical_spelling(path):
+    return "/" + path.lower().replace(";x", "").lstrip("/")
+
+
 def guarding_routes(rules, path):
     """Returns the routes whose allowlists apply to any spelling of a path. By rule 4, only routes that state `allow` count."""
     stated = [route for route in rules.routes if route.allowlist is not None]
-    canonical = "/" + path.lower().replace(";x", "").lstrip("/")
     lifting = [route for route in stated if has_prefix(path, route.prefix)]
 
     def is_lifted(route):
         return any(other.target or other.allowlist == PUBLIC and not route.target
                    for other in lifting if len(other.prefix) > len(route.prefix))
 
-    return [route for route in stated if route.allowlist and has_prefix(canonical, route.prefix) and not is_lifted(route)]
+    return [route for route in stated if route.allowlist and has_prefix(canonical_spelling(path), route.prefix) and not is_lifted(route)]
 
 
 def alias_guards(rules, service, remainder):
@@ -84,7 +87,12 @@ def alias_guards(rules, service, remainder):
         others = rules._replace(routes=[other for other in rules.routes if other != route])
         return route.target, find_service(rules, remainder), find_service(others, route.prefix)
 
-    guards = [route for route in guarding_routes(rules, remainder) if service in protected_services(route)]
+    def is_lifted(route):
+        return any(other.target == service and other.allowlist is not None and len(other.prefix) > len(route.prefix)
+                   and has_prefix(remainder, other.prefix) for other in rules.routes)
+
+    guards = [route for route in rules.routes if route.allowlist and has_prefix(canonical_spelling(remainder), route.prefix)
+              and service in protected_services(route) and not is_lifted(route)]
     if any(route.target == service and not route.strip and has_prefix(remainder, route.prefix) for route in rules.routes):
         return guards
     return guards + [route for route in rules.routes if route.strip and route.target == service and route.allowlist]

@@ -354,9 +354,13 @@ class Operator(stateful.RuleBasedStateMachine):
                                                       check=self.choose(("tcp", "/health")), origin="consul")))
 
     def choose_routes(self):
-        """A route without a service must state `allow`."""
-        return tuple(route._replace(allowlist=self.choose((*ALLOWLISTS, *[None] * 5) if route.target else ALLOWLISTS[:4]))
-                     for route in self.choose(ROUTES))
+        """A route without a service must state `allow`, and can be public only below a restricted route."""
+        def list_values(route):
+            if route.target:
+                return *ALLOWLISTS, *[None] * 5
+            return ALLOWLISTS[:3] if route == GUARD else ALLOWLISTS[:5]
+
+        return tuple(route._replace(allowlist=self.choose(list_values(route))) for route in self.choose(ROUTES))
 
     @precondition(lambda machine: machine.declares_sites)
     @rule()
@@ -376,7 +380,7 @@ class Operator(stateful.RuleBasedStateMachine):
         if not has_declarations(self):
             return
         site = self.choose(self.state.committed.declared.values())
-        changes = [{"allowlist": self.choose(ALLOWLISTS)}, {"routes": self.choose_routes()}, {"routes": site.routes[1:]},
+        changes = [{"allowlist": self.choose(ALLOWLISTS)}, {"routes": self.choose_routes()}, {"routes": site.routes[:-1]},
                    {"service": self.choose(SERVICE_PORTS)}]
         if site.name == SHOP:
             changes.append({"redirects": () if site.redirects else (WWW,)})
