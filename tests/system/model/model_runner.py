@@ -59,7 +59,7 @@ def will_become_healthy(step, before, after):
 
 def permitted_exit_codes(step, before, after):
     if step.is_refused:
-        return {1}
+        return {2} if step.verb == "site-apply" else {1}
     if step.verb in ("site-apply", "site-delete"):
         return set(map(int, permitted_refusals(before, after, step.words[0], step.declaration())))
     if step.verb == "split" and not step.options.clear:
