@@ -86,7 +86,7 @@ static bool explain_rejection(const struct hm_state *state, const struct hm_allo
         return true;
     }
     if (hm_site_is_declared(&state->view.records, claim->key)) {
-        return hm_claim_waits(waiting, claim, reason);
+        return hm_claim_explain_waiting_instance(waiting, claim, reason);
     }
     if ((record || hm_state_allows_vhost(allowed, claim->key)) &&
         explain_reserved(state, allowed, host, claim, reason)) {
@@ -109,7 +109,7 @@ static bool explain_rejection(const struct hm_state *state, const struct hm_allo
                  state->view.records.count);
         return true;
     }
-    return hm_claim_waits(waiting, claim, reason);
+    return hm_claim_explain_waiting_instance(waiting, claim, reason);
 }
 
 /* Appends the names of the same service's other rejected virtual hosts to the reason for
@@ -188,7 +188,7 @@ void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
     const struct hm_claim *held = hm_claims_of(&state->claims, host, &held_count);
     const struct hm_waiting_claims waiting = hm_waiting_claims_find(&state->view, host, &arena);
     /* In `held`, the retained claims follow the requested claims that do not wait. */
-    uint32_t active = (uint32_t)HM_SUM(claims, count, one, !hm_claim_waits(&waiting, one, NULL));
+    uint32_t active = (uint32_t)HM_SUM(claims, count, one, !hm_claim_waits(&waiting, one));
     uint32_t retained_count = held_count > active ? held_count - active : 0;
     struct hm_allowed_vhosts allowed = hm_state_allowed_vhosts(&state->view.records);
     char reason[HM_REASON_BYTES];
@@ -408,7 +408,7 @@ static void add_retained_claims(struct hm_state *state, const struct hm_claims_c
         before = after = (struct hm_host_config){0};
     }
     for (uint32_t i = 0; i < count; i++) {
-        bool waits = hm_claim_waits(waiting, &claims[i], NULL);
+        bool waits = hm_claim_waits(waiting, &claims[i]);
         refused[i] = waits || is_refused(state, &allowed, change->host, &claims[i]);
         if (!waits) {
             all[total++] = claims[i];
@@ -481,7 +481,7 @@ static struct hm_host_claims select_active(const struct hm_waiting_claims *waiti
 {
     struct hm_host_claims active = {*host, hm_arena_alloc(arena, count, sizeof *claims)};
     HM_EACH(claims, count, claim) {
-        if (!hm_claim_waits(waiting, claim, NULL)) {
+        if (!hm_claim_waits(waiting, claim)) {
             active.claims[active.claims_count++] = *claim;
         }
     }
@@ -553,7 +553,7 @@ static bool review_host(struct hm_state *state, const struct hm_id *host, struct
     const struct hm_claim *held = hm_claims_of(&state->claims, host, &held_count);
     bool has_new_claim =
         HM_FIND(active.claims, active.claims_count, claim, !has_claim(held, held_count, claim));
-    if (!has_new_claim && !HM_FIND(held, held_count, one, hm_claim_waits(&waiting, one, NULL))) {
+    if (!has_new_claim && !HM_FIND(held, held_count, one, hm_claim_waits(&waiting, one))) {
         return false;
     }
     struct hm_claim *old = hm_arena_alloc(&arena, held_count, sizeof *old);

@@ -78,18 +78,25 @@ static const char *describe_requirement(unsigned required)
     return "is not declared, which an instance with a tag route= or redirect= requires";
 }
 
-bool hm_claim_waits(const struct hm_waiting_claims *waiting, const struct hm_claim *claim,
-                    char *reason)
+bool hm_claim_waits(const struct hm_waiting_claims *waiting, const struct hm_claim *claim)
 {
     const struct hm_listed_name *items = waiting->items;
     size_t i = HM_SEARCH(waiting->count, at, compare_claims(&items[at].claim, claim) < 0);
-    bool waits =
-        i < waiting->count && compare_claims(&items[i].claim, claim) == 0 && !items[i].is_served;
-    if (waits && reason) {
-        snprintf(reason, HM_REASON_BYTES, "%.*s %s: declare the name%s in the " HM_PHRASE_SITE_FILE,
-                 hm_state_display_size(claim->key), (const char *)claim->key.data,
-                 describe_requirement(items[i].required),
-                 items[i].required & HM_SITE_RESTRICTED ? " with `allow`" : "");
+    return i < waiting->count && compare_claims(&items[i].claim, claim) == 0 && !items[i].is_served;
+}
+
+bool hm_claim_explain_waiting_instance(const struct hm_waiting_claims *waiting,
+                                       const struct hm_claim *claim, char *reason)
+{
+    const struct hm_listed_name *items = waiting->items;
+    size_t end = HM_SEARCH(waiting->count, at, compare_claims(&items[at].claim, claim) <= 0);
+    const struct hm_listed_name *last = end ? &items[end - 1] : NULL;
+    if (!last || compare_claims(&last->claim, claim) != 0 || last->is_served) {
+        return false;
     }
-    return waits;
+    snprintf(reason, HM_REASON_BYTES, "%.*s %s: declare the name%s in the " HM_PHRASE_SITE_FILE,
+             hm_state_display_size(claim->key), (const char *)claim->key.data,
+             describe_requirement(last->required),
+             last->required & HM_SITE_RESTRICTED ? " with `allow`" : "");
+    return true;
 }

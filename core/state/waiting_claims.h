@@ -15,7 +15,9 @@ struct hm_waiting_claims {
 /* Evaluates the committed config of a host against the current declarations. */
 struct hm_waiting_claims hm_waiting_claims_find(const struct hm_view *view,
                                                 const struct hm_id *host, struct hm_arena *arena);
-/* Returns true if instances of the claim's service list the name, but none may serve it. Then
- * writes the reason, unless `reason` is NULL; its size is HM_REASON_BYTES. */
-bool hm_claim_waits(const struct hm_waiting_claims *waiting, const struct hm_claim *claim,
-                    char *reason);
+/* Returns true if instances of the claim's service list the name, but none may serve it. */
+bool hm_claim_waits(const struct hm_waiting_claims *waiting, const struct hm_claim *claim);
+/* Returns true if an instance of the claim's service lists the name, but may not serve it, even if
+ * another instance holds the claim. Then writes `reason`, whose size is HM_REASON_BYTES. */
+bool hm_claim_explain_waiting_instance(const struct hm_waiting_claims *waiting,
+                                       const struct hm_claim *claim, char *reason);
