@@ -12,7 +12,8 @@
 
 #define ROUTES_MAX 128u
 
-/* Appends the routes to a service, and counts them in `count`. */
+/* Appends the routes to a service, and counts them in `count`. Omits the routes of the service's
+ * own sites, which have the instances of their site. */
 static void add_routes(const struct hm_records *records, const struct hm_name *target,
                        size_t *count, struct hm_buf *out)
 {
@@ -21,7 +22,8 @@ static void add_routes(const struct hm_records *records, const struct hm_name *t
         HM_LOCAL(hm_arena, arena);
         struct hm_bytes site = hm_site_use_name(records->items[i]->key);
         struct hm_declared_name declared;
-        if (!hm_declared_name_find(records, site, &arena, &declared)) {
+        if (!hm_declared_name_find(records, site, &arena, &declared) ||
+            hm_name_equal_nocase(&declared.site.service, target)) {
             continue;
         }
         HM_EACH(declared.site.routes, declared.site.routes_count, route) {
