@@ -99,7 +99,7 @@ class Proxy(Nginx):
         is_error = response.status >= 500 and not request.preview
         self.counts["requests", service] += is_proxied or is_error
         self.counts["errors", service] += is_error
-        self.counts["unserved", service] += is_error and not is_proxied
+        self.counts["unserved", service] += is_error
         return response
 
     def wait_until_synchronized(self):

@@ -3,9 +3,17 @@
 The rules come from "The six rules" in sites.md, and from "Ownership and takeover" in dns.md."""
 
 import dataclasses
+import typing
 
 from model_names import matching_sites
-from model_rules import Declaration
+from model_rules import Declaration, Registration
+
+
+class Departure(typing.NamedTuple):
+    """How an undrained instance, or one of its names, has gone ("Drains and alerts" in availability.md)."""
+    instance: Registration
+    manner: str  # "drained", "failed" or "deregistered"
+    event: int  # the same number for the instances that go together
 
 
 @dataclasses.dataclass
@@ -17,6 +25,8 @@ class Committed:
     reserved: dict = dataclasses.field(default_factory=dict)  # site: service, for the sites that no instance announces
     lost: dict = dataclasses.field(default_factory=dict)  # service or site: its failed last host, until it is forgotten
     deployed: set = dataclasses.field(default_factory=set)  # the services of declared sites that have had an instance
+    undrained: dict = dataclasses.field(default_factory=dict)  # host: those of its registrations that are not drained
+    departures: list = dataclasses.field(default_factory=list, compare=False)  # of undrained instances, oldest first
     last_hosts: dict = dataclasses.field(default_factory=dict)  # site: the host that last made it reserved
 
     def all_instances(self):
@@ -55,6 +65,15 @@ class Committed:
     def claims_of(self, instance):
         return [site for site in instance.vhosts if self.is_restricted_enough(instance, site)]
 
+    def has_waiting_claim(self, instance):
+        return len(self.claims_of(instance)) < len(instance.vhosts)
+
+    def is_declared_for(self, instance):
+        """Whether the instance lists a declared site of its service, or lists no name while a declaration names its service."""
+        if instance.vhosts:
+            return any(site in self.declared and self.owners[site] == instance.service for site in instance.vhosts)
+        return any(instance.service in declaration.services for declaration in self.declared.values())
+
     def serves(self, instance, site):
         """Rules 1, 2 and 6: whether an instance serves a site of its own service, or a route of another service's site."""
         if not self.is_restricted_enough(instance, site):
@@ -63,19 +82,27 @@ class Committed:
             return not instance.vhosts
         if instance.vhosts:
             return site in instance.vhosts
-        return site in self.declared or all(instance.service not in declaration.services for declaration in self.declared.values())
+        return site in self.declared or not self.is_declared_for(instance)
 
     # ---- events ----
 
-    def update_host(self, host, instances):
+    def update_host(self, host, instances, undrained):
         """Replaces all registrations of a host, which may be joining."""
         previous = self.instances.get(host)
         self.instances[host] = instances
+        drained = {instance.key for instance in instances if instance not in undrained}
+        self.replace_undrained(host, undrained, lambda instance: "drained" if instance.key in drained else "deregistered")
         self.release_sites(host, previous)
         self.grant_sites(instances)
         self.update_deployed()
 
+    def replace_undrained(self, host, undrained, manner_of):
+        event = len(self.departures)
+        self.departures += [Departure(instance, manner_of(instance), event) for instance in self.undrained.get(host, ()) if instance not in undrained]
+        self.undrained[host] = undrained
+
     def fail_host(self, host):
+        self.replace_undrained(host, [], lambda instance: "failed")
         for instance in self.instances.pop(host):
             if all(other.service != instance.service for other in self.all_instances()):
                 self.lost[instance.service] = host
@@ -86,11 +113,16 @@ class Committed:
 
     def remove_host(self, host):
         """The host leaves the cluster."""
-        self.update_host(host, [])
+        self.update_host(host, [], [])
         del self.instances[host]
 
     def forget(self, name):
         """`name` is a host or a service."""
+        for number, departure in enumerate(self.departures):
+            if departure.instance.service == name:
+                self.departures[number] = departure._replace(manner="drained")
+            elif (departure.instance.host, departure.manner) == (name, "failed"):
+                self.departures[number] = departure._replace(manner="deregistered")
         self.deployed -= self.absent_services() & {name}
         self.lost = {lost: host for lost, host in self.lost.items() if name not in (lost, host, self.owners.get(lost))}
 

@@ -79,7 +79,7 @@ def has_refused_site(committed, instances, previous=None):
     another service. An instance that rule 6 refuses lists all sites of the registration `previous`, which it replaces."""
     if any(committed.owners[site] != instance.service for instance in instances for site in instance.vhosts if site in committed.declared):
         return True
-    return previous and any(len(committed.claims_of(instance)) < len(instance.vhosts) and set(previous.vhosts) - set(instance.vhosts)
+    return previous and any(committed.has_waiting_claim(instance) and set(previous.vhosts) - set(instance.vhosts)
                             for instance in instances)
 
 

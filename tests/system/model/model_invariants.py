@@ -230,7 +230,7 @@ def check_problems(run):
     for problem in problems:
         subject = problem["subject"]
         if problem["kind"] == "service_down":
-            compare(f"the cause for {subject}", problem.get("cause"), reports.cause_of(run.state, subject))
+            compare(f"the cause for {subject}", problem.get("cause"), reports.problem_cause(run.state, subject))
         elif problem["kind"] == "site_unavailable":
             compare(f"the cause for {subject}", problem.get("cause"), reports.unavailable_sites(run.state)[subject])
 

@@ -65,7 +65,8 @@ def list_ways(state):
         if not site or state.committed.redirect_target(site):
             continue
         rules = state.committed.rules_of(site)
-        for path in {prefix + page for page in PAGES for prefix in ("", *(route.prefix for route in rules.routes if route.strip))}:
+        aliases = {route.prefix + page for route in rules.routes if route.strip for page in PAGES if not has_prefix(page, route.prefix)}
+        for path in {*PAGES, *aliases}:
             pool = Pool(state, find_service(rules, path), site)
             allowlists = [rules.allowlist, *route_allowlists(rules, path)]
             ways[domain, path] = Way(pool.service, backend_path(find_route(rules.routes, path), path),
@@ -96,7 +97,8 @@ class Comparison:
             if not self.is_in_file(domain) or self.has_lost_allow(domain, path, way):
                 return True
             is_new_way = old_way not in others.values()
-            is_stated = any(route.allowlist is not None and has_prefix(path, route.prefix) for route in self.declaration.routes)
+            is_stated = any(route.allowlist is not None and (has_prefix(path, route.prefix) or has_prefix(way.page, route.prefix))
+                            for route in self.declaration.routes)
             if is_new_way and not is_stated and all(self.is_restricted_by_route(*entry) for entry in others):
                 return True
         return False

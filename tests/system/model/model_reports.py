@@ -19,8 +19,9 @@ def listed_sites(state, instance):
 
 
 def list_routes(state):
-    """Returns (site, route) for each route that has a target."""
-    return [(site, route) for site in sorted(state.committed.owners) for route in state.committed.rules_of(site).routes if route.target]
+    """Returns (site, route) for each route of a declared name to another service."""
+    return [(site.name, route) for site in set(state.committed.declared.values()) for route in site.routes
+            if route.target not in ("", site.service)]
 
 
 def cause_of(state, service, site=None):
@@ -39,6 +40,18 @@ def cause_of(state, service, site=None):
     return next((cause for cause, applies in causes.items() if applies), "no_instance")
 
 
+def problem_cause(state, service, site=None):
+    """A drain silences an outage only if it has removed the last undrained instance."""
+    cause, committed = cause_of(state, service, site), state.committed
+    departures = [departure for departure in committed.departures
+                  if departure.instance.service == service and (not site or committed.serves(departure.instance, site))
+                  and (departure.manner != "deregistered" or committed.is_declared_for(departure.instance))]
+    if cause != "drained" or not departures:
+        return cause
+    manners = {departure.manner for departure in departures if departure.event == departures[-1].event}
+    return "host_failed" if "failed" in manners else "no_instance" if "deregistered" in manners else cause
+
+
 def verdict_of(state, service, site=None):
     pool = Pool(state, service, site)
     cause = cause_of(state, service, site)
@@ -52,7 +65,8 @@ def is_served(state, instance):
     condition = state.condition(instance)
     if condition != "failing":
         return condition in WORKING
-    pools = [Pool(state, instance.service, site) for site in (None, *sites_of(state, instance.service))]
+    routing_sites = [site for site, route in list_routes(state) if route.target == instance.service]
+    pools = [Pool(state, instance.service, site) for site in (None, *sites_of(state, instance.service), *routing_sites)]
     return not working_instances(state, instance.service) or any(
         pool.best_rank() == "last_resort" and instance in pool.ranked("last_resort") for pool in pools)
 
@@ -68,12 +82,11 @@ def is_dismissed(state, site):
 
 def unavailable_sites(state):
     """Returns {site: cause} for the services that are not down themselves. A route counts as the site NAME/PREFIX of its target."""
-    first_routes = {(site, route.target): route.prefix for site, route in sorted(list_routes(state), reverse=True)
-                    if site in state.committed.declared and route.target != state.committed.owners[site]}
+    first_routes = {(site, route.target): route.prefix for site, route in sorted(list_routes(state), reverse=True)}
     routes = {site + prefix: cause for (site, target), prefix in first_routes.items()
-              if cause_of(state, target) == "none" and (cause := cause_of(state, target, site)) != "none"}
+              if cause_of(state, target) == "none" and (cause := problem_cause(state, target, site)) != "none"}
     return routes | {site: cause for service in SERVICES if cause_of(state, service) == "none" for site in sites_of(state, service)
-                     if (cause := cause_of(state, service, site)) != "none" and not is_dismissed(state, site)}
+                     if (cause := problem_cause(state, service, site)) != "none" and not is_dismissed(state, site)}
 
 
 def alerted_sites(state):
@@ -87,15 +100,15 @@ def excluded_sites(state, service):
 
 
 def broken_routes(state):
-    """Returns a set of (the site's service, severity). The problem service_down hides the routes to its service."""
+    """Returns a set of (the site's service, severity). The problem service_down hides the routes to a service that is not drained."""
     owners = state.committed.owners
     causes = {(owners[site], cause_of(state, route.target)) for site, route in list_routes(state)
-              if route.target != owners[site] and state.instances(owners[site]) and not has_outage(state, route.target)}
+              if state.instances(owners[site]) and (route.target not in down_services(state) or cause_of(state, route.target) == "drained")}
     return {(service, "warning" if cause == "drained" else "critical") for service, cause in causes if cause != "none"}
 
 
 def has_outage(state, service):
-    return service in down_services(state) and cause_of(state, service) != "drained"
+    return service in down_services(state) and problem_cause(state, service) != "drained"
 
 
 def problems(state):

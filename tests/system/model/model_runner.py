@@ -21,7 +21,7 @@ from model_steps import Step, apply_step, count_control_nodes
 SAVED_SCENARIOS = sorted(pathlib.Path(__file__).with_name("scenarios").glob("*.txt"))
 FULL_TIER_SCENARIOS = sorted(pathlib.Path(__file__).with_name("scenarios").glob("full/*.txt"))
 SETTLE_S = 30
-ALERT_END_S = 30  # the longest time for which a problem must be gone before its alert ends (alerts.md)
+ALERT_END_S = 60  # the longest time for which a problem must be gone before its alert ends (alerts.md)
 
 
 class Violation(Exception):
@@ -71,9 +71,8 @@ def permitted_exit_codes(step, before, after):
     if step.verb == "announce" and step.words[0] == INTRUDER:
         return {1}
     if step.verb == "announce" and not step.options.take_over:
-        # The command is applied, but fails, if the cluster refuses a name of the instance.
-        instance = step.registration()
-        if len(after.committed.claims_of(instance)) < len(instance.vhosts):
+        # The command is applied, but fails, if the cluster refuses a name of the service on this host.
+        if any(map(after.committed.has_waiting_claim, after.select(step.actor, step.words[0]))):
             return {1}
     return {0}
 

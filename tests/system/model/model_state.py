@@ -52,8 +52,10 @@ class State:
 
     def condition(self, instance):
         has_passed = instance.key in self.passed
-        if self.is_drained(instance) or instance.key in self.undraining:
+        if self.is_drained(instance):
             return "draining"
+        if instance.key in self.undraining:
+            return "waiting" if instance.has_active_check else "closed"
         if instance.has_active_check and not has_passed:
             return "waiting"
         if has_passed and not self.passes_check(instance):
@@ -78,8 +80,9 @@ class State:
         self.registrations[instance.key] = instance
         self.publish(instance.host)
 
-    def publish(self, host):
-        self.committed.update_host(host, self.select(host))
+    def publish(self, host, committed=None):
+        instances = self.select(host)
+        (committed or self.committed).update_host(host, instances, [instance for instance in instances if not self.is_drained(instance)])
 
     def register_with_consul(self, instance):
         """The API cannot carry sites, so the instance keeps the sites of the instance that it replaces."""
@@ -111,6 +114,7 @@ class State:
         else:
             self.drained_hosts.add(host)
         self.undraining -= {instance.key for instance in self.select(host, service, port)}
+        self.publish(host)
 
     def undrain(self, host, service=None, port=None):
         for instance in self.select(host, service, port):
@@ -120,6 +124,7 @@ class State:
         if not service:
             self.drained_hosts.discard(host)
             self.end_instance_drains(host)
+        self.publish(host)
 
     # ---- hosts and the control plane ----
 
@@ -165,7 +170,7 @@ class State:
         for returns, failures in itertools.product(itertools.permutations(running), itertools.permutations(missing)):
             committed = copy.deepcopy(self.backup)
             for host in returns:
-                committed.update_host(host, self.select(host))
+                self.publish(host, committed)
             for host in failures:
                 committed.fail_host(host)
             yield committed
