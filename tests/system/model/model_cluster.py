@@ -18,7 +18,7 @@ from control_cluster import voters
 from generated_config import SITES, install_files
 from model_host import Host
 from model_http import Clients
-from model_names import CONTROL_NODES, DNS_SERVER, FIRST_HOSTS, HOSTS, NGINX_ADDRESSES, PLAIN_HOST, WATCHED_NODES, WILDCARD, ZONE
+from model_names import BROKEN_PAGE, CONTROL_NODES, DNS_SERVER, FIRST_HOSTS, HOSTS, NGINX_ADDRESSES, PLAIN_HOST, WATCHED_NODES, WILDCARD, ZONE
 from model_site_file import format_site_file, parse_site_file
 from nginx import Nginx, alive, reload
 
@@ -99,7 +99,8 @@ class Proxy(Nginx):
         is_error = response.status >= 500 and not request.preview
         self.counts["requests", service] += is_proxied or is_error
         self.counts["errors", service] += is_error
-        self.counts["unserved", service] += is_error
+        # A broken page that nginx has tried is unserved only if the last attempt found no working instance.
+        self.counts["broken" if is_proxied and request.path == BROKEN_PAGE else "unserved", service] += is_error
         return response
 
     def wait_until_synchronized(self):
