@@ -46,7 +46,7 @@ TEST(test_varint_refuses_long_forms)
     assert_true(varint_is_bad(cut, sizeof cut));
 }
 
-TEST(test_addr_text)
+TEST(test_addresses_are_parsed_and_printed)
 {
     const struct {
         const char *text;
@@ -68,7 +68,7 @@ TEST(test_addr_text)
     }
 }
 
-TEST(test_addr_of_one_machine)
+TEST(test_only_unicast_addresses_identify_a_machine)
 {
     const char *valid[] = {"10.0.0.1", "127.0.0.1", "223.255.255.255", "240.0.0.1", "fe80::1"};
     const char *bad[] = {"0.0.0.0", "::", "224.0.0.1", "239.1.2.3", "255.255.255.255", "ff02::1"};
@@ -82,7 +82,7 @@ TEST(test_addr_of_one_machine)
     }
 }
 
-TEST(test_how_far_an_address_reaches)
+TEST(test_addresses_are_classified_by_scope)
 {
     static const struct {
         const char *text;
@@ -117,7 +117,7 @@ TEST(test_how_far_an_address_reaches)
     }
 }
 
-TEST(test_labels)
+TEST(test_only_valid_dns_labels_are_accepted)
 {
     const char *valid[] = {"a", "web-1", "9", "xn--a"};
     const char *bad[] = {"", "-a", "a-", "a.b", "a_b", "\xc3\xa4"};
@@ -134,7 +134,7 @@ TEST(test_labels)
     assert_false(hm_name_is_service(&edges[0]) || hm_name_is_service(&edges[1]));
 }
 
-TEST(test_names_of_virtual_hosts)
+TEST(test_only_valid_virtual_host_names_are_accepted)
 {
     static const char label[] = "a23456789-123456789-123456789-123456789-123456789-123456789-123";
     const char *valid[] = {"a", "shop.example", "*.shop.example", "my_shop.example", "1.a", label};
@@ -156,7 +156,7 @@ TEST(test_names_of_virtual_hosts)
     assert_false(hm_name_is_vhost((struct hm_bytes){(const uint8_t *)"a\0b", 3}));
 }
 
-TEST(test_known_hashes)
+TEST(test_hashes_match_known_vectors)
 {
     /* The check value of CRC-32C, as in RFC 3720's appendix for "123456789". */
     assert_int_equal(hm_crc32c(0, hm_bytes_of_text("123456789")), 0xe3069283);
@@ -170,7 +170,7 @@ TEST(test_known_hashes)
 
 /* Calls, tokens and pages have sequential numbers as hashes. If those formed one run, every
  * removal and every failed lookup would scan the whole run. */
-TEST(test_index_of_numbers_that_count_up)
+TEST(test_index_spreads_sequential_hashes)
 {
     enum { NUMBERS = 3000, FROM = 7000, WINDOW = 1000 };
     struct hm_index index = {0};
@@ -190,7 +190,7 @@ TEST(test_index_of_numbers_that_count_up)
     hm_index_fini(&index);
 }
 
-TEST(test_index_against_a_model)
+TEST(test_index_matches_a_reference_model)
 {
     enum { SLOTS = 300 };
     struct hm_index index = {0};
@@ -237,7 +237,7 @@ TEST(test_arena_gives_zeroed_memory_again)
     hm_arena_fini(&arena);
 }
 
-TEST(test_status_rows)
+TEST(test_status_codes_have_a_name_text_and_exit_code)
 {
     assert_string_equal(hm_status_name(HM_NO_QUORUM), "NO_QUORUM");
     assert_int_equal(hm_status_exit_code(HM_NO_QUORUM), 5);
@@ -274,7 +274,7 @@ TEST(test_an_array_releases_what_it_does_not_use)
 }
 
 /* Includes arrays that were allocated with no spare capacity. */
-TEST(test_any_array_grows)
+TEST(test_an_array_grows_from_any_initial_size)
 {
     for (size_t made = 0; made < 40; made++) {
         size_t count = made;
@@ -300,7 +300,7 @@ TEST(test_any_array_grows)
     }
 }
 
-TEST(test_a_queue_uses_the_space_before_it)
+TEST(test_a_queue_reuses_the_space_of_dequeued_items)
 {
     uint64_t *queue = NULL;
     size_t first = 0;
@@ -334,7 +334,7 @@ static void put_finding(struct hm_buf *out, const char *format, ...)
 }
 
 /* Text from another machine stays a single shell word, on one line. */
-TEST(test_a_command_with_foreign_words)
+TEST(test_untrusted_text_is_quoted_as_one_shell_word)
 {
     HM_LOCAL(hm_buf, out);
     assert_true(hm_text_is_word("corp.internal") && !hm_text_is_word("a;b") &&

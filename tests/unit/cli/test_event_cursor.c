@@ -17,7 +17,7 @@ void hm_print_error(const char *format, ...)
     va_end(arguments);
 }
 
-TEST(test_duplicates_and_gaps)
+TEST(test_cursor_skips_duplicates_and_warns_of_gaps)
 {
     static const struct {
         struct hm_event event;

@@ -10,7 +10,7 @@
 
 /* ---- the examples of the design ---- */
 
-TEST(test_example_control, set_up, tear_down)
+TEST(test_the_control_example_is_parsed, set_up, tear_down)
 {
     struct hm_conf *conf = parse(*test_state, "key_file: /etc/hivemind/cluster.key\n"
                                               "join: [10.0.0.1, 10.0.0.2, 10.0.0.3]\n"
@@ -29,7 +29,7 @@ TEST(test_example_control, set_up, tear_down)
     hm_conf_free(conf);
 }
 
-TEST(test_example_host, set_up, tear_down)
+TEST(test_the_host_example_is_parsed, set_up, tear_down)
 {
     struct hm_conf *conf =
         parse(*test_state, "key_file: /etc/hivemind/cluster.key\n"
@@ -58,7 +58,7 @@ TEST(test_example_host, set_up, tear_down)
     hm_conf_free(conf);
 }
 
-TEST(test_example_dns, set_up, tear_down)
+TEST(test_the_dns_example_is_parsed, set_up, tear_down)
 {
     struct hm_conf *conf = parse(*test_state, "key_file: /etc/hivemind/cluster.key\n"
                                               "join: [10.0.0.1, 10.0.0.2]\n"
@@ -85,7 +85,7 @@ TEST(test_example_dns, set_up, tear_down)
     hm_conf_free(conf);
 }
 
-TEST(test_example_all_in_one, set_up, tear_down)
+TEST(test_the_all_in_one_example_is_parsed, set_up, tear_down)
 {
     struct hm_conf *conf = parse(*test_state, "key_file: /etc/hivemind/cluster.key\n"
                                               "roles: [control, dns, host]\n"
@@ -104,7 +104,7 @@ TEST(test_example_all_in_one, set_up, tear_down)
 
 /* ---- values and defaults ---- */
 
-TEST(test_defaults, set_up, tear_down)
+TEST(test_unset_keys_have_their_defaults, set_up, tear_down)
 {
     struct hm_conf *conf = parse(*test_state, NEEDED);
     const struct hm_conf_node *root = hm_conf_root(conf);
@@ -147,7 +147,7 @@ TEST(test_items_share_defaults, set_up, tear_down)
     hm_conf_free(conf);
 }
 
-TEST(test_values, set_up, tear_down)
+TEST(test_typed_values_are_parsed, set_up, tear_down)
 {
     static const struct {
         const char *text;
@@ -179,7 +179,7 @@ TEST(test_values, set_up, tear_down)
     }
 }
 
-TEST(test_flags, set_up, tear_down)
+TEST(test_boolean_spellings_are_parsed, set_up, tear_down)
 {
     static const struct {
         const char *text;
@@ -195,7 +195,7 @@ TEST(test_flags, set_up, tear_down)
     }
 }
 
-TEST(test_yaml_traps, set_up, tear_down)
+TEST(test_strings_are_parsed_without_yaml_type_conversion, set_up, tear_down)
 {
     /* Strings are taken literally, without YAML 1.1 type conversion. A single value is accepted
      * as a list. */
@@ -225,7 +225,7 @@ TEST(test_yaml_traps, set_up, tear_down)
     hm_conf_free(conf);
 }
 
-TEST(test_address_port, set_up, tear_down)
+TEST(test_an_address_without_a_port_gets_the_default_port, set_up, tear_down)
 {
     struct hm_conf *conf = parse(*test_state, NEEDED "advertise: 10.0.0.1\n");
     struct hm_addr addr = hm_conf_address(hm_conf_root(conf), "advertise", 9610);
@@ -250,7 +250,7 @@ static enum hm_status merge(struct fixture *fixture, const char *main, const cha
     return hm_conf_finish(conf, &fixture->errors);
 }
 
-TEST(test_merge, set_up, tear_down)
+TEST(test_files_merge_their_lists_and_maps, set_up, tear_down)
 {
     struct hm_conf *conf;
     assert_int_equal(merge(*test_state,
@@ -276,7 +276,7 @@ TEST(test_merge, set_up, tear_down)
     hm_conf_free(conf);
 }
 
-TEST(test_merge_errors, set_up, tear_down)
+TEST(test_a_key_set_in_two_files_is_an_error, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_conf *conf;
@@ -306,7 +306,7 @@ TEST(test_merge_errors, set_up, tear_down)
     hm_conf_free(conf);
 }
 
-TEST(test_peek, set_up, tear_down)
+TEST(test_peek_mode_ignores_unknown_sections, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_conf *conf = hm_conf_new(&hm_conf_root_schema, HM_CONF_PEEK);
@@ -347,7 +347,7 @@ TEST(test_broken_values_are_left_out, set_up, tear_down)
     hm_conf_free(conf);
 }
 
-TEST(test_choice_of_the_caller, set_up, tear_down)
+TEST(test_choices_supplied_by_the_caller_are_validated, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     static const char *const roles[] = {"control", "dns", "host"};
@@ -367,7 +367,7 @@ TEST(test_choice_of_the_caller, set_up, tear_down)
     hm_conf_free(conf);
 }
 
-TEST(test_distance)
+TEST(test_edit_distance_counts_typing_errors)
 {
     assert_int_equal(hm_conf_edit_distance("join", "join"), 0);
     assert_int_equal(hm_conf_edit_distance("jion", "join"), 1);
@@ -386,7 +386,7 @@ TEST(test_distance)
 
 /* ---- printing ---- */
 
-TEST(test_diff, set_up, tear_down)
+TEST(test_diff_lists_the_changed_settings, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_conf *before = parse(fixture, NEEDED "log_level: info\n"
@@ -457,7 +457,7 @@ static const struct hm_conf_key mixed_keys[] = {
 static const struct hm_conf_schema mixed = EXAMPLE_SCHEMA(mixed_keys, "Mixed.");
 
 /* A list of choices may have maps among its items. */
-TEST(test_choices_and_maps)
+TEST(test_a_list_of_choices_may_contain_maps)
 {
     static const char *const wrong[][2] = {
         {"from: [grey]", "grey"},
@@ -495,7 +495,7 @@ TEST(test_choices_and_maps)
     "\"allOf\":[{\"oneOf\":[{\"required\":[\"a\"]},{\"required\":[\"b\"]},"                  \
     "{\"not\":{\"anyOf\":[{\"required\":[\"a\"]},{\"required\":[\"b\"]}]}}]}]}"
 
-TEST(test_json_schema, set_up, tear_down)
+TEST(test_settings_are_exported_as_json_schema, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     json_t *json = hm_show_settings_schema(&tiny, "tiny");
@@ -514,7 +514,7 @@ TEST(test_json_schema, set_up, tear_down)
         "\"required\":[\"port\",\"each\"]}");
 }
 
-TEST(test_manual, set_up, tear_down)
+TEST(test_the_reference_is_generated_from_the_schema, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     hm_conf_print_manual(&tiny, "Tiny", &fixture->printed);

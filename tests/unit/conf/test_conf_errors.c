@@ -28,7 +28,7 @@ static void expect_all(struct fixture *fixture, const struct error_case *cases, 
     }
 }
 
-TEST(test_errors_of_keys, set_up, tear_down)
+TEST(test_key_errors_are_reported_with_a_fix, set_up, tear_down)
 {
     static const struct error_case cases[] = {
         {"key_file: /k\n"
@@ -119,7 +119,7 @@ TEST(test_errors_of_keys, set_up, tear_down)
     expect_all(*test_state, cases, COUNT(cases));
 }
 
-TEST(test_errors_of_forms, set_up, tear_down)
+TEST(test_structure_errors_are_reported_with_a_fix, set_up, tear_down)
 {
     static const struct error_case cases[] = {
         {"- a\n", "a.yaml:1:1: the file must be a map, not a list: write 'name: value' lines\n"},
@@ -159,7 +159,7 @@ TEST(test_errors_of_forms, set_up, tear_down)
     expect_all(*test_state, cases, COUNT(cases));
 }
 
-TEST(test_errors_of_values, set_up, tear_down)
+TEST(test_invalid_values_are_reported_with_a_fix, set_up, tear_down)
 {
     static const struct error_case cases[] = {
         {"key_file: k\n"
@@ -220,7 +220,7 @@ TEST(test_errors_of_values, set_up, tear_down)
     expect_all(*test_state, cases, COUNT(cases));
 }
 
-TEST(test_errors_of_units_and_zones, set_up, tear_down)
+TEST(test_invalid_units_and_zones_are_reported, set_up, tear_down)
 {
     static const struct error_case cases[] = {
         {"key_file: /k\n"
@@ -273,7 +273,7 @@ TEST(test_errors_of_units_and_zones, set_up, tear_down)
     expect_all(*test_state, cases, COUNT(cases));
 }
 
-TEST(test_errors_of_yaml, set_up, tear_down)
+TEST(test_yaml_syntax_errors_are_reported_with_a_fix, set_up, tear_down)
 {
     static const struct error_case cases[] = {
         {"key_file: /k\n"
@@ -346,7 +346,7 @@ TEST(test_errors_of_yaml, set_up, tear_down)
     expect_all(*test_state, cases, COUNT(cases));
 }
 
-TEST(test_limits, set_up, tear_down)
+TEST(test_input_beyond_the_parser_limits_is_rejected, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_buf text = {0};
@@ -389,7 +389,7 @@ TEST(test_limits, set_up, tear_down)
 
 /* Third parties write module schemas, so an invalid schema row is reported as an error instead
  * of aborting. */
-TEST(test_rows_with_faults, set_up, tear_down)
+TEST(test_an_invalid_schema_row_is_reported, set_up, tear_down)
 {
     static const struct hm_conf_key keys[] = {
         {.name = "most",
@@ -417,7 +417,7 @@ TEST(test_rows_with_faults, set_up, tear_down)
     hm_conf_free(parse(fixture, "{most: 1s, some: 1}\n"));
 }
 
-TEST(test_not_utf8, set_up, tear_down)
+TEST(test_invalid_utf8_is_rejected, set_up, tear_down)
 {
     expect_errors(*test_state, hm_bytes_of_text("key_file: /k\nname: \xc3\xa9\xff\n"),
                   "a.yaml:2:8: invalid YAML: the text is not UTF-8\n");
@@ -457,7 +457,7 @@ TEST(test_secrets_are_hidden)
     assert_true(hm_conf_name_fits(HM_CONF_HOST, "hm1-a.rack-7.berlin.corp.example.com:9610"));
 }
 
-TEST(test_error_flood, set_up, tear_down)
+TEST(test_the_number_of_errors_is_limited, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_buf text = {0};

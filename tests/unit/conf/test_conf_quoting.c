@@ -24,7 +24,7 @@ static const char *const traps[] = {
     "a-b_c", "\xc3\xa9",
 };
 
-TEST(test_yaml, set_up, tear_down)
+TEST(test_quoted_yaml_values_round_trip, set_up, tear_down)
 {
     for (size_t i = 0; i < COUNT(traps); i++) {
         struct hm_buf text = {0};
@@ -41,7 +41,7 @@ TEST(test_yaml, set_up, tear_down)
 }
 
 /* nginx quotes an unknown directive in its error, which shows how it parsed the string. */
-TEST(test_nginx)
+TEST(test_nginx_parses_quoted_values_unchanged)
 {
     char path[] = "/tmp/hivemind-quote-XXXXXX";
     const char *const argv[] = {"nginx", "-t", "-c", path, NULL};

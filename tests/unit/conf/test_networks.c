@@ -24,7 +24,7 @@ static void check_intersection(struct hm_bytes first, struct hm_bytes second)
 }
 
 /* The kind of match matters: only HM_MATCH_ADDRESS admits a default gateway. */
-TEST(test_intersection, set_up, tear_down)
+TEST(test_intersection_of_networks_keeps_the_kind_of_match, set_up, tear_down)
 {
     HM_EACH(lists, HM_COUNT(lists), first) {
         HM_EACH(lists, HM_COUNT(lists), second) {

@@ -66,7 +66,7 @@ TEST(test_a_frame_opens_once_and_only_unmodified)
     }
 }
 
-TEST(test_a_frame_is_for_one_process_of_one_node)
+TEST(test_a_frame_is_bound_to_one_process_of_one_node)
 {
     HM_LOCAL(hm_buf, frame);
     PEER(alice, 1, 100);
@@ -88,7 +88,7 @@ TEST(test_a_frame_is_for_one_process_of_one_node)
 }
 
 /* A node checks its former address for a clone, and may reach itself there. */
-TEST(test_processes_with_one_key)
+TEST(test_sessions_work_between_processes_with_the_same_key)
 {
     PEER(original, 1, 100);
     PEER(clone, 1, 101);
@@ -97,7 +97,7 @@ TEST(test_processes_with_one_key)
     peer_connect(&original, &original);
 }
 
-TEST(test_the_cluster_key_is_being_rotated)
+TEST(test_sessions_work_during_cluster_key_rotation)
 {
     HM_LOCAL(hm_buf, frame);
     HM_LOCAL(peer, alice);

@@ -15,7 +15,7 @@ static struct hm_key key_of(uint8_t fill)
     return key;
 }
 
-TEST(test_key_text)
+TEST(test_keys_are_formatted_and_parsed)
 {
     struct hm_key key = key_of(0xa5);
     struct hm_key again = {0};
@@ -36,7 +36,7 @@ TEST(test_key_text)
 }
 
 /* During key rotation, the key file has two keys. The first encrypts, and both decrypt. */
-TEST(test_two_keys)
+TEST(test_the_first_key_encrypts_and_both_keys_decrypt)
 {
     struct hm_key old = key_of(0xa5);
     struct hm_key fresh = key_of(0xb6);
@@ -117,7 +117,7 @@ static void preambles(const struct hm_key *key, uint8_t fill, uint8_t connector[
     hm_preamble_make(key, 6, random, acceptor);
 }
 
-TEST(test_preamble)
+TEST(test_a_preamble_is_readable_only_with_its_key)
 {
     struct hm_key key = key_of(1);
     struct hm_key other = key_of(2);
@@ -132,7 +132,7 @@ TEST(test_preamble)
     assert_int_equal(hm_preamble_read(&key, connector, &cluster), HM_BAD_BYTES);
 }
 
-TEST(test_stream_frames_are_in_order_and_of_this_stream)
+TEST(test_stream_frames_are_bound_to_their_order_and_stream)
 {
     struct hm_key key = key_of(1);
     uint8_t connector[HM_PREAMBLE_BYTES];
@@ -185,7 +185,7 @@ static enum hm_status open_first(struct hm_stream_seal *out, struct hm_stream_se
 
 /* The connector learns the acceptor's identity. A man in the middle cannot downgrade two peers
  * that support the bound form. */
-TEST(test_greeting)
+TEST(test_a_greeting_identifies_the_acceptor_and_resists_downgrade)
 {
     struct hm_key key = key_of(1);
     struct hm_key other = key_of(2);
@@ -215,7 +215,7 @@ TEST(test_greeting)
     assert_int_equal(open_first(&out, &in), HM_UNSEALED);
 }
 
-TEST(test_stream_lengths)
+TEST(test_invalid_stream_frame_lengths_are_rejected)
 {
     struct hm_buf start = {0};
     size_t size = 7;

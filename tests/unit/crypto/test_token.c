@@ -97,7 +97,7 @@ TEST(test_a_typing_error_is_found)
     }
 }
 
-TEST(test_the_error_reports_what_is_wrong)
+TEST(test_token_parse_errors_name_the_cause)
 {
     struct hm_key key = key_of(3);
     struct hm_token token = token_of(&key, 4);
@@ -181,7 +181,7 @@ static const char *open_answer(const struct exchange *exchange, const struct hm_
     return text;
 }
 
-TEST(test_a_token_gives_the_key)
+TEST(test_a_token_obtains_the_cluster_key)
 {
     struct exchange exchange;
     struct hm_bytes body;
@@ -219,7 +219,7 @@ TEST(test_a_recording_and_the_token_open_nothing)
 
 /* A member of a different cluster, or an impostor, cannot produce any reply that the requester
  * accepts, not even a rejection. */
-TEST(test_others_cannot_answer)
+TEST(test_an_impostor_cannot_answer_an_enrollment)
 {
     struct exchange exchange;
     struct hm_key other = key_of(9);
@@ -355,7 +355,7 @@ TEST(test_modified_datagrams_are_rejected)
 
 /* The holder of an old token can make a request that is processed, but cannot sign for any other
  * token. */
-TEST(test_a_token_signs_for_itself_alone)
+TEST(test_a_token_cannot_sign_for_another_token)
 {
     struct exchange exchange;
     struct hm_enroll_request question;

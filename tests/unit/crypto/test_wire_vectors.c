@@ -32,7 +32,7 @@ static struct endpoint make_endpoint(const char *seed, const char *ephemeral, co
     return end;
 }
 
-TEST(test_connecting_node)
+TEST(test_connector_handshake_matches_the_vectors)
 {
     struct endpoint end = make_endpoint("c_seed", "c_ephemeral", "c_id");
     uint8_t preamble[HM_PREAMBLE_BYTES];
@@ -63,7 +63,7 @@ TEST(test_connecting_node)
     expect_vector("second_frame", frame.data, frame.size);
 }
 
-TEST(test_accepting_node)
+TEST(test_acceptor_handshake_matches_the_vectors)
 {
     struct endpoint end = make_endpoint("a_seed", "a_ephemeral", "a_id");
     const uint8_t *preamble = read_vector("preamble").data;
@@ -102,7 +102,7 @@ static void deliver_datagram(const char *name, struct hm_buf *frame, struct peer
     hm_buf_clear(frame);
 }
 
-TEST(test_datagrams)
+TEST(test_datagrams_match_the_vectors)
 {
     struct peer c;
     struct peer a;
@@ -130,7 +130,7 @@ TEST(test_datagrams)
     peer_fini(&a);
 }
 
-TEST(test_enrollment)
+TEST(test_enrollment_matches_the_vectors)
 {
     struct endpoint member = make_endpoint("a_seed", "a_ephemeral", "a_id");
     struct hm_root_key root;
@@ -169,7 +169,7 @@ TEST(test_enrollment)
     expect_vector("certificate", certificate, sizeof certificate);
 }
 
-TEST(test_federation)
+TEST(test_federation_handshake_matches_the_vectors)
 {
     struct hm_key key = {0};
     uint8_t connector[HM_PREAMBLE_BYTES];

@@ -462,7 +462,7 @@ static void expect_same_history(struct running *a, struct running *b, const char
 /* The first node applies every event. The second node is configured with fewer zones, and
  * refetches the state from time to time. It then rebuilds all zones, and continues
  * incrementally. */
-TEST(test_nodes_agree)
+TEST(test_incremental_and_rebuilt_zones_agree)
 {
     const char *seed = getenv("HM_SEED");
     struct running first = {0};
@@ -523,7 +523,7 @@ static void compare_clocks(struct running *running, uint64_t off_ms)
     hm_buf_fini(&body);
 }
 
-TEST(test_serials)
+TEST(test_serials_are_committed_only_if_valid)
 {
     struct running running = {0};
     struct hm_dns_name apex = dns_name(ZONE);
@@ -608,7 +608,7 @@ static void put_names(struct running *running, unsigned count, uint64_t index)
 
 /* A large zone is built over several iterations of the event loop while events keep arriving.
  * The finished zone must include all events, and its history must have no gaps. */
-TEST(test_a_large_zone)
+TEST(test_a_large_zone_includes_events_that_arrive_during_its_build)
 {
     struct running first = {0};
     struct running second = {0};
@@ -651,7 +651,7 @@ TEST(test_a_large_zone)
 
 /* A secondary zone has serials 10 and 13. Another DNS server may have transferred a serial in
  * between, with different records. */
-TEST(test_versions_of_a_copied_zone)
+TEST(test_history_of_a_secondary_zone_has_only_its_transferred_serials)
 {
     struct running running = {0};
     struct hm_dns_name apex = dns_name(ZONE);
@@ -735,7 +735,7 @@ static void expect_addresses(struct running *running, const char *first, size_t 
 
 /* Sites resolve to every nginx node that is not drained, or to all of them if all are drained. A
  * host cannot remove an nginx node by announcing a drained instance at that node's address. */
-TEST(test_a_drained_nginx)
+TEST(test_sites_avoid_drained_nginx_nodes)
 {
     struct running running = {0};
     start_with_nginx(&running);
@@ -752,7 +752,7 @@ TEST(test_a_drained_nginx)
 }
 
 /* A machine whose nginx uses a different port may run another web server on port 80. */
-TEST(test_an_nginx_at_another_port)
+TEST(test_sites_avoid_an_nginx_on_another_port)
 {
     struct running running = {0};
     start_with_nginx(&running);
@@ -800,7 +800,7 @@ TEST(test_a_vhost_address_needs_a_current_approval)
 }
 
 /* An IPv6-only VIP must not lock out IPv4-only clients. */
-TEST(test_an_ipv6_vip_for_sites)
+TEST(test_an_ipv6_vip_does_not_lock_out_ipv4_clients)
 {
     struct running running = {0};
     start_with_nginx(&running);
@@ -825,7 +825,7 @@ TEST(test_an_ipv6_vip_for_sites)
 }
 
 /* Sites resolve to a VIP while a running machine holds the VIP. */
-TEST(test_a_vip_for_sites)
+TEST(test_sites_resolve_to_a_held_vip)
 {
     static const struct {
         const char *zone;

@@ -222,7 +222,7 @@ TEST(test_malformed_data_is_refused)
 
 /* ldns aborts if the text of SVCB parameters exceeds its buffer. The key "no-default-alpn" has the
  * longest text: 16 characters for 2 bytes in a list of mandatory keys. */
-TEST(test_printing_large_service_parameters)
+TEST(test_large_service_parameters_are_printed_without_aborting)
 {
     enum { KEYS = 32000, NO_DEFAULT_ALPN = 2 };
     HM_LOCAL(hm_buf, rdata);

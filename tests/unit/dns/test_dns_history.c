@@ -48,7 +48,7 @@ static void fill(struct hm_dns_history *history, uint32_t first, uint32_t count,
 }
 
 /* Includes serials that wrap around after 2^32 - 1. */
-TEST(test_every_serial)
+TEST(test_history_finds_the_changes_since_every_serial)
 {
     const uint32_t first = UINT32_MAX - 25;
     const uint32_t present = first + 4 * EACH + 3; /* only other zones have changed since step 4 */
@@ -78,7 +78,7 @@ TEST(test_every_serial)
     hm_dns_history_fini(&history);
 }
 
-TEST(test_limits)
+TEST(test_history_is_bounded_in_steps_and_bytes)
 {
     struct hm_dns_history history = {0};
     fill(&history, 1, STEPS_MAX + 5, 4);

@@ -43,7 +43,7 @@ static struct hm_dns_image *change_name(const struct hm_dns_image *before, uint3
     return hm_dns_image_change(before, soa_of(soa, serial), 60, &change, 1);
 }
 
-TEST(test_canonical_order)
+TEST(test_names_sort_in_canonical_order)
 {
     /* RFC 4034, section 6.1, whose names are in lower case here. */
     static const char *const names[] = {"example",
@@ -163,7 +163,7 @@ static void expect_differences(const struct hm_dns_image *before, const struct m
     assert_false(hm_dns_image_walk_next(&walk, &pair[0], &pair[1]));
 }
 
-TEST(test_many_changes)
+TEST(test_random_changes_match_a_reference_model)
 {
     struct hm_random random;
     struct hm_dns_image *images[HELD];
@@ -201,7 +201,7 @@ TEST(test_many_changes)
 }
 
 /* Writing identical records changes nothing, so both images share all their data. */
-TEST(test_equal_content)
+TEST(test_identical_records_share_their_data)
 {
     struct hm_dns_name name = name_of("a.corp.internal");
     struct hm_dns_name apex = name_of("corp.internal");
@@ -224,7 +224,7 @@ TEST(test_equal_content)
 
 /* Names that are inserted in descending order are found in order. The walk asserts that the
  * tree's depth is bounded. */
-TEST(test_sorted_names)
+TEST(test_names_inserted_in_reverse_are_walked_in_order)
 {
     struct hm_dns_name apex = name_of("corp.internal");
     uint8_t soa[22];
@@ -249,7 +249,7 @@ TEST(test_sorted_names)
 }
 
 /* NSEC3 owner names form a separate ring, which lookups of ordinary names do not see. */
-TEST(test_hashed_names)
+TEST(test_nsec3_names_are_invisible_to_ordinary_lookups)
 {
     static const char *const texts[] = {"corp.internal", "b.corp.internal", "d.corp.internal",
                                         "a.corp.internal", "c.corp.internal"}; /* two are hashed */
@@ -306,7 +306,7 @@ TEST(test_hashed_names)
 
 /* One lookup finds the name, the highest delegation at or above it, and its closest existing
  * ancestor. Names below a DNAME do not exist. */
-TEST(test_look_up)
+TEST(test_lookup_finds_the_name_delegation_and_closest_ancestor)
 {
     static const char *const texts[] = {"z",       "a.b.z", "cut.z",   "x.cut.z", "low.x.cut.z",
                                         "cut.b.z", "old.z", "a.old.z", "ns.old.z"};
@@ -371,7 +371,7 @@ TEST(test_look_up)
 }
 
 /* If a name changes several times before the next image is built, the last change wins. */
-TEST(test_several_changes_of_a_name)
+TEST(test_the_last_of_several_changes_of_a_name_wins)
 {
     struct hm_dns_name apex = name_of("z");
     struct hm_dns_name both[] = {name_of("a.z"), name_of("b.z")};

@@ -18,7 +18,7 @@
 
 /* A notified secondary that transfers from no node is reported as a problem, unless the change
  * is very recent or the secondary shows up at a different port of the same address. */
-TEST(test_quiet_secondaries)
+TEST(test_a_secondary_that_never_transfers_is_reported)
 {
     static const struct {
         const char *states;
@@ -70,7 +70,7 @@ TEST(test_quiet_secondaries)
 }
 
 /* Every entry is compared with all others, and a peer controls the number of entries. */
-TEST(test_not_all_of_very_many_transfers_are_judged)
+TEST(test_only_a_bounded_number_of_transfers_is_evaluated)
 {
     json_t *states = json_array();
     for (size_t i = 0; i < 2100; i++) {
@@ -82,7 +82,7 @@ TEST(test_not_all_of_very_many_transfers_are_judged)
     json_decref(states);
 }
 
-TEST(test_settings)
+TEST(test_settings_are_parsed)
 {
     struct running running = {0};
     struct hm_dns_settings settings;
@@ -148,7 +148,7 @@ static void expect_findings(const char *text, const char *findings)
     end_section(&running);
 }
 
-TEST(test_findings)
+TEST(test_invalid_settings_are_reported)
 {
     struct hm_conf_errors errors = {0};
     hm_module.check(NULL, NULL, &errors);
@@ -195,7 +195,7 @@ TEST(test_findings)
         "publishes\n");
 }
 
-TEST(test_from_a_bootstrap_to_answers)
+TEST(test_a_node_answers_after_its_initial_sync)
 {
     struct running running = {0};
     set_catalog();
@@ -287,7 +287,7 @@ TEST(test_a_host_with_a_special_name_has_only_the_long_one)
 }
 
 /* A cluster may have thousands of virtual hosts, and services change constantly. */
-TEST(test_a_service_costs_its_own_virtual_hosts)
+TEST(test_a_service_change_visits_only_its_own_virtual_hosts)
 {
     struct running running = {0};
     size_t requested = 0;
@@ -324,7 +324,7 @@ static uint64_t count_orders(struct running *running)
 }
 
 /* The cost does not depend on the other content of the zones. */
-TEST(test_a_change_costs_what_it_changes)
+TEST(test_the_cost_of_a_change_is_independent_of_zone_size)
 {
     struct running running = {0};
     set_catalog();
@@ -358,7 +358,7 @@ static void expect_nameserver(struct running *running, int number, bool listed)
 }
 
 /* The nameservers are the running nodes that serve the zone, up to as many as fit in a datagram. */
-TEST(test_nameservers_are_who_serves_the_zone)
+TEST(test_nameservers_are_the_nodes_that_serve_the_zone)
 {
     struct running running = {0};
     set_catalog();
@@ -398,7 +398,7 @@ static void expect_records(const ldns_rr_list *list, const char *const *records)
 #define RECORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 /* A nameserver's address is where its DNS server listens, not its cluster or service address. */
-TEST(test_nameservers_have_the_addresses_that_they_listen_at)
+TEST(test_nameservers_use_their_listen_addresses)
 {
     struct running running = {0};
     set_catalog();
@@ -462,7 +462,7 @@ static void expect_no_data(struct running *running, const char *name, ldns_rr_ty
     ldns_pkt_free(answer);
 }
 
-TEST(test_a_zone_that_others_serve_is_delegated)
+TEST(test_a_subzone_on_other_servers_is_delegated)
 {
     struct running running = {0};
     set_catalog();
@@ -608,7 +608,7 @@ TEST(test_maps_change_while_changes_wait)
     stop(&running);
 }
 
-TEST(test_what_is_committed_is_served)
+TEST(test_committed_settings_are_served)
 {
     struct running running = {0};
     set_catalog();
@@ -661,7 +661,7 @@ TEST(test_what_is_committed_is_served)
     stop(&running);
 }
 
-TEST(test_a_node_that_comes_second_checks_again)
+TEST(test_a_node_rechecks_a_zone_after_a_write_conflict)
 {
     struct running running = {0};
     struct hm_reply conflict = {.status = HM_CONFLICT};
@@ -712,7 +712,7 @@ TEST(test_answers_are_counted_by_zone)
     stop(&running);
 }
 
-TEST(test_zones_come_and_go_by_a_reload)
+TEST(test_a_reload_adds_and_removes_zones)
 {
     struct running running = {0};
     set_catalog();
@@ -753,7 +753,7 @@ TEST(test_zones_come_and_go_by_a_reload)
     stop(&running);
 }
 
-TEST(test_what_others_committed_may_be_anything)
+TEST(test_malformed_committed_settings_are_tolerated)
 {
     struct running running = {0};
     struct hm_zone_prefix ten = {.addr = {4, {10}, 0}, .bits = 8};
@@ -787,7 +787,7 @@ TEST(test_what_others_committed_may_be_anything)
 }
 
 /* The sum may exceed 32 bits, in which case the serial wraps around (RFC 1982). */
-TEST(test_serials_go_round)
+TEST(test_serials_wrap_around)
 {
     struct running running = {0};
     struct hm_scope hosts = {.name = hm_name_of(HM_SCOPE_HOSTS), .version = UINT32_MAX - 3};
@@ -810,7 +810,7 @@ TEST(test_serials_go_round)
 }
 
 /* The other roles of the node do not wait for the port. */
-TEST(test_a_port_in_use)
+TEST(test_a_port_in_use_does_not_block_other_roles)
 {
     struct running running = {0};
     struct running second = {0};

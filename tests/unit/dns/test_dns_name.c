@@ -34,7 +34,7 @@ static void compare(const char *text)
     ldns_rdf_deep_free(theirs);
 }
 
-TEST(test_texts)
+TEST(test_name_parsing_matches_ldns)
 {
     static const char *const texts[] = {
         "",         ".",       "..",    "a",       "a.",       ".a",    "a..b",
@@ -47,7 +47,7 @@ TEST(test_texts)
 }
 
 /* Labels around 63 bytes, names around 255. */
-TEST(test_lengths)
+TEST(test_name_length_limits_match_ldns)
 {
     char text[HM_DNS_NAME_MAX + 10];
     for (size_t label = 61; label <= 65; label++) {
@@ -69,7 +69,7 @@ TEST(test_an_empty_label_is_refused)
     assert_int_equal(hm_dns_name_prepend((struct hm_bytes){0}, &root, &name), HM_BAD_ARGUMENT);
 }
 
-TEST(test_any)
+TEST(test_parsing_of_random_names_matches_ldns)
 {
     static const char characters[] = "aZ09.\\\\\\012;( \x7f\xff";
     struct hm_random random;
@@ -86,7 +86,7 @@ TEST(test_any)
 }
 
 /* The reverse name of an address parses back to that address. Other names are rejected. */
-TEST(test_addresses)
+TEST(test_reverse_names_parse_back_to_their_address)
 {
     static const char *const malformed[] = {"0.0.10.in-addr.arpa",    "1.0.0.0.10.in-addr.arpa",
                                             "01.0.0.10.in-addr.arpa", "256.0.0.10.in-addr.arpa",

@@ -27,7 +27,7 @@ static struct hm_bytes name_of(const struct entry *entry)
     return (struct hm_bytes){entry->node.name, entry->node.name_size};
 }
 
-TEST(test_put_replace_remove)
+TEST(test_puts_and_removals_match_a_reference_model)
 {
     struct hm_dns_name_table table;
     struct entry *entries = hm_alloc(2 * NAMES, sizeof *entries);
@@ -91,7 +91,7 @@ static void *read_names(void *argument)
     return NULL;
 }
 
-TEST(test_readers_miss_nothing_while_it_grows)
+TEST(test_readers_find_every_name_while_the_table_grows)
 {
     struct reading reading = {.entries = hm_alloc(NAMES, sizeof(struct entry))};
     pthread_t reader;

@@ -36,7 +36,7 @@ static int query_rcode(struct dns_fixture *fixture, const struct dns_query_spec 
     return rcode;
 }
 
-TEST(test_rcodes)
+TEST(test_queries_get_the_correct_rcode)
 {
     const struct {
         struct dns_query_spec query;
@@ -83,7 +83,7 @@ TEST(test_negative_answers_carry_the_soa)
     ldns_pkt_free(answer);
 }
 
-TEST(test_the_question_returns_in_its_own_case)
+TEST(test_a_response_preserves_the_case_of_the_question)
 {
     struct dns_fixture *fixture = *test_state;
     size_t size;
@@ -95,7 +95,7 @@ TEST(test_the_question_returns_in_its_own_case)
     LDNS_FREE(question);
 }
 
-TEST(test_any_gets_one_set)
+TEST(test_an_any_query_gets_one_rrset)
 {
     ldns_pkt *answer =
         dns_run_query(*test_state, &(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_ANY});
@@ -107,7 +107,7 @@ TEST(test_any_gets_one_set)
     ldns_pkt_free(answer);
 }
 
-TEST(test_edns)
+TEST(test_edns_is_echoed_and_validated)
 {
     struct dns_fixture *fixture = *test_state;
     struct dns_query_spec query = {"web.corp.internal", LDNS_RR_TYPE_A, .payload = 4096};
@@ -150,7 +150,7 @@ TEST(test_edns)
     assert_int_equal(rcode_of(fixture, packet, size + 11), HM_DNS_FORMERR);
 }
 
-TEST(test_size_limits)
+TEST(test_responses_respect_the_payload_size)
 {
     struct dns_fixture *fixture = *test_state;
     dns_put_addresses(fixture, "many.corp.internal", 200, 200, 0);
@@ -191,7 +191,7 @@ TEST(test_size_limits)
     fixture->answerer.udp_payload = HM_DNS_UDP_DEFAULT;
 }
 
-TEST(test_opcodes_and_counts)
+TEST(test_unsupported_opcodes_and_counts_are_rejected)
 {
     struct dns_fixture *fixture = *test_state;
     size_t size;
@@ -218,7 +218,7 @@ TEST(test_opcodes_and_counts)
     LDNS_FREE(packet);
 }
 
-TEST(test_every_cut_is_refused)
+TEST(test_every_truncated_query_is_rejected)
 {
     size_t size;
     uint8_t *packet = dns_build_query(
@@ -242,7 +242,7 @@ static int rcode_of_name(struct dns_fixture *fixture, const uint8_t *name, size_
     return rcode_of(fixture, packet, 12 + size + 4);
 }
 
-TEST(test_hostile_names)
+TEST(test_malformed_names_get_formerr)
 {
     const uint8_t itself[] = {0xc0, 0x0c};
     const uint8_t through_a_label[] = {1, 'a', 0xc0, 0x0c};
@@ -267,7 +267,7 @@ TEST(test_hostile_names)
     assert_int_equal(rcode_of_name(*test_state, name, 256), HM_DNS_FORMERR);
 }
 
-TEST(test_other_records_in_a_query)
+TEST(test_extra_records_in_a_query_are_validated)
 {
     size_t size;
     uint8_t *packet =
@@ -336,7 +336,7 @@ static void expect_referral(struct dns_fixture *fixture, const struct dns_query_
 }
 
 /* A referral is useless without its glue addresses, so TC is set if they do not fit (RFC 9471). */
-TEST(test_a_referral_has_all_addresses)
+TEST(test_a_referral_is_truncated_if_its_glue_does_not_fit)
 {
     struct dns_fixture *fixture = *test_state;
     struct hm_dns_zone *zone;
@@ -357,7 +357,7 @@ TEST(test_a_referral_has_all_addresses)
 }
 
 /* Additional addresses are omitted if that avoids truncating a UDP response. */
-TEST(test_an_answer_leaves_out_addresses)
+TEST(test_additional_addresses_are_omitted_to_avoid_truncation)
 {
     struct dns_fixture *fixture = *test_state;
     struct hm_dns_name name = dns_name("a-long-name-for-each-of-them.corp.internal");
@@ -371,7 +371,7 @@ TEST(test_an_answer_leaves_out_addresses)
     ldns_pkt_free(answer);
 }
 
-TEST(test_counters)
+TEST(test_queries_and_responses_are_counted)
 {
     struct dns_fixture *fixture = *test_state;
     struct hm_dns_counters before = {0};
@@ -399,7 +399,7 @@ TEST(test_each_response_code_has_its_own_label)
 }
 
 /* Valid data prints as its zone file text; truncated data prints in the generic form. */
-TEST(test_data_as_text)
+TEST(test_record_data_is_printed_as_zone_file_text)
 {
     static const char *const lines[] = {
         ". 0 IN A 10.0.0.5",

@@ -45,7 +45,7 @@ static void expect_vhosts(const struct hm_dns_pairs *vhosts, const unsigned *own
     }
 }
 
-TEST(test_many_changes)
+TEST(test_random_changes_match_a_reference_model)
 {
     struct hm_dns_pairs vhosts = {0};
     struct hm_random random;

@@ -162,7 +162,7 @@ static void write_record(FILE *zone, uint16_t type, struct hm_bytes data)
     (void)fprintf(zone, "\n");
 }
 
-TEST(test_bind_loads_what_is_accepted)
+TEST(test_bind_loads_every_accepted_record)
 {
     char path[] = "/tmp/hivemind-forms-XXXXXX";
     char command[400];
@@ -201,7 +201,7 @@ TEST(test_bind_loads_what_is_accepted)
 }
 
 /* Each row has the data that BIND 9.18 parses from the text, in hex, or NULL if BIND rejects it. */
-TEST(test_text_is_read_as_by_bind)
+TEST(test_record_text_is_parsed_as_in_bind)
 {
     static const struct {
         const char *type;

@@ -22,7 +22,7 @@
 /* ---- bytes ---- */
 
 /* The encoding is stored in the log, so it must not change. */
-TEST(test_settings_keep_their_bytes)
+TEST(test_settings_encoding_is_stable)
 {
     static const char settings[] = "\xcc\x01\x38"
                                    "\x05\x3c\x90\x1c\x05\x08\x01"
@@ -54,7 +54,7 @@ TEST(test_settings_keep_their_bytes)
     hm_arena_fini(&arena);
 }
 
-TEST(test_data_of_types)
+TEST(test_record_data_is_validated_by_type)
 {
     static const struct {
         uint16_t type;
@@ -87,7 +87,7 @@ TEST(test_data_of_types)
     assert_memory_equal(name, "\x04mail", sizeof name);
 }
 
-TEST(test_a_cname_stands_alone)
+TEST(test_a_cname_excludes_other_records)
 {
     struct hm_arena arena = {0};
     struct hm_buf value = {0};
@@ -139,7 +139,7 @@ static void request_add(struct running *running, const char *name, uint16_t type
 }
 
 /* Two operators change one name concurrently, and both changes are applied. */
-TEST(test_a_node_that_is_slower_tries_again)
+TEST(test_concurrent_edits_of_one_name_are_both_applied)
 {
     struct running running = {0};
     struct hm_arena arena = {0};
@@ -195,7 +195,7 @@ static void request_challenge(struct running *running, const char *requester, co
 }
 
 /* A compromised nginx node cannot change any name other than ACME challenge records. */
-TEST(test_nginx_proves_names)
+TEST(test_nginx_can_change_only_acme_challenge_records)
 {
     struct running running = {0};
     start_zone(&running, "");
@@ -229,7 +229,7 @@ TEST(test_nginx_proves_names)
     stop(&running);
 }
 
-TEST(test_a_host_changes_nothing)
+TEST(test_a_host_cannot_change_records)
 {
     static const uint32_t changes[] = {
         HM_DNS_REQUEST_FORGET,   HM_DNS_REQUEST_EDIT,   HM_DNS_REQUEST_IMPORT,
@@ -379,7 +379,7 @@ TEST(test_a_name_of_a_federation_resolves)
 }
 
 /* A zone at its name limit serves all its names, and rejects an additional name. */
-TEST(test_a_full_zone)
+TEST(test_a_full_zone_rejects_another_name)
 {
     struct running running = {0};
     struct hm_arena arena = {0};
@@ -483,7 +483,7 @@ TEST(test_leftover_records_do_not_displace_the_configuration)
 
 /* Two operators change one zone, in files on different servers. Neither reload reverts the other
  * operator's change. */
-TEST(test_a_reload_commits_what_it_has_changed)
+TEST(test_a_reload_commits_only_its_own_changes)
 {
     struct running running = {0};
     start(&running, free_port(), "zones: [{name: corp.internal, records: ['a 60 A 10.0.0.1']}]\n");
@@ -517,7 +517,7 @@ TEST(test_a_reload_commits_what_it_has_changed)
 
 /* The request is rejected because of the name's existing records, not because of a concurrent
  * change. */
-TEST(test_a_refusal_is_no_conflict)
+TEST(test_a_rejected_edit_is_not_reported_as_a_conflict)
 {
     struct running running = {0};
     start_zone(&running, "");
@@ -533,7 +533,7 @@ TEST(test_a_refusal_is_no_conflict)
 
 /* A name that ends in the zone's name is absolute even without a trailing dot, both as an owner
  * and in record data. */
-TEST(test_complete_names)
+TEST(test_names_that_end_in_the_zone_name_are_absolute)
 {
     static const struct {
         const char *type;
@@ -637,7 +637,7 @@ TEST(test_why_agrees_with_the_answer)
 
 /* The source that takes precedence for a name serves it. A record that an earlier release
  * accepted, and this release rejects, does not prevent a node from starting. */
-TEST(test_records_that_come_first)
+TEST(test_the_source_with_precedence_serves_a_name)
 {
     struct running running = {0};
     struct hm_buf request = {0};
@@ -651,7 +651,7 @@ TEST(test_records_that_come_first)
     stop(&running);
 }
 
-TEST(test_wrong_records_of_a_file)
+TEST(test_invalid_records_in_the_configuration_are_reported)
 {
     static const struct {
         const char *record;
@@ -694,7 +694,7 @@ TEST(test_wrong_records_of_a_file)
 }
 
 /* A zone that filters by tag is not served until its settings are committed. */
-TEST(test_tag_filter)
+TEST(test_a_zone_with_a_tag_filter_waits_for_committed_settings)
 {
     struct running running = {0};
     set_catalog();

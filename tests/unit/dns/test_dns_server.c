@@ -148,7 +148,7 @@ static void assert_udp_answers(int fd)
     close(fd);
 }
 
-TEST(test_a_stock_resolver, set_up, tear_down)
+TEST(test_a_standard_resolver_gets_answers, set_up, tear_down)
 {
     struct running *running = *test_state;
     start_on(running, "127.0.0.1", 60000);
@@ -196,7 +196,7 @@ TEST(test_wildcards_answer_from_the_address_queried, set_up, tear_down)
     assert_udp_answers(v6);
 }
 
-TEST(test_udp_bursts_and_garbage, set_up, tear_down)
+TEST(test_udp_survives_bursts_and_garbage, set_up, tear_down)
 {
     struct running *running = *test_state;
     start_on(running, "127.0.0.1", 60000);
@@ -219,7 +219,7 @@ TEST(test_udp_bursts_and_garbage, set_up, tear_down)
     close(fd);
 }
 
-TEST(test_tcp_pipelining_and_pieces, set_up, tear_down)
+TEST(test_tcp_accepts_pipelined_and_fragmented_queries, set_up, tear_down)
 {
     struct running *running = *test_state;
     start_on(running, "::1", 60000);
@@ -249,7 +249,7 @@ TEST(test_tcp_pipelining_and_pieces, set_up, tear_down)
 
 /* A client that requests megabytes and reads slowly has one response buffered at a time, and
  * receives all responses. */
-TEST(test_tcp_a_slow_reader, set_up, tear_down)
+TEST(test_tcp_buffers_one_response_for_a_slow_reader, set_up, tear_down)
 {
     struct running *running = *test_state;
     start_on(running, "127.0.0.1", 60000);
@@ -329,7 +329,7 @@ static void start_transferring(struct running *running, struct long_answer *answ
     start(running, &config);
 }
 
-TEST(test_tcp_an_answer_of_many_messages, set_up, tear_down)
+TEST(test_tcp_sends_a_multi_message_answer, set_up, tear_down)
 {
     struct running *running = *test_state;
     struct long_answer answer;
@@ -373,7 +373,7 @@ TEST(test_tcp_ends_a_stalled_answer, set_up, tear_down)
     close(fd);
 }
 
-TEST(test_tcp_ends_idle_and_wrong_connections, set_up, tear_down)
+TEST(test_tcp_closes_idle_and_malformed_connections, set_up, tear_down)
 {
     struct running *running = *test_state;
     start_on(running, "127.0.0.1", 30);
@@ -425,7 +425,7 @@ static void run(struct running *running)
     hm_buf_fini(&error);
 }
 
-TEST(test_addresses_come_and_go, set_up, tear_down)
+TEST(test_listen_addresses_are_added_and_removed_at_runtime, set_up, tear_down)
 {
     struct running *running = *test_state;
     start_on(running, "127.0.0.1", 60000);
@@ -474,7 +474,7 @@ static void assert_in_use(struct running *running, const struct hm_addr *addr, c
     hm_buf_fini(&error);
 }
 
-TEST(test_a_port_in_use, set_up, tear_down)
+TEST(test_a_port_in_use_is_reported, set_up, tear_down)
 {
     struct running *running = *test_state;
     const char *const addresses[] = {"127.0.0.1", "::1"};
@@ -646,7 +646,7 @@ TEST(test_a_restart_delays_no_client, set_up, tear_down)
     assert_int_equal(lost, 0);
 }
 
-TEST(test_an_address_that_is_not_here_yet, set_up, tear_down)
+TEST(test_the_server_starts_with_an_unassigned_address, set_up, tear_down)
 {
     struct running *running = *test_state;
     const char *const absent[] = {"192.0.2.1", "2001:db8::53"};
@@ -683,7 +683,7 @@ static void expect_source(const char *const *own, const char *to, const char *so
 
 /* The source address must be a listen address, because other servers know this server by that
  * address. */
-TEST(test_where_it_sends_from)
+TEST(test_the_source_address_is_a_listen_address)
 {
     /* The kernel's choice. */
     expect_source(LIST("127.0.0.2", "127.0.0.1"), "127.0.0.9", "127.0.0.1");

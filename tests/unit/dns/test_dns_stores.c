@@ -234,7 +234,7 @@ TEST(test_both_stores_answer_alike)
     }
 }
 
-TEST(test_hidden_names_return)
+TEST(test_names_below_a_removed_dname_reappear)
 {
     struct dns_fixture fixture = {0};
     dns_fixture_init(&fixture);

@@ -107,7 +107,7 @@ static bool ldns_accepts(const struct message *message, const ldns_rdf *before, 
     return is_valid;
 }
 
-TEST(test_answers_ldns)
+TEST(test_requests_signed_by_ldns_are_verified_and_answered)
 {
     for (size_t i = 0; i < sizeof of_ldns / sizeof *of_ldns; i++) {
         struct hm_dns_tsig_key key = make_key(of_ldns[i].algorithm);
@@ -134,7 +134,7 @@ TEST(test_answers_ldns)
     }
 }
 
-TEST(test_queries_ldns)
+TEST(test_ldns_accepts_signed_requests)
 {
     for (size_t i = 0; i < sizeof of_ldns / sizeof *of_ldns; i++) {
         struct hm_dns_tsig_key key = make_key(of_ldns[i].algorithm);
@@ -161,7 +161,7 @@ TEST(test_queries_ldns)
 }
 
 /* Includes truncated MACs, which are valid down to half their size (section 5.2.2.1). */
-TEST(test_vectors)
+TEST(test_macs_match_the_test_vectors)
 {
     static const size_t full[] = {32, 48, 64};
     for (size_t i = 0; i < sizeof vectors / sizeof *vectors; i++) {
@@ -205,7 +205,7 @@ static void refused(const struct hm_dns_tsig_key *requester, const struct hm_dns
     }
 }
 
-TEST(test_refusals)
+TEST(test_a_wrong_key_or_time_gets_the_correct_tsig_error)
 {
     struct hm_dns_tsig_key key = make_key(HM_DNS_TSIG_SHA384);
     struct hm_dns_tsig_key other = key;
@@ -221,7 +221,7 @@ TEST(test_refusals)
 }
 
 /* Verification fails if any byte is changed or the message is truncated. */
-TEST(test_changed)
+TEST(test_a_modified_message_fails_verification)
 {
     struct hm_dns_tsig_key key = make_key(HM_DNS_TSIG_SHA256);
     struct hm_dns_tsig tsig;
@@ -243,7 +243,7 @@ TEST(test_changed)
     }
 }
 
-TEST(test_unsigned_between)
+TEST(test_only_intermediate_messages_may_be_unsigned)
 {
     struct hm_dns_tsig_key key = make_key(HM_DNS_TSIG_SHA512);
     struct hm_dns_tsig client;
@@ -270,7 +270,7 @@ TEST(test_unsigned_between)
                      HM_DNS_TSIG_BAD); /* the MAC omits the 99 unsigned messages */
 }
 
-TEST(test_unsigned_request)
+TEST(test_an_unsigned_request_is_left_unchanged)
 {
     struct message message = make_message(false);
     size_t size = message.size;
@@ -306,7 +306,7 @@ static ldns_pkt *query_signed(struct dns_fixture *fixture, const char *name, boo
     return packet;
 }
 
-TEST(test_signed_query)
+TEST(test_a_signed_query_gets_a_signed_response)
 {
     static struct dns_fixture fixture;
     dns_fixture_init(&fixture);

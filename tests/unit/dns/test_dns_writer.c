@@ -91,7 +91,7 @@ static void expect_addresses(struct world *world, const char *name, unsigned cou
 }
 
 /* A job sees all changes that were queued before it, and none that were queued after it. */
-TEST(test_order)
+TEST(test_a_job_sees_only_the_changes_queued_before_it)
 {
     static struct world world;
     start(&world);
@@ -111,7 +111,7 @@ TEST(test_order)
 
 /* While the writer is blocked, the queue accepts far more changes to one name than its nominal
  * capacity. A caller that requested a completion notice receives exactly one. */
-TEST(test_a_later_order_replaces_one_that_waits)
+TEST(test_a_later_change_replaces_a_queued_change_of_the_same_name)
 {
     static struct world world;
     start(&world);
@@ -151,7 +151,7 @@ static void put_many(struct world *world, unsigned count)
 
 /* Submitting a job never blocks, and the caller is notified when the queue has space again. Jobs
  * that remain at shutdown are completed. */
-TEST(test_many_names)
+TEST(test_a_full_queue_never_blocks_the_caller)
 {
     static struct world world;
     start(&world);

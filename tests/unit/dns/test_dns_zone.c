@@ -209,7 +209,7 @@ static void expect(struct world *world, const char *name, ldns_rr_type type, con
     ldns_pkt_free(packet);
 }
 
-TEST(test_services)
+TEST(test_services_resolve_to_their_instances)
 {
     static struct world world = {
         .instances = {{"web", "h1", "10.0.0.1:8080", 5},
@@ -240,7 +240,7 @@ TEST(test_services)
 }
 
 /* HAProxy converts the weight W to W / 256 + 1. */
-TEST(test_weights)
+TEST(test_srv_weights_are_scaled_for_haproxy)
 {
     static struct world world = {
         .instances = {{"web", "h1", "10.0.0.1", 100}, {"web", "h2", "10.0.0.2", 100}},
@@ -264,7 +264,7 @@ TEST(test_weights)
     stop(&world);
 }
 
-TEST(test_health)
+TEST(test_answers_prefer_healthy_instances)
 {
     static struct world world = {
         .instances = {{"web", "h1", "10.0.0.1", .suspect = true},
@@ -352,7 +352,7 @@ TEST(test_answers_are_limited_and_rotated)
     stop(&world);
 }
 
-TEST(test_hosts)
+TEST(test_host_names_resolve_to_their_addresses)
 {
     static struct world world = {
         .hosts = {{"h1", {"10.0.0.1", "2001:db8::1"}, "rack=1"}, {"h2", {"10.0.0.2"}}},
@@ -374,7 +374,7 @@ TEST(test_hosts)
     stop(&world);
 }
 
-TEST(test_vhosts_and_what_wins_a_name)
+TEST(test_virtual_hosts_follow_name_precedence)
 {
     static struct world world = {
         .instances = {{"shop", "h1", "10.0.0.1"}, {"ns1", "h1", "10.0.0.1"}},
@@ -421,7 +421,7 @@ TEST(test_vhosts_and_what_wins_a_name)
 }
 
 /* A virtual host cannot take over the DNS name of a different service. */
-TEST(test_a_service_has_its_name)
+TEST(test_a_virtual_host_cannot_take_the_name_of_another_service)
 {
     static struct world world = {
         .hosts = {{"h1", {"10.0.0.1"}}},
@@ -453,7 +453,7 @@ TEST(test_a_service_has_its_name)
     stop(&world);
 }
 
-TEST(test_reverse)
+TEST(test_reverse_names_resolve_to_hosts)
 {
     static struct world world = {
         .hosts = {{"h1", {"10.0.1.1", "2001:db8::1"}},
@@ -497,7 +497,7 @@ TEST(test_reverse)
     stop(&world);
 }
 
-TEST(test_zones_within_zones)
+TEST(test_nested_zones_answer_independently)
 {
     static struct world world = {.instances = {{"web", "h1", "10.0.0.1"}}};
     const struct hm_dns_zone_config zones[] = {zone_defaults("dc1.eu.corp.internal"),
@@ -512,7 +512,7 @@ TEST(test_zones_within_zones)
 
 /* A service has more than 64 KiB of SRV records. The UDP response is truncated, and the TCP
  * response has as many records as fit. */
-TEST(test_a_service_beyond_tcp)
+TEST(test_an_oversized_srv_answer_is_cut_to_fit_tcp)
 {
     static struct dns_fixture fixture;
     dns_fixture_init(&fixture);
@@ -637,7 +637,7 @@ TEST(test_readers_concurrent_with_a_writer)
 
 /* Tests Consul-compatible names in a zone that enables them. A tag's name exists as long as an
  * instance has the tag. */
-TEST(test_names_of_consul)
+TEST(test_consul_compatible_names_resolve)
 {
     struct world world = {
         .hosts = {{"h1", {"10.0.0.1"}, NULL}, {"h2", {"10.0.0.2"}, NULL}},
@@ -689,7 +689,7 @@ TEST(test_names_of_consul)
 
 /* SRV records point to a name derived from the address, which exists only while an instance has
  * the address. A host that takes the same name does not receive the clients. */
-TEST(test_addresses_that_services_have_of_their_own)
+TEST(test_instances_with_their_own_address_get_srv_targets)
 {
     struct hm_dns_tag_filter tag_filter = {
         .limited = true, .count = 1, .tags = {hm_name_of("public")}};
@@ -729,7 +729,7 @@ TEST(test_addresses_that_services_have_of_their_own)
 }
 
 /* An internal zone, and a second zone that shows only entries with the tag "public". */
-TEST(test_zone_that_shows_tags)
+TEST(test_a_tag_filter_limits_the_entries_of_a_zone)
 {
     struct world world = {
         .hosts = {{"h1", {"10.0.0.1"}, "rack=1"},

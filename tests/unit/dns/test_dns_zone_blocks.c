@@ -62,7 +62,7 @@ static void put_blocks(struct hm_records *records, const struct hm_dns_blocks *b
     hm_arena_fini(&arena);
 }
 
-TEST(test_names_are_found)
+TEST(test_packed_names_are_found)
 {
     struct hm_dns_blocks blocks, others;
     struct hm_records records = {0};
@@ -99,7 +99,7 @@ TEST(test_names_are_found)
 }
 
 /* Sets each byte of a block to several values. Every lookup result must lie within the block. */
-TEST(test_any_bytes)
+TEST(test_lookups_in_a_corrupt_block_stay_within_bounds)
 {
     static const uint8_t values[] = {0, 1, 0x7f, 0x80, 0xff};
     struct hm_dns_blocks blocks;

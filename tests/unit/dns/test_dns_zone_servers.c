@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-TEST(test_a_node_that_names_a_zone_is_recorded)
+TEST(test_a_node_that_configures_a_zone_is_recorded_as_its_server)
 {
     struct running running = {0};
     set_catalog();
@@ -57,7 +57,7 @@ TEST(test_a_node_that_names_a_zone_is_recorded)
 
 /* Another node removes 20,000 zones from its file. Scanning all zones after each change would
  * take a minute. */
-TEST(test_zones_of_others_cost_nothing)
+TEST(test_zone_changes_of_other_nodes_cause_no_full_scan)
 {
     struct running running = {0};
     char key[32];
@@ -107,7 +107,7 @@ TEST(test_many_servers_are_scanned_in_one_batch)
 
 /* With very many zones, settings changes are batched. A constant stream of server records from
  * other nodes must not delay them. */
-TEST(test_servers_delay_no_settings)
+TEST(test_server_records_do_not_delay_settings_changes)
 {
     struct running running = {0};
     struct hm_buf zones = {0};
@@ -258,7 +258,7 @@ static size_t count_scope(const struct running *running, const char *text)
 }
 
 /* The zone has more servers than fit into one write or into one error message. */
-TEST(test_any_number_of_records_goes_with_a_zone)
+TEST(test_deleting_a_zone_deletes_all_its_server_records)
 {
     struct running running = {0};
     set_catalog();
@@ -303,7 +303,7 @@ TEST(test_any_number_of_records_goes_with_a_zone)
 }
 
 /* The view is updated after the reply. Until then, the node must not repeat the same write. */
-TEST(test_a_view_that_lags_repeats_nothing)
+TEST(test_a_lagging_view_causes_no_repeated_write)
 {
     struct running running = {0};
     set_catalog();
@@ -333,7 +333,7 @@ TEST(test_a_view_that_lags_repeats_nothing)
 }
 
 /* Any node can write a record whose key is as long as a whole error message. */
-TEST(test_a_zone_with_an_endless_name)
+TEST(test_an_overlong_zone_name_does_not_overflow_an_error)
 {
     struct running running = {0};
     char zone[HM_WIRE_TEXT_BYTES_MAX - 2];
@@ -354,7 +354,7 @@ TEST(test_a_zone_with_an_endless_name)
     stop(&running);
 }
 
-TEST(test_zones_come_in_pages)
+TEST(test_zones_are_listed_in_pages)
 {
     struct running running = {0};
     set_catalog();
@@ -458,7 +458,7 @@ static void expect_reached(const char *const *listen, bool configured, const cha
 
 #define LIST(...) ((const char *const[]){__VA_ARGS__, NULL})
 
-TEST(test_where_others_reach_it)
+TEST(test_only_reachable_listen_addresses_are_published)
 {
     expect_reached(LIST("2001:db8::53", "192.0.2.2", "127.0.0.1", "::1", "fe80::1", "192.0.2.1",
                         "192.0.2.3:5353", "192.0.2.2"),

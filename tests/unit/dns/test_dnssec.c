@@ -209,7 +209,7 @@ TEST(test_zone_is_valid)
     hm_dns_image_release(plain);
 }
 
-TEST(test_two_keys)
+TEST(test_a_zone_with_two_keys_is_valid)
 {
     struct hm_dnssec_signer signer = dnssec_zone_signer(1);
     signer.keys[signer.key_count++] = dnssec_zone_key(2);
@@ -222,7 +222,7 @@ TEST(test_two_keys)
 }
 
 /* Appendix A.2.5 of RFC 6979: the key, and the signature of "sample". */
-TEST(test_p256_signs_as_agreed)
+TEST(test_p256_signatures_match_rfc_6979)
 {
     static const char secret_hex[] =
         "c9afa9d845ba75166b5c215767b1d6934e50c3db36e89b127b8a622b120f6721"
@@ -380,7 +380,7 @@ static uint64_t served_addresses(struct dns_fixture *fixture, struct hm_dnssec_z
 
 /* A signature covers a whole RRset, so the served subset is fixed. The choice is deterministic,
  * and a new address replaces at most one other. */
-TEST(test_answer_limit)
+TEST(test_a_limited_signed_answer_is_a_stable_subset)
 {
     struct dns_fixture fixture = {0};
     struct hm_dnssec_zones served = {0};
@@ -449,7 +449,7 @@ static void expect_nonexistent(struct dns_fixture *fixture, const char *name)
 }
 
 /* Tests a nonexistent name, an empty non-terminal, and a name that has only other types. */
-TEST(test_compact_denial)
+TEST(test_compact_denial_proves_missing_names_and_types)
 {
     struct dns_fixture fixture = {0};
     struct hm_dnssec_zones served = {0};
@@ -491,7 +491,7 @@ TEST(test_compact_denial)
 }
 
 /* Glue addresses have no NSEC record. The delegation's NSEC record covers the names after them. */
-TEST(test_denial_after_glue)
+TEST(test_the_nsec_of_a_delegation_covers_names_after_its_glue)
 {
     uint8_t out[HM_DNS_UDP_MAX];
     size_t size;

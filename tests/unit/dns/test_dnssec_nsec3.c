@@ -135,7 +135,7 @@ static void expect_proofs(const ldns_pkt *answer, const char *expected)
     hm_buf_fini(&text);
 }
 
-TEST(test_answers_of_the_rfc)
+TEST(test_answers_match_rfc_5155)
 {
     struct hm_dns_image *zone = dnssec_zone_read(zone_text);
     for (size_t i = 0; i < sizeof questions / sizeof *questions; i++) {
@@ -150,7 +150,7 @@ TEST(test_answers_of_the_rfc)
 }
 
 /* Resolvers treat a zone with this many NSEC3 iterations as unsigned. */
-TEST(test_too_many_rounds)
+TEST(test_too_many_iterations_yield_no_proofs)
 {
     static const char rounds[] = " 12 aabbccdd";
     struct hm_buf text = {0};
@@ -173,7 +173,7 @@ TEST(test_too_many_rounds)
 }
 
 /* While a zone changes its NSEC3 parameters, it has both chains. */
-TEST(test_two_chains)
+TEST(test_a_zone_with_two_chains_is_answered_correctly)
 {
     struct hm_buf text = {0};
     hm_buf_append_text(&text, zone_text);
@@ -196,7 +196,7 @@ TEST(test_two_chains)
 }
 
 /* The server pads the input of SHA-1 itself, so try every length of salt against ldns. */
-TEST(test_hash_of_every_length)
+TEST(test_hashes_match_ldns_for_every_salt_length)
 {
     struct hm_dns_image *zone = dnssec_zone_read(
         "example. 3600 IN SOA ns1.example. bugs.example. 1 3600 300 3600000 3600\n");

@@ -43,7 +43,7 @@ static hm_ms pass(hm_ms now)
     return now + steps[below(sizeof steps / sizeof *steps)];
 }
 
-TEST(test_swim)
+TEST(test_swim_survives_random_input)
 {
     struct hm_swim swim;
     struct hm_effect effect;
@@ -103,7 +103,7 @@ TEST(test_swim)
     hm_swim_fini(&swim);
 }
 
-TEST(test_feed)
+TEST(test_feed_survives_random_input)
 {
     for (int source = 0; source < 2; source++) {
         struct hm_feed feed;
@@ -145,7 +145,7 @@ TEST(test_feed)
 }
 
 /* A node with unverified records takes its feed position from another member. */
-TEST(test_a_feed_does_not_begin_at_the_end_of_the_numbers)
+TEST(test_a_feed_does_not_start_at_the_maximum_position)
 {
     struct hm_feed feed;
     hm_feed_init(&feed, &(struct hm_feed_config){.ring_events = 16}, 1);
@@ -154,7 +154,7 @@ TEST(test_a_feed_does_not_begin_at_the_end_of_the_numbers)
     hm_feed_fini(&feed);
 }
 
-TEST(test_partial_view)
+TEST(test_partial_view_survives_random_input)
 {
     struct hm_partial_view slice;
     struct hm_effect effect;
@@ -224,7 +224,7 @@ static bool member(void *context, const struct hm_id *id, struct hm_peer *out)
     return id->bytes[0] <= PEERS;
 }
 
-TEST(test_failure_decision)
+TEST(test_failure_decision_survives_random_input)
 {
     struct hm_failure_decision decision;
     struct hm_effect effect;

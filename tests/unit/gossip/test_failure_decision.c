@@ -130,7 +130,7 @@ static size_t gone(struct world *world)
     return hm_failure_decision_gone(&world->verdict, world->now, out);
 }
 
-TEST(test_six_of_eight_remove, begin, end)
+TEST(test_six_of_eight_observers_remove_a_node, begin, end)
 {
     struct world *world = *test_state;
     report_failed_probe(world, 19, 20);
@@ -197,7 +197,7 @@ TEST(test_control_nodes_are_queried_until_they_confirm_one_family, begin, end)
     assert_int_equal(gone(world), 1);
 }
 
-TEST(test_one_found_alive_by_some_is_soon_forgotten, begin, end)
+TEST(test_a_refuted_inquiry_expires_quickly, begin, end)
 {
     struct world *world = *test_state;
     report_failed_probe(world, 19, 20);
@@ -210,7 +210,7 @@ TEST(test_one_found_alive_by_some_is_soon_forgotten, begin, end)
     }
 }
 
-TEST(test_what_is_disputed_waits_for_what_still_is, begin, end)
+TEST(test_a_disputed_removal_waits_for_other_disputed_inquiries, begin, end)
 {
     struct world *world = *test_state;
     report(world, 19, 20, false); /* ignored: no inquiry is open */

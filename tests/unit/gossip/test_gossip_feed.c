@@ -221,7 +221,7 @@ static void expect_all_at(const struct world *world, uint64_t epoch, uint64_t po
     }
 }
 
-TEST(test_all_get_all_under_loss)
+TEST(test_every_node_receives_every_event_under_loss)
 {
     for (uint64_t seed = 1; seed <= 5; seed++) {
         struct world *world = found(seed, 200, 0);
@@ -233,7 +233,7 @@ TEST(test_all_get_all_under_loss)
 }
 
 /* Without loss, only one neighbor keeps pushing, and events still spread quickly. */
-TEST(test_tree_grows)
+TEST(test_the_push_tree_converges_without_loss)
 {
     struct world *world = found(9, 0, 0);
     world->net.duplicate_permille = 0;
@@ -295,7 +295,7 @@ TEST(test_a_long_range_is_announced)
     hm_feed_fini(&feed);
 }
 
-TEST(test_too_far_behind)
+TEST(test_a_node_that_is_too_far_behind_needs_a_resync)
 {
     struct world *world = found(3, 0, 32);
     struct node *node = &world->nodes[20];
@@ -365,7 +365,7 @@ static uint8_t push(struct hm_feed *feed, hm_ms now, size_t from, uint64_t posit
 }
 
 /* A buffered out-of-order event is freed when a range delivers the same event. */
-TEST(test_a_range_brings_what_came_early)
+TEST(test_a_range_frees_buffered_out_of_order_events)
 {
     struct hm_feed feed;
     struct hm_message sent;
@@ -485,7 +485,7 @@ TEST(test_source_begins_at_a_snapshot)
 }
 
 /* An event of the next epoch that does not raise it is refused. */
-TEST(test_odd_input)
+TEST(test_an_event_of_the_next_epoch_must_raise_the_epoch)
 {
     struct hm_feed feed;
     struct hm_peer peer = net_peer(1);

@@ -18,7 +18,7 @@ TEST(test_the_first_join_after_an_idle_period_is_not_delayed)
     assert_int_equal(hm_join_batch_wait(&crowd, 9010 + 60000), 0); /* no calls in between */
 }
 
-TEST(test_half_are_forgotten_every_four_seconds)
+TEST(test_the_join_count_halves_every_four_seconds)
 {
     struct hm_join_batch crowd = {0};
     hm_join_batch_add(&crowd, 5000, 160);
@@ -65,7 +65,7 @@ static unsigned batches(unsigned count, hm_ms spread)
     return batches;
 }
 
-TEST(test_a_crowd_comes_in_eight_batches)
+TEST(test_a_join_burst_needs_at_most_eight_batches)
 {
     for (unsigned count = 100; count <= 2000; count += 100) {
         assert_true(batches(count, count < 1000 ? count : 1000) <= 8);

@@ -180,7 +180,7 @@ static void mend(struct world *world)
     assert_true(hm_partial_view_deadline(&world->slice) == HM_NEVER);
 }
 
-TEST(test_events_repair_it)
+TEST(test_membership_events_repair_the_view)
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         /* In small clusters the rings wrap round to oneself. */
@@ -214,7 +214,7 @@ TEST(test_unresponsive_neighbors_are_dropped)
 }
 
 /* A reply from a later position is applied only when that position is reached. */
-TEST(test_answers_from_the_future_wait)
+TEST(test_answers_ahead_of_the_view_are_deferred)
 {
     struct world *world = found(9, MEMBERS / 2);
     struct hm_peer ahead[HM_RINGS_DEPTH];
@@ -253,7 +253,7 @@ TEST(test_answers_from_the_future_wait)
     end(world);
 }
 
-TEST(test_moved_and_unvouched)
+TEST(test_partial_view_follows_moves_and_distrusts_unverified_lists)
 {
     struct world *world = found(10, MEMBERS);
     struct hm_peer out[2 * HM_RINGS_MAX];

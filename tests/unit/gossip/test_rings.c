@@ -107,7 +107,7 @@ static void check(const struct hm_rings *rings, struct world *world, size_t of)
     }
 }
 
-TEST(test_against_naive)
+TEST(test_rings_match_a_reference_model)
 {
     struct hm_random random;
     hm_random_init(&random, 7);

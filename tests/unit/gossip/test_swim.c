@@ -236,7 +236,7 @@ TEST(test_crash_is_reported_by_all)
 
 /* An unresponsive node is reported within two seconds, regardless of when it failed, even after
  * an outage. */
-TEST(test_silence_is_bounded)
+TEST(test_an_unresponsive_node_is_reported_within_two_seconds)
 {
     hm_ms worst = 0;
     for (uint64_t seed = 1; seed <= 40; seed++) {
@@ -258,7 +258,7 @@ TEST(test_silence_is_bounded)
 }
 
 /* Without a leader to forward suspicions, detection is slower but has the same result. */
-TEST(test_alone_it_takes_longer)
+TEST(test_detection_without_a_leader_is_slower_but_correct)
 {
     struct world *world = found(3, 0);
     world->leaderless = true;
@@ -293,7 +293,7 @@ TEST(test_a_stalled_node_suspects_no_peer)
 
 /* A large transfer saturates a slow link, so acks arrive after the probe timeout. A node that
  * responds late must not be reported as failed. */
-TEST(test_late_answers_are_no_loss)
+TEST(test_late_acks_do_not_count_as_failures)
 {
     for (uint64_t seed = 1; seed <= 5; seed++) {
         struct world *world = found(seed, 0);
@@ -308,7 +308,7 @@ TEST(test_late_answers_are_no_loss)
 
 /* Distant members respond after 0.2 to 0.6 s. Once their latency is known, they are probed no
  * more often than nearby members, and failures are still detected. */
-TEST(test_far_members_are_no_suspects)
+TEST(test_distant_members_are_not_suspected)
 {
     for (hm_ms line = 100; line <= 300; line += 100) {
         struct world *world = found(line, 0);
@@ -346,7 +346,7 @@ static struct hm_effect next_sent(struct hm_swim *swim, struct hm_arena *arena,
 }
 
 /* A new member is probed immediately, but may learn of its own admission half a second later. */
-TEST(test_newcomers_may_be_late)
+TEST(test_a_new_member_may_respond_late)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct world *world = found(seed, 0);
@@ -374,7 +374,7 @@ static void answer(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
 
 /* A node that was probed only for an inquiry later enters the partial view. It then gets regular
  * probes, and the first probe carries our feed position. */
-TEST(test_a_guest_that_becomes_a_subject_has_its_turn)
+TEST(test_a_guest_that_becomes_a_subject_is_probed)
 {
     struct hm_swim swim;
     HM_LOCAL(hm_arena, arena);
@@ -417,7 +417,7 @@ static hm_ms lose_a_subject(struct hm_swim *swim)
 
 /* An observer that replaces a lost observer also covers the probe that the lost observer might
  * have sent. From its first probe until its second regular turn, no gap exceeds one interval. */
-TEST(test_an_heir_fills_the_gap_of_its_forerunner)
+TEST(test_a_replacement_subject_takes_the_probe_slot_of_its_predecessor)
 {
     struct hm_swim swim;
     HM_LOCAL(hm_arena, arena);
@@ -462,7 +462,7 @@ static void fill_no_gaps(bool lost, size_t count)
     hm_swim_fini(&swim);
 }
 
-TEST(test_newcomers_fill_no_gaps)
+TEST(test_new_members_get_no_extra_probes)
 {
     fill_no_gaps(true, 3);
     fill_no_gaps(false, 1);
@@ -525,7 +525,7 @@ TEST(test_failed_probes_of_newcomers_confirm)
 
 /* A member that this node depends on stays monitored for as long as the node requests it, and
  * its probe results are retained. */
-TEST(test_a_node_that_is_attended_stays_watched)
+TEST(test_a_required_member_stays_monitored)
 {
     struct hm_swim swim;
     struct hm_effect effect;
@@ -568,7 +568,7 @@ TEST(test_healthy_under_loss_is_never_reported)
 
 /* Node 2 receives everything, but 90 % of its messages are lost. Its refutations arrive late, so
  * it is reported. When the loss ends, that report and node 2's own reports are retracted. */
-TEST(test_one_way_loss)
+TEST(test_reports_caused_by_one_way_loss_are_retracted)
 {
     for (uint64_t seed = 1; seed <= 5; seed++) {
         struct world *world = found(seed, 0);
@@ -619,7 +619,7 @@ static void announce_stopping(struct world *world, size_t who)
     }
 }
 
-TEST(test_stopping_refused_keeps_the_grace)
+TEST(test_refusals_do_not_end_the_grace_period_of_a_stopping_node)
 {
     struct world *world = found(4, 0);
     run(world, 5000);
@@ -691,7 +691,7 @@ TEST(test_forged_refusals_do_not_vote)
 }
 
 /* Messages from unknown peers and confused members change no state and allocate no memory. */
-TEST(test_odd_input)
+TEST(test_unexpected_messages_change_no_state)
 {
     struct hm_swim swim;
     struct hm_peer subject = net_peer(1);
@@ -761,7 +761,7 @@ TEST(test_log_positions_propagate)
 
 /* Peers that have exchanged messages use brief frames. A peer that does not reply to a brief
  * frame is probed with a full frame, and replies in full. */
-TEST(test_brief_to_those_who_know_us)
+TEST(test_known_peers_get_brief_frames)
 {
     struct hm_swim swim;
     struct hm_peer peer = net_peer(1);

@@ -50,7 +50,7 @@ static hm_ms gone_after_refusals(hm_ms answer_ms, hm_ms refused_from, bool dies)
     return gone;
 }
 
-TEST(test_an_answer_makes_refusals_void)
+TEST(test_an_ack_cancels_earlier_refusals)
 {
     static const hm_ms answers[] = {1, 30, 70, 100, 145, 200, 280};
     for (size_t i = 0; i < sizeof answers / sizeof *answers; i++) {

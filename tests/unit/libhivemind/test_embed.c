@@ -44,7 +44,7 @@ TEST(test_nothing_runs_before_the_start)
     world_end(&world);
 }
 
-TEST(test_what_is_wrong_is_named)
+TEST(test_configuration_errors_name_the_cause)
 {
     struct world world = {.now = 1000};
     struct hivemind_server *server;
@@ -174,7 +174,7 @@ TEST(test_nothing_is_lost_or_doubled)
     world_end(&world);
 }
 
-TEST(test_a_session_makes_a_request_once)
+TEST(test_a_session_applies_a_request_once)
 {
     struct world world;
     world_start(&world, 3);
@@ -200,7 +200,7 @@ TEST(test_a_session_makes_a_request_once)
 }
 
 /* Both submissions of the same request get a reply, on the leader and on a follower. */
-TEST(test_a_request_is_sent_twice_concurrently)
+TEST(test_a_request_sent_twice_concurrently_is_applied_once)
 {
     struct world world;
     world_start(&world, 3);
@@ -224,7 +224,7 @@ TEST(test_a_request_is_sent_twice_concurrently)
 }
 
 /* A reply arrives before its entry. The node stays idle until the entry arrives. */
-TEST(test_a_node_that_waits_for_its_copy_rests)
+TEST(test_a_node_stays_idle_while_it_waits_for_an_entry)
 {
     struct world world;
     world_start(&world, 3);
@@ -295,7 +295,7 @@ TEST(test_pull_and_push_agree)
 }
 
 /* Entries that were read stay valid until the next step, even if the log is compacted. */
-TEST(test_what_was_read_outlives_a_snapshot)
+TEST(test_read_entries_stay_valid_across_a_snapshot)
 {
     struct world world;
     struct hivemind_entry entries[120];
@@ -350,7 +350,7 @@ TEST(test_trimmed_entries_are_reported)
     world_end(&world);
 }
 
-TEST(test_a_barrier_sees_what_was_committed)
+TEST(test_a_barrier_sees_all_committed_entries)
 {
     struct world world;
     world_start(&world, 3);
@@ -403,7 +403,7 @@ static size_t voters_of(struct host *host)
     return voting;
 }
 
-TEST(test_members_come_from_a_snapshot_and_go)
+TEST(test_members_join_from_a_snapshot_and_leave)
 {
     struct world world;
     const void *data;
@@ -575,7 +575,7 @@ TEST(test_a_rolled_back_node_catches_up_and_is_notified)
     world_end(&world);
 }
 
-TEST(test_callbacks_may_call)
+TEST(test_callbacks_may_call_the_api)
 {
     struct world world;
     world_start(&world, 3);
@@ -609,7 +609,7 @@ static void write_and_call_api(void *context, struct hivemind_writer *writer)
 }
 
 /* A state machine cannot be snapshotted in the middle of applying an entry. */
-TEST(test_a_machine_at_work_has_no_snapshot)
+TEST(test_no_snapshot_is_taken_while_an_entry_is_applied)
 {
     struct world world = {.now = 1000000};
     struct host *host = world_add(&world, 0);
@@ -664,7 +664,7 @@ TEST(test_logs_do_not_mix)
 
 /* After rejoining, the node resubmits requests whose outcome it missed. Each request still
  * creates only one entry. */
-TEST(test_a_node_that_was_removed_comes_again)
+TEST(test_a_removed_node_rejoins_without_duplicate_entries)
 {
     struct world world;
     world_start(&world, 3);
@@ -790,7 +790,7 @@ TEST(test_hostile_frames_change_nothing)
 }
 
 /* No message from a peer that has the key may crash the server. */
-TEST(test_no_message_of_an_unauthenticated_peer_ends_it)
+TEST(test_no_peer_message_crashes_the_server)
 {
     struct world world;
     struct hm_random random;

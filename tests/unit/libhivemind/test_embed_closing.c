@@ -109,7 +109,7 @@ TEST(test_a_member_is_closed_and_opened_again)
 }
 
 /* The leader's reply to a call from before the close must not complete a new call. */
-TEST(test_an_old_answer_is_not_for_a_new_call)
+TEST(test_an_old_answer_does_not_complete_a_new_call)
 {
     struct world world;
     world_start(&world, 3);
@@ -143,7 +143,7 @@ static enum hm_status refuse(void *context, const void *data, size_t size)
 }
 
 /* A log whose state machine has failed cannot be saved, so closing it fails. */
-TEST(test_what_is_broken_stays_open)
+TEST(test_a_failed_log_cannot_be_closed)
 {
     struct world world;
     const void *data;
@@ -182,7 +182,7 @@ static void break_log(struct world *world, struct host *host)
     WAIT(world, world_state(host, 0).broken && world_state(host, 0).ready);
 }
 
-TEST(test_what_is_broken_does_not_stay_leader)
+TEST(test_a_failed_log_does_not_stay_leader)
 {
     struct world world;
     world_start(&world, 3);
@@ -204,7 +204,7 @@ TEST(test_what_is_broken_does_not_stay_leader)
 }
 
 /* Even if no other node can become leader, a broken log must not serve reads from its old state. */
-TEST(test_what_is_broken_answers_no_read)
+TEST(test_a_failed_log_answers_no_read)
 {
     struct world world;
     world_start(&world, 1);
@@ -263,7 +263,7 @@ static void end(struct host *host, const char *directory)
     assert_int_equal(system(command), 0);
 }
 
-TEST(test_the_descriptor_is_enough)
+TEST(test_polling_the_descriptor_drives_the_server)
 {
     struct host host = {0};
     char error[256];
@@ -411,7 +411,7 @@ TEST(test_closing_preserves_acknowledged_entries)
 }
 
 /* A closed log's state exists only on disk. If it is unreadable, the log stays closed. */
-TEST(test_what_is_closed_is_not_in_memory)
+TEST(test_a_closed_log_is_not_kept_in_memory)
 {
     struct host host = {0};
     char directory[] = "/tmp/test_embed.XXXXXX";
@@ -447,7 +447,7 @@ TEST(test_what_is_closed_is_not_in_memory)
 }
 
 /* With no network traffic, timers alone make the descriptor readable. */
-TEST(test_time_is_in_the_descriptor)
+TEST(test_timers_wake_the_descriptor)
 {
     static const uint8_t key[32] = {1};
     struct host host = {0};

@@ -125,7 +125,7 @@ TEST(test_a_name_has_one_owner)
 }
 
 /* Exactly one of the concurrent registrations succeeds, and all report the same owner. */
-TEST(test_at_once_one_gets_it)
+TEST(test_exactly_one_concurrent_registration_succeeds)
 {
     struct world world;
     struct hivemind_names *names[HOSTS];
@@ -154,7 +154,7 @@ TEST(test_at_once_one_gets_it)
     world_end(&world);
 }
 
-TEST(test_what_is_no_name_is_refused)
+TEST(test_invalid_names_are_rejected)
 {
     struct world world;
     struct hivemind_names *names[HOSTS];
@@ -182,7 +182,7 @@ TEST(test_what_is_no_name_is_refused)
     world_end(&world);
 }
 
-TEST(test_a_node_that_comes_later_has_the_names)
+TEST(test_a_late_joiner_receives_all_names)
 {
     struct world world;
     struct hivemind_names *names[HOSTS];
@@ -212,7 +212,7 @@ TEST(test_a_node_that_comes_later_has_the_names)
     assert_int_equal(never.count, 0);
 }
 
-TEST(test_a_node_that_was_closed_has_the_names)
+TEST(test_a_reopened_node_catches_up_on_names)
 {
     struct world world;
     struct hivemind_names *names[HOSTS];

@@ -33,7 +33,7 @@ TEST(runs_a_program)
     hm_program_result_fini(&result);
 }
 
-TEST(ends_what_takes_too_long)
+TEST(kills_a_program_after_its_timeout)
 {
     /* A child process that holds the output pipe is also killed. */
     const char *const argv[] = {"sh", "-c", "cat /dev/zero & wait", NULL};
@@ -50,7 +50,7 @@ TEST(ends_what_takes_too_long)
 
 /* ---- port owners ---- */
 
-TEST(reads_who_listens)
+TEST(parses_listening_sockets)
 {
     static const struct {
         const char *line; /* a line of a socket table */
@@ -79,7 +79,7 @@ TEST(reads_who_listens)
     }
 }
 
-TEST(reads_units)
+TEST(parses_the_unit_from_a_cgroup)
 {
     static const struct {
         const char *cgroup;
@@ -169,7 +169,7 @@ TEST(reads_resolv_conf)
     assert_true(hm_addr_is_none(&server));
 }
 
-TEST(knows_resolvers)
+TEST(identifies_resolvers_by_process_and_unit)
 {
     assert_int_equal(hm_resolver_kind_of("systemd-resolve", ""), HM_RESOLVER_RESOLVED);
     assert_int_equal(hm_resolver_kind_of("dnsmasq", "dnsmasq.service"), HM_RESOLVER_DNSMASQ);
@@ -223,7 +223,7 @@ TEST(forwards_zones)
 
 /* ---- nginx ---- */
 
-TEST(reads_nginx)
+TEST(parses_the_nginx_version_output)
 {
     struct hm_nginx_install nginx = {0};
     assert_true(hm_nginx_parse(
@@ -406,7 +406,7 @@ static enum hm_generated_file_state compare(const char *existing, const struct h
     return hm_generated_file_compare(TEXT(existing), hm_buf_view(wanted));
 }
 
-TEST(knows_what_an_operator_has_edited)
+TEST(detects_edits_to_a_generated_file)
 {
     struct hm_buf old = seal("hivemind init", "listen 80;\n");
     struct hm_buf wanted = seal("hivemind join", "listen 8080;\n");
@@ -463,7 +463,7 @@ TEST(writes_a_file_atomically)
 
 /* ---- running services ---- */
 
-TEST(reads_how_a_unit_is)
+TEST(parses_the_state_of_a_systemd_unit)
 {
     struct hm_unit unit;
     hm_unit_parse(TEXT("LoadState=loaded\nActiveState=activating\nStatusText=waits for a=b\n"
@@ -476,7 +476,7 @@ TEST(reads_how_a_unit_is)
     assert_false(unit.known || unit.enabled);
 }
 
-TEST(knows_a_process_older_than_its_files)
+TEST(detects_a_process_older_than_its_files)
 {
     char path[] = "/tmp/hm-machine-XXXXXX";
     const char *const paths[] = {"/nonexistent/*", path, NULL};
@@ -495,7 +495,7 @@ TEST(knows_a_process_older_than_its_files)
     unlink(path);
 }
 
-TEST(reads_http)
+TEST(parses_http_replies)
 {
     struct hm_http_reply reply;
     assert_true(hm_http_probe_read_reply(TEXT("HTTP/1.1 503 Service Unavailable\r\n"

@@ -14,7 +14,7 @@ static void resume(struct process *process, uint32_t log)
 
 /* Regardless of which writes were in flight, each entry is applied once and in order, both now
  * and after a restart. */
-TEST(test_a_closed_log_continues)
+TEST(test_a_reopened_log_applies_each_entry_once)
 {
     struct process process = {0};
     struct hm_participant_config config = {.raft.log = 1};
@@ -51,7 +51,7 @@ TEST(test_a_closed_log_continues)
 }
 
 /* A log may stay closed. It pins no journal segments, and loses no data. */
-TEST(test_a_closed_log_holds_nothing_up)
+TEST(test_a_closed_log_does_not_block_the_journal)
 {
     struct process process = {0};
     start(&process);
@@ -284,7 +284,7 @@ static void send_snapshot(struct process *process, const struct hm_peer *from)
     hm_buf_fini(&sent);
 }
 
-TEST(test_a_log_is_closed_while_a_snapshot_comes)
+TEST(test_a_log_can_be_closed_while_it_receives_a_snapshot)
 {
     for (int moment = 0; moment < 3; moment++) {
         struct process process = {0};
@@ -311,7 +311,7 @@ TEST(test_a_log_is_closed_while_a_snapshot_comes)
 }
 
 /* The error is reported only to the caller that opens the log, and other logs are unaffected. */
-TEST(test_what_does_not_fit_together_stays_closed)
+TEST(test_an_inconsistent_log_stays_closed)
 {
     struct process process = {.useless = 3};
     struct hm_participant_config config = {0};

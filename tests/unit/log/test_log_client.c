@@ -13,7 +13,7 @@ static struct hm_call *add_due(struct hm_calls *client, hm_ms at, hm_ms deadline
     return call;
 }
 
-TEST(test_each_is_tried_once_a_round)
+TEST(test_each_call_is_tried_once_per_round)
 {
     struct hm_calls client = {0};
     assert_int_equal(hm_calls_deadline(&client), HM_NEVER);
@@ -44,7 +44,7 @@ TEST(test_each_is_tried_once_a_round)
 }
 
 /* Handling one call may remove other calls and add new calls. */
-TEST(test_calls_come_and_go_within_a_round)
+TEST(test_calls_can_be_added_and_removed_within_a_round)
 {
     struct hm_calls client = {0};
     uint64_t ids[6];
@@ -75,7 +75,7 @@ TEST(test_calls_come_and_go_within_a_round)
     hm_calls_fini(&client);
 }
 
-TEST(test_what_cannot_go_holds_up_the_rest)
+TEST(test_a_paused_call_delays_the_later_calls)
 {
     struct hm_calls client = {0};
     struct hm_call *first = add_due(&client, 0, 1000);
@@ -116,7 +116,7 @@ static bool take(struct seats *seats, hm_ms now, uint64_t log_ms, struct hm_requ
 
 /* No sequence number falls outside the log's deduplication window, whatever the order of
  * arrival. */
-TEST(test_a_session_has_a_window_in_flight)
+TEST(test_calls_in_flight_stay_within_the_session_window)
 {
     struct seats seats = {.log = hm_name_of("audit")};
     struct hm_request_id requests[HM_SESSION_WINDOW + 1];
@@ -140,7 +140,7 @@ TEST(test_a_session_has_a_window_in_flight)
     hm_client_sessions_fini(&seats.sessions);
 }
 
-TEST(test_an_idle_session_makes_space)
+TEST(test_an_idle_session_is_evicted_for_a_new_session)
 {
     struct seats seats = {.log = hm_name_of("audit"), .sessions = {.window = 1}};
     struct hm_request_id last;

@@ -6,7 +6,7 @@
 
 /* ---- tests ---- */
 
-TEST(test_what_is_in_transit_is_not_proposed_again)
+TEST(test_a_request_in_flight_is_not_proposed_again)
 {
     struct process process = {0};
     start(&process);
@@ -105,7 +105,7 @@ TEST(test_logs_share_a_journal)
 
 /* A leader whose disk fails abandons its unwritten requests and reports them as failed. The logs
  * recover afterward. */
-TEST(test_a_failed_disk_disowns_what_waits)
+TEST(test_a_disk_failure_fails_the_unwritten_requests)
 {
     struct process process = {0};
     struct hm_journal_batch batch;
@@ -235,7 +235,7 @@ static void assert_not_retained(const struct hm_replica *replica, uint64_t index
     assert_false(hm_retained_find(&replica->retained, index, &item));
 }
 
-TEST(test_a_list_keeps_its_newest_and_brings_them_in_a_snapshot)
+TEST(test_a_list_retains_its_newest_entries_in_a_snapshot)
 {
     struct hm_replica replica;
     struct hm_replica copy;
@@ -333,7 +333,7 @@ TEST(test_an_old_session_never_writes_again)
 }
 
 /* 10,000 appending nodes each start a session every 20 minutes, and each session lasts an hour. */
-TEST(test_a_large_cluster_has_sessions_enough)
+TEST(test_the_session_limit_suffices_for_a_large_cluster)
 {
     struct hm_replica replica;
     struct hm_replica copy;
@@ -419,7 +419,7 @@ TEST(test_a_forgotten_log_releases_its_space)
 }
 
 /* A log that the process does not open pins no segments, and is intact when it is opened later. */
-TEST(test_a_log_without_use_holds_nothing_up)
+TEST(test_an_unused_log_does_not_block_the_journal)
 {
     struct process process = {0};
     start(&process);
@@ -483,7 +483,7 @@ static void restart(struct process *process)
 
 /* Retains more entries than Raft keeps for lagging followers. Raft's log does not grow: the
  * older entries are packed, and are reloaded from disk. */
-TEST(test_what_is_kept_outlives_snapshots_and_restarts)
+TEST(test_retained_entries_survive_snapshots_and_restarts)
 {
     struct process process = {.keep = {2000, 1u << 20}};
     start(&process);

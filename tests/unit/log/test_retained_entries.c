@@ -153,7 +153,7 @@ static void run(uint64_t seed, bool has_log)
     free_model(model);
 }
 
-TEST(test_what_is_packed_is_what_was_added)
+TEST(test_packed_entries_equal_the_added_entries)
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         run(seed, seed % 4 != 0);

@@ -27,7 +27,7 @@ TEST(shares_follow_the_weights, set_up, tear_down)
     assert_int_equal(hits[3] + hits[4], 0);
 }
 
-TEST(a_service_without_instances, set_up, tear_down)
+TEST(a_service_without_instances_is_not_found, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_balance_tries tries = {0};
@@ -89,7 +89,7 @@ TEST(a_dead_service_costs_a_few_connections, set_up, tear_down)
     assert_in_range(others, 90, 100);
 }
 
-TEST(suspects_come_after_those_that_broke_and_before_those_that_refuse, set_up, tear_down)
+TEST(suspects_rank_between_broken_and_refusing_backends, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_balance_tries tries = {0};
@@ -141,7 +141,7 @@ static bool tries_first(struct fixture *fixture, uint8_t last, enum hm_try_outco
 }
 
 /* Endpoints of other services may share a hash cell with this endpoint. */
-TEST(failures_of_others_do_not_count, set_up, tear_down)
+TEST(failures_of_other_services_do_not_affect_an_endpoint, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     for (uint32_t n = 0; n < 8 * HM_BALANCE_CELLS; n++) {
@@ -174,7 +174,7 @@ static void offer_alone(struct fixture *fixture, uint32_t number)
 
 /* Many sites are on an unresponsive machine. No request may be rejected for the sites of a
  * machine that is healthy or has just restarted. */
-TEST(silence_is_that_of_one_endpoint, set_up, tear_down)
+TEST(unresponsiveness_is_tracked_per_endpoint, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_table_endpoint chosen;
@@ -226,7 +226,7 @@ TEST(an_unresponsive_service_is_probed_each_second, set_up, tear_down)
 }
 
 /* nginx passes the last response on if no other endpoint is left. */
-TEST(reports_whether_others_are_left, set_up, tear_down)
+TEST(reports_whether_untried_endpoints_remain, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_table_endpoint chosen;
@@ -545,7 +545,7 @@ static void count_answer(struct fixture *fixture, struct hm_endpoint_counts *cou
     hm_endpoint_counts_add(counts, slot, fixture->now, took, took, failed);
 }
 
-TEST(the_score_is_of_four_figures, set_up, tear_down)
+TEST(the_score_combines_four_measurements, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_endpoint_counts *counts = calloc(1, sizeof *counts);
@@ -589,7 +589,7 @@ TEST(the_score_is_of_four_figures, set_up, tear_down)
     free(counts);
 }
 
-TEST(the_near_one_is_the_best_of_suspected_ones, set_up, tear_down)
+TEST(the_nearest_suspected_backend_is_preferred, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_endpoint_counts *counts = calloc(1, sizeof *counts);
@@ -710,7 +710,7 @@ TEST(a_backend_that_fails_fast_attracts_no_requests, set_up, tear_down)
     free(counts);
 }
 
-TEST(of_many_instances_some_are_sampled, set_up, tear_down)
+TEST(large_services_are_sampled, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_balance_tries tries = {0};

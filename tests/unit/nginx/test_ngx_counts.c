@@ -44,7 +44,7 @@ static size_t reported(const struct hm_endpoint_counts *counts, uint64_t *reques
     return count;
 }
 
-TEST(test_many_endpoints)
+TEST(test_endpoints_beyond_the_slot_limit_lose_no_requests)
 {
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
     uint64_t requests;
@@ -75,7 +75,7 @@ TEST(test_slots_are_released)
 }
 
 /* Two workers that first see an endpoint at the same time may each allocate a slot. */
-TEST(test_two_slots)
+TEST(test_duplicate_slots_of_an_endpoint_are_summed)
 {
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
     uint64_t requests;
@@ -120,7 +120,7 @@ TEST(test_window_covers_the_last_minute)
 }
 
 /* The node reads memory that the workers can write. */
-TEST(test_corrupt_table)
+TEST(test_a_corrupt_table_is_read_safely)
 {
     HM_AUTO_FREE struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
     uint64_t requests;

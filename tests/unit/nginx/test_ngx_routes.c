@@ -292,7 +292,7 @@ static void brake(struct fixture *fixture, struct hm_id id)
     hm_buf_fini(&value);
 }
 
-TEST(the_brake_keeps_what_was_removed, set_up, tear_down)
+TEST(the_brake_keeps_removed_hosts_in_the_table, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
@@ -357,7 +357,7 @@ TEST(the_location_is_a_tag, set_up, tear_down)
 }
 
 /* One full scan removes the routes that the previous process left and the cluster no longer has. */
-TEST(all_may_have_changed, set_up, tear_down)
+TEST(a_full_scan_removes_stale_routes, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
@@ -507,7 +507,7 @@ TEST(a_saved_table_of_release_1_3_denies_names_with_rules_from_tags, set_up, tea
     }
 }
 
-TEST(clients_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
+TEST(clients_wait_for_the_new_service_of_their_site, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     static struct hm_failure_cache known;

@@ -64,7 +64,7 @@ TEST(a_service_that_lost_its_site_is_removed, set_up, tear_down)
     }
 }
 
-TEST(knows_what_was_removed, set_up, tear_down)
+TEST(removed_endpoints_are_recognized, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_route_draft draft = {0};

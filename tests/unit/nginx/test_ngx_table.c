@@ -66,7 +66,7 @@ static enum hm_status put_many(struct hm_writer *writer, const char *name, uint3
     return put_service(writer, name, &draft);
 }
 
-TEST(shows_what_was_put, set_up, tear_down)
+TEST(readers_see_the_written_routes, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_route_draft draft = {0};
@@ -141,7 +141,7 @@ TEST(a_reader_notices_that_it_was_overtaken, set_up, tear_down)
     assert_false(hm_table_end(&reading));
 }
 
-TEST(a_change_costs_what_it_is_large, set_up, tear_down)
+TEST(the_cost_of_a_change_is_proportional_to_its_size, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     char name[16];
@@ -171,7 +171,7 @@ TEST(a_change_costs_what_it_is_large, set_up, tear_down)
 }
 
 /* A full table still accepts removals, and changes that need no more space. */
-TEST(a_full_table_takes_removals, set_up, tear_down)
+TEST(a_full_table_accepts_removals, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_route route;
@@ -203,7 +203,7 @@ TEST(a_full_table_takes_removals, set_up, tear_down)
     assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "new", &route));
 }
 
-TEST(one_process_writes, set_up, tear_down)
+TEST(only_one_process_can_write, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     int status;
@@ -349,7 +349,7 @@ static void use(const struct hm_table *table, struct hm_balance *balance)
 }
 
 /* Simulates the arbitrary bytes that a reader may see when the writer overtakes it. */
-TEST(any_bytes_are_survived, set_up, tear_down)
+TEST(readers_survive_arbitrary_bytes, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_random random;
@@ -557,7 +557,7 @@ static bool has_domain(const struct hm_table *table, enum hm_route_kind kind, co
 
 /* A wildcard virtual host matches all names below its domain, as in nginx. A wildcard
  * certificate matches only one label, as in browsers (RFC 6125). */
-TEST(a_wildcard_has_names, set_up, tear_down)
+TEST(wildcards_match_as_in_nginx_and_browsers, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct hm_buf route = {0};

@@ -26,7 +26,7 @@ TEST(test_each_rate_uses_its_own_window)
     assert_true(hm_traffic_sums_find(&sums, &web)->rate == 10 + 5 + 1);
 }
 
-TEST(test_thresholds)
+TEST(test_error_levels_follow_the_thresholds)
 {
     static const struct {
         uint64_t requests[2], errors[2];

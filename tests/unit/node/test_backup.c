@@ -231,7 +231,7 @@ static bool says(const struct hm_buf *error, const char *text)
     return error->size && memmem(error->data, error->size, text, strlen(text)) != NULL;
 }
 
-TEST(test_what_was_written_is_read)
+TEST(test_a_backup_round_trips)
 {
     struct source source;
     struct hm_buf file = {0};
@@ -246,7 +246,7 @@ TEST(test_what_was_written_is_read)
     end_all(&source, &file, &error);
 }
 
-TEST(test_every_cut_is_noticed)
+TEST(test_every_truncation_is_detected)
 {
     struct source source;
     struct hm_buf file = {0};
@@ -595,7 +595,7 @@ TEST(test_restoring_a_backup_of_1_3_sets_the_hold)
 }
 
 /* A host in the backup restores the cluster, at its old address or at a new address. */
-TEST(test_a_host_is_restored)
+TEST(test_a_host_can_restore_the_cluster)
 {
     struct source source;
     struct hm_buf file = {0};
@@ -623,7 +623,7 @@ TEST(test_a_host_is_restored)
 }
 
 /* Addresses were reassigned, and a host in the backup now has a different address. */
-TEST(test_a_restored_node_has_the_address_of_a_host)
+TEST(test_a_restored_node_can_take_the_address_of_a_host)
 {
     struct source source;
     struct hm_buf file = {0};
@@ -647,7 +647,7 @@ TEST(test_a_restored_node_has_the_address_of_a_host)
 
 /* Wherever a restore is interrupted, no node uses the partial logs, and the restore can be
  * repeated. The disk starts with the files of a node that was waiting for a cluster. */
-TEST(test_a_restore_that_stops_is_no_node)
+TEST(test_an_interrupted_restore_is_unused_and_repeatable)
 {
     struct source source;
     struct hm_buf file = {0};
@@ -750,7 +750,7 @@ static void take_backup(struct running *running, struct hm_buf *out)
     assert_int_equal(writer.head.key, KEY);
 }
 
-TEST(test_a_node_hands_out_its_logs)
+TEST(test_a_node_serves_its_logs_for_a_backup)
 {
     struct source source;
     struct hm_buf file = {0};
@@ -808,7 +808,7 @@ TEST(test_a_node_hands_out_its_logs)
     end_all(&source, &file, &error);
 }
 
-TEST(test_what_does_not_fit_is_refused)
+TEST(test_an_incompatible_restore_is_rejected)
 {
     struct source source;
     struct hm_buf file = {0};
@@ -839,7 +839,7 @@ TEST(test_what_does_not_fit_is_refused)
     end_all(&source, &file, &error);
 }
 
-TEST(test_only_a_free_directory_is_taken)
+TEST(test_a_restore_needs_an_unused_directory)
 {
     static const char *const taken[] = {"identity", "fenced", "journal-0000000000000001",
                                         "snapshot-00000000"};

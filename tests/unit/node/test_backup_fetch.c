@@ -107,7 +107,7 @@ static size_t number_of(const struct cluster *cluster, const struct hm_id *id)
     return number;
 }
 
-TEST(test_another_replica_continues)
+TEST(test_a_download_continues_from_another_replica)
 {
     struct cluster cluster = {0};
     size_t lacking = start_with_log(&cluster);

@@ -295,7 +295,7 @@ TEST(nothing_regresses, set_up, tear_down)
 }
 
 /* A host rejoins without services. Its earlier push is dropped with its record. */
-TEST(a_push_counts_for_one_life, set_up, tear_down)
+TEST(a_push_is_dropped_when_its_host_rejoins, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct config config;
@@ -317,7 +317,7 @@ TEST(a_push_counts_for_one_life, set_up, tear_down)
 }
 
 /* A service is up while one of its instances is healthy, wherever that is. */
-TEST(all_are_counted, set_up, tear_down)
+TEST(services_and_healthy_instances_are_counted, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct config config;
@@ -365,7 +365,7 @@ TEST(bad_config_changes_nothing, set_up, tear_down)
     assert_int_equal(seq_served(fixture, 1), 1);
 }
 
-TEST(only_what_differs_is_reported, set_up, tear_down)
+TEST(only_differences_are_reported, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct config config;
@@ -725,7 +725,7 @@ static bool is_committed(const struct fixture *fixture, const struct hm_id *id)
 /* Consumers share a host's config only if the host has pushed since the consumer started. They
  * share the newest config exactly as received, including addresses that are unreachable from
  * this node. */
-TEST(what_was_pushed_is_shared, set_up, tear_down)
+TEST(only_pushed_configs_are_shared, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct config config;
@@ -753,7 +753,7 @@ TEST(what_was_pushed_is_shared, set_up, tear_down)
 }
 
 /* After many joins and leaves, the lists match the actual hosts. */
-TEST(lists_name_everything_once, set_up, tear_down)
+TEST(lists_match_the_hosts_after_joins_and_leaves, set_up, tear_down)
 {
     struct fixture *fixture = *test_state;
     struct config config;

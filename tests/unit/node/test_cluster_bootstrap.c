@@ -56,7 +56,7 @@ static void start_alone(struct cluster *cluster, const char *name)
 
 /* All machines have the same configuration file and are started by hand. The first node never
  * bootstraps a cluster alone, but its startup does not block either. */
-TEST(test_one_file_for_all)
+TEST(test_nodes_with_one_configuration_file_bootstrap_together)
 {
     struct cluster cluster = {.doors = 3};
     start(&cluster, "c1", &control_module, true);
@@ -106,7 +106,7 @@ TEST(test_ready_control_nodes_are_promoted_promptly)
 }
 
 /* Starts all nodes simultaneously, many times, with different random ids each time. */
-TEST(test_all_at_once)
+TEST(test_simultaneous_starts_bootstrap_one_cluster)
 {
     for (uint64_t seed = 0; seed < 50; seed++) {
         struct cluster cluster = {.doors = 5, .seed = seed};
@@ -164,7 +164,7 @@ TEST(test_the_bootstrap_node_is_not_under_join)
 
 /* A waiting node of the previous release makes the cluster start at its feature level. An even
  * older node does not. */
-TEST(test_older_nodes_wait)
+TEST(test_a_waiting_older_node_sets_the_feature_level)
 {
     for (uint32_t level = HM_FEATURE_PEER_OLDEST - 1; level <= HM_FEATURE_PEER_OLDEST; level++) {
         struct cluster cluster = {0};
@@ -193,7 +193,7 @@ TEST(test_bootstraps_by_a_marker_file)
 }
 
 /* A machine that has lost its data does not bootstrap a second cluster. */
-TEST(test_without_its_data_it_waits)
+TEST(test_a_node_that_lost_its_data_does_not_bootstrap_again)
 {
     struct cluster cluster = {0};
     start_alone(&cluster, "c1");
@@ -250,7 +250,7 @@ static void stand_before(struct cluster *cluster, size_t who, size_t to, bool st
 
 /* c1 disappears after c2 has promised to support it. The other two nodes are a majority, but do
  * not bootstrap, because c1 may already have. An operator can override that. */
-TEST(test_a_promise_ends_by_hand)
+TEST(test_an_operator_can_override_a_promise)
 {
     struct cluster cluster = {.doors = 3};
     start(&cluster, "c1", &control_module, false);

@@ -92,7 +92,7 @@ static void expect_verdict(struct cluster *cluster, size_t number, const char *w
     hm_arena_fini(&arena);
 }
 
-TEST(test_a_quorum_is_not_talked_down)
+TEST(test_a_false_claim_does_not_fence_a_quorum)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -158,7 +158,7 @@ TEST(test_a_node_that_was_left_behind_is_fenced)
 
 /* A new control node follows the generation that admitted it, not the first generation that is
  * claimed. */
-TEST(test_a_new_control_node_is_not_led_astray)
+TEST(test_a_new_control_node_ignores_a_false_generation)
 {
     struct cluster cluster;
     begin(&cluster);

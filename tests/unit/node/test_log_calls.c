@@ -214,7 +214,7 @@ TEST(test_a_log_is_deleted_once)
 
 /* A control node creates a log for a host, and fails before it replies. The next control node
  * recognizes the retry as the same command. */
-TEST(test_a_log_is_made_once)
+TEST(test_a_retried_creation_makes_one_log)
 {
     struct cluster cluster = {0};
     struct hm_message create = {.kind = HM_MSG_log_create};
@@ -241,7 +241,7 @@ TEST(test_a_log_is_made_once)
 }
 
 /* Every request wants the next log number, so all except one must retry. */
-TEST(test_logs_are_made_at_the_same_time)
+TEST(test_logs_can_be_created_concurrently)
 {
     struct cluster cluster = {0};
     struct hm_name names[6];
@@ -263,7 +263,7 @@ TEST(test_logs_are_made_at_the_same_time)
 
 /* Two control nodes change one log's record. The slower node reapplies its change to the newer
  * record, because its user cannot know about the other change. */
-TEST(test_a_log_is_changed_at_the_same_time)
+TEST(test_concurrent_changes_of_a_log_are_both_applied)
 {
     struct cluster cluster = {0};
     struct hm_arena arena = {0};
@@ -338,7 +338,7 @@ static void set_clock(struct cluster *cluster, size_t number, uint64_t wall_ms)
 }
 
 /* Sessions use the log time, which the log's leader reports. */
-TEST(test_appends_need_no_right_clock)
+TEST(test_appends_work_with_a_wrong_clock)
 {
     static const uint64_t noon = 1800000000000, hour = 3600 * 1000;
     struct cluster cluster = {0};
@@ -377,7 +377,7 @@ TEST(test_appends_need_no_right_clock)
 }
 
 /* Without a quorum, a control node may be unaware of an existing log. */
-TEST(test_no_quorum_is_not_no_log)
+TEST(test_a_lost_quorum_is_not_reported_as_a_missing_log)
 {
     struct cluster cluster = {0};
     moves = hm_name_of("moves");
@@ -446,7 +446,7 @@ static void make_log(struct cluster *cluster, size_t number)
 }
 
 /* The node has no capacity for the new logs until it has closed the deleted logs. */
-TEST(test_a_node_that_was_offline_finds_other_logs)
+TEST(test_a_returning_node_replaces_deleted_logs_with_new_logs)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -472,7 +472,7 @@ TEST(test_a_node_that_was_offline_finds_other_logs)
 
 /* One unresponsive control node must not cause a "no control plane" error for a client that
  * follows a log on a host. */
-TEST(test_an_unresponsive_control_node_is_passed_over)
+TEST(test_an_unresponsive_control_node_is_skipped)
 {
     struct cluster cluster = {0};
     struct hm_arena arena = {0};

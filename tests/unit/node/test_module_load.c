@@ -22,7 +22,7 @@ static void *load(const char *name, const struct hm_module **module)
     return library;
 }
 
-TEST(each_exports_its_struct)
+TEST(each_module_exports_its_descriptor)
 {
     static const char *const names[] = {"auth", "control", "host", "log"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {

@@ -491,7 +491,7 @@ static bool has_spoken_again(struct pair *pair)
     return host && host->version.boot > pair->boot_before;
 }
 
-TEST(announcements_and_drains_over_a_restart)
+TEST(announcements_and_drains_survive_a_restart)
 {
     struct pair pair;
     start_pair(&pair);
@@ -546,7 +546,7 @@ static bool guest_is_answered(struct pair *pair)
 }
 
 /* The module gets an error that explains who may write, instead of a timeout. */
-TEST(a_module_that_may_not_write)
+TEST(an_unauthorized_write_gets_an_explanation)
 {
     struct pair pair;
     start_pair(&pair);
@@ -560,7 +560,7 @@ TEST(a_module_that_may_not_write)
 }
 
 /* The write waits until the node has joined. */
-TEST(a_write_at_the_start_of_a_node)
+TEST(a_write_during_startup_waits_for_the_join)
 {
     struct pair pair;
     guest.writes_at_start = true;
@@ -573,7 +573,7 @@ TEST(a_write_at_the_start_of_a_node)
 }
 
 /* The log's error refers to sessions and requests, which mean nothing to a module. */
-TEST(a_write_of_a_node_that_was_removed)
+TEST(a_write_of_a_removed_node_gets_a_clear_error)
 {
     struct pair pair;
     start_pair(&pair);

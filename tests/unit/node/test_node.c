@@ -62,7 +62,7 @@ TEST(test_hosts_admit_hosts)
 }
 
 /* A machine may run a thousand hosts, and every wakeup costs CPU time. */
-TEST(test_an_idle_host_wakes_for_its_probes_alone)
+TEST(test_an_idle_host_wakes_only_for_its_probes)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -78,7 +78,7 @@ TEST(test_an_idle_host_wakes_for_its_probes_alone)
     finish(&cluster);
 }
 
-TEST(test_the_dead_are_removed)
+TEST(test_failed_nodes_are_removed)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -228,12 +228,12 @@ TEST(test_a_learner_that_was_removed_returns)
     finish(&cluster);
 }
 
-TEST(test_late_reports_of_a_former_life)
+TEST(test_late_reports_of_an_earlier_boot_are_ignored)
 {
     come_back_to_late_reports(true, false);
 }
 
-TEST(test_late_reports_of_a_former_membership)
+TEST(test_late_reports_of_an_earlier_membership_are_ignored)
 {
     come_back_to_late_reports(false, true);
 }
@@ -249,7 +249,7 @@ static size_t holders_of(const struct cluster *cluster, size_t number)
 
 /* A node returns from a planned stop. Some observers missed the stop notice, and only saw the
  * node offline. */
-TEST(test_late_reports_of_an_absence)
+TEST(test_late_reports_of_an_absence_are_ignored)
 {
     for (uint64_t boot_number = 0; boot_number < 2; boot_number++) {
         struct cluster cluster = {0};
@@ -267,7 +267,7 @@ TEST(test_late_reports_of_an_absence)
 }
 
 /* Streams to a process close when it crashes, long before the next probe. */
-TEST(test_a_crash_is_noticed_by_who_holds_a_stream)
+TEST(test_a_peer_with_an_open_stream_detects_a_crash)
 {
     for (size_t victim = 3; victim < 7; victim++) {
         struct cluster cluster = {0};
@@ -447,7 +447,7 @@ TEST(test_a_report_waits_for_no_dead_control_node)
     }
 }
 
-TEST(test_a_change_waits_for_the_election_alone)
+TEST(test_a_change_waits_only_for_the_election)
 {
     for (hm_ms more = 0; more < 300; more += 25) {
         struct cluster cluster = {0};
@@ -612,7 +612,7 @@ TEST(test_a_full_disk_does_not_keep_a_node_from_stopping)
 
 /* A change that could not be persisted is served and committed, but the reply reports the
  * failure. The same command succeeds once there is space. */
-TEST(test_a_change_that_no_disk_has_is_no_success)
+TEST(test_a_change_that_is_not_durable_does_not_succeed)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -785,7 +785,7 @@ TEST(test_an_older_copy_does_not_query_in_a_loop)
     finish(&cluster);
 }
 
-TEST(test_a_node_that_waits_for_changes_is_bounded)
+TEST(test_pending_changes_are_bounded)
 {
     struct cluster cluster = {0};
     struct hm_arena arena = {0};
@@ -846,7 +846,7 @@ static void request_forget(struct cluster *cluster, size_t number, const char *a
     }
 }
 
-TEST(test_what_a_role_does_is_passed_on_to_it)
+TEST(test_role_commands_are_forwarded_to_a_node_with_the_role)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);

@@ -29,7 +29,7 @@ static struct hm_path path_to(struct cluster *cluster, size_t number, uint32_t *
     return found;
 }
 
-TEST(test_open)
+TEST(test_open_paths_are_reported)
 {
     struct cluster cluster = {0};
     uint32_t count;
@@ -45,7 +45,7 @@ TEST(test_open)
 
 /* Each direction is tested separately, so the traffic that still arrives reveals what is
  * blocked. */
-TEST(test_closed)
+TEST(test_blocked_paths_are_reported_per_direction)
 {
     static const struct {
         size_t number; /* whose firewall drops something */
@@ -72,7 +72,7 @@ TEST(test_closed)
 }
 
 /* The results of two concurrent requests are not mixed. */
-TEST(test_busy)
+TEST(test_a_concurrent_path_check_is_rejected)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -83,7 +83,7 @@ TEST(test_busy)
 }
 
 /* The node does not know the control nodes yet. */
-TEST(test_before_it_is_admitted)
+TEST(test_paths_are_checked_before_admission)
 {
     struct cluster cluster = {0};
     struct hm_arena arena = {0};

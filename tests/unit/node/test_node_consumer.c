@@ -7,7 +7,7 @@
 #include "tests/unit/node/consumer_world.h"
 
 /* The consumer was offline while its cluster was restored from an older backup. */
-TEST(test_a_copy_counts_until_the_cluster_is_reached)
+TEST(test_a_cached_copy_is_used_until_the_cluster_is_reached)
 {
     struct world before;
     struct world world;
@@ -102,7 +102,7 @@ TEST(test_a_change_is_cached_without_rewriting_a_large_state)
     assert_in_range(written[1], 1, 500);
 }
 
-TEST(test_cached_events_count_only_for_their_snapshot)
+TEST(test_cached_events_apply_only_to_their_snapshot)
 {
     struct world world;
     start_with_large_state(&world, 40000);
@@ -172,7 +172,7 @@ TEST(test_a_full_trusted_list_is_not_refreshed_for_a_new_consumer)
 }
 
 /* A join reply from a member that does not know the newest host yet is ignored. */
-TEST(test_no_digest_of_before_is_taken)
+TEST(test_a_stale_digest_is_rejected)
 {
     struct world world;
     start_serving(&world);
@@ -189,7 +189,7 @@ TEST(test_no_digest_of_before_is_taken)
 }
 
 /* The consumer resynchronizes, and the peer that it queries lags behind it. */
-TEST(test_no_records_of_before_are_taken)
+TEST(test_stale_records_are_rejected)
 {
     struct world world;
     start_serving(&world);
@@ -243,7 +243,7 @@ TEST(test_records_of_an_abandoned_log_position_are_rejected)
 
 /* The control plane was recovered. The peer is also in the new epoch, but still has its old
  * records. */
-TEST(test_no_records_of_an_epoch_left_are_taken)
+TEST(test_records_of_an_abandoned_epoch_are_rejected)
 {
     struct world world;
     start_serving(&world);
@@ -303,7 +303,7 @@ static uint64_t committed(const struct world *world, uint8_t host)
 
 /* A page takes longer than the timeout for trying another source. The first reply is accepted,
  * and no other source is queried while parts of that reply are arriving. */
-TEST(test_a_slow_page_counts)
+TEST(test_a_slow_page_is_accepted)
 {
     struct world world;
     start(&world);
@@ -338,7 +338,7 @@ TEST(test_hosts_are_not_queried_with_a_quorum)
 
 /* Without a quorum, each host is queried for its uncommitted config, and the query is repeated in
  * case it was lost. */
-TEST(test_hosts_are_queried_for_what_is_newer)
+TEST(test_hosts_are_queried_for_uncommitted_configs)
 {
     struct world world;
     start(&world);
@@ -360,7 +360,7 @@ TEST(test_hosts_are_queried_for_what_is_newer)
 
 /* A host joins and pushes while the consumer waits for its records. The push was acknowledged,
  * so it must be served. */
-TEST(test_what_is_pushed_during_a_bootstrap_is_served)
+TEST(test_a_push_during_the_initial_sync_is_served)
 {
     struct world world;
     start(&world);
@@ -377,7 +377,7 @@ TEST(test_what_is_pushed_during_a_bootstrap_is_served)
 }
 
 /* A lagging neighbor reports a member that has since failed. */
-TEST(test_no_member_of_before_is_taken)
+TEST(test_stale_members_are_rejected)
 {
     struct world world;
     start_serving(&world);
@@ -398,7 +398,7 @@ TEST(test_no_member_of_before_is_taken)
 }
 
 /* A host left while the consumer was removed. That host's pushes are held until it rejoins. */
-TEST(test_a_node_that_went_meanwhile_counts_no_more)
+TEST(test_a_host_that_left_during_a_removal_is_not_served)
 {
     struct world world;
     start_serving(&world);
@@ -421,7 +421,7 @@ static uint8_t served_address_byte(const struct world *world)
 /* While the consumer was removed, a lite client stopped and restarted elsewhere, with the same
  * version or, after its clock was turned back, an older version. Earlier committed and pushed
  * configs are obsolete. */
-TEST(test_a_lite_host_may_have_begun_again_meanwhile)
+TEST(test_a_restarted_lite_client_replaces_its_obsolete_configs)
 {
     struct world world;
     struct hm_buf config = {0};
@@ -495,7 +495,7 @@ static bool is_sought_at(const struct world *world, const struct hm_addr *addr)
 }
 
 /* Control nodes are replaced over the years, and each has contacted this node once. */
-TEST(test_new_addresses_are_noted_for_ever)
+TEST(test_new_control_node_addresses_are_always_recorded)
 {
     struct world world;
     uint64_t index = 10;
@@ -520,7 +520,7 @@ TEST(test_new_addresses_are_noted_for_ever)
     finish(&world);
 }
 
-TEST(test_a_control_node_moves_back)
+TEST(test_a_control_node_is_found_after_it_moves_back)
 {
     struct world world;
     struct hm_member moved = member_of(CONTROL_1, 0);
@@ -544,7 +544,7 @@ TEST(test_a_control_node_moves_back)
 
 /* Each join gets several replies, because control nodes without a leader forward it to each
  * other. */
-TEST(test_more_answers_are_no_reason_to_query_more)
+TEST(test_duplicate_replies_cause_no_further_joins)
 {
     struct world world;
     size_t requested = 0;
@@ -567,7 +567,7 @@ TEST(test_more_answers_are_no_reason_to_query_more)
 
 /* A lagging control node catches up within seconds. If the gap lasts longer, this node has
  * received forged events, and reverts to the control plane's state. */
-TEST(test_a_control_plane_behind_this_node)
+TEST(test_a_consumer_that_stays_ahead_reverts_to_the_control_plane)
 {
     struct world world;
     start_serving(&world);
@@ -702,7 +702,7 @@ static bool hint_counts(struct world *world, uint8_t from, uint64_t incarnation)
 
 /* Hints are accepted only from members. A hint from a lite client that has the key, or about a
  * different boot of the host, is ignored. */
-TEST(test_hints_are_of_members)
+TEST(test_hints_are_accepted_only_from_members)
 {
     struct world world;
     const uint64_t boot = UINT64_C(1) << 32; /* the boot of every member */
@@ -762,7 +762,7 @@ TEST(test_false_events_are_detected)
 }
 
 /* A frame that does not identify its receiver may be a replay. */
-TEST(test_frames_that_name_no_node)
+TEST(test_frames_without_a_receiver_are_not_trusted)
 {
     struct world world;
     start_serving(&world);

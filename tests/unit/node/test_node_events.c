@@ -69,7 +69,7 @@ TEST(test_every_role_is_notified_of_events_once_and_in_order)
     finish(&cluster);
 }
 
-TEST(test_events_of_one_moment_travel_together)
+TEST(test_simultaneous_events_are_batched)
 {
     struct cluster cluster = {0};
     struct hm_buf bytes = {0};
@@ -91,7 +91,7 @@ TEST(test_events_of_one_moment_travel_together)
     finish(&cluster);
 }
 
-TEST(test_what_cannot_be_emitted_is_refused)
+TEST(test_invalid_events_are_rejected)
 {
     struct cluster cluster = {0};
     char name[300];

@@ -270,7 +270,7 @@ static void say_everything(struct victim *victim)
     pass(victim, 5000);
 }
 
-TEST(test_a_control_node_survives_everything)
+TEST(test_a_control_node_survives_every_message_kind)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct victim victim;
@@ -280,7 +280,7 @@ TEST(test_a_control_node_survives_everything)
     }
 }
 
-TEST(test_a_consumer_survives_everything)
+TEST(test_a_consumer_survives_every_message_kind)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct victim victim;
@@ -494,7 +494,7 @@ TEST(test_a_frame_of_pulls_takes_little_memory)
 
 /* A control node stores each request that it forwards, and the requester can pick an
  * unresponsive target. */
-TEST(test_requests_that_wait_have_a_limit_in_bytes)
+TEST(test_forwarded_requests_are_limited_in_bytes)
 {
     static const uint8_t body[1u << 19];
     struct victim victim;
@@ -591,7 +591,7 @@ TEST(test_roles_limit_what_is_submitted)
     hm_node_free(victim.node);
 }
 
-TEST(test_joins_and_commands_of_others)
+TEST(test_joins_and_commands_on_behalf_of_others_are_rejected)
 {
     struct victim victim;
     start(&victim, &control_module, 3, 1);
@@ -638,7 +638,7 @@ TEST(test_joins_and_commands_of_others)
 }
 
 /* A plain host cannot hide another node's failure for an hour by announcing its stop. */
-TEST(test_stops_that_others_announce)
+TEST(test_a_host_cannot_announce_the_stop_of_another_node)
 {
     struct victim victim;
     start(&victim, &control_module, 3, 1);
@@ -655,7 +655,7 @@ TEST(test_stops_that_others_announce)
 
 /* A `submitted` message completes only a submit call. The node's other calls are unaffected, and
  * their clients still get a reply. */
-TEST(test_submitted_ends_nothing_else)
+TEST(test_a_submitted_message_completes_only_submit_calls)
 {
     struct victim victim;
     struct hm_buf command = {0};
@@ -687,7 +687,7 @@ static size_t logged(struct hm_node *node)
 }
 
 /* One peer can neither fill the machine's log nor crowd out the log lines about other peers. */
-TEST(test_the_log_is_not_filled)
+TEST(test_one_peer_cannot_flood_the_log)
 {
     struct victim victim = {0};
     start(&victim, &control_module, 4, 1);

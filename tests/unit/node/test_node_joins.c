@@ -131,7 +131,7 @@ TEST(test_a_consumer_queries_its_peer)
 
 /* A data directory may belong to a renamed node. A copy of the directory on another machine must
  * become a new node, and take nothing from the original. */
-TEST(test_a_copy_is_another_node)
+TEST(test_a_copied_data_directory_becomes_a_new_node)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -185,7 +185,7 @@ TEST(test_a_node_that_lost_its_disk_takes_its_name_back)
 
 /* A firewall blocks a joining node of any role. The node learns which protocol is blocked,
  * membership does not flap, and the node joins soon after the firewall opens. */
-TEST(test_a_node_that_is_not_reached_stays_out)
+TEST(test_an_unreachable_node_is_not_admitted)
 {
     const struct hm_module *modules[] = {&host_module, &dns_module, &control_module};
     for (size_t i = 0; i < 6; i++) {
@@ -218,7 +218,7 @@ TEST(test_a_node_that_is_not_reached_stays_out)
 
 /* A real node that receives no datagrams sends no valid datagrams either, so the leader cannot
  * report the cause to it. */
-TEST(test_a_node_that_is_reached_over_tcp_alone_names_udp)
+TEST(test_a_node_reachable_only_over_tcp_reports_udp_as_blocked)
 {
     struct cluster cluster = {.seed = 5};
     start(&cluster, "first", &control_module, true);
@@ -341,7 +341,7 @@ TEST(test_a_leader_without_datagrams_does_not_flap)
 /* A host's firewall admits only the control nodes, so every leader reaches the host but other
  * members do not. The host is removed once, and stays removed, even across restarts, until the
  * firewall is fixed. */
-TEST(test_whom_only_the_leader_reaches_stays_out)
+TEST(test_a_host_that_only_the_leader_reaches_stays_removed)
 {
     for (size_t restarts = 0; restarts < 2; restarts++) {
         struct cluster cluster = {.seed = 9};

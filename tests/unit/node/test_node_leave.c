@@ -258,7 +258,7 @@ TEST(test_leaves_of_hosts_hide_no_voter)
 
 /* The reply reports that the node is still a member, and the control plane commits the leave
  * once it has a quorum again. */
-TEST(test_a_leave_that_is_committed_late)
+TEST(test_a_leave_is_committed_when_the_quorum_returns)
 {
     struct cluster cluster = {.seed = 8, .rings = 1}; /* a host that pings no control node */
     start_seven(&cluster);
@@ -275,7 +275,7 @@ TEST(test_a_leave_that_is_committed_late)
 }
 
 /* The leader dies before its reply is delivered. */
-TEST(test_a_leave_that_no_node_answers)
+TEST(test_a_leave_completes_although_its_reply_is_lost)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -345,7 +345,7 @@ TEST(test_a_node_without_replies_resolves_names_again)
 
 /* Only one follower receives a host's stop notice, and then the leader changes. The other nodes
  * find the host unreachable, but the host keeps its grace period. */
-TEST(test_a_stop_that_one_control_node_receives)
+TEST(test_a_stop_notice_to_one_follower_keeps_the_grace_period)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);

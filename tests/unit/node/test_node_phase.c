@@ -26,7 +26,7 @@ static bool is_refused(struct hm_node *node, enum hm_node_phase from, enum hm_no
     return WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT;
 }
 
-TEST(test_steps_that_are_none)
+TEST(test_invalid_phase_transitions_are_rejected)
 {
     struct cluster cluster = {0};
     start(&cluster, "c0", &control_module, true);
@@ -43,7 +43,7 @@ TEST(test_steps_that_are_none)
 }
 
 /* The cluster's first entry is committed after the bootstrap node has already stopped. */
-TEST(test_a_bootstrap_node_that_is_stopped)
+TEST(test_a_bootstrap_node_can_stop_before_its_first_commit)
 {
     struct cluster cluster = {0};
     start(&cluster, "c0", &control_module, true);

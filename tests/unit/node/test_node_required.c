@@ -56,7 +56,7 @@ static void check_verdict(struct cluster *cluster, enum hm_status status, const 
     hm_buf_fini(&bytes);
 }
 
-TEST(test_no_member_has_it)
+TEST(test_a_node_is_not_ready_without_its_required_role)
 {
     struct cluster cluster;
     start_all(&cluster, 1);
@@ -75,7 +75,7 @@ TEST(test_no_member_has_it)
 
 /* Without a quorum, no member is removed. The dependent node detects the failure of the required
  * node on its own. */
-TEST(test_without_quorum_a_dead_one_counts_not)
+TEST(test_a_failed_required_node_is_detected_without_a_quorum)
 {
     for (uint64_t seed = 0; seed < 8; seed++) {
         struct cluster cluster;
@@ -127,7 +127,7 @@ TEST(test_another_node_takes_over)
 }
 
 /* The required node stops and returns within moments. */
-TEST(test_a_restart_is_no_loss)
+TEST(test_a_restart_of_the_required_node_keeps_readiness)
 {
     struct cluster cluster;
     start_all(&cluster, 5);

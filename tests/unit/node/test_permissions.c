@@ -234,7 +234,7 @@ TEST(test_a_host_blocks_no_node_for_long)
 }
 
 /* The host can sign only with its own key. */
-TEST(test_a_host_takes_no_other_name)
+TEST(test_a_host_cannot_act_under_another_name)
 {
     struct cluster cluster;
     struct hm_buf leave = {0};
@@ -387,7 +387,7 @@ static const struct hm_module vip_module = {.abi = HM_MODULE_ABI,
                                             .roles = vip_roles,
                                             .feeds = HM_FEEDS_STATE};
 
-TEST(test_a_scope_is_for_its_role)
+TEST(test_a_scope_is_writable_only_by_its_role)
 {
     static const char *const of_others[] = {
         "control.logs",      "control.log_ids", "dc.state",      "dc.gips",    "vip.addresses",
@@ -570,7 +570,7 @@ static const struct hm_module judge_module = {.abi = HM_MODULE_ABI,
                                               .requests = requests,
                                               .role_request = record_requester};
 
-TEST(test_a_forwarder_lends_no_permissions)
+TEST(test_a_forwarder_does_not_extend_permissions)
 {
     struct cluster cluster;
     begin(&cluster);

@@ -101,7 +101,7 @@ static void send_unanswered_request(struct flood *flood)
                 .node = flood->attacker.id));
 }
 
-TEST(test_a_flood_of_requests)
+TEST(test_a_flood_of_requests_is_bounded)
 {
     struct flood flood;
     begin_flood(&flood, HM_MSG_role_call, HM_QUOTA_REQUESTS);
@@ -122,7 +122,7 @@ static void send_event(struct flood *flood)
         flood, &HM_MSG(request_emit, .name = hm_bytes_of_text("e"), .data = {data, sizeof data}));
 }
 
-TEST(test_a_flood_of_proposals)
+TEST(test_a_flood_of_proposals_is_bounded)
 {
     struct flood flood;
     begin_flood(&flood, HM_MSG_submit, HM_QUOTA_PROPOSALS);
@@ -142,7 +142,7 @@ static void commit_events(struct flood *flood, size_t count)
     }
 }
 
-TEST(test_a_flood_of_replicated_state)
+TEST(test_a_flood_of_replicated_state_is_bounded)
 {
     struct flood flood;
     uint64_t oldest;
@@ -165,7 +165,7 @@ static void send_pull(struct flood *flood)
 }
 
 /* The replies to all pulls of one turn wait until that turn ends. */
-TEST(test_a_flood_of_pulls)
+TEST(test_a_flood_of_pulls_is_bounded)
 {
     HM_LOCAL(hm_buf, payload);
     struct flood flood;
@@ -195,7 +195,7 @@ static void send_list_request(struct flood *flood)
         &HM_MSG(trusted_query, .cluster = view_of(&flood->cluster, DNS)->cluster));
 }
 
-TEST(test_a_flood_of_requests_for_notices)
+TEST(test_a_flood_of_requests_for_notices_is_bounded)
 {
     struct flood flood;
     begin_flood(&flood, HM_MSG_trusted_query, HM_QUOTA_NOTICES);
@@ -222,7 +222,7 @@ static void send_join(struct flood *flood)
     say(cluster, flood->leader, clone, &HM_MSG(reached, .call = 1, .stream = true));
 }
 
-TEST(test_a_flood_of_joins)
+TEST(test_a_flood_of_joins_is_bounded)
 {
     struct flood flood;
     begin_flood(&flood, HM_MSG_join, HM_QUOTA_MEMBERS);
@@ -289,7 +289,7 @@ static void send_few_services(struct flood *flood)
 }
 
 /* Every update has 1,024 new names, and must replace the previous update. */
-TEST(test_a_flood_of_services)
+TEST(test_a_flood_of_services_is_bounded)
 {
     struct flood flood;
     begin_flood(&flood, HM_MSG_push, HM_QUOTA_SERVICES);
@@ -352,7 +352,7 @@ static void send_new_lite_client(struct flood *flood)
 }
 
 /* Without the control nodes, no lease is committed or refused, so all of them wait. */
-TEST(test_a_flood_of_lite_clients)
+TEST(test_a_flood_of_lite_clients_is_bounded)
 {
     struct flood flood;
     begin_flood(&flood, HM_MSG_keepalive, HM_QUOTA_LEASES);

@@ -176,7 +176,7 @@ TEST(test_a_recovery_is_reported_when_it_is_durable)
 }
 
 /* The reply is accurate if the disk fails to persist the recovery. */
-TEST(test_a_recovery_that_the_disk_does_not_take)
+TEST(test_a_recovery_reports_a_disk_failure)
 {
     struct survivor survivor;
     for (int works_again = 0; works_again <= 1; works_again++) {
@@ -296,7 +296,7 @@ static void request_join(struct survivor *survivor)
 
 /* A node that joins later cannot distinguish a lost log from a log that it has not received yet.
  * Therefore, every log is recovered, and recorded as such, before any node is admitted. */
-TEST(test_it_stays_alone_until_its_logs_are_settled)
+TEST(test_no_node_is_admitted_until_all_logs_are_recovered)
 {
     struct survivor survivor;
     struct hm_name audit = hm_name_of("audit");

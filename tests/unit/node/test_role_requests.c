@@ -179,7 +179,7 @@ TEST(test_a_role_gets_no_answer_that_is_too_large)
 }
 
 /* The error reports that the module has no `.role_request` hook, whichever node is queried. */
-TEST(test_a_role_that_takes_no_messages)
+TEST(test_a_request_to_a_role_without_a_hook_gets_an_error)
 {
     static const char *const roles[] = {"mute", NULL};
     static const struct hm_module mute_module = {
@@ -314,7 +314,7 @@ TEST(test_nodes_of_this_release_are_queried_first)
     finish(&cluster);
 }
 
-TEST(test_no_reply)
+TEST(test_a_request_to_an_unavailable_role_fails)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -374,7 +374,7 @@ TEST(test_a_module_queries_its_node)
 }
 
 /* A node that is waiting for admission has no other node to query. */
-TEST(test_a_module_queries_a_node_that_joins)
+TEST(test_a_module_can_query_a_joining_node)
 {
     struct cluster cluster = {.door = 1}; /* an unused address */
     struct hm_buf command = {0};

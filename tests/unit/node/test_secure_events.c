@@ -51,7 +51,7 @@ static struct hm_event signed_by(const struct hm_node_key *key, uint64_t cluster
     return hm_event_sign(key, cluster, event, body);
 }
 
-TEST(test_an_event_counts_by_the_signature_of_a_control_node)
+TEST(test_an_event_needs_the_signature_of_a_control_node)
 {
     HM_EACH(ways, HM_COUNT(ways), way) {
         HM_LOCAL(hm_buf, plain);
@@ -166,7 +166,7 @@ static void give_false_copy(struct cluster *cluster)
 }
 
 /* The second DNS server claims that there are events that it no longer retains. */
-TEST(test_a_node_with_a_copy_borrows_none)
+TEST(test_a_node_with_a_copy_fetches_no_unverified_state)
 {
     for (int is_down = 0; is_down < 2; is_down++) {
         struct cluster cluster;
@@ -227,7 +227,7 @@ TEST(test_unverified_state_is_replaced_when_a_control_node_answers)
     finish(&cluster);
 }
 
-TEST(test_a_node_that_a_quorum_denies_the_records_borrows_none)
+TEST(test_a_node_that_a_quorum_denies_fetches_no_unverified_records)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -264,7 +264,7 @@ TEST(test_a_control_node_without_a_quorum_replaces_no_unverified_copy)
 }
 
 /* The third control node stays down, so some requests get no reply. */
-TEST(test_a_borrower_is_never_without_records_while_it_replaces_them)
+TEST(test_unverified_records_are_served_until_they_are_replaced)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -308,7 +308,7 @@ TEST(test_a_refused_node_keeps_no_unverified_state)
     }
 }
 
-TEST(test_a_borrower_that_received_a_false_generation_starts_again)
+TEST(test_a_node_with_a_false_unverified_generation_starts_again)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -373,7 +373,7 @@ TEST(test_a_host_that_abandoned_its_feed_restarts_it)
     finish(&cluster);
 }
 
-TEST(test_no_node_has_an_answer_sent_to_another)
+TEST(test_replies_cannot_be_redirected_to_another_node)
 {
     struct cluster cluster;
     begin(&cluster);

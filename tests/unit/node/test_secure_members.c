@@ -65,7 +65,7 @@ TEST(test_a_member_cannot_use_another_name)
 }
 
 /* As if a man in the middle had removed the signature flag from the preamble. */
-TEST(test_a_stream_without_a_signature_counts_for_nothing)
+TEST(test_an_unsigned_stream_is_not_trusted)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -113,7 +113,7 @@ TEST(test_no_node_changes_the_join_of_another)
     finish(&cluster);
 }
 
-TEST(test_events_and_levels_come_by_no_datagram)
+TEST(test_events_and_levels_in_datagrams_are_ignored)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -196,7 +196,7 @@ TEST(test_a_member_gives_itself_no_role)
 
 /* The leader trusts requests that control nodes forward, but a new control node does not know
  * the members yet. */
-TEST(test_a_starting_control_node_lends_no_permissions)
+TEST(test_a_starting_control_node_does_not_extend_permissions)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -689,7 +689,7 @@ TEST(test_a_command_of_a_true_role_needs_no_control_node)
 }
 
 /* The requests travel through different control nodes. */
-TEST(test_a_request_that_many_have_overtaken_is_made)
+TEST(test_an_overtaken_request_is_still_applied)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -723,7 +723,7 @@ TEST(test_a_host_on_an_older_copy_does_not_flood_the_log)
     finish(&cluster);
 }
 
-TEST(test_a_host_lends_no_node_its_membership)
+TEST(test_a_host_cannot_make_another_node_a_member)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -764,7 +764,7 @@ TEST(test_a_host_gives_itself_no_address)
 
 /* A stream specifies its reply address. The node would treat replies sent to itself as its own
  * messages. */
-TEST(test_no_node_has_a_node_answer_itself)
+TEST(test_a_node_cannot_be_made_to_answer_itself)
 {
     struct cluster cluster;
     begin(&cluster);

@@ -50,7 +50,7 @@ TEST(test_a_partial_view_makes_no_node_a_member)
     finish(&cluster);
 }
 
-TEST(test_a_dns_server_lends_no_node_its_permissions)
+TEST(test_a_dns_server_cannot_grant_permissions)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -153,7 +153,7 @@ TEST(test_a_report_counts_for_the_address_in_the_log_alone)
     finish(&cluster);
 }
 
-TEST(test_no_node_has_the_request_of_another_refused)
+TEST(test_a_peer_cannot_make_the_request_of_another_node_fail)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -489,7 +489,7 @@ TEST(test_what_was_found_at_one_address_does_not_count_for_another)
 /* ---- roles that were given up ---- */
 
 /* The node stays a voter until another control node replaces it. */
-TEST(test_a_voter_that_is_a_host_now_has_no_voice)
+TEST(test_a_voter_demoted_to_host_is_not_trusted)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -624,7 +624,7 @@ static bool gets(struct hm_node *node, struct voice to, const struct hm_message 
 }
 
 /* The messages that were queued for the real node contain record values. */
-TEST(test_another_key_gets_refusals_alone_after_a_removal)
+TEST(test_another_key_gets_only_refusals_after_a_removal)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -706,7 +706,7 @@ TEST(test_nothing_is_sent_to_a_false_plain_host)
 
 /* This holds for every subsystem. A voter that has returned as a plain host stays in the Raft
  * configuration until it is replaced. */
-TEST(test_values_of_records_go_to_nodes_with_all_records_alone)
+TEST(test_record_values_go_only_to_state_replicas)
 {
     const struct hm_message secrets[] = {HM_MSG(append),
                                          HM_MSG(snapshot_chunk),

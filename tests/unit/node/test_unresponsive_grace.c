@@ -220,7 +220,7 @@ TEST(test_a_crash_neither_gets_nor_causes_automatic_grace)
     finish(&cluster);
 }
 
-TEST(test_which_returns_are_pauses)
+TEST(test_returns_are_classified_as_pauses_by_boot_and_absence)
 {
     const uint64_t removal_s = 1800000000;
     const struct {

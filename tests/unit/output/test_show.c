@@ -113,7 +113,7 @@ TEST(members_are_sorted)
 }
 
 /* An unknown value is null in JSON, and has a distinct symbol in the table. */
-TEST(what_is_not_known_is_no_number)
+TEST(unknown_values_are_not_printed_as_numbers)
 {
     struct hm_log_info logs[] = {
         {.name = hm_name_of("audit"), .id = 7, .keep_entries = 1, .keep_bytes = 2}};
@@ -172,7 +172,7 @@ TEST(events_name_their_host)
 
 /* A client that watches a service is notified when its host is removed, however long ago the
  * host announced the service. */
-TEST(what_a_host_served_before_may_be_unknown)
+TEST(a_removal_is_shown_even_if_the_services_of_its_host_are_unknown)
 {
     struct hm_event_hosts hosts = {0};
     struct hm_id id = {{1}};

@@ -49,7 +49,7 @@ static uint64_t challenge_of(struct hm_lite_leases *leases)
     return challenge;
 }
 
-TEST(test_what_makes_no_sense_is_refused)
+TEST(test_invalid_keepalives_are_rejected)
 {
     struct hm_lite_leases leases;
     struct hm_peer self = net_peer(0);
@@ -127,7 +127,7 @@ TEST(test_what_makes_no_sense_is_refused)
 
 /* Keepalives may be duplicated or delayed. They must neither extend a dead client's lease nor
  * revive a forgotten client. */
-TEST(test_what_is_repeated_is_no_sign_of_life)
+TEST(test_a_repeated_keepalive_does_not_extend_a_lease)
 {
     struct hm_lite_leases leases;
     struct hm_peer self = net_peer(0);
@@ -168,7 +168,7 @@ TEST(test_what_is_repeated_is_no_sign_of_life)
 /* An adopted lite client has a full lease period in which to send a keepalive. If the log ends
  * the lease earlier, as the removal brake does for dead clients that it restored, there is no
  * evidence that the client is alive. */
-TEST(test_the_log_ends_what_was_never_seen)
+TEST(test_the_log_can_end_a_lease_without_a_keepalive)
 {
     struct hm_lite_leases leases;
     struct hm_peer self = net_peer(0);

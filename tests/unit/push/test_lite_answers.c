@@ -46,7 +46,7 @@ static struct hm_keepalive_reply send_keepalive(struct hm_lite_leases *leases, h
 
 /* A node that replies to a lite client can make it sign thousands of keepalives, and replay them
  * later. */
-TEST(test_a_challenge_ends)
+TEST(test_a_challenge_expires)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_lite_leases leases;

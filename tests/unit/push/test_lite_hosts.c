@@ -563,7 +563,7 @@ TEST(test_a_lost_lease_holder_causes_no_outage)
 
 /* A lease holder that resumes after a pause ends leases that other lease holders now hold. A poke
  * repairs this within one round trip. */
-TEST(test_a_lease_holder_that_returns_takes_nothing)
+TEST(test_a_resumed_lease_holder_causes_no_lasting_loss)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct world *world = found(seed, 0);
@@ -581,7 +581,7 @@ TEST(test_a_lease_holder_that_returns_takes_nothing)
     }
 }
 
-TEST(test_without_quorum_they_end_and_return)
+TEST(test_leases_end_and_return_without_a_quorum)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct world *world = found(seed, 50);
@@ -625,7 +625,7 @@ TEST(test_without_quorum_they_end_and_return)
 /* Without a quorum there is no global count, so each lease holder counts its own clients. A single
  * failed client is removed soon, but a mass failure is held for the duration of the removal
  * brake. */
-TEST(test_without_quorum_many_are_held)
+TEST(test_many_leases_are_held_without_a_quorum)
 {
     struct world *world = found(1, 0);
     run_for(world, 6000);
@@ -654,7 +654,7 @@ TEST(test_without_quorum_many_are_held)
 }
 
 /* Injects random faults. Once they stop, the system must converge to the correct state. */
-TEST(test_chaos_ends_in_calm)
+TEST(test_leases_converge_after_random_faults)
 {
     for (uint64_t seed = 1; seed <= 30; seed++) {
         struct world *world = found(seed, 100);
@@ -736,7 +736,7 @@ static enum hm_status keep_new(struct hm_lite_leases *leases, size_t number)
     return status;
 }
 
-TEST(test_few_wait_for_the_log)
+TEST(test_few_leases_wait_for_the_log)
 {
     struct hm_lite_leases leases;
     struct hm_peer self = net_peer(0);
@@ -794,7 +794,7 @@ static size_t pushes_when_gone(const struct hm_version *recorded, bool withdrew)
 /* A lease holder that has just started reads about the ends of earlier boots. Each makes consumers
  * forget the pushed config, even that of a later boot. A client that withdrew, here or at
  * another member, stays removed. */
-TEST(test_the_end_of_an_earlier_life_is_answered)
+TEST(test_the_end_of_an_earlier_boot_triggers_a_new_push)
 {
     assert_int_equal(pushes_when_gone(&(struct hm_version){1, 2}, false), 1);
     assert_int_equal(pushes_when_gone(&(struct hm_version){1, 2}, true), 1);
@@ -805,7 +805,7 @@ TEST(test_the_end_of_an_earlier_life_is_answered)
 /* A lease holder crashed together with a lite client, and learns from its peers of a push that
  * never reached the log. According to the log, it is still the lease holder, so no other node would
  * end the lease. The lease holder has no config for the version that it learned from its peers. */
-TEST(test_what_was_pushed_before_a_fall_ends)
+TEST(test_an_uncommitted_push_ends_after_a_crash_of_its_lease_holder)
 {
     struct hm_lite_leases leases;
     struct hm_keepalive_reply reported = {0};

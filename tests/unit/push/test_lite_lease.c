@@ -60,7 +60,7 @@ static enum lite_lease_event receive_lease_grant(struct lite_lease *lease, hm_ms
 
 /* A new lease holder sends this refusal to a client that has moved. The lease continues at the old
  * address. */
-TEST(test_a_refused_withdrawal_is_no_success)
+TEST(test_a_refused_withdrawal_is_reported_as_a_failure)
 {
     HM_LOCAL(hm_buf, payload);
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};

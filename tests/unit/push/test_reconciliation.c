@@ -343,7 +343,7 @@ TEST(test_all_converge_with_fanout_1)
     }
 }
 
-TEST(test_without_loss_it_is_fast)
+TEST(test_a_change_spreads_quickly_without_loss)
 {
     struct world *world = found(1, 0, 2);
     admit_all(world);
@@ -448,7 +448,7 @@ TEST(test_newcomer_gets_all_in_pieces)
     end(world);
 }
 
-TEST(test_dead_consumers_are_passed_over)
+TEST(test_failed_consumers_are_skipped)
 {
     struct world *world = found(3, 0, 2);
     admit_all(world);
@@ -564,7 +564,7 @@ TEST(test_one_peer_is_queried_at_a_time)
     close_consumer(&consumer);
 }
 
-TEST(test_odd_input)
+TEST(test_invalid_offers_are_rejected_and_held_pushes_are_bounded)
 {
     struct consumer consumer = {0};
     struct hm_reconcile *reconcile = &consumer.reconcile;
@@ -609,7 +609,7 @@ TEST(test_odd_input)
 }
 
 /* Tests a node with two roles, a host that is itself a consumer, and a consumer that pulls. */
-TEST(test_push_to_roles)
+TEST(test_pushes_reach_every_consumer_role)
 {
     struct hm_pusher push;
     struct hm_effect effect;

@@ -46,7 +46,7 @@ static void read_example(const char *instances, const char *split, struct exampl
     }
 }
 
-TEST(verdicts_causes_and_ranks)
+TEST(availability_has_a_verdict_a_cause_and_a_rank)
 {
     static const struct {
         const char *instances, *split, *vhost, *expected;
@@ -98,7 +98,7 @@ TEST(service_down_includes_drains_and_splits_but_not_the_brake)
     assert_true(is_down("braked v1\nhealthy v2", "v1=100"));
 }
 
-TEST(losses_are_what_worked_before)
+TEST(losses_include_only_what_was_available_before)
 {
     static const struct {
         const char *before, *after, *expected;

@@ -36,7 +36,7 @@ static size_t count_by_walk(const struct hm_members *members, const char *role)
 }
 
 /* Uses more distinct role lists than can be shared. Every member must still be found. */
-TEST(test_it_finds_what_it_holds)
+TEST(test_every_added_member_is_found)
 {
     struct hm_members members = {0};
     struct hm_random random;
@@ -75,7 +75,7 @@ TEST(test_it_finds_what_it_holds)
     hm_members_fini(&members);
 }
 
-TEST(test_many_are_small)
+TEST(test_many_members_use_little_memory)
 {
     struct hm_members members = {0};
     struct hm_label host = {hm_name_of("host")};

@@ -209,7 +209,7 @@ TEST(test_a_batch_is_kept_and_released)
     close_state(&world);
 }
 
-TEST(test_half_is_not_more_than_half)
+TEST(test_losing_exactly_half_does_not_engage_the_brake)
 {
     struct world world;
     found(&world, 7); /* six web hosts */
@@ -223,7 +223,7 @@ TEST(test_half_is_not_more_than_half)
     close_state(&world);
 }
 
-TEST(test_one_by_one)
+TEST(test_failures_in_quick_succession_engage_the_brake)
 {
     struct world world;
     found(&world, 4); /* three web hosts */
@@ -247,7 +247,7 @@ TEST(test_one_by_one)
     close_state(&world);
 }
 
-TEST(test_slow_failures_are_failures)
+TEST(test_slow_failures_do_not_engage_the_brake)
 {
     struct world world;
     found(&world, 4);
@@ -259,7 +259,7 @@ TEST(test_slow_failures_are_failures)
     close_state(&world);
 }
 
-TEST(test_two_hosts_are_no_disaster)
+TEST(test_two_failed_hosts_do_not_engage_the_brake)
 {
     struct world world;
     found(&world, 3); /* two web hosts, and both fail */
@@ -268,7 +268,7 @@ TEST(test_two_hosts_are_no_disaster)
     close_state(&world);
 }
 
-TEST(test_a_host_that_returns)
+TEST(test_a_returning_host_regains_its_services)
 {
     struct world world;
     found(&world, 5); /* four web hosts */
@@ -290,7 +290,7 @@ TEST(test_a_host_that_returns)
 
 /* The brake's state is part of the snapshot, so a node that starts from it makes the same
  * decisions. */
-TEST(test_a_snapshot_in_between)
+TEST(test_the_brake_state_survives_a_snapshot)
 {
     struct world worlds[2];
     struct hm_buf snapshots[2] = {{0}, {0}};
@@ -324,7 +324,7 @@ static bool is_past(const struct world *world, const char *name)
 
 /* A backup includes the services of a machine that has been offline for up to a day. The removal
  * brake counts only failures in the last few seconds. */
-TEST(test_past_hosts)
+TEST(test_a_backup_includes_recently_offline_hosts)
 {
     struct world world;
     found(&world, 4); /* three web hosts */
@@ -460,7 +460,7 @@ TEST(test_lite_hosts_that_go_are_not_a_mass_failure)
 
 /* Failures of members and of lite clients of one service are counted together. The count is
  * recomputed when more hosts fail. */
-TEST(test_members_and_lite_hosts_together)
+TEST(test_members_and_lite_hosts_are_counted_together)
 {
     struct world world;
     found(&world, 1);
@@ -483,7 +483,7 @@ TEST(test_members_and_lite_hosts_together)
 
 /* The third failure triggers the brake, although that host is itself removed because its service
  * has enough other instances. */
-TEST(test_the_third_is_of_another_service)
+TEST(test_a_third_failure_in_another_service_engages_the_brake)
 {
     struct world world;
     found(&world, 1);
@@ -505,7 +505,7 @@ TEST(test_the_third_is_of_another_service)
 
 /* Machines that start from scratch return under new ids, which removes the records of their old
  * ids. All join in one batch. If that exceeds the limit for one request, the rest must retry. */
-TEST(test_many_return_under_new_ids)
+TEST(test_many_hosts_return_under_new_ids)
 {
     struct world world;
     struct hm_joiner joiners[6];

@@ -51,7 +51,7 @@ static struct hm_outcome write(uint8_t number, uint64_t seq)
 
 /* A member that was removed and rejoined repeats an earlier request, which may already have been
  * applied. */
-TEST(test_a_member_that_returns_repeats_nothing)
+TEST(test_a_rejoined_member_does_not_apply_a_request_twice)
 {
     struct hm_state *state = hm_state_new();
     hm_replica_init(&replica, &hm_state_machine, state);
@@ -85,7 +85,7 @@ TEST(test_a_member_that_returns_repeats_nothing)
 
 /* A snapshot may contain a session that was used after the log time. Sessions that were used
  * earlier still expire on time, both here and on a node with a newer snapshot. */
-TEST(test_sessions_end_though_one_is_ahead)
+TEST(test_sessions_expire_although_one_is_ahead_of_log_time)
 {
     struct hm_sessions sessions = {0};
     struct hm_session ahead = {.id = {{1}}, .last_seq = 1, .window = 1, .used_ms = 9000};

@@ -166,7 +166,7 @@ TEST(a_rename_keeps_the_restrictions_of_instances_without_a_vhost, set_up, tear_
         "deleted_allowlist shop/");
 }
 
-TEST(a_route_to_instances_with_a_vhost_gets_the_cure, set_up, tear_down)
+TEST(a_route_to_instances_with_a_vhost_gets_a_suggested_fix, set_up, tear_down)
 {
     add_instance("shop", "", "");
     add_instance("api", "api.example", "");

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-TEST(test_joins_are_decided)
+TEST(test_joins_are_accepted_or_rejected)
 {
     struct hm_state *state = founded();
     assert_int_equal(join(state, 2, "web1").status, HM_OK);
@@ -37,7 +37,7 @@ TEST(test_joins_are_decided)
 }
 
 /* Neither a rejected join nor a duplicate join blocks the rest of the batch. */
-TEST(test_joins_are_decided_each_by_itself)
+TEST(test_each_join_of_a_batch_is_decided_separately)
 {
     struct hm_state *state = founded();
     struct hm_joiner joiners[] = {
@@ -217,7 +217,7 @@ TEST(test_old_versions_change_nothing)
     free_state(state);
 }
 
-TEST(test_conditions_and_retries)
+TEST(test_conditional_writes_and_retries_apply_once)
 {
     struct hm_state *state = founded();
     struct hm_change change = {.scope = hm_name_of("dns.zones"),
@@ -287,7 +287,7 @@ TEST(test_a_snapshot_is_the_whole_state)
 }
 
 /* A node that applies only the events has the same state as a voter. */
-TEST(test_a_view_follows_by_events_alone)
+TEST(test_a_view_built_from_events_equals_the_voter_state)
 {
     struct hm_state *state = founded();
     struct hm_view view = {0};
@@ -315,7 +315,7 @@ TEST(test_a_view_follows_by_events_alone)
     free_state(state);
 }
 
-TEST(test_old_events_make_space)
+TEST(test_old_events_are_evicted)
 {
     struct hm_state *state = founded();
     join(state, 2, "a");
@@ -624,7 +624,7 @@ static void fail_member(struct hm_state *state, uint8_t number)
 
 /* Two nodes leave concurrently, and each assumes that the other remains. The second leave is
  * rejected, to preserve the role's log or the secret of the DNS keys. */
-TEST(test_the_last_with_a_role_stays)
+TEST(test_the_last_member_with_a_role_cannot_leave)
 {
     static const char *const role_records[][3] = {{"control.logs", "role.names", "names"},
                                                   {"dns.secrets", "a.example", "dns"}};
@@ -719,7 +719,7 @@ TEST(test_few_failed_consumers_are_kept)
 
 /* A surviving control node recovers the cluster. The new epoch refers to the previous epoch, the
  * other control nodes are removed, serving nodes remain, and no scope version is reused. */
-TEST(test_a_survivor_continues)
+TEST(test_a_surviving_control_node_recovers_the_cluster)
 {
     struct hm_state *state = founded();
     struct hm_label control = {hm_name_of("control")};

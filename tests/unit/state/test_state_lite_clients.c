@@ -111,7 +111,7 @@ TEST(test_an_incarnation_of_a_lite_host_is_identified_by_its_first_event)
     free_state(state);
 }
 
-TEST(test_lite_hosts_end_once_and_by_the_right_word)
+TEST(test_a_lite_host_is_ended_once_and_only_by_an_authorized_request)
 {
     struct hm_state *state = founded();
     struct hm_buf snapshot = {0};

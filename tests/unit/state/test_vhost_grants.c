@@ -120,7 +120,7 @@ TEST(test_an_operator_reassigns_a_vhost)
     free_state(state);
 }
 
-TEST(test_a_service_is_renamed)
+TEST(test_a_renamed_service_takes_over_its_vhost)
 {
     struct hm_state *state = founded();
     join(state, 2, "a");
@@ -230,7 +230,7 @@ static struct hm_outcome allow(struct hm_state *state, uint64_t seq, const char 
     return outcome;
 }
 
-TEST(test_what_is_allowed_is_granted)
+TEST(test_only_allowed_virtual_hosts_are_granted)
 {
     struct hm_state *state = founded();
     join(state, 2, "a");
@@ -325,7 +325,7 @@ TEST(test_only_domain_names_are_granted)
     free_state(state);
 }
 
-TEST(test_what_was_granted_stays_when_its_replacement_is_refused)
+TEST(test_a_grant_stays_when_its_replacement_is_refused)
 {
     struct hm_state *state = founded();
     join(state, 2, "a");
@@ -467,7 +467,7 @@ TEST(test_reservations_are_bounded)
 }
 
 /* A deploy moves the first service to the end of the list. No site may be lost as a result. */
-TEST(test_a_host_with_too_many_keeps_what_it_has)
+TEST(test_a_host_with_too_many_claims_keeps_its_grants)
 {
     struct hm_state *state = founded();
     static char keys[HM_STATE_CLAIMS_MAX + 1][32];
@@ -484,7 +484,7 @@ TEST(test_a_host_with_too_many_keeps_what_it_has)
     free_state(state);
 }
 
-TEST(test_a_node_that_waits_is_granted_what_is_allowed_later)
+TEST(test_a_waiting_claim_is_granted_once_it_is_allowed)
 {
     struct hm_state *state = founded();
     for (uint8_t i = 2; i < 5; i++) {

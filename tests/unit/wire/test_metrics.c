@@ -37,7 +37,7 @@ static void assert_text(struct hm_metrics *metrics, const char *expected)
 
 /* The samples of a metric are grouped together, regardless of the order in which they were
  * added. */
-TEST(test_values)
+TEST(test_samples_are_grouped_by_metric)
 {
     static const struct hm_metric age = {"hm_age_seconds", "Age\\\nof it", HM_METRIC_GAUGE, 3};
     struct hm_metrics metrics = {0};
@@ -57,7 +57,7 @@ TEST(test_values)
 }
 
 /* Buckets are reported as individual counts, and printed cumulatively for Prometheus. */
-TEST(test_histogram)
+TEST(test_histogram_buckets_are_printed_cumulatively)
 {
     struct hm_metrics metrics = {0};
     const struct hm_metric_histogram histogram = {
@@ -78,7 +78,7 @@ TEST(test_histogram)
 }
 
 /* One invalid name would make Prometheus reject all other metrics. */
-TEST(test_wrong_names)
+TEST(test_invalid_names_are_dropped)
 {
     static const struct hm_metric odd = {"7 of-mine", "Odd", HM_METRIC_GAUGE, 0};
     struct hm_metrics metrics = {0};
@@ -88,7 +88,7 @@ TEST(test_wrong_names)
 
 /* The number of samples from a careless module is bounded, but unlabeled metrics are always
  * reported. */
-TEST(test_too_many)
+TEST(test_the_number_of_samples_is_bounded)
 {
     struct hm_metrics metrics = {0};
     struct hm_buf bytes = {0};

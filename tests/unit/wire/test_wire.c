@@ -76,7 +76,7 @@ TEST(test_long_tags_take_several_labels)
     assert_false(hm_tag_is_valid(hm_bytes_of_text("…end")));
 }
 
-TEST(test_checks_are_tags)
+TEST(test_checks_are_encoded_as_tags)
 {
     static const char *const valid[] = {"none",
                                         "tcp",
@@ -126,7 +126,7 @@ TEST(test_only_a_grpc_check_has_the_reserved_prefix)
 }
 
 /* Whatever peers put into names and texts, the output is a single line of plain text. */
-TEST(test_messages_are_made_plain)
+TEST(test_messages_are_printed_as_one_plain_line)
 {
     struct hm_random random;
     struct hm_arena arena = {0};

@@ -114,7 +114,7 @@ static void on_over(uv_async_t *over)
     uv_close((uv_handle_t *)over, NULL);
 }
 
-TEST(test_a_call)
+TEST(test_a_call_gets_its_reply)
 {
     struct world world;
     struct stat about;
@@ -151,7 +151,7 @@ static void put(int fd, const void *data, size_t size)
     assert_int_equal(send(fd, data, size, MSG_NOSIGNAL), (ssize_t)size);
 }
 
-TEST(test_messages_in_pieces)
+TEST(test_fragmented_messages_are_reassembled)
 {
     struct world world;
     world_init(&world);
@@ -195,7 +195,7 @@ TEST(test_answers_of_a_turn_are_one_write)
 }
 
 /* Tests an unusually large number of clients, each with a distinct reply. */
-TEST(test_many_connections)
+TEST(test_many_clients_each_get_their_own_reply)
 {
     enum { MANY = 300 };
     struct world world;
@@ -231,7 +231,7 @@ TEST(test_many_connections)
 }
 
 /* Each request is within the size limit, but together they exceed the total limit. */
-TEST(test_begun_requests_have_a_bound)
+TEST(test_incomplete_requests_have_a_total_size_limit)
 {
     enum { BEGUN = HM_CONTROL_BYTES_MAX / HM_CONTROL_REQUEST_BYTES_MAX + 1 };
     struct world world;
@@ -261,7 +261,7 @@ TEST(test_begun_requests_have_a_bound)
     world_fini(&world);
 }
 
-TEST(test_broken_lengths_end_the_connection)
+TEST(test_an_invalid_length_closes_the_connection)
 {
     struct world world;
     world_init(&world);
@@ -304,7 +304,7 @@ TEST(test_a_client_that_does_not_read_is_disconnected)
     world_fini(&world);
 }
 
-TEST(test_out_of_descriptors)
+TEST(test_the_listener_survives_descriptor_exhaustion)
 {
     struct world world;
     struct rlimit before;
@@ -329,7 +329,7 @@ TEST(test_out_of_descriptors)
     world_fini(&world);
 }
 
-TEST(test_one_node_a_path)
+TEST(test_only_one_node_listens_on_a_path)
 {
     struct world world;
     struct hm_buf error = {0};
@@ -357,7 +357,7 @@ TEST(test_one_node_a_path)
     world_fini(&world);
 }
 
-TEST(test_paths)
+TEST(test_sockets_are_found_in_the_runtime_directory)
 {
     struct world world;
     char runtime[200];
@@ -384,7 +384,7 @@ TEST(test_paths)
 }
 
 /* Models nginx, whose first process creates the socket and then exits. */
-TEST(test_the_peer_is_who_serves)
+TEST(test_the_peer_pid_is_the_serving_process)
 {
     char path[] = "/tmp/hm_test_control.XXXXXX";
     const struct hm_control_events events = {0};

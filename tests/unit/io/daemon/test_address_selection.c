@@ -252,14 +252,14 @@ static void check_row(const struct row *row)
     }
 }
 
-TEST(test_choices)
+TEST(test_the_best_address_is_selected)
 {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         check_row(&rows[i]);
     }
 }
 
-TEST(test_moves)
+TEST(test_the_address_changes_only_if_lost_or_a_fallback)
 {
     const struct hm_selected_address none = {0};
     const struct hm_selected_address loopback = {HM_ADDRESS_SOURCE_LOOPBACK, addr_of("127.0.0.1")};

@@ -56,7 +56,7 @@ static void world_fini(struct world *world)
     hm_buf_fini(&world->text);
 }
 
-TEST(test_lines)
+TEST(test_lines_are_formatted_as_logfmt)
 {
     struct world world;
     world_init(&world, HM_LOG_INFO);
@@ -72,7 +72,7 @@ TEST(test_lines)
     world_fini(&world);
 }
 
-TEST(test_repeats)
+TEST(test_repeated_lines_are_suppressed_and_counted)
 {
     struct world world;
     world_init(&world, HM_LOG_INFO);
@@ -94,7 +94,7 @@ TEST(test_repeats)
     world_fini(&world);
 }
 
-TEST(test_what_is_not_read_is_counted)
+TEST(test_dropped_lines_are_counted)
 {
     struct world world;
     world_init(&world, HM_LOG_INFO);
@@ -113,7 +113,7 @@ TEST(test_what_is_not_read_is_counted)
 }
 
 /* Logging must not block if standard error is a full pipe. */
-TEST(test_a_full_pipe_does_not_stop_us)
+TEST(test_a_full_pipe_does_not_block_the_node)
 {
     struct hm_log log;
     int ends[2];
@@ -167,7 +167,7 @@ TEST(test_the_journal_gets_priorities)
     assert_non_null(strstr(text, "msg=two\n<3>a\n<3>b\n"));
 }
 
-TEST(test_values)
+TEST(test_values_are_quoted_and_escaped)
 {
     const char *const rows[][2] = {
         {"plain", "plain"},

@@ -134,7 +134,7 @@ TEST(test_small_files_need_no_new_space)
     world_fini(&world);
 }
 
-TEST(test_operations_in_order)
+TEST(test_operations_run_in_order)
 {
     struct world world;
     world_init(&world, false);
@@ -175,7 +175,7 @@ static struct hm_disk_op rename_op(const char *file, const char *to)
 }
 
 /* A write goes to the file that has the name at that moment. */
-TEST(test_a_rename)
+TEST(test_writes_follow_a_rename)
 {
     struct world world;
     world_init(&world, false);
@@ -209,7 +209,7 @@ TEST(test_a_rename)
     world_fini(&world);
 }
 
-TEST(test_what_follows_a_failure_fails_untried)
+TEST(test_operations_after_a_failure_fail_without_running)
 {
     struct world world;
     world_init(&world, false);
@@ -233,7 +233,7 @@ TEST(test_what_follows_a_failure_fails_untried)
     world_fini(&world);
 }
 
-TEST(test_no_space)
+TEST(test_a_failed_allocation_reports_no_space)
 {
     struct world world;
     world_init(&world, false);
@@ -353,7 +353,7 @@ TEST(test_a_failed_sync_is_not_repeated)
     world_fini(&world);
 }
 
-TEST(test_memory_mode)
+TEST(test_memory_mode_completes_operations_asynchronously)
 {
     struct world world;
     world_init(&world, true);
@@ -367,7 +367,7 @@ TEST(test_memory_mode)
     world_fini(&world);
 }
 
-TEST(test_freeing_does_what_was_queued)
+TEST(test_freeing_completes_queued_operations)
 {
     struct world world;
     world_init(&world, false);
@@ -388,7 +388,7 @@ int flock(int fd, int how)
     return lock_fails_with ? -1 : (int)syscall(SYS_flock, fd, how);
 }
 
-TEST(test_lock_and_leftovers)
+TEST(test_the_directory_lock_is_exclusive_and_leftovers_are_removed)
 {
     struct world world;
     char below[100];
@@ -529,7 +529,7 @@ TEST(test_root_changes_the_owner_of_node_files_only)
 }
 
 /* A vote or an acknowledgement may rely on the data that was read. */
-TEST(test_what_is_read_is_durable)
+TEST(test_files_are_synced_before_they_are_read)
 {
     struct world world;
     struct hm_disk_file *files;

@@ -65,7 +65,7 @@ static void write_program(char path[], int reported)
     close(fd);
 }
 
-TEST(test_hanging_command)
+TEST(test_a_hanging_command_is_killed)
 {
     char path[] = "/tmp/hivemind-XXXXXX", byte;
     int ends[2];
@@ -93,7 +93,7 @@ TEST(test_hanging_command)
     unlink(path);
 }
 
-TEST(test_end_of_node)
+TEST(test_freeing_the_runner_ends_its_commands)
 {
     char path[] = "/tmp/hivemind-XXXXXX", byte;
     int ends[2];

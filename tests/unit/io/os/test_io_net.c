@@ -21,7 +21,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-TEST(test_keyfile)
+TEST(test_key_files_are_generated_and_validated)
 {
     char directory[] = "/tmp/hm_test_key.XXXXXX";
     char path[64];
@@ -66,7 +66,7 @@ TEST(test_keyfile)
 
 /* Another process of the same user, such as an nginx worker, cannot read the key from our
  * memory. */
-TEST(test_memory_is_hidden)
+TEST(test_other_processes_cannot_read_the_key_from_memory)
 {
     int ready[2];
     char path[64];
@@ -96,7 +96,7 @@ TEST(test_memory_is_hidden)
     close(ready[1]);
 }
 
-TEST(test_source)
+TEST(test_the_source_address_follows_the_route)
 {
     struct hm_addr to;
     struct hm_addr source;
@@ -112,7 +112,7 @@ TEST(test_source)
 
 /* The address families of a node's sockets determine which of the machine's addresses it can
  * use. */
-TEST(test_families)
+TEST(test_socket_families_limit_the_usable_addresses)
 {
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     assert_int_equal(hm_socket_family(fd), 4);
@@ -152,7 +152,7 @@ static void on_failed(void *context, const char *host, const char *why)
     assert_true(*why);
 }
 
-TEST(test_resolver)
+TEST(test_the_resolver_returns_each_address_once)
 {
     uv_loop_t loop;
     struct found found = {0};
@@ -193,7 +193,7 @@ TEST(test_resolver)
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
-TEST(test_notify)
+TEST(test_systemd_notifications_reach_the_socket)
 {
     char directory[] = "/tmp/hm_test_notify.XXXXXX";
     char path[64];

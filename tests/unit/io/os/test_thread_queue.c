@@ -40,7 +40,7 @@ static void *add(void *argument)
     return NULL;
 }
 
-TEST(test_posts_of_many_threads)
+TEST(test_posts_from_many_threads_run_on_the_loop)
 {
     uv_loop_t loop;
     pthread_t threads[THREADS];

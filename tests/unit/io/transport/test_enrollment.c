@@ -332,7 +332,7 @@ TEST(test_only_a_signed_answer_is_final)
 
 /* The attacker once had a token. Signature checks are rate-limited, and no waiting request is
  * evicted. */
-TEST(test_a_flood_costs_little)
+TEST(test_signature_checks_are_rate_limited_during_a_flood)
 {
     struct world world;
     uint8_t frame[HM_ENROLL_FRAME_BYTES];

@@ -3,7 +3,7 @@
 #include "tests/unit/io/transport/transport_world.h"
 #include "tests/unit/process_name.h"
 
-TEST(test_datagrams_both_ways)
+TEST(test_datagrams_are_delivered_in_both_directions)
 {
     struct world world;
     world_start(&world, NULL);
@@ -28,7 +28,7 @@ TEST(test_datagrams_both_ways)
 }
 
 /* A brief datagram reaches only a peer that has received a full one, in this cluster. */
-TEST(test_brief_datagrams)
+TEST(test_a_brief_datagram_needs_an_earlier_full_datagram)
 {
     struct world world;
     world_start(&world, NULL);
@@ -55,7 +55,7 @@ TEST(test_brief_datagrams)
 }
 
 /* A VM that is restored from a memory snapshot would otherwise reuse nonces. */
-TEST(test_a_new_salt)
+TEST(test_a_new_salt_prevents_nonce_reuse)
 {
     struct world world;
     world_start(&world, NULL);
@@ -74,7 +74,7 @@ TEST(test_a_new_salt)
     world_fini(&world);
 }
 
-TEST(test_ipv6_and_both)
+TEST(test_ipv6_and_dual_stack_sockets_deliver_messages)
 {
     struct world world;
     world_init(&world);
@@ -106,7 +106,7 @@ TEST(test_ipv6_and_both)
     world_fini(&world);
 }
 
-TEST(test_ten_megabytes_in_order)
+TEST(test_ten_megabytes_arrive_in_order)
 {
     struct world world;
     struct hm_random random;
@@ -162,7 +162,7 @@ static void on_cluster_answered(void *context, uint64_t call, enum hm_status sta
 }
 
 /* Two clusters have separate cluster keys, and share a federation key for requests between them. */
-TEST(test_another_cluster)
+TEST(test_clusters_exchange_requests_with_the_federation_key)
 {
     struct world world;
     world_init(&world);
@@ -201,7 +201,7 @@ TEST(test_another_cluster)
     world_fini(&world);
 }
 
-TEST(test_another_key_gets_silence)
+TEST(test_a_peer_with_another_key_gets_no_reply)
 {
     struct world world;
     world_init(&world);
@@ -218,7 +218,7 @@ TEST(test_another_key_gets_silence)
     world_fini(&world);
 }
 
-TEST(test_no_reply)
+TEST(test_an_unreachable_peer_is_reported_and_retried_with_backoff)
 {
     struct world world;
     world_start(&world, NULL);
@@ -294,7 +294,7 @@ TEST(test_refusals_need_proof)
     }
 }
 
-TEST(test_a_peer_that_restarts)
+TEST(test_a_restarted_peer_is_reconnected)
 {
     struct world world;
     char where[HM_ADDR_TEXT_BYTES];
@@ -380,7 +380,7 @@ TEST(test_idle_streams_are_closed_and_return)
     world_fini(&world);
 }
 
-TEST(test_held_streams_stand)
+TEST(test_held_streams_stay_open_while_idle)
 {
     struct world world;
     char where[HM_ADDR_TEXT_BYTES];
@@ -422,7 +422,7 @@ TEST(test_a_pinned_peer_is_contacted_immediately)
     world_fini(&world);
 }
 
-TEST(test_a_peer_that_does_not_read)
+TEST(test_the_queue_for_a_peer_that_does_not_read_is_bounded)
 {
     struct world world;
     struct hm_sockets silent;
@@ -450,7 +450,7 @@ TEST(test_a_peer_that_does_not_read)
     world_fini(&world);
 }
 
-TEST(test_shared_and_broken_datagrams)
+TEST(test_shared_datagrams_are_accepted_and_malformed_ones_dropped)
 {
     struct world world;
     struct hm_sealer sealer;
@@ -493,7 +493,7 @@ TEST(test_port_in_use_names_its_holder)
     world_fini(&world);
 }
 
-TEST(test_adopted_sockets)
+TEST(test_adopted_sockets_are_validated)
 {
     struct hm_sockets opened;
     struct hm_sockets adopted;

@@ -1,7 +1,7 @@
 /* Tests the transport's limits on unauthenticated peers, streams, bytes and file descriptors. */
 #include "tests/unit/io/transport/transport_world.h"
 
-TEST(test_unauthenticated_peers_on_streams)
+TEST(test_unauthenticated_streams_are_closed)
 {
     struct world world;
     const struct hm_transport_limits limits = {.handshake_ms = 100};
@@ -47,7 +47,7 @@ TEST(test_unauthenticated_peers_on_streams)
     world_fini(&world);
 }
 
-TEST(test_unproved_streams_are_limited)
+TEST(test_unauthenticated_streams_are_limited_per_host)
 {
     struct world world;
     const struct hm_transport_limits limits = {.unproved_per_host_max = 2};
@@ -106,7 +106,7 @@ TEST(test_unauthenticated_peers_do_not_keep_members_out)
 }
 
 /* At the limit of streams, a new stream evicts the stream that has been idle longest. */
-TEST(test_the_idlest_stream_makes_space)
+TEST(test_a_new_stream_evicts_the_longest_idle_stream)
 {
     struct world world;
     struct end third = {0};
@@ -214,7 +214,7 @@ static void begin_frame(struct world *world, int fd, uint32_t size)
     hm_buf_fini(&frame);
 }
 
-TEST(test_short_unfinished_frames_alone_are_limited)
+TEST(test_many_short_unfinished_frames_reach_the_limit)
 {
     struct world world;
     int fds[3];
@@ -295,7 +295,7 @@ TEST(test_unfinished_frames_are_limited)
 }
 
 /* The listener pauses while no descriptors are left, and resumes when some are free. */
-TEST(test_out_of_descriptors)
+TEST(test_the_listener_pauses_while_descriptors_are_exhausted)
 {
     struct world world;
     struct rlimit before;
@@ -349,7 +349,7 @@ TEST(test_all_queues_together_have_a_limit)
 }
 
 /* Unauthenticated peers cannot exhaust a low file descriptor limit. */
-TEST(test_few_descriptors)
+TEST(test_unauthenticated_peers_cannot_exhaust_a_low_descriptor_limit)
 {
     struct world world;
     struct rlimit before;

@@ -59,7 +59,7 @@ static void inject(const struct end *to, const struct hm_buf *frame)
     close(fd);
 }
 
-TEST(test_frames_that_are_redirected_to_another_node)
+TEST(test_redirected_frames_are_rejected)
 {
     struct world world;
     struct end c = {0};
@@ -166,7 +166,7 @@ TEST(test_answers_that_an_attacker_has_saved_change_no_route)
 }
 
 /* A clone has the id of its original. The leader has to reach each of the two. */
-TEST(test_two_processes_with_one_id)
+TEST(test_a_clone_and_its_original_are_both_reachable)
 {
     struct world world;
     struct end clone = {0};

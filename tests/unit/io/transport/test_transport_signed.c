@@ -169,7 +169,7 @@ static enum hm_status knows_better(void *, const struct hm_id *, const struct hm
 }
 
 /* Any key is accepted for the id of a joining node, which may later become a control node. */
-TEST(test_each_payload_of_a_stream_is_judged)
+TEST(test_each_payload_of_a_stream_is_authorized)
 {
     struct world world;
     begin(&world, NULL);
@@ -464,7 +464,7 @@ static bool knows_alice(void *, const struct hm_id *, const struct hm_id *key_id
 }
 
 /* The attacker uses either one known key, or a new unknown key for each stream. */
-TEST(test_many_streams_get_the_time_of_one)
+TEST(test_many_streams_of_one_sender_share_one_time_budget)
 {
     struct call calls[60];
     for (int is_unknown_peer = 0; is_unknown_peer < 2; is_unknown_peer++) {

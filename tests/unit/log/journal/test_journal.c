@@ -87,7 +87,7 @@ static void make_history(struct history *history, uint64_t seed)
 
 /* ---- tests ---- */
 
-TEST(test_what_was_written_is_found)
+TEST(test_recovery_returns_everything_written)
 {
     static struct history history;
     static struct outcome outcome;
@@ -240,12 +240,12 @@ static void crash_at_every_operation(const struct hm_journal_config *config)
     assert_true(cut > 20 && renames > 1000);
 }
 
-TEST(test_a_crash_at_every_operation)
+TEST(test_recovery_survives_a_crash_at_every_operation)
 {
     crash_at_every_operation(&model_small);
 }
 
-TEST(test_a_crash_at_every_background_operation)
+TEST(test_recovery_survives_a_crash_at_every_background_operation)
 {
     crash_at_every_operation(&(struct hm_journal_config){.segment_bytes = model_small.segment_bytes,
                                                          .owner = model_small.owner,
@@ -335,7 +335,7 @@ static void truncate_everywhere(uint64_t seed)
     disk_fini(&disk);
 }
 
-TEST(test_every_truncation)
+TEST(test_recovery_handles_every_truncation)
 {
     truncate_everywhere(MADE);
     truncate_everywhere(REUSED);
@@ -363,7 +363,7 @@ static void flip_every_byte(uint64_t seed)
     disk_fini(&disk);
 }
 
-TEST(test_every_byte_flipped)
+TEST(test_recovery_handles_every_flipped_byte)
 {
     flip_every_byte(MADE);
     flip_every_byte(REUSED);
@@ -396,7 +396,7 @@ TEST(test_missing_files_are_reported)
     disk_fini(&disk);
 }
 
-TEST(test_foreign_files_and_owners)
+TEST(test_foreign_files_are_ignored_and_other_owners_rejected)
 {
     static struct history history;
     static struct outcome outcome;
@@ -417,7 +417,7 @@ TEST(test_foreign_files_and_owners)
     disk_fini(&disk);
 }
 
-TEST(test_a_full_disk_is_met_early_and_survived)
+TEST(test_a_full_disk_is_detected_early_and_survived)
 {
     struct disk disk = {.room = 2 * 4096};
     struct hm_journal *journal = hm_journal_new(&model_small);
@@ -452,7 +452,7 @@ TEST(test_a_full_disk_is_met_early_and_survived)
     disk_fini(&disk);
 }
 
-TEST(test_a_message_larger_than_a_segment)
+TEST(test_a_message_larger_than_a_segment_is_recovered)
 {
     static uint8_t filler[20000];
     struct disk disk = {.room = UINT64_MAX};
@@ -478,7 +478,7 @@ TEST(test_a_message_larger_than_a_segment)
     disk_fini(&disk);
 }
 
-TEST(test_what_is_written_meanwhile_is_one_batch)
+TEST(test_writes_during_a_sync_form_one_batch)
 {
     struct disk disk = {.room = UINT64_MAX};
     struct hm_journal *journal = hm_journal_new(
@@ -530,7 +530,7 @@ TEST(test_truncation_after_the_end_leaves_no_gap)
 
 /* A crash occurs after the leader's snapshot file is written, but before a record refers to it.
  * Entries written after the restart follow that snapshot, even after a second restart. */
-TEST(test_what_follows_a_snapshot_that_no_record_names)
+TEST(test_entries_after_an_unreferenced_snapshot_are_recovered)
 {
     for (uint64_t before = 0; before <= 12; before += 4) {
         struct disk disk = {.room = UINT64_MAX};

@@ -89,7 +89,7 @@ static void expect_damage(struct disk *disk, const char *words)
     assert_non_null(strstr(outcome.error, words));
 }
 
-TEST(test_only_the_last_may_be_an_older_one)
+TEST(test_only_the_last_segment_may_have_a_stale_header)
 {
     static struct outcome outcome;
     struct disk disk;
@@ -198,7 +198,7 @@ TEST(test_client_data_is_not_parsed_as_a_record)
 
 /* The data looks like the header of a large future record at every offset. The search for
  * records must still end quickly. */
-TEST(test_a_search_ends)
+TEST(test_the_search_for_records_ends_on_adversarial_data)
 {
     static struct outcome outcome;
     static uint8_t value[700000];
@@ -235,7 +235,7 @@ TEST(test_a_search_ends)
 
 /* The rename reports a failure, whether or not it took effect. The old segments are removed and
  * a new segment is created, as without reuse. */
-TEST(test_a_rename_that_fails)
+TEST(test_a_failed_rename_falls_back_to_a_new_segment)
 {
     for (int done = 0; done < 2; done++) {
         static struct outcome outcome;
@@ -272,7 +272,7 @@ TEST(test_a_rename_that_fails)
 
 /* When many segments become obsolete together, only as many are kept for reuse as will be
  * needed, and none if little is written. */
-TEST(test_how_much_stays_in_reserve)
+TEST(test_the_reserve_of_segments_is_bounded)
 {
     struct disk disk = {.room = UINT64_MAX};
     struct hm_journal *journal = hm_journal_new(&model_small);
@@ -298,7 +298,7 @@ TEST(test_how_much_stays_in_reserve)
 }
 
 /* Regardless of the reserve, startup reads only the active segment and the next segment. */
-TEST(test_a_start_reads_what_counts)
+TEST(test_startup_reads_only_the_active_and_next_segments)
 {
     static struct outcome outcome;
     struct disk disk = {.room = UINT64_MAX};
@@ -322,7 +322,7 @@ TEST(test_a_start_reads_what_counts)
 }
 
 /* If anything is unreadable, recovery uses none of the remaining data. */
-TEST(test_a_disk_that_cannot_be_read)
+TEST(test_an_unreadable_disk_fails_recovery)
 {
     static struct outcome outcome;
     static const struct model nothing;

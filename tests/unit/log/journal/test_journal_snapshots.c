@@ -57,7 +57,7 @@ TEST(test_a_snapshot_is_written_in_the_background)
 
 /* Installing the leader's snapshot, or deleting the log, waits for a pending write to the same
  * file. */
-TEST(test_what_replaces_a_snapshot_waits_for_it)
+TEST(test_replacing_a_snapshot_waits_for_its_pending_write)
 {
     struct hm_message other = {.kind = HM_MSG_log_snapshot,
                                .log_snapshot = {.last_index = 9, .last_term = 7}};

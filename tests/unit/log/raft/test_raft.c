@@ -8,7 +8,7 @@
 #include "tests/unit/log/raft/raft_snapshot.h"
 #include "tests/unit/test.h"
 
-TEST(test_clusters_under_faults)
+TEST(test_invariants_hold_under_random_faults)
 {
     const char *one = getenv("HM_SEED");
     uint64_t first = one ? strtoull(one, NULL, 10) : 1;
@@ -33,7 +33,7 @@ TEST(test_clusters_under_faults)
 /* Models SD cards and busy disks. A leader stays in office when the disks become slow, and a new
  * leader is elected when the leader fails or all nodes restart. With fast disks, that takes
  * slightly more than one election timeout. */
-TEST(test_slow_disks_have_a_leader)
+TEST(test_a_cluster_with_slow_disks_keeps_a_leader)
 {
     static const struct {
         struct slow_disks disks;
@@ -183,7 +183,7 @@ TEST(test_hostile_messages_break_nothing)
     }
 }
 
-TEST(test_what_is_refused)
+TEST(test_invalid_proposals_and_changes_are_rejected)
 {
     struct hm_raft_config config = {.self = {.id = {{1}}}, .queue_bytes_max = 100};
     struct hm_raft *raft = hm_raft_new(&config, 0);
@@ -256,7 +256,7 @@ TEST(test_an_implausible_term_is_rejected)
 }
 
 /* Reads normally wait for a round of heartbeat replies, but a sole voter does not wait. */
-TEST(test_a_node_that_is_alone_answers_all_reads)
+TEST(test_a_sole_voter_answers_reads_immediately)
 {
     struct hm_raft_config config = {.self = {.id = {{1}}}};
     struct hm_raft *raft = hm_raft_new(&config, 0);
@@ -335,7 +335,7 @@ static uint64_t deposes(struct hm_raft *raft, hm_ms now)
 /* A leader that tries to replace committed entries, without having committed them itself, should
  * never have been elected and is deposed. A leader that has committed them is left alone, and
  * every leader gets a grace period. */
-TEST(test_a_leader_without_what_is_committed_is_deposed)
+TEST(test_a_leader_that_lacks_committed_entries_is_deposed)
 {
     struct hm_voter voters[] = {{.id = {{1}}, .voting = true},
                                 {.id = {{2}}, .voting = true},

@@ -74,7 +74,7 @@ static struct hm_raft *lead(uint64_t own_ms, uint64_t clock_ms)
     return raft;
 }
 
-TEST(test_votes_bring_the_time)
+TEST(test_votes_carry_the_clocks_of_voters)
 {
     struct hm_raft *raft = lead(NOON, NOON + 9000);
     assert_true(hm_raft_time(raft, 1000) == NOON);
@@ -89,7 +89,7 @@ TEST(test_votes_bring_the_time)
     hm_raft_free(raft);
 }
 
-TEST(test_the_median_of_the_voters)
+TEST(test_log_time_is_the_median_of_the_voter_clocks)
 {
     struct hm_raft *raft = lead(NOON + 48 * HOUR, NOON + 1);
     answer(raft, 1000, 3, NOON + 2);
@@ -126,7 +126,7 @@ TEST(test_unknown_clocks_do_not_advance_the_time)
     hm_raft_free(raft);
 }
 
-TEST(test_a_single_voter_has_its_own)
+TEST(test_a_sole_voter_uses_its_own_clock)
 {
     struct hm_raft *raft = hm_raft_new(&(struct hm_raft_config){.self = peer(1), .seed = 7}, 0);
     hm_raft_set_wall(raft, 0, NOON);

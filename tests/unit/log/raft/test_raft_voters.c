@@ -34,7 +34,7 @@ static uint64_t by_definition(const struct hm_voter *voters, unsigned count, con
 /* Tests every vector of match indexes for up to seven voters. With as many distinct values as
  * voters, this covers every order, including ties. A learner that is ahead of all voters makes
  * no difference. */
-TEST(test_quorum_of_all_vectors)
+TEST(test_the_quorum_index_is_correct_for_all_match_vectors)
 {
     for (unsigned count = 1; count <= VOTERS_MAX; count++) {
         struct hm_voter voters[VOTERS_MAX + 1];
@@ -60,7 +60,7 @@ TEST(test_quorum_of_all_vectors)
 }
 
 /* Tests every configuration of up to six voters and learners, with every set of granted votes. */
-TEST(test_elections_of_all_shapes)
+TEST(test_elections_are_correct_for_all_configurations)
 {
     for (unsigned count = 1; count < VOTERS_MAX; count++) {
         for (unsigned sets = 0; sets < 1u << (2 * count); sets++) {
@@ -130,7 +130,7 @@ struct configuration {
 
 /* Covers all sequences of changes among four nodes, by trying every step from every reachable
  * configuration. */
-TEST(test_all_sequences_of_changes)
+TEST(test_every_sequence_of_voter_changes_is_safe)
 {
     static struct configuration all[81];
     unsigned queue[81];
@@ -169,7 +169,7 @@ TEST(test_all_sequences_of_changes)
     assert_true(steps > queued);
 }
 
-TEST(test_what_changes_refuse)
+TEST(test_invalid_voter_changes_are_rejected)
 {
     struct hm_voter voters[HM_RAFT_VOTERS_MAX] = {voter(0, true)};
     uint32_t count = 1;
@@ -195,7 +195,7 @@ TEST(test_what_changes_refuse)
 
 /* A node without a log gets vote requests from nodes that a recovery left behind. It still
  * follows the recovered nodes. */
-TEST(test_a_node_that_has_nothing_follows_a_recovery)
+TEST(test_a_node_without_a_log_follows_a_recovery)
 {
     struct hm_peer left_behind = {.id = {{2}}};
     struct hm_peer recovered = {.id = {{3}}};
