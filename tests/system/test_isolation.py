@@ -49,7 +49,7 @@ def test_declared_privilege_is_available():
 
 
 @pytest.mark.namespaces("net", "pid")
-def test_namespaces():
+def test_the_namespaces_marker_isolates_pids_and_ports():
     assert os.getpid() == 1
     with socket.create_server(("127.0.0.1", 80)), socket.create_connection(("127.0.0.1", 80)):
         pass
@@ -63,7 +63,7 @@ def copy_framework(tmp_path):
         shutil.copy(file, tmp_path / "tests/system")
 
 
-def test_selection_of_long_and_large_tests(tmp_path):
+def test_long_and_large_tests_run_only_when_selected(tmp_path):
     copy_framework(tmp_path)
     (tmp_path / "test_sizes.py").write_text(SIZES)
     (tmp_path / "build/meson-info").mkdir(parents=True)

@@ -57,7 +57,7 @@ def test_tree_hash_covers_the_files_that_git_does_not_ignore(tmp_path):
     assert hash_after("touch build untracked") == hashes[-1]
 
 
-def test_order_and_retries(capsys):
+def test_checks_run_in_order_and_are_retried(capsys):
     started, results = run_checks([
         make_check("alone", load=Load.EXCLUSIVE),
         make_check("flaky", "! mkdir attempted", after=("build",), may_retry=True),
@@ -69,7 +69,7 @@ def test_order_and_retries(capsys):
     assert capsys.readouterr().out.startswith("FAIL build: logs/build.log\n    error: no compiler\n")
 
 
-def test_time_limits():
+def test_time_limits_end_checks():
     for verdict in Verdict.INTERRUPTED, Verdict.TOO_LONG:
         assert run_checks([make_check("endless", "tail -f /dev/null")], "round", budget_s=0.9)[1].verdicts == {"endless": verdict}
     assert run_checks([make_check("hung", "tail -f /dev/null", timeout_s=0.1)])[1].verdicts == {"hung": Verdict.FAILED}

@@ -564,7 +564,7 @@ def test_document():
         names = [operation["operationId"] for path in described["paths"].values() for operation in path.values()]
         assert len(set(names)) == len(names), names
         for example, answer in order:
-            if "$URL/nginx/" in example:  # needs nginx: see test_site_list in tests/system/nginx/test_site_settings.py
+            if "$URL/nginx/" in example:  # needs nginx: see test_site_list_matches_the_reference in tests/system/nginx/test_site_settings.py
                 continue
             if example.startswith("-X DELETE $URL/services/web"):
                 node.cli("announce", "web", "8080")

@@ -58,7 +58,7 @@ def expect(code, *arguments, expected="", env=None):
     return done
 
 
-def test_help():
+def test_help_describes_every_command():
     for words, commands in GROUPS.items():
         path = " ".join(("hivemind", *words))
         text = expect(0, *words, "--help", expected=f"Usage: {path} COMMAND [OPTION...]").stdout
@@ -83,7 +83,7 @@ def test_help():
         expect(2, *alone, "--socket", "/x", expected="unrecognized option")
 
 
-def test_groups_usage():
+def test_command_groups_print_usage_and_suggestions():
     for words, commands in GROUPS.items():
         path = " ".join(("hivemind", *words))
         # What is missing is told where errors are, and what is near is told.
@@ -100,7 +100,7 @@ def test_groups_usage():
         assert "\x1b" not in output, output
 
 
-def test_words():
+def test_wrong_argument_counts_print_an_example():
     # Too few and too many: what it takes, with an example.
     for options, expected in (
             (("announce",), "expected NAME PORT, for example `hivemind announce web 8080`"),
@@ -133,7 +133,7 @@ def test_words():
         expect(2, *options, expected=expected)
 
 
-def test_usage():
+def test_invalid_arguments_exit_with_2():
     expect(2, "status", "--nonsense")
     expect(2, "run", expected="missing -c FILE")
     expect(2, "announce", "web", "0", expected="from 1 to 65535")
@@ -158,7 +158,7 @@ def test_usage():
     expect(2, "status", "--timeout", "soon", expected="such as 500ms")
 
 
-def test_unreachable():
+def test_an_unreachable_node_exits_with_4():
     with tempfile.TemporaryDirectory() as directory:
         missing_socket = f"{directory}/nobody.sock"
         expect(4, "status", "--socket", missing_socket, expected="hivemind init")
@@ -192,7 +192,7 @@ def test_a_busy_node_is_queried_again():
         assert done.stderr.count("\n") == 1, done
 
 
-def test_standard_streams():
+def test_write_errors_and_closed_standard_streams_are_handled_safely():
     """What cannot be written is not done in silence, and a closed stream is nobody's socket."""
     def run(redirected, *arguments, env=None):
         return subprocess.run(["sh", "-c", f'exec "$@" {redirected}', "sh", str(HIVEMIND), *arguments],
@@ -211,7 +211,7 @@ def test_standard_streams():
             assert done.returncode == 1 and "cannot read standard input" in done.stderr, done
 
 
-def test_several_sockets():
+def test_several_sockets_require_an_explicit_choice():
     with tempfile.TemporaryDirectory() as directory:
         (pathlib.Path(directory) / "hivemind").mkdir()
         with socket.socket(socket.AF_UNIX) as a, socket.socket(socket.AF_UNIX) as b:
@@ -242,7 +242,7 @@ with socket.socket(socket.AF_UNIX) as listener:
 """
 
 
-def test_the_daemon_is_meant():
+def test_commands_prefer_the_daemon_to_the_nginx_node():
     """The node in an nginx on the same machine is asked only by name, or where it is the only one."""
     with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as daemon:
         (pathlib.Path(directory) / "hivemind").mkdir()
@@ -300,7 +300,7 @@ def test_shutdown_logs_no_error_for_a_node_without_services():
 
 
 @pytest.mark.needs("mounts")
-def test_the_daemon_is_meant_while_it_is_down():
+def test_commands_use_no_other_node_while_the_daemon_is_down():
     """Where /etc/hivemind has a daemon's file nobody means nginx's node, or another daemon, instead."""
     enabled = "/etc/systemd/system/multi-user.target.wants"
     with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as other:
@@ -334,7 +334,7 @@ def test_the_daemon_is_meant_while_it_is_down():
             assert f"{directory}/{files[0]} (down)\n" in response, response
 
 
-def test_no_core_dump():
+def test_commands_disable_core_dumps():
     """Commands read the cluster key and keys of certificates."""
     with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as silent:
         limit = resource.getrlimit(resource.RLIMIT_CORE)[1]
@@ -347,7 +347,7 @@ def test_no_core_dump():
             assert os.waitid(os.P_PID, command.pid, os.WEXITED | os.WNOWAIT).si_code == os.CLD_KILLED
 
 
-def test_keygen():
+def test_keygen_writes_a_private_file_and_never_overwrites():
     with tempfile.TemporaryDirectory() as directory:
         key = pathlib.Path(directory) / "key"
         expect(0, "keygen", "-o", key)
@@ -405,7 +405,7 @@ def test_check_config_detects_conflicts():
         expect(0, "check-config", sibling)
 
 
-def test_check_config():
+def test_check_config_reports_errors_and_their_fixes():
     with tempfile.TemporaryDirectory() as directory:
         file = pathlib.Path(directory) / "node.yaml"
         for command in ("check-config",), ("run", "-c"):
@@ -448,7 +448,7 @@ def test_check_config():
             expect(0, "check-config", file)
 
 
-def test_modules_are_queried():
+def test_check_config_reports_the_errors_of_all_modules():
     with tempfile.TemporaryDirectory() as directory:
         file = pathlib.Path(directory) / "node.yaml"
         # The findings of all of them, in one go.
@@ -468,7 +468,7 @@ def test_modules_are_queried():
         expect(2, "check-config", file, expected=f"{file}:5:3: service 'a' on port 1 is already declared")
 
 
-def test_conf_d():
+def test_conf_d_files_are_merged_into_the_configuration():
     with tempfile.TemporaryDirectory() as directory:
         file = pathlib.Path(directory) / "node.yaml"
         drop_in_directory = pathlib.Path(directory) / "conf.d"
@@ -496,7 +496,7 @@ def test_conf_d():
         assert done.returncode == 2 and f"{drop_in_directory}: Permission denied. Give this user" in done.stderr, done
 
 
-def test_modules():
+def test_modules_are_found_and_loaded_only_when_trusted():
     with tempfile.TemporaryDirectory() as directory:
         source = pathlib.Path(directory) / "odd.c"
         source.write_text("#include <hivemind/module.h>\n"
@@ -552,7 +552,7 @@ def test_modules():
         assert "\n(default): cannot load middleware 'log'" in f"\n{done.stderr}", done.stderr
 
 
-def test_documents():
+def test_built_in_references_describe_the_protocol_and_doctor_checks():
     expect(0, "protocol", expected="# Messages\n")
     expect(0, "doctor", "--manual", expected="Doctor checks")
     report = json.loads(hivemind("doctor", "-c", "/nowhere", "--format", "json").stdout)
@@ -564,7 +564,7 @@ def test_documents():
     expect(0, "schema", "--manual", expected="| `key_file` |")
 
 
-def test_run_refuses():
+def test_run_reports_why_it_cannot_start():
     with Cluster() as cluster:
         node = cluster.add("a", free_ports(1)[0], "host", "join: [127.0.0.1:9]\n")
         cluster.key.chmod(0o644)
@@ -657,7 +657,7 @@ def private_run_directory():
 # Needs the nginx module, which a build with sanitizers lacks.
 @pytest.mark.sanitized
 @pytest.mark.plain
-def test_dev():
+def test_dev_runs_a_temporary_node_that_serves_services():
     with tempfile.TemporaryDirectory() as directory:
         env = {**ENVIRONMENT, "XDG_RUNTIME_DIR": directory}
         name = f"dev-{free_ports(1)[0]}"

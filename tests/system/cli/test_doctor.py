@@ -699,7 +699,7 @@ FAULTS = {name[6:]: value for name, value in globals().items() if name.startswit
 
 @pytest.mark.full
 @pytest.mark.slow
-def test_faults():
+def test_doctor_diagnoses_each_injected_fault():
     with contextlib.ExitStack() as stack:
         world = World(stack)
         for machine in world.machines:
@@ -719,7 +719,7 @@ def test_faults():
                 raise
 
 
-def test_other_users():
+def test_doctor_reports_the_checks_that_need_root():
     """Who is not root is told what was not looked at, and of what the node itself knows."""
     with contextlib.ExitStack() as stack:
         web = World(stack).web
@@ -752,7 +752,7 @@ def test_other_users():
             assert "process" in found and "key-file" not in found, found
 
 
-def test_notes():
+def test_doctor_reports_tunnels_and_resolvers_as_notes():
     """No faults, perhaps: a default route that leads into a tunnel, and a resolver that does not know the zone."""
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster())
@@ -800,7 +800,7 @@ def test_notes():
 
 
 @pytest.mark.full
-def test_two():
+def test_doctor_diagnoses_two_nodes_and_a_refused_third():
     """A cluster of two, and what keeps a third node out."""
     with Cluster() as cluster, socket.create_server(("127.0.0.1", 0)) as silent:
         ports = free_ports(4)
@@ -838,7 +838,7 @@ def test_two():
 
 
 @pytest.mark.full
-def test_without_a_control_plane():
+def test_doctor_reports_an_unreachable_control_plane():
     with Cluster() as cluster:
         ports = free_ports(2)
         control = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n").start()
@@ -849,7 +849,7 @@ def test_without_a_control_plane():
         assert "control node c1" in output, output
 
 
-def test_dev():
+def test_doctor_examines_a_dev_node_without_a_file():
     """The only node that runs, which has no file."""
     subprocess.run(["mount", "-t", "tmpfs", "none", "/run"], check=True)
     with contextlib.ExitStack() as stack:
@@ -863,7 +863,7 @@ def test_dev():
         assert done.returncode == 0 and "running" in done.stdout, done
 
 
-def test_without_a_node():
+def test_doctor_suggests_setup_when_no_node_exists():
     """Where no node is set up; and with a file that is not there."""
     done = hivemind("doctor")
     assert done.returncode == 1 and "hivemind init" in done.stdout and "hivemind join" in done.stdout, done

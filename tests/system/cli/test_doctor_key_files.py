@@ -11,7 +11,7 @@ from cluster import BUILD, ENVIRONMENT, Cluster, free_ports, hivemind, until
 pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net", "pid"), pytest.mark.needs("nginx_module")]
 
 
-def test_api_token_file_with_wrong_mode():
+def test_doctor_reports_an_api_token_file_with_the_wrong_mode():
     with Cluster() as cluster:
         tokens = cluster.dir / "tokens"
         tokens.write_text("admin-0123456789abcdef admin\n")
@@ -21,7 +21,7 @@ def test_api_token_file_with_wrong_mode():
         assert found[0]["check"] == "configuration" and found[0]["fix"].strip() == f"chmod 0600 {tokens}", found
 
 
-def test_misspelled_settings():
+def test_doctor_prints_a_fix_for_each_misspelled_setting():
     """Each error carries its own remedy."""
     with Cluster() as cluster:
         node = cluster.add("n1", free_ports(1)[0], "hots", "jion: []\n")
@@ -30,7 +30,7 @@ def test_misspelled_settings():
         assert len(fixes) == 2 and "s/hots/host/" in fixes[0] and "s/jion/join/" in fixes[1], found
 
 
-def test_empty_key():
+def test_the_fix_for_an_empty_key_file_lets_the_node_start():
     """After the printed fix for an empty or plain key file, the only node of a cluster starts."""
     def find(node):
         found = json.loads(hivemind("doctor", "-c", node.file, "--format", "json").stdout)["findings"]

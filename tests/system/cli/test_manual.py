@@ -34,7 +34,7 @@ def read_page(path):
 
 
 @pytest.mark.large
-def test_pages():
+def test_man_pages_are_generated_for_the_commands():
     with tempfile.TemporaryDirectory() as directory:
         for section in "15":
             subprocess.run([ROOT / "docs/manual_pages.py", BUILD / "bin/hivemind", directory, section], env=ENVIRONMENT, check=True)
@@ -67,7 +67,7 @@ def value_of(name, defined):
     return eval(text.replace("/", "//"), {"__builtins__": {}})  # digits and operators alone
 
 
-def test_limits():
+def test_documented_limits_match_the_source():
     """docs/reference/limits.md has the numbers of the source."""
     defined = {}
     for folder in ("core", "dns_processor", "modules", "ngx_hivemind"):
@@ -83,7 +83,7 @@ def test_limits():
     assert not wrong, wrong
 
 
-def test_zone_settings():
+def test_documented_zone_settings_are_accepted():
     """A node takes what the pages about transfers and signatures say to write into its file."""
     with tempfile.TemporaryDirectory() as directory:
         file, key = (pathlib.Path(directory, name) for name in ("node.yaml", "cluster.key"))
@@ -105,7 +105,7 @@ def read_help(*words):
 
 
 @pytest.mark.large
-def test_topics():
+def test_every_topic_prints_within_80_columns():
     """Every topic prints its page or section, and the prose fits a terminal of 80 columns."""
     topics = read_help().split("these topics:")[1].split()
     assert "upgrade" in topics and "ports" in topics, topics
@@ -126,7 +126,7 @@ def test_every_page_is_a_topic():
         assert title in " ".join(read_help(page.relative_to(ROOT / "docs")).split()), page
 
 
-def test_module_pages():
+def test_every_module_readme_is_a_topic():
     """The README of each module that was built is a topic."""
     for module in (BUILD / "modules").glob("*.so"):
         if any(ROOT.glob(f"modules/**/{module.stem}/README.md")):
@@ -145,7 +145,7 @@ def test_referenced_topics_and_pages_exist():
                 assert (ROOT / page).exists(), (path, page)
 
 
-def test_heading_search():
+def test_help_finds_sections_by_heading():
     assert read_help("sticky").startswith("Sticky sessions")
     assert read_help("dynamic", "ip").startswith("Dynamic IP addresses")
     matches = read_help("limitations")
@@ -155,12 +155,12 @@ def test_heading_search():
     assert missing.returncode == 2 and "no-topic" in missing.stderr, missing
 
 
-def test_renamed_topic():
+def test_a_renamed_topic_names_its_replacement():
     done = hivemind("help", "intruders")
     assert done.returncode == 2 and "security" in done.stderr, done
 
 
-def test_generated_references():
+def test_generated_references_are_help_topics():
     commands = read_help("cli")
     assert "Usage: hivemind dns key add" in commands and "--take-over" in commands
     assert "dns.zones[].dnssec" in read_help("configuration")
@@ -215,7 +215,7 @@ class Shell:
         os.write(self.terminal, b"\x15")  # forgets the line
 
 
-def test_completion():
+def test_shell_completion_offers_commands_and_names():
     with Cluster() as cluster:
         port, dns = free_ports(2)
         node = cluster.add("one", port, "control, host, dns",

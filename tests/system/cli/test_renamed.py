@@ -25,7 +25,7 @@ def need_nginx():
         pytest.skip("nginx or its module is missing")
 
 
-def test_old_commands_and_options():
+def test_old_commands_and_options_name_their_replacements():
     for line, new in {"control found": "control bootstrap",
                       "dns roll a.test": "dns rollover",
                       "https account --new": "https account rotate",
@@ -57,7 +57,7 @@ def test_removed_site_rules_point_to_the_site_file(tmp_path):
         assert done.returncode != 0 and "was removed" in done.stderr and "site file" in done.stderr, done
 
 
-def test_old_configuration_keys():
+def test_old_configuration_keys_name_their_replacements():
     host = "key_file: /k\nroles: [host]\n"
     pool = "key_file: /k\nroles: [autoscaler]\nautoscaler: {pools: [{service: a, start: /a, stop: /b, %s: 1}]}"
     with tempfile.TemporaryDirectory() as directory:
@@ -80,7 +80,7 @@ def test_old_configuration_keys():
         assert done.returncode == 2 and "renamed" not in done.stderr, done
 
 
-def test_old_names_in_the_http_api():
+def test_old_names_in_the_http_api_name_their_replacements():
     with Cluster() as cluster:
         node, port = start_with_tokens(cluster, ", consul: true")[:2]
         api = Api(port, ADMIN)
@@ -95,7 +95,7 @@ def test_old_names_in_the_http_api():
         assert not node.json("services")
 
 
-def test_old_nginx_variables():
+def test_old_nginx_variables_name_their_replacements():
     need_nginx()
     with tempfile.TemporaryDirectory() as directory:
         file = pathlib.Path(directory, "nginx.conf")
@@ -127,12 +127,12 @@ def test_saved_announcement_with_a_removed_tag_serves_only_a_declared_allowlist(
         assert "failing tag of wiki" not in node.facts()
 
 
-def test_version():
+def test_version_command_matches_the_version_option():
     done = hivemind("version")
     assert done.returncode == 0 and done.stdout == hivemind("--version").stdout != "", done
 
 
-def test_aliases():
+def test_command_aliases_work():
     with Cluster() as cluster:
         node, _ = start_node(cluster)
         assert [member["name"] for member in node.json("nodes", "--all")["members"]] == ["a"]
@@ -145,7 +145,7 @@ def test_aliases():
 
 
 @pytest.mark.needs("mounts")
-def test_backup_and_restore():
+def test_backup_and_restore_commands_run_the_packaged_scripts():
     with Cluster() as cluster:
         here = cluster.dir
         for path in "bin", "var", "srv/packages", "run/hivemind", "etc/hivemind", "overlay", "copies":

@@ -81,7 +81,7 @@ def installation():
         yield Installation(directory)
 
 
-def test_refused():
+def test_permission_errors_name_the_path_user_and_fix():
     """Where it may not read or write, the error says what, who it is, and what to do."""
     with installation() as at:
         key = at.home / "cluster.key"
@@ -110,7 +110,7 @@ def test_refused():
             at.expect(1, "run", "-c", file, env=env, expected="set `socket` to a different path")
 
 
-def test_two_nodes():
+def test_commands_select_between_two_nodes_of_one_user():
     """Two nodes with their sockets in one directory: commands ask which, and are told in two ways."""
     with installation() as at, contextlib.ExitStack() as stack:
         at.expect(0, "keygen", "--cluster", at.home)
@@ -142,7 +142,7 @@ def test_two_nodes():
         at.expect(4, "status", user=OTHER, env=named, expected=f"{sockets[0]}: permission denied; use sudo, or join the group hivemind")
 
 
-def test_dev():
+def test_dev_falls_back_to_its_own_socket_directory():
     """Where the usual places for a socket are closed, dev has its own and says so first."""
     with installation() as at:
         for env in {}, {"XDG_RUNTIME_DIR": "/root"}, {"XDG_RUNTIME_DIR": str(at.runtime)}:

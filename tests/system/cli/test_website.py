@@ -49,7 +49,7 @@ def find_broken_links(site):
 
 
 @pytest.mark.needs("mkdocs")
-def test_links_and_anchors():
+def test_website_links_and_anchors_resolve():
     with tempfile.TemporaryDirectory() as directory:
         site = pathlib.Path(directory)
         environment = dict(os.environ, HIVEMIND_MANUAL=str(BUILD.resolve() / "docs/help"))

@@ -55,7 +55,7 @@ class Site:
                 node.kill()
 
 
-def test_the_disk_answers_until_the_cluster_does():
+def test_the_cached_state_is_served_until_the_cluster_responds():
     with Cluster() as cluster:
         site = Site(cluster)
         assert site.hosts[1].cli("leave").returncode == 0
@@ -79,7 +79,7 @@ def test_the_disk_answers_until_the_cluster_does():
         until("changes follow", lambda: site.ttl("new") == 60)
 
 
-def test_a_copy_that_does_not_count():
+def test_an_invalid_or_expired_cached_state_is_not_served():
     with Cluster() as cluster:
         site = Site(cluster)
         site.kill()

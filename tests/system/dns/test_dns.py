@@ -123,7 +123,7 @@ def transferred(server, *query):
             if line and not line.startswith(";")]
 
 
-def test_zone_that_shows_tags():
+def test_a_tag_filter_updates_a_zone_and_its_secondaries():
     """An internal and a public zone on two dns nodes: what gets or loses the tag comes and goes, also for secondaries."""
     def split(server):
         return (f"dns:\n  listen: [\"{server[0]}:{server[1]}\"]\n  threads: 1\n  zones:\n"
@@ -209,7 +209,7 @@ def test_a_bad_file_changes_nothing():
         until("it is gone", lambda: lookup(server, "web.lab.internal", A)[0] == REFUSED)
 
 
-def test_virtual_hosts_outside_are_refused():
+def test_virtual_hosts_outside_the_allowed_domains_are_refused():
     with Cluster() as cluster:
         servers = Servers(cluster, [section])
         host, server = servers.control, servers.dns[0]
@@ -234,7 +234,7 @@ def test_virtual_hosts_outside_are_refused():
         until("the file allows it", lambda: announce(host, "web", 81, "--vhost", "shop.example").returncode == 0)
 
 
-def test_a_host_has_a_name_of_its_own():
+def test_a_host_name_resolves_unless_another_source_has_it():
     """NAME.ZONE is the host, unless a service, site or record has the name."""
     with Cluster() as cluster:
         servers = Servers(cluster, [section]).start()
@@ -369,7 +369,7 @@ def test_a_stop_delays_no_client():
     assert not late, f"{len(late)} queries got no answer"
 
 
-def test_a_server_learns_from_its_peer():
+def test_a_server_gets_its_state_from_a_peer():
     """No control node lives; the first of two was there before the other, and dies without a word."""
     with Cluster() as cluster:
         servers = Servers(cluster, [section, section])
@@ -387,7 +387,7 @@ def test_a_server_learns_from_its_peer():
             until("it has the same serial", lambda: servers.one_serial() == before)
 
 
-def test_a_control_node_serves_what_it_knows():
+def test_a_control_node_serves_its_log_after_a_restart_without_quorum():
     """Restarted without a quorum, it has nobody to ask what was committed."""
     with Cluster() as cluster:
         ports = free_ports(4)
@@ -407,7 +407,7 @@ def test_a_control_node_serves_what_it_knows():
         until("it misses the others", lambda: third.cli("status").returncode == 5)
 
 
-def test_what_was_committed_last():
+def test_a_restarted_control_node_serves_its_last_commit():
     """A control node that died applies its log again at the start. Until then nothing is unknown to it."""
     with Cluster() as cluster:
         own, port = free_ports(2)
@@ -422,7 +422,7 @@ def test_what_was_committed_last():
             assert until("it answers", lambda name=name: lookup(server, f"{name}3.corp.internal", A))[0] == NOERROR
 
 
-def test_no_quorum_at_the_start():
+def test_no_uncommitted_zone_is_served_without_a_quorum():
     """Nothing is answered that is not agreed, and nothing blocks."""
     with Cluster() as cluster:
         servers = Servers(cluster, [section])
@@ -456,7 +456,7 @@ def test_no_quorum_at_the_start():
         until("the new one is answered", lambda: lookup(server, "web.lab.internal", A)[0] == NXDOMAIN)
 
 
-def test_query_reports_why():
+def test_query_trace_explains_the_answer():
     """`dns query --trace`: what is answered, where it comes from, and why each instance is in it or not."""
     with Cluster() as cluster, socket.create_server(("127.0.0.1", 0)) as service:
         servers = Servers(cluster, [section, lambda at: section(at) + "    - name: lab.internal\n"]).start()

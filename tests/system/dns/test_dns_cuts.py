@@ -76,7 +76,7 @@ def check_cut(parent, child, records, how):
     assert signed == (parent == "safe.test"), (how, name, records)
 
 
-def test_cuts():
+def test_unbound_resolves_across_signed_and_unsigned_delegations():
     with Cluster() as others, Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory, \
             contextlib.ExitStack() as stack:
         theirs = start(others, "p1", OTHERS, [

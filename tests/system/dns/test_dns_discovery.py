@@ -68,7 +68,7 @@ def running(command, log):
 
 @pytest.mark.needs("haproxy")
 @pytest.mark.large
-def test_haproxy():
+def test_haproxy_discovers_instances_by_dns():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         port, front = free_ports(2)
         service = Service(cluster, stack, f"127.0.0.1:{port}")
@@ -116,7 +116,7 @@ class PortHandler(http.server.BaseHTTPRequestHandler):
 
 
 @pytest.mark.needs("caddy")
-def test_caddy():
+def test_caddy_discovers_instances_by_dns():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         port, front = free_ports(2)
         servers = [http.server.ThreadingHTTPServer(("127.0.0.1", 0), PortHandler) for _ in range(5)]
@@ -144,7 +144,7 @@ def test_caddy():
 
 @pytest.mark.needs("prometheus", "mounts")
 @pytest.mark.large(tier="long")  # with sanitizers, 300 clients on a busy machine lose their leases
-def test_prometheus():
+def test_prometheus_discovers_instances_by_dns():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         server = f"127.53.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"  # resolv.conf has no ports: an address of this run
         service = Service(cluster, stack, f"{server}:53")

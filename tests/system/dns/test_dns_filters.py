@@ -7,7 +7,7 @@ from dns_filter_cluster import section
 from paths import ROOT
 
 
-def test_findings():
+def test_invalid_filter_settings_are_reported():
     with Cluster() as cluster:
         location = len("  - ") + 1
         for text, column, finding in (
@@ -24,7 +24,7 @@ def test_findings():
             assert done.returncode == 2 and where in done.stderr and finding in done.stderr, (done, where)
 
 
-def test_document():
+def test_every_filter_is_documented():
     """docs/reference/dns.md has one section for each filter of the configuration schema."""
     manual = hivemind("schema", "--manual").stdout
     filters = re.findall(r"^\| `(\w+)` \|", manual.split("`dns.filters[]`\n")[1].split("####")[0], re.M)

@@ -96,7 +96,7 @@ def outline(reply):
 
 
 @pytest.mark.needs("nsd", "knotd")
-def test_compared_with_other_servers():
+def test_responses_to_hostile_messages_match_nsd_or_knot():
     """Each message has the answer that NSD gives, or Knot."""
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-peers-") as directory:
         nodes, servers = start(cluster)
@@ -138,7 +138,7 @@ dns:
     return node, server
 
 
-def test_forged_floods():
+def test_rrl_prevents_amplification_of_spoofed_floods():
     """Whatever the message is: with `rrl` at most one byte comes out for each byte that goes in."""
     old = record(SOA, APEX, b"\0\0" + struct.pack("!5I", 1, 0, 0, 0, 0))
     floods = {**MESSAGES, "IXFR": message(question(APEX, IXFR) + old, (1, 0, 1, 0)),
@@ -150,7 +150,7 @@ def test_forged_floods():
             assert sum(map(len, replies)) <= sent, (name, sent, len(replies), sum(map(len, replies)))
 
 
-def test_tcp_floods():
+def test_tcp_floods_do_not_block_other_clients():
     """Connections that say nothing, half a query, or many queries whose answers nobody reads: others are answered."""
     with Cluster() as cluster:
         node, server = one_server(cluster, "  tcp_connections: 100\n")
@@ -175,7 +175,7 @@ def test_tcp_floods():
                 sock.close()
 
 
-def test_many_records_at_one_name():
+def test_records_at_one_name_are_served_up_to_the_limit():
     """100,000 of them are refused with the place and the limit; 4,000, whose answer fills a message, are answered."""
     with Cluster() as cluster:
         node, server = one_server(cluster, "")

@@ -46,7 +46,7 @@ def report_longest_turn(node, what):
 
 @pytest.mark.no_coverage
 @pytest.mark.timed
-def test_a_large_signed_zone():
+def test_a_large_signed_zone_is_served_and_transferred():
     with Cluster() as cluster, Cluster() as other:
         port, dns, remote_port, remote_dns = free_ports(4)
         file = cluster.dir / "zone"
@@ -80,7 +80,7 @@ def test_a_large_signed_zone():
 
 @pytest.mark.no_coverage
 @pytest.mark.timed
-def test_many_zones():
+def test_many_zones_are_committed_without_full_scans():
     """Each has records, and all are committed at the first start: no change has all zones looked at."""
     with Cluster() as cluster:
         port, dns, port_2, dns_2 = free_ports(4)
@@ -99,7 +99,7 @@ def test_many_zones():
         report_longest_turn(node, "a second server")
 
 
-def test_reloads():
+def test_repeated_reloads_leak_no_memory():
     """A program that writes the file each minute, also with a change, and reloads the node, costs no memory."""
     with Cluster() as cluster:
         services = "".join(f"  - {{name: s{i}, port: {1000 + i}, vhosts: [s{i}.{ZONE}]}}\n" for i in range(500))

@@ -25,7 +25,7 @@ EXPLAINED = {
 
 
 @pytest.mark.needs("nsd", "knotd")
-def test_as_others_answer():
+def test_answers_match_nsd_and_knot():
     """Every difference from NSD and Knot is mended or explained, by UDP with EDNS and without, and by TCP."""
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-peers-") as folder:
         nodes, servers = start(cluster)
@@ -53,7 +53,7 @@ def test_as_others_answer():
                 peer.stop()
 
 
-def test_on_every_server():
+def test_record_changes_reach_every_server_and_survive_a_restart():
     """Whichever node is asked; after a restart; with every refusal in a sentence."""
     with Cluster() as cluster:
         nodes, servers = start(cluster, 2)
@@ -137,7 +137,7 @@ def test_on_every_server():
         assert done.returncode == 5 and "cannot confirm" in done.stderr, done
 
 
-def test_name_servers_of_ones_own():
+def test_custom_name_servers_join_or_replace_those_of_the_cluster():
     """Beside those of the cluster, by command, import and file; or instead of them, if records come first."""
     with Cluster() as cluster:
         (node,), (server,) = start(cluster)
@@ -184,7 +184,7 @@ def test_name_servers_of_ones_own():
         assert lookup(server, f"ns.other.example.{ZONE}", A)[0] == NXDOMAIN
 
 
-def test_serials_are_raised():
+def test_serials_can_be_raised_for_secondaries():
     """Secondaries that know a later serial from another server take the zone from all of ours."""
     with Cluster() as cluster:
         nodes, servers = start(cluster, 2)
@@ -199,7 +199,7 @@ def test_serials_are_raised():
         assert done.returncode == 3 and "does not exist" in done.stderr, done
 
 
-def test_a_service_takes_a_name():
+def test_a_service_overrides_the_records_of_its_name():
     """Its records lead to the service, and none of them to the machine before: that is logged and listed."""
     with Cluster() as cluster:
         (node,), (server,) = start(cluster)
@@ -236,7 +236,7 @@ def test_a_service_takes_a_name():
             assert lookup(server, ZONE, kind)[1], kind
 
 
-def test_delegations_yield():
+def test_delegations_do_not_hide_cluster_names():
     """NS records do not hide what the cluster has at their name or below it, and are back when it is gone."""
     with Cluster() as cluster:
         (node,), (server,) = start(cluster)

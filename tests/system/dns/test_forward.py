@@ -74,7 +74,7 @@ zone "localhost" {{ type primary; file "/etc/bind/db.local"; }};
 
 
 @pytest.mark.parametrize("start_forwarder", [unbound, dnsmasq, named])
-def test_forwarder(start_forwarder):
+def test_a_forwarding_resolver_resolves_cluster_names(start_forwarder):
     with system.Cluster() as cluster:
         port, dns, web, late, forwarder_port = system.free_ports(5)
         node = start_node(cluster, port, f"127.0.0.1:{dns}", "demo.test", web)

@@ -54,7 +54,7 @@ def compare_programs(baseline, current):
 
 
 @pytest.mark.slow
-def test_instructions_per_query():
+def test_instructions_per_query_stay_within_the_baseline():
     archive = subprocess.run(["git", "archive", "--prefix=source/", BASELINE], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode != 0:
         pytest.skip("the git history does not contain release 1.0.0")

@@ -77,7 +77,7 @@ def make_network():
         assert done.returncode == 0, (command, done.stderr)
 
 
-def test_systemd_resolved():
+def test_systemd_resolved_resolves_cluster_names():
     source = find_daemon()
     make_network()
     with system.Cluster() as cluster:

@@ -24,7 +24,7 @@ def receive(manager, stack):
     return text.decode(), seconds + microseconds / 1e6
 
 
-def test_obsolete_sockets_with_an_unresponsive_systemd():
+def test_obsolete_sockets_are_closed_although_systemd_is_unresponsive():
     """The node waits for systemd to confirm a removal, and then for the address to be free. Both waits time out."""
     port, dns, *old_ports = free_ports(4)
     names = [f"dns-127.0.0.1_{old}" for old in old_ports]

@@ -57,14 +57,14 @@ def tree(tmp_path):
     return Tree(tmp_path)
 
 
-def test_missing_libraries(tree):
+def test_missing_libraries_are_named_with_an_install_command(tree):
     tree.add_program("pkg-config", 'case "$2" in ldns | libuv) exit 1 ;; esac')
     assert "are missing: libuv ldns\n" in tree.run(code=2)
     tree.add_program("dnf", "exit 1")
     assert "\n  dnf install libuv-devel ldns-devel\n" in tree.run(code=2)
 
 
-def test_nginx_module(tree):
+def test_nginx_module_build_checks_the_nginx_version(tree):
     tree.add_program("pkg-config", "exit 0")
     tree.add_program("meson", 'echo "$@" >meson-arguments')
     tree.add_program("ninja", "exit 0")
@@ -92,7 +92,7 @@ def test_nginx_module(tree):
     assert "is not binary compatible" in output and "install -D" not in output
 
 
-def test_compiler_flags(tree):
+def test_compiler_flags_are_passed_to_meson(tree):
     tree.add_program("pkg-config", "exit 0")
     tree.add_program("meson", 'printf "%s\\n" "$@" >meson-arguments; touch build/build.ninja')
     tree.add_program("ninja", "exit 0")
@@ -104,7 +104,7 @@ def test_compiler_flags(tree):
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
-def test_interrupted_installation(tree, number):
+def test_an_interrupted_installation_removes_its_service_policy(tree, number):
     policy = tree.dir / "policy-rc.d"
     tree.write("build.sh", (ROOT / "build.sh").read_text().replace("/usr/sbin/policy-rc.d", str(policy)))
     tree.add_program("id", "echo 0")
@@ -124,7 +124,7 @@ def test_interrupted_installation(tree, number):
     assert policy.read_text() == "the operator's policy"
 
 
-def test_release(tree):
+def test_release_checks_the_version_and_uploads_the_packages(tree):
     version = re.search(r" version: '(.*?)'", (ROOT / "meson.build").read_text())[1]
     tree.add_program("gh", 'echo "$@" >gh-arguments')
     tree.write("files/debian-12/deb/hivemind.deb", "12")

@@ -18,7 +18,7 @@ pytestmark = [
 ]
 
 
-def test_clone_of_an_offline_member():
+def test_a_clone_does_not_replace_its_offline_original():
     """The clone takes neither the services nor the membership of its original. --rename takes the services along."""
     with contextlib.ExitStack() as stack:
         first, original, clone, third = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in range(1, 5)]
@@ -59,11 +59,11 @@ def test_clone_of_an_offline_member():
         until("the service follows the new name", lambda: "final" in hosts_of_shop() and "trial" not in hosts_of_shop())
 
 
-def test_a_copy_is_renamed_by_hand():
-    test_the_copy_of_a_machine_with_nginx(by_hand=True)
+def test_a_clone_can_be_renamed_manually():
+    test_a_clone_of_a_machine_with_nginx_becomes_a_new_member(by_hand=True)
 
 
-def test_the_copy_of_a_machine_with_nginx(by_hand=False):
+def test_a_clone_of_a_machine_with_nginx_becomes_a_new_member(by_hand=False):
     """What doctor proposes gives both of its nodes keys of their own, and so does what status says."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as copy:
         for host in (first, copy):

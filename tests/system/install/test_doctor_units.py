@@ -42,7 +42,7 @@ FAULTS = {
 }
 
 
-def test_joined():
+def test_doctor_diagnoses_faults_of_a_joined_machine():
     """A second machine, whose resolver is systemd-resolved."""
     with contextlib.ExitStack() as stack:
         one, two = (stack.enter_context(machine.Machine(name, f"10.9.0.{number}"))
@@ -91,7 +91,7 @@ def treat(host, command, check):
         found = next(iter(doctor(host).values()), None)
 
 
-def test_units():
+def test_doctor_diagnoses_faults_of_systemd_units():
     with contextlib.ExitStack() as stack:
         host = stack.enter_context(machine.Machine("one", "10.9.0.1"))
         install(host, "dnsmasq", "nginx")

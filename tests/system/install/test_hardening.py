@@ -31,7 +31,7 @@ def check_file(path, debug_file):
         assert "__stack_chk_fail" in symbols and "snprintf_chk" in symbols, path
 
 
-def test_packages(tmp_path):
+def test_packaged_binaries_are_hardened(tmp_path):
     if not (BUILD / "deb").is_dir():
         pytest.skip("no packages; `./build.sh deb` makes them")
     for package in (BUILD / "deb").rglob("*.deb"):
@@ -45,7 +45,7 @@ def test_packages(tmp_path):
 
 @pytest.mark.needs("static_program")
 @pytest.mark.no_coverage
-def test_static_program():
+def test_the_static_program_is_hardened():
     program = BUILD / "modules/static_binary/hivemind-static"
     check_file(program, program)
 
@@ -57,7 +57,7 @@ def test_modules_resolve_at_load_time():
         assert set(re.findall(r"undefined symbol: (hm_\w+)", output("ldd", "-r", module))) <= exported, module
 
 
-def test_array_growth_with_fortify_level_3(tmp_path):
+def test_array_growth_works_with_fortify_level_3(tmp_path):
     """hm_grow uses more of a block than was requested for the block."""
     (tmp_path / "grow.c").write_text("""
         #include "core/base/assert.c"

@@ -87,7 +87,7 @@ def show_first_minute(host, output):
 
 
 @pytest.mark.timed
-def test_first_machine():
+def test_init_sets_up_the_first_machine():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
         one.write("/etc/nginx/conf.d/app.conf", WEB)
@@ -149,7 +149,7 @@ def test_first_machine():
 
 
 @pytest.mark.full
-def test_wrong_options():
+def test_init_rejects_invalid_options():
     with machine.Machine("one", ADDRESS) as one:
         install(one)
         for options, expected in {
@@ -178,7 +178,7 @@ def test_wrong_options():
 
 
 @pytest.mark.full
-def test_odd_names():
+def test_init_accepts_yaml_keywords_and_long_names():
     """A word that YAML reads as nothing, and the longest name, to which that of nginx adds."""
     name = "a" * 63
     with machine.Machine("one", ADDRESS) as one:
@@ -189,7 +189,7 @@ def test_odd_names():
 
 
 @pytest.mark.full
-def test_interrupted():
+def test_an_interrupted_init_is_completed_by_the_next_run():
     """Killed at any moment, it is finished by the next run; there is one cluster then."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -205,7 +205,7 @@ def test_interrupted():
 
 
 @pytest.mark.full
-def test_missing_key():
+def test_init_generates_no_new_key_for_a_member():
     """A member is in its cluster by the key that the others have: it gets no new one."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -228,7 +228,7 @@ def test_missing_key():
 
 
 @pytest.mark.full
-def test_without_the_key():
+def test_a_cluster_is_restored_without_its_key():
     """The steps of docs/how-to/backup-and-restore.md, where nobody has it any more."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -248,7 +248,7 @@ def test_without_the_key():
 
 
 @pytest.mark.full
-def test_files_of_the_operator():
+def test_init_preserves_the_files_of_the_operator():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
         # What nginx refuses is taken back: it has to start again one day.
@@ -271,7 +271,7 @@ def test_files_of_the_operator():
 
 
 @pytest.mark.full
-def test_changed_by_hand():
+def test_init_restarts_services_whose_files_changed():
     """What runs with older files than those that are here is started again."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -306,7 +306,7 @@ def test_changed_by_hand():
 
 
 @pytest.mark.full
-def test_a_lost_cluster_returns():
+def test_a_lost_cluster_is_restored_on_a_new_machine():
     """The steps of docs/how-to/backup-and-restore.md: the first machine is a new one, another control node has its files, and a host lives."""
     with contextlib.ExitStack() as stack:
         two, three = (stack.enter_context(machine.Machine(name, f"10.9.0.{number}"))
@@ -427,7 +427,7 @@ def test_a_lost_cluster_returns():
 
 
 @pytest.mark.full
-def test_interrupted_role():
+def test_an_interrupted_role_change_is_completed():
     """A full disk takes no role away, and what was cut off before systemd read the unit's rights is finished."""
     with machine.Machine("one", ADDRESS) as one:
         install(one)
@@ -445,7 +445,7 @@ def test_interrupted_role():
 
 
 @pytest.mark.full
-def test_purge():
+def test_nginx_starts_after_a_purge():
     """nginx has its module still, and starts again without the key."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -457,7 +457,7 @@ def test_purge():
 
 
 @pytest.mark.full
-def test_address_of_another_server():
+def test_init_handles_an_nginx_server_bound_to_one_address():
     """As hosting panels write it: nginx takes requests there from these servers alone."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -468,7 +468,7 @@ def test_address_of_another_server():
 
 
 @pytest.mark.full
-def test_tls_of_ones_own():
+def test_init_preserves_a_manual_tls_configuration():
     """The operator has configured TLS manually: in a separate server block, or in the file that `init` wrote."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -492,7 +492,7 @@ def test_tls_of_ones_own():
 
 
 @pytest.mark.full
-def test_port_80_taken():
+def test_init_prints_a_working_fix_when_port_80_is_taken():
     """By a server that keeps it: the way out that is printed works as it stands. The same server has the
     port of the page, for which DNS does not wait."""
     with machine.Machine("one", ADDRESS) as one:
@@ -521,7 +521,7 @@ def test_port_80_taken():
 
 
 @pytest.mark.full
-def test_with_systemd_resolved():
+def test_init_configures_systemd_resolved():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx", "systemd-resolved")
         one.run("hivemind init")
@@ -541,7 +541,7 @@ def test_with_systemd_resolved():
 
 
 @pytest.mark.full
-def test_with_dnsmasq():
+def test_init_leaves_port_53_to_dnsmasq():
     """It has port 53 at every address, and keeps it: clients go on asking it."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx", "dnsmasq")
@@ -567,7 +567,7 @@ def test_with_dnsmasq():
 
 
 @pytest.mark.full
-def test_with_a_resolver_on_loopback():
+def test_a_resolver_on_loopback_keeps_its_address():
     """It keeps its address, whichever of the two is started first or again."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "dnsmasq")
@@ -580,7 +580,7 @@ def test_with_a_resolver_on_loopback():
 
 
 @pytest.mark.full
-def test_a_domain_that_others_have():
+def test_init_does_not_hide_an_existing_domain():
     """A company's: whoever asks the resolver goes on finding its mail server."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "dnsmasq")
@@ -595,7 +595,7 @@ def test_a_domain_that_others_have():
 
 
 @pytest.mark.full
-def test_dnsmasq_comes_later():
+def test_init_adapts_to_a_dnsmasq_installed_later():
     with machine.Machine("one", ADDRESS) as one:
         install(one)
         output = one.run("hivemind init").stdout
@@ -617,7 +617,7 @@ def test_dnsmasq_comes_later():
 
 
 @pytest.mark.full
-def test_without_systemd():
+def test_init_works_without_systemd():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
         one.run("systemctl stop nginx")
@@ -657,7 +657,7 @@ def test_without_systemd_nginx_must_be_reloaded():
 
 
 @pytest.mark.full
-def test_installation_outside_usr_local():
+def test_init_works_with_an_installation_outside_usr_local():
     with machine.Machine("one", ADDRESS) as one:
         install(one)
         one.run("""set -e

@@ -24,7 +24,7 @@ def controls(host):
 
 
 @pytest.mark.slow
-def test_four_machines():
+def test_machines_join_concurrently_and_serve_dns_and_sites():
     with contextlib.ExitStack() as stack:
         first, *others = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}"))
                           for n in range(1, 5)]
@@ -134,7 +134,7 @@ def test_four_machines():
         until("it is back", lambda: others[2].run("hivemind status", check=False).returncode == 0)
 
 
-def test_bootstrap_node_without_data():
+def test_a_bootstrap_node_without_data_rejoins_its_cluster():
     """It joins the others by what it says itself: its configuration names no member."""
     with contextlib.ExitStack() as stack:
         hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in range(1, 4)]
@@ -214,7 +214,7 @@ def test_bootstrap_node_without_data():
         assert "nothing to change" in host.run("hivemind init").stdout
 
 
-def test_two_joins_at_once():
+def test_concurrent_joins_on_one_machine_are_serialized():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
         install(second)
@@ -223,7 +223,7 @@ def test_two_joins_at_once():
         assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m2"]
 
 
-def test_moved():
+def test_join_prints_a_working_fix_after_a_mistaken_init():
     """`init` on the second machine by mistake: the way out that `join` prints, as it stands."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         for host in (first, second):
@@ -310,7 +310,7 @@ def test_moved():
         assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m1-nginx"]
 
 
-def test_renamed():
+def test_a_machine_with_nginx_can_be_renamed():
     """What gets in the way when a machine with nginx is to have another name."""
     with contextlib.ExitStack() as stack:
         first, second, third = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in range(1, 4)]
@@ -371,7 +371,7 @@ def test_renamed():
         assert fetch("web.home.arpa", second.address) == (200, "served web.home.arpa\n")
 
 
-def test_only_voter_renamed():
+def test_renaming_the_only_voter_hands_over_its_votes():
     """Of two machines the first alone votes, also for the unique names: the second gets both votes before the first stops."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         for host in (first, second):
@@ -561,7 +561,7 @@ def test_a_lost_control_node_is_replaced():
         assert "restarted the node" in third.run("hivemind role add store").stdout
 
 
-def test_life_of_keys():
+def test_a_token_readmits_a_machine_after_key_loss_revocation_or_restore():
     """One use of a token lets a machine in, also after a lost key, a revocation, and a restore without a key."""
     with contextlib.ExitStack() as stack:
         first, second, third = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in range(1, 4)]
@@ -626,7 +626,7 @@ def test_life_of_keys():
         until("it follows", lambda: read(third, "status")["details"]["epoch"] == read(second, "status")["details"]["epoch"], 60)
 
 
-def test_new_keys_under_a_chosen_name():
+def test_a_machine_with_new_keys_joins_under_a_chosen_name():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
         install(second)
@@ -668,7 +668,7 @@ def test_a_rebuilt_machine_waits_for_its_predecessor():
             assert "Waiting up to" in output and "10.9.0.3" in first.run("hivemind members --all").stdout, output
 
 
-def test_stopped_nodes():
+def test_one_join_restores_stopped_nodes_with_their_names_and_roles():
     """One run is enough, and the machine keeps its name and roles: files do not show that it is a member."""
     with contextlib.ExitStack() as stack:
         first, host, proxy = (stack.enter_context(machine.Machine(f"m{i}", f"10.9.0.{i}")) for i in (1, 2, 3))

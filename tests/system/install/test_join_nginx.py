@@ -15,7 +15,7 @@ from machine_nginx import WEB, fetch, find_nginx_processes
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 
-def test_nginx_comes_later():
+def test_nginx_can_join_after_its_machine():
     """On a machine whose roles were chosen, nginx becomes a member by the command that `join` prints."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
@@ -93,7 +93,7 @@ def test_no_vip_for_an_nginx_that_waits():
         until("that is told", lambda: "does not announce service nginx-sites" in first.run("hivemind doctor", check=False).stdout)
 
 
-def test_the_vip_of_a_revoked_nginx():
+def test_a_revoked_nginx_loses_its_vip():
     """That nginx passes its check, but its routes grow old."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         def leads_to(address):
@@ -128,7 +128,7 @@ def test_the_vip_of_a_revoked_nginx():
         wait_for_doctor("nginx on m2 is not a cluster member")
 
 
-def test_revoked_nginx_without_a_trusted_list():
+def test_a_revoked_nginx_rejoins_without_a_trusted_list():
     """`hivemind join` removes the list if nginx learns of its revocation while the command runs."""
     with machine.Machine("m1", "10.9.0.1") as host:
         install(host, "nginx")
@@ -149,7 +149,7 @@ def test_a_token_for_nginx_enrolls_the_name_of_nginx():
         assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m2-nginx"]
 
 
-def test_nginx_alone():
+def test_nginx_joins_without_a_daemon():
     """A proxy needs no daemon beside nginx."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as proxy:
         install(first, "nginx")

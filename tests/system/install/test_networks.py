@@ -110,7 +110,7 @@ def check_systemd_resolved(host):
     assert not exists(host, RESOLVED_FILE)
 
 
-def test_resolver_without_the_dns_role():
+def test_a_machine_without_the_dns_role_resolves_cluster_names():
     with contextlib.ExitStack() as stack:
         start_network_resolver(stack)
         first, second, host, proxy = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in range(1, 5)]
@@ -178,7 +178,7 @@ def check_late_tunnel(host):
     host.run("ip address add 10.8.0.2/24 dev wg0")
 
 
-def test_wireguard():
+def test_wireguard_guide_works_as_written():
     public, private = {"203.0.113.1", "203.0.113.2"}, {"10.8.0.1", "10.8.0.2"}
 
     def await_answer(site, addresses):

@@ -60,7 +60,7 @@ def insert_line(host, number, line):
     host.run(f"sed -i '{number}i {line}' {NGINX_CONF}")
 
 
-def test_nginx_org():
+def test_init_configures_the_nginx_org_package():
     with machine.Machine("one", ADDRESS) as one:
         start_nginx_org(one, {"/etc/nginx/conf.d/status.conf": "server { listen 127.0.0.1:80; return 200 status; }\n"})
         master = one.run("cat /run/nginx.pid").stdout
@@ -92,7 +92,7 @@ def test_nginx_org():
         assert "nginx-" not in one.run("hivemind doctor", check=False).stdout.replace("nginx-sites", "")
 
 
-def test_existing_settings():
+def test_existing_nginx_settings_survive_setup_and_purge():
     """The operator's files come after hivemind.conf. They stay in effect through a setup, a purge and a second setup."""
     with machine.Machine("one", ADDRESS) as one:
         start_nginx_org(one, {
@@ -116,7 +116,7 @@ def test_existing_settings():
         assert one.run("cat /run/nginx.pid").stdout == master, "nginx was only reloaded"
 
 
-def test_failed_reload():
+def test_init_reports_a_failed_nginx_reload():
     """nginx accepts the configuration in its test, but cannot bind a wildcard address beside its existing socket."""
     files = {path: text.replace("listen 80", f"listen {ADDRESS}:80") for path, text in NGINX_ORG_FILES.items()}
     with machine.Machine("one", ADDRESS) as one:
@@ -137,7 +137,7 @@ def test_failed_reload():
         check_sites()
 
 
-def test_built_from_source():
+def test_init_configures_an_nginx_built_from_source():
     """nginx has another configuration directory, includes no file, and runs without a unit."""
     conf = "/opt/web/conf/nginx.conf"
     with machine.Machine("one", ADDRESS) as one:

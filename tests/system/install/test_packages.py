@@ -126,7 +126,7 @@ def test_development_package_depends_on_included_headers():
     assert owners <= dependencies, owners - dependencies
 
 
-def test_install_tutorial():
+def test_install_tutorial_works_as_written():
     with Recipe("install") as recipe, machine.Machine("one", "10.9.0.1") as one:
         for name in "hivemind", "libnginx-mod-http-hivemind":
             one.put(package(name), f"/root/{package(name).name}")
@@ -139,7 +139,7 @@ def test_install_tutorial():
 
 
 @pytest.mark.exclusive  # a slow machine would lose queries
-def test_life_of_a_package():
+def test_packages_can_be_installed_upgraded_removed_and_purged():
     with machine.Machine("one", "10.9.0.1") as one:
         names = "hivemind", "libnginx-mod-http-hivemind", "libnginx-mod-stream-hivemind"
         for name in names:
@@ -292,7 +292,7 @@ def run(*command):
 
 
 @pytest.mark.exclusive  # a slow machine would lose queries
-def test_new_release():
+def test_a_rolling_package_upgrade_keeps_serving():
     """The recipes for packages and for a new release, on three machines that serve all the while."""
     with contextlib.ExitStack() as stack:
         os.environ["XDG_DATA_HOME"] = stack.enter_context(tempfile.TemporaryDirectory())
@@ -332,7 +332,7 @@ def test_new_release():
         until("the hold has ended", lambda: "upgrade_hold" not in hosts[0].run("hivemind status").stdout)
 
 
-def test_tarball():
+def test_the_tarball_installs_on_a_bare_machine():
     files = list(machine.BUILD.glob("hivemind-*.tar.gz"))
     if not files:
         print("no tarball; `./build.sh tarball` makes it")

@@ -248,7 +248,7 @@ def replace_first_machine(boot, lost):
     return host
 
 
-def test_restore(boot):
+def test_restore_procedure_works_as_written(boot):
     _, restore, restore_dns_keys, announce = read_blocks(RESTORE, "Restore a cluster")
     save_state, = read_blocks(RESTORE, "What a backup contains")
     lost, worker = boot(1), boot(2)

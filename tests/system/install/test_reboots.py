@@ -98,7 +98,7 @@ def test_shutdown_is_not_a_failure():
         browser.until("$('timeline').innerText.includes('m4 failed') && $('legend').innerText.includes('1 failed')")
 
 
-def test_reboot_of_the_only_control_node():
+def test_the_only_control_node_survives_a_reboot():
     """The control node forgets that its nginx has announced a stop, while another machine still reports that nginx as gone.
     The control node must therefore start after nginx, even if nginx starts slowly."""
     with machine.Machine("m1", "10.9.0.1") as control, machine.Machine("m2", "10.9.0.2") as other:

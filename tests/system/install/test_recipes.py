@@ -54,18 +54,18 @@ def fetch_packages(*packages):
 
 
 # Packages that single recipes need.
-NEEDED = {"test_quick_start": ("curl", "bind9-dnsutils"),
-          "test_https": ("certbot",),
-          "test_certbot_dns_provider": ("certbot", "python3-certbot-dns-cloudflare"),
-          "test_alerts": ("curl", "sudo"),
-          "test_ansible": ("ansible-core", "openssh-server", "openssh-client", "sudo"),
-          "test_container": ("podman",),
-          "test_nginx_container": ("podman",),
-          "test_prometheus": ()}
+NEEDED = {"test_quick_start_works_as_written": ("curl", "bind9-dnsutils"),
+          "test_https_guide_gives_every_nginx_the_certificate": ("certbot",),
+          "test_certbot_uses_a_dns_provider": ("certbot", "python3-certbot-dns-cloudflare"),
+          "test_the_alert_unit_resumes_after_restarts_and_reboots": ("curl", "sudo"),
+          "test_ansible_sets_up_four_machines": ("ansible-core", "openssh-server", "openssh-client", "sudo"),
+          "test_container_guide_forms_a_cluster": ("podman",),
+          "test_nginx_container_guide_works_as_written": ("podman",),
+          "test_prometheus_guide_works_as_written": ()}
 
 
 def fetch_all(tests):
-    if "test_prometheus" in tests:
+    if "test_prometheus_guide_works_as_written" in tests:
         unpack("prometheus")
     # One request per test: in a joint request, another test's package can satisfy a dependency such as "wget | curl".
     for packages in {NEEDED[test] for test in tests if NEEDED.get(test)}:
@@ -112,7 +112,7 @@ def fetch_securely(host, site, trust):
     return None
 
 
-def test_quick_start():
+def test_quick_start_works_as_written():
     with Recipe("quick-start") as recipe, machine.Machine("m1", "10.9.0.1") as host:
         install(host, "nginx")
         take_packages(host)
@@ -128,7 +128,7 @@ def test_quick_start():
         until("the name no longer resolves", lambda: not is_answered(host, "web.home.arpa"))
 
 
-def test_home_server():
+def test_home_server_guide_works_as_written():
     with Recipe("home-server") as recipe, machine.Machine("nas", "10.9.0.1") as nas:
         install(nas, "nginx")
         nas.write("/etc/nginx/conf.d/films.conf", WEB % (8096, "films") + WEB % (2342, "photos"))
@@ -148,7 +148,7 @@ def test_home_server():
 
 
 @pytest.mark.timed
-def test_three_node_cluster():
+def test_three_node_cluster_guide_works_as_written():
     """Then work on them: a restart, one that leaves, one that died and is replaced."""
     with contextlib.ExitStack() as stack:
         recipe = stack.enter_context(Recipe("three-node-cluster"))
@@ -223,7 +223,7 @@ def test_three_node_cluster():
         until("nginx is a member again", lambda: "m2-nginx" in members())
 
 
-def test_prometheus():
+def test_prometheus_guide_works_as_written():
     with contextlib.ExitStack() as stack:
         recipe = stack.enter_context(Recipe("prometheus"))
         one, two = hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in (1, 2)]
@@ -247,7 +247,7 @@ def test_prometheus():
         until("both are scraped", lambda: scraped(one) == expected)
 
 
-def test_https():
+def test_https_guide_gives_every_nginx_the_certificate():
     """One machine gets the certificate, and both have it; the authority may ask either."""
     with contextlib.ExitStack() as stack:
         recipe = stack.enter_context(Recipe("certbot"))
@@ -301,7 +301,7 @@ def fetch_certificate(host, site, trust):
 
 
 @pytest.mark.needs("pebble")
-def test_certbot_dns_provider():
+def test_certbot_uses_a_dns_provider():
     """certbot runs on a control node without nginx, and the domain is not a zone of the cluster."""
     site = "shop.example.org"
     with contextlib.ExitStack() as stack:
@@ -348,7 +348,7 @@ def test_certbot_dns_provider():
         assert done.returncode == 1 and "not allowed" in done.stderr, done
 
 
-def test_alerts():
+def test_the_alert_unit_resumes_after_restarts_and_reboots():
     """The unit runs on a node that has only the host role, and resumes after a restart of the node and after a reboot."""
     with contextlib.ExitStack() as stack:
         recipe = stack.enter_context(Recipe("alerts"))
@@ -385,7 +385,7 @@ def test_alerts():
 
 
 @pytest.mark.slow
-def test_ansible():
+def test_ansible_sets_up_four_machines():
     """The first machine manages all four. The fourth machine is not a control node."""
     with contextlib.ExitStack() as stack:
         recipe = stack.enter_context(Recipe("ansible"))
@@ -462,7 +462,7 @@ def pack_programs(path):
 
 
 @pytest.mark.slow
-def test_container():
+def test_container_guide_forms_a_cluster():
     """A cluster of two containers, with a third machine that has no node."""
     with contextlib.ExitStack() as stack:
         recipe = stack.enter_context(Recipe("run-in-a-container"))
@@ -511,7 +511,7 @@ def test_container():
 
 
 @pytest.mark.slow
-def test_nginx_container():
+def test_nginx_container_guide_works_as_written():
     """The image begins with this machine's Debian, since no registry can be reached."""
     package = next((machine.BUILD / "deb").glob("libnginx-mod-http-hivemind_*.deb"), None)
     assert package, "`./build.sh deb` makes the module's package"
@@ -542,7 +542,7 @@ def test_nginx_container():
         recipe.run(two)
 
 
-def test_cluster_key():
+def test_cluster_key_rotation_causes_no_outage():
     """DNS and nginx answer all the while, nobody is taken for dead, and the old key is worth nothing."""
     with contextlib.ExitStack() as stack:
         recipe = stack.enter_context(Recipe("rotate-cluster-key"))

@@ -20,7 +20,7 @@ def static_program(monkeypatch):
     monkeypatch.setattr(system, "HIVEMIND", system.BUILD / "modules" / "static_binary" / "hivemind-static")
 
 
-def test_roles():
+def test_the_static_program_runs_the_built_in_roles():
     with system.Cluster() as cluster:
         node, port = start_node(cluster, roles="control, dns, host, http, names", text=f"dns: {{listen: "
                                 f"['127.0.0.1:{system.free_ports(1)[0]}'], zones: [{{name: corp.internal}}]}}\n")
@@ -35,7 +35,7 @@ def test_roles():
         assert node.stop() == 0
 
 
-def test_grpc_check():
+def test_the_static_program_runs_grpc_checks():
     """The static program cannot load nghttp2, so it must contain the library."""
     with system.Cluster() as cluster, grpc_peers.Server() as server:
         node, _ = start_node(cluster, roles="control, host, http")
@@ -43,7 +43,7 @@ def test_grpc_check():
         assert result.returncode == 0, result
 
 
-def test_every_dns_command():
+def test_the_static_program_runs_every_dns_command():
     """A primary and a secondary, each a cluster of its own. The test fails if a new command is not run here."""
     zone = "corp.internal"
     commands_run = set()

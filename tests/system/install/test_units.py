@@ -49,7 +49,7 @@ def served(host):
     return {line.split()[0] for line in lines if re.search(r" yes( |$)", line)}
 
 
-def test_watchdog():
+def test_systemd_restarts_a_hung_node():
     """systemd restarts a hung node."""
     with machine.Machine("web", "10.9.0.5") as web:
         prepare(web)
@@ -62,7 +62,7 @@ def test_watchdog():
         until("the node is healthy", lambda: web.run("hivemind status", check=False).returncode == 0)
 
 
-def test_boot():
+def test_boot_completes_without_the_control_plane():
     """The machine's boot ends while the control plane is away; then the node is ready when it is a member."""
     with machine.Machine("web", "10.9.0.5") as web:
         prepare(web)
@@ -95,7 +95,7 @@ def test_boot():
             until("it is drained", lambda: "draining" in state(), 5)
 
 
-def test_data_elsewhere():
+def test_a_blocked_data_directory_error_names_the_unit_setting():
     """The unit closes other directories, and the error names the line that opens one."""
     with machine.Machine("web", "10.9.0.5") as web:
         prepare(web)
@@ -120,7 +120,7 @@ def test_data_elsewhere():
         assert web.run("systemctl restart hivemind; hivemind status | grep ' cluster '").stdout == cluster, "it began anew"
 
 
-def test_checks():
+def test_only_configured_check_commands_can_run():
     with machine.Machine("web", "10.9.0.5") as web:
         prepare(web)
         for directory in DEPLOYED, "/var/lib/hivemind":
@@ -171,7 +171,7 @@ def test_checks():
         assert "Permission denied" in result.stderr, result
 
 
-def test_reload():
+def test_an_incomplete_reload_fails_with_its_reason():
     """It fails when the node goes on with something old. `systemctl` shows the reason as the unit's status, and
     nothing else of a reload."""
     with machine.Machine("web", "10.9.0.5") as web:

@@ -269,7 +269,7 @@ def test_a_list_is_the_same_everywhere():
             node.stop()
 
 
-def test_a_small_store():
+def test_the_key_value_example_replicates_writes():
     with tempfile.TemporaryDirectory() as directory:
         stage = Stage(directory)
         stage.build("kv")
@@ -283,7 +283,7 @@ def test_a_small_store():
             node.stop()
 
 
-def test_a_directory_is_used_once():
+def test_a_data_directory_is_locked_by_one_process():
     with tempfile.TemporaryDirectory() as directory:
         stage = Stage(directory)
         stage.build("log_driver")

@@ -229,7 +229,7 @@ def rounds(field, work, rng, faults, seconds):
 
 @pytest.mark.namespaces("net", optional=True)
 @pytest.mark.parametrize("seconds", [SECONDS, pytest.param(1200, marks=pytest.mark.long)], ids=["short", "long"])
-def test_rounds(seconds):
+def test_log_history_is_linearizable_under_random_faults(seconds):
     namespace_error = unavailable_reason("networks")
     rng = random.Random(SEED)
     if namespace_error:
@@ -247,7 +247,7 @@ def test_rounds(seconds):
 
 
 @pytest.mark.namespaces("net", optional=True)
-def test_names():
+def test_name_registrations_are_linearizable_under_random_faults():
     namespace_error = unavailable_reason("networks")
     rng = random.Random(SEED)
     with contextlib.ExitStack() as stack:
@@ -286,7 +286,7 @@ def fill_up(field, victims, work):
 
 
 @pytest.mark.namespaces("net")
-def test_a_full_disk_and_a_crash():
+def test_a_change_that_a_full_disk_cannot_store_does_not_succeed():
     """What a restart would undo is no success, by any way to ask."""
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster())
@@ -373,7 +373,7 @@ def test_dns_follows_without_a_disk():
 
 @pytest.mark.namespaces("net")
 @pytest.mark.large
-def test_full_disks():
+def test_logs_recover_from_full_disks():
     with contextlib.ExitStack() as stack:
         field = Field(stack, None)
         field.env = {node: {} for node in field.nodes}  # the disks fill up, not power.c's

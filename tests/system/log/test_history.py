@@ -16,7 +16,7 @@ def bad(text, history, copies=None):
     assert any(text in sentence for sentence in wrong), (text, wrong)
 
 
-def test_valid():
+def test_checker_accepts_valid_log_histories():
     assert not check([])
     assert not check([Append("a", 0, 1, 1), Append("b", 2, 3, 2), Read(4, 5, AB, 2)],
                      {"n1": AB, "n2": AB})
@@ -32,7 +32,7 @@ def test_valid():
     assert not check([Append("a", 0, 1, None)], {"n1": [(1, "a")]})
 
 
-def test_bad():
+def test_checker_rejects_invalid_log_histories():
     bad("is not on n1", [Append("a", 0, 1, 1)], {"n1": []})
     bad("is not on n2", [Append("a", 0, 1, 1), Append("b", 0, 1, 2)],
         {"n1": AB, "n2": [(1, "a")]})
@@ -77,7 +77,7 @@ def simulate(rng, stale):
     return history
 
 
-def test_random():
+def test_checker_classifies_random_log_histories():
     for seed in range(100):
         rng = random.Random(seed)
         assert not check(simulate(rng, False)), seed
@@ -88,7 +88,7 @@ def claims(*rows):
     return [Claim(verb, "n", owner, start, end, answer) for verb, owner, start, end, answer in rows]
 
 
-def test_names_valid():
+def test_checker_accepts_valid_name_histories():
     assert not check_names([])
     assert not check_names(claims(("check", "", 0, 1, ""), ("register", "a", 2, 3, "yes"),
                                   ("check", "", 4, 5, "a"), ("register", "b", 4, 6, "no"),
@@ -105,7 +105,7 @@ def test_names_valid():
                                   ("check", "", 7, 8, "b")))
 
 
-def test_names_bad():
+def test_checker_rejects_invalid_name_histories():
     for wrong in (
             # Two have it.
             (("register", "a", 0, 9, "yes"), ("register", "b", 0, 9, "yes")),
@@ -144,7 +144,7 @@ def draw_claims(rng):
     return history
 
 
-def test_names_random():
+def test_checker_classifies_random_name_histories():
     for seed in range(60):
         rng = random.Random(seed)
         history = draw_claims(rng)

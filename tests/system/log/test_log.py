@@ -129,7 +129,7 @@ def test_append_and_read_on_every_node():
         assert int(run_ok(host, "append", "audit", "last")) == len(written) + 1
 
 
-def test_bytes_of_any_kind():
+def test_entries_hold_arbitrary_bytes():
     with Cluster() as cluster:
         nodes = begin(cluster, 1)
         run_ok(nodes[0], "create", "blobs", "--keep", 4)
@@ -165,7 +165,7 @@ def test_bytes_of_any_kind():
         assert texts(nodes[1], "blobs")[1:] == ["line\n", "line\n", "line"]
 
 
-def test_ranges_and_leadership():
+def test_range_reads_and_leadership_commands_check_their_arguments():
     with Cluster() as cluster:
         node, host = begin(cluster, 1)
         run_ok(host, "create", "orders", "--keep", 3)
@@ -192,7 +192,7 @@ def test_ranges_and_leadership():
 
 
 @pytest.mark.large
-def test_what_is_refused():
+def test_invalid_log_commands_are_rejected():
     with Cluster() as cluster:
         nodes = begin(cluster, 3)
         host = nodes[3]
@@ -241,7 +241,7 @@ def test_what_is_refused():
         assert texts(host, "orders")[-1] == "z"
 
 
-def test_replica_placement():
+def test_replicas_and_leadership_can_be_moved():
     with Cluster() as cluster:
         nodes = begin(cluster, 3)
         host = nodes[3]

@@ -70,7 +70,7 @@ class Authority:
         self.process.wait()
 
 
-def test_recipe():
+def test_acme_clients_obtain_a_wildcard_certificate():
     """A certificate for the zone and its wildcard, by each client; nothing is left in the zone."""
     if not unpack():
         pytest.skip("the packages of its clients cannot be unpacked")
@@ -120,7 +120,7 @@ echo key >"private/${last#*.}/key.pem"
 """
 
 
-def test_script():
+def test_the_order_script_returns_a_certificate_or_the_ca_error():
     """An order as nginx's node runs it: uacme's proof goes to the node, and the certificate, or the authority's words, come back."""
     with tempfile.TemporaryDirectory() as directory:
         client = pathlib.Path(directory, "uacme")

@@ -52,7 +52,7 @@ def addresses(port, name):
     return [data for kind, _, data in dnsquery.lookup(("127.0.0.1", port), name, dnsquery.A)[1] if kind == dnsquery.A]
 
 
-def test_first_deployment_and_scaling_to_zero(sites):
+def test_a_declared_site_survives_first_deployment_and_scaling_to_zero(sites):
     declaration = site("shop", route("/admin", "shop", [OFFICE]), redirects=[host_of("www")])
     assert "2 of 2" in apply(sites.control, declaration)
     assert responses(sites, "shop") == {"502"}
@@ -141,7 +141,7 @@ def test_an_internal_instance_serves_a_name_only_while_it_has_an_allowlist(sites
     assert responses(sites, "hr", count=20) == {"200 hr /"}
 
 
-def test_previews_splits_and_problems(sites):
+def test_declared_routes_respect_previews_and_splits_and_report_problems(sites):
     one, two = sites.hosts
     apply(sites.control, site("app", route("/api", "api"), route("/staff", "api", [OFFICE])), site("app", name=host_of("second")))
     run_service(one, "api")
@@ -230,7 +230,7 @@ def test_doctor_finds_a_public_port_behind_a_declared_route(sites):
 
 
 @pytest.mark.full
-def test_crash_new_nginx_lost_quorum_and_restore():
+def test_declared_sites_survive_crashes_lost_quorum_and_restore():
     with Sites() as own:
         control, backup = own.control, own.cluster.dir / "backup"
         restricted = route("/admin", "admin", [OFFICE])

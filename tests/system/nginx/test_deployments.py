@@ -315,7 +315,7 @@ def check_prefix_removal(sites):
     assert proxy.get("site.corp.internal", "/api/x") == "200 api /api/x"
 
 
-def test_deployments():
+def test_traffic_splits_work_as_documented():
     services = "services: [{name: spare, port: 1, backup: true}]"
     with Deployment(services, TOKENS) as sites:
         follow_manual(sites)
@@ -347,7 +347,7 @@ def test_a_tag_is_not_mistaken_for_the_state_of_a_split():
             assert (done.returncode, "no requests to this instance" in done.stdout) == (0, is_unlisted), done
 
 
-def test_the_settings_of_an_unlisted_instance():
+def test_an_unlisted_instance_does_not_change_the_site_settings():
     with Deployment() as sites:
         host, proxy = sites.hosts[0], sites.proxies[0]
         announce(host, "web", sites.ports[0]["v1"], "--vhost", SHOP, "--tag", "v1")

@@ -27,7 +27,7 @@ def create_certificate(path):
 
 
 @pytest.mark.namespaces("net")
-def test_grpc_through_nginx():
+def test_nginx_proxies_grpc_as_documented():
     manual = (ROOT / "docs/how-to/grpc.md").read_text()
     tls_server, cleartext_server = map(textwrap.dedent, re.findall(r"```nginx\n(.*?) *```", manual, re.S))
     assert re.findall(r"\w+_timeout \w+", cleartext_server) == re.findall(r"\w+_timeout \w+", tls_server)

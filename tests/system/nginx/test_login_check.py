@@ -14,7 +14,7 @@ from paths import ROOT
 pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module"), pytest.mark.namespaces("net")]
 
 
-def test_lost_headers(tmp_path):
+def test_doctor_reports_a_login_that_loses_proxy_headers(tmp_path):
     login = re.search(r"```nginx\n(.*?) *```", (ROOT / "docs/how-to/customize-nginx.md").read_text(), re.S)[1]
     headers = "\n".join(re.findall(r"proxy_set_header .*", login.partition("location = /_login")[0]))
     install_files(tmp_path, 80, 443)

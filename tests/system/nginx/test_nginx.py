@@ -62,7 +62,7 @@ def nginx(stopped_nginx, ports):
     stop_and_check_log(stopped_nginx)
 
 
-def test_bad_directives(stopped_nginx):
+def test_invalid_directives_are_rejected(stopped_nginx):
     nginx = stopped_nginx
     block = "hivemind { key_file %(dir)s/key; listen 127.0.0.1:%(node)d; state %(dir)s/s; }\n"
     sticky = f"load_module {STICKY};" if nginx_version() < (1, 29, 6) else ""  # later versions have the real module
@@ -128,7 +128,7 @@ def test_bad_directives(stopped_nginx):
     expect((nginx.dir / "open").stat().st_mode & 0o777, 0o644, "nothing was given away")
 
 
-def test_example(stopped_nginx):
+def test_the_example_configuration_is_accepted(stopped_nginx):
     """nginx accepts conf.examples/nginx.conf, with the paths and ports replaced by those of this test."""
     nginx = stopped_nginx
     text = (ROOT / "conf.examples" / "nginx.conf").read_text()
@@ -153,7 +153,7 @@ def test_example(stopped_nginx):
 
 
 @pytest.mark.needs("root")
-def test_unreachable_state(stopped_nginx):
+def test_a_state_directory_that_workers_cannot_enter_works(stopped_nginx):
     """The master process makes the state directory below a directory that the workers' user may not enter."""
     nginx = stopped_nginx
     (nginx.dir / "closed").mkdir(mode=0o700)
@@ -163,7 +163,7 @@ def test_unreachable_state(stopped_nginx):
     nginx.stop()
 
 
-def test_routes(stopped_nginx, ports):
+def test_requests_are_routed_by_service_and_virtual_host(stopped_nginx, ports):
     nginx = stopped_nginx
     nginx.start()
     status = nginx.status()
@@ -200,7 +200,7 @@ def tried(nginx, path):
     return code, body, nginx.log().count("connect() failed") - before
 
 
-def test_loop(nginx, ports):
+def test_a_proxy_loop_is_detected(nginx, ports):
     """Somebody announces the port of nginx itself, which has no `server` for the site."""
     expect(nginx.feed(endpoint(nginx.http, "own"), "vhost own.example own", endpoint(ports[0])), "ok")
     before = nginx.log().count("is nginx itself")
@@ -217,7 +217,7 @@ def test_loop(nginx, ports):
     reload(nginx)
 
 
-def test_dead_endpoints(nginx, ports):
+def test_dead_endpoints_are_skipped(nginx, ports):
     dead = free_ports(40)
     expect(nginx.feed(*map(endpoint, dead[:2]), endpoint(ports[0], state="suspect")), "ok")
     for _ in range(20):
@@ -255,7 +255,7 @@ def test_requests_are_counted(nginx, ports):
     expect(of(dead, "endpoint_seconds") >= 0, True)
 
 
-def test_router(nginx, ports):
+def test_requests_prefer_a_near_instance_unless_it_is_slow(nginx, ports):
     """A request goes to the instance near the client, unless that is slow."""
     locations = "59.33,18.06", "52.52,13.4"
     expect(nginx.feed(*(f"{endpoint(port)} {location}" for port, location in zip(ports, locations))), "ok")
@@ -273,7 +273,7 @@ def test_router(nginx, ports):
     until("it is avoided", lambda: nginx.get(slow, place=locations[0]) == (200, str(ports[1])))
 
 
-def test_failures_on_keepalive_connections(nginx, ports):
+def test_failures_on_keepalive_connections_are_retried(nginx, ports):
     for how, bad in zip(["busy", "silent"], ports):
         expect(nginx.feed(endpoint(bad)), "ok")
         for _ in range(10):
@@ -305,7 +305,7 @@ def test_a_request_is_sent_at_most_three_times(nginx):
     assert 1 <= Backend.drops.count(f"/bad/drop/{port}") <= 3
 
 
-def test_last_answer(nginx):
+def test_the_last_backend_error_is_passed_to_the_client(nginx):
     """The only instance says itself that it is busy, or does not answer: nginx makes up no 502."""
     port, dead = start_backend(), free_ports(1)[0]
     expect(nginx.feed(endpoint(dead)), "ok")
@@ -318,7 +318,7 @@ def test_last_answer(nginx):
     expect(nginx.get(f"/bad/silent/{port}")[0], 504)
 
 
-def test_unresponsive_endpoints(nginx, ports):
+def test_few_requests_wait_for_unresponsive_endpoints(nginx, ports):
     """Endpoints that do not even refuse connections. Few requests wait for them; the others fail at once."""
     silent, clients = [], []
     for _ in range(3):
@@ -355,7 +355,7 @@ def test_unresponsive_endpoints(nginx, ports):
         one.close()
 
 
-def test_tls_sessions(nginx, ports):
+def test_backend_tls_sessions_are_reused(nginx, ports):
     server = TlsServer(nginx.dir)
     port = server.server_address[1]
     expect(nginx.feed(endpoint(port)), "ok")
@@ -367,7 +367,7 @@ def test_tls_sessions(nginx, ports):
     server.shutdown()
 
 
-def test_changes_under_load(nginx, ports):
+def test_table_changes_under_load_fail_no_request(nginx, ports):
     nginx.feed(*map(endpoint, ports), "vhost shop.example web")
     with Load(nginx, "/", "shop.example") as load:
         for i in range(200):
@@ -379,21 +379,21 @@ def test_changes_under_load(nginx, ports):
         expect(nginx.get("/app"), (200, str(ports[3])), "at once after the change")
 
 
-def test_test_touches_nothing(nginx):
+def test_a_configuration_test_leaves_the_table_unchanged(nginx):
     table = nginx.dir / "state" / "table"
     before = table.stat().st_ino, table.read_bytes()
     expect(subprocess.run(nginx.command("-t"), stderr=subprocess.DEVNULL).returncode, 0)
     assert (table.stat().st_ino, table.read_bytes()) == before
 
 
-def test_grows(nginx, ports):
+def test_the_table_grows_to_20000_endpoints(nginx, ports):
     many = [f"endpoint many 10.0.{i >> 8}.{i & 255}:80 1 passing h" for i in range(20000)]
     expect(nginx.feed(*many, endpoint(ports[0])), "ok")
     expect(nginx.get("/app"), (200, str(ports[0])))
     expect(max(len(s["endpoints"]) for s in nginx.status()["services"]), 20000)
 
 
-def test_node_killed(nginx, ports):
+def test_a_killed_node_is_restarted_without_failed_requests(nginx, ports):
     nginx.feed(endpoint(ports[0]), "vhost shop.example web")
     old = node_pid(nginx)
     with Load(nginx, "/", "shop.example") as load:
@@ -408,7 +408,7 @@ def test_node_killed(nginx, ports):
     until("datagrams", nginx.echo)
 
 
-def test_reload(nginx, ports):
+def test_reloads_keep_serving_with_the_same_or_a_new_state_directory(nginx, ports):
     """Reloads with the same state directory, with an obsolete directive, and with another state directory."""
     nginx.feed(endpoint(ports[0]), "vhost shop.example web")
     with Load(nginx, "/", "shop.example") as load:
@@ -422,7 +422,7 @@ def test_reload(nginx, ports):
     until("datagrams", nginx.echo)
 
 
-def test_both_families(nginx):
+def test_a_bare_port_listens_on_ipv4_and_ipv6(nginx):
     """`listen PORT` without an address listens on IPv4 and IPv6."""
     before = nginx.node
     nginx.node, = free_ports(1)
@@ -433,7 +433,7 @@ def test_both_families(nginx):
     reload(nginx)
 
 
-def test_fault_scenarios_with_files(nginx, ports):
+def test_routing_survives_damage_to_the_state_files(nginx, ports):
     """Routing goes on whatever happens to the files in the state directory, before and after a reload."""
     state, table = nginx.dir / "state", nginx.dir / "state" / "table"
 
@@ -495,7 +495,7 @@ def check_refused_reloads(nginx):
     nginx.refused.update(expected)
 
 
-def test_refused_reloads(nginx):
+def test_refused_reloads_keep_the_old_configuration_serving(nginx):
     check_refused_reloads(nginx)
 
 
@@ -549,7 +549,7 @@ def test_key_is_wiped(nginx):
     check_key_is_wiped(nginx)
 
 
-def test_upgrade(nginx, ports):
+def test_a_binary_upgrade_fails_no_request(nginx, ports):
     old = nginx.masters[-1]
     with Load(nginx, "/", "shop.example") as load:
         os.kill(old, signal.SIGUSR2)
@@ -573,5 +573,5 @@ def test_restart_serves_the_last_table(nginx, ports):
     expect(nginx.get("/", "new.example")[0], 502, "a virtual host may have come meanwhile")
 
 
-def test_stop(nginx):
+def test_nginx_stops_cleanly(nginx):
     stop_and_check_log(nginx)

@@ -211,7 +211,7 @@ def check_full(nginx, cluster, ports, https):
 
 
 @pytest.mark.timed
-def test_orders(nginx_and_cluster, ports):
+def test_certificate_orders_survive_failures_and_are_renewed(nginx_and_cluster, ports):
     """A site is announced, and has HTTPS; an order survives what happens to the nodes, and is renewed."""
     nginx, cluster = nginx_and_cluster
     subprocess.run(["mount", "-t", "tmpfs", "none", "/dev/shm"], check=True)  # without the orders of other tests

@@ -65,7 +65,7 @@ def test_modules_serve_a_site():
             subprocess.run(nginx_command("stderr", "-t", "-c", config), check=True)
 
 
-def test_missing_build():
+def test_configure_reports_a_missing_build():
     with tempfile.TemporaryDirectory() as directory:
         configured = configure(pathlib.Path(directory, "nginx-source"), build=directory)
         assert configured.returncode == 1 and "build.sh first" in configured.stderr, configured.stderr

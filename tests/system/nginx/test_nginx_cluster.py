@@ -75,7 +75,7 @@ def cluster(nginx_and_cluster):
     print(cluster.log()[-3000:], file=sys.stderr)
 
 
-def test_joins_and_follows(nginx, cluster, ports):
+def test_nginx_joins_and_follows_service_changes(nginx, cluster, ports):
     expect(nginx.get("/", "Shop.example")[0], 200)
     expect(nginx.get("/", "other.example")[0], 404)
     with Load(nginx, "/", "shop.example"):
@@ -85,7 +85,7 @@ def test_joins_and_follows(nginx, cluster, ports):
     until("a control socket", (nginx.dir / "node.sock").is_socket)
 
 
-def test_router(nginx, cluster, ports):
+def test_routing_uses_the_location_and_dataset_lag(nginx, cluster, ports):
     """nginx knows where it is itself, and how late the dataset is on a host."""
     def figures(query=""):
         instance = json.loads(nginx.get(f"/status{query}")[1])["upstreams"][0]["instances"][0]
@@ -96,7 +96,7 @@ def test_router(nginx, cluster, ports):
     expect(nginx.get("/routed"), (200, nginx.get("/app")[1]))
 
 
-def test_node_killed(nginx, cluster, ports):
+def test_a_killed_node_rejoins_without_failed_requests(nginx, cluster, ports):
     old = node_pid(nginx)
     with Load(nginx, "/", "shop.example") as load:
         os.kill(old, signal.SIGKILL)
@@ -107,7 +107,7 @@ def test_node_killed(nginx, cluster, ports):
         follows(nginx, cluster, ports[1])
 
 
-def test_reload(nginx, cluster, ports):
+def test_a_reload_restarts_the_node_without_failed_requests(nginx, cluster, ports):
     with Load(nginx, "/", "shop.example") as load:
         for ready, state in (3, "state"), (4, "moved"):  # the same node, then one that is new
             old = node_pid(nginx)
@@ -133,7 +133,7 @@ def test_the_port_is_not_shared(nginx, cluster, ports):
             raise AssertionError("another process has bound the port of the node")
 
 
-def test_renamed(nginx, cluster, ports):
+def test_a_renamed_nginx_rejoins_and_keeps_serving(nginx, cluster, ports):
     """Its host may get another name: nginx joins with a new key, and keeps serving."""
     key = pathlib.Path(nginx.values["state"], "node", "node.key")
     with Load(nginx, "/", "shop.example") as load:
@@ -148,7 +148,7 @@ def test_renamed(nginx, cluster, ports):
             follows(nginx, cluster, ports[0])
 
 
-def test_port_alone(nginx, cluster, ports):
+def test_a_bare_port_advertises_the_address_that_peers_see(nginx, cluster, ports):
     """Its sockets are of both families then, and its address is what its peers have."""
     port, = free_ports(1)
     for config in CONFIG.replace("include more*.conf", f"listen {port}"), CONFIG:
@@ -174,7 +174,7 @@ def sockets_of(pid):
 
 
 @pytest.mark.needs("mounts")  # for a user of its own
-def test_own_user(nginx, cluster, ports):
+def test_the_node_runs_as_a_dedicated_user(nginx, cluster, ports):
     """The node runs as a dedicated user, and takes over the data files that belong to nginx's worker user.
     The worker user may have moved a file of root there, which stays root's."""
     own = pwd.getpwnam(NODE_USER).pw_uid
@@ -206,7 +206,7 @@ def test_own_user(nginx, cluster, ports):
 
 
 @pytest.mark.needs("ptrace")
-def test_out_of_reach(nginx, cluster, ports):
+def test_workers_cannot_modify_the_table_or_control_the_node(nginx, cluster, ports):
     """Workers have nothing by which they could change the table, command the node, or be taken for it."""
     node, workers = node_pid(nginx), nginx.processes("worker process")
     shared = set.union(*map(sockets_of, workers)) & sockets_of(node)
@@ -252,7 +252,7 @@ def test_out_of_reach(nginx, cluster, ports):
 
 
 @pytest.mark.needs("ptrace")  # to look for keys; without it the node's user has changed, too
-def test_https(nginx, cluster, ports):
+def test_sites_are_served_with_cluster_certificates(nginx, cluster, ports):
     check_certificates(HIVEMIND, nginx, cluster, ports)
 
 
@@ -273,7 +273,7 @@ WITHOUT = ("pid %(dir)s/pid; error_log %(dir)s/error.log notice; events { }\n"
            "http { access_log off; server { listen 127.0.0.1:%(http)d; } }")
 
 
-def test_continues_without(nginx, cluster, ports):
+def test_a_reload_without_the_module_leaves_the_cluster(nginx, cluster, ports):
     """A reload that finds no `hivemind { }` and not even the module: nginx leaves the cluster, also if its node is
     still joining."""
     old = node_pid(nginx)
@@ -298,10 +298,10 @@ def test_continues_without(nginx, cluster, ports):
     follows(nginx, cluster, ports[0])
 
 
-def test_leaves(nginx, cluster, ports):
+def test_leave_keeps_the_table_and_a_reload_rejoins(nginx, cluster, ports):
     """Whoever has it leave is told that its table stays; a reload has it join again."""
     command = [HIVEMIND, "leave", "--socket", nginx.dir / "node.sock"]
-    remove = [HIVEMIND, "https", "remove", "*.wiki.example", *command[2:]]  # of test_https: it would be lost
+    remove = [HIVEMIND, "https", "remove", "*.wiki.example", *command[2:]]  # of test_sites_are_served_with_cluster_certificates: it would be lost
     until("there is none", lambda: subprocess.run(remove, check=False, capture_output=True).returncode == 3)
     until("it is a member, and leaves", lambda: subprocess.run(command, check=False, capture_output=True, timeout=15).returncode == 0)
     until("it is told", lambda: "the node has left the cluster" in nginx.log())
@@ -314,7 +314,7 @@ def test_leaves(nginx, cluster, ports):
 
 
 @pytest.mark.needs("mounts")  # for a user of its own
-def test_links_in_the_state(nginx, cluster, ports):
+def test_links_in_the_state_directory_are_not_followed(nginx, cluster, ports):
     """Until an upgrade the state is that of nginx's user, who may have put links to other files there. The
     node begins as root, and changes none of these."""
     nginx.stop()
@@ -359,7 +359,7 @@ def test_links_in_the_state(nginx, cluster, ports):
 
 
 @pytest.mark.needs("mounts")  # for a user of its own
-def test_state_of_others(nginx, cluster, ports):
+def test_a_locked_state_directory_does_not_block_the_start(nginx, cluster, ports):
     """Whoever has locked the state keeps no nginx from starting. Its node waits, and then takes what belongs
     to nginx's user, and nobody else's."""
     nginx.write(f"user daemon;\n{CONFIG}")
@@ -379,7 +379,7 @@ def test_state_of_others(nginx, cluster, ports):
     follows(nginx, cluster, ports[0])
 
 
-def test_restart(nginx, cluster, ports):
+def test_a_restart_is_not_reported_as_a_failure(nginx, cluster, ports):
     """It says that it stops and means to come back, so nobody takes it for dead. DNS leads visitors to each nginx that is a
     member, so one that stays away is soon none."""
     before = len(cluster.log())
@@ -403,7 +403,7 @@ def test_restart(nginx, cluster, ports):
     follows(nginx, cluster, ports[0])
 
 
-def test_slow_disk(nginx, cluster, ports):
+def test_a_slow_disk_does_not_make_the_node_unresponsive(nginx, cluster, ports):
     """The cluster hears the node while its files are written."""
     nginx.stop()
     (nginx.dir / "seconds").write_text("5")
@@ -423,7 +423,7 @@ def test_slow_disk(nginx, cluster, ports):
 
 
 @pytest.mark.needs("root")
-def test_few_privileges(nginx, cluster, ports):
+def test_nginx_runs_with_minimal_capabilities(nginx, cluster, ports):
     """In a container of nginx's image root often has these alone."""
     nginx.stop()
     shutil.chown(nginx.dir / "error.log", "root")
@@ -442,7 +442,7 @@ def test_few_privileges(nginx, cluster, ports):
     nginx.start()
 
 
-def test_large_table(nginx, cluster, ports):
+def test_a_large_table_follows_additions_and_removals(nginx, cluster, ports):
     """It grows with the cluster, and a removal is a change like any other."""
     many = " ".join(f"s{i} {ports[1]} {'.'.join([f'n{i:059}'] * 4)}" for i in range(120))
     cluster.publish(f"web {ports[0]} shop.example {many}")
@@ -452,7 +452,7 @@ def test_large_table(nginx, cluster, ports):
     follows(nginx, cluster, ports[0])
 
 
-def test_deploy(nginx, cluster, ports):
+def test_redeploying_the_only_instance_fails_no_request(nginx, cluster, ports):
     """Nobody sees that the only instance is restarted, or withdrawn and announced again, also as another service.
     What it had of a POST is not sent twice."""
     port, = free_ports(1)
@@ -488,7 +488,7 @@ def test_deploy(nginx, cluster, ports):
     follows(nginx, cluster, ports[0])
 
 
-def test_without_the_cluster(nginx, cluster, ports):
+def test_nginx_serves_its_saved_table_without_the_cluster(nginx, cluster, ports):
     cluster.kill()
     for _ in range(2):  # then again from the table alone
         with Load(nginx, "/", "shop.example") as load:
@@ -499,7 +499,7 @@ def test_without_the_cluster(nginx, cluster, ports):
     nginx.stop()
 
 
-def test_has_nothing_to_leave(nginx, cluster, ports):
+def test_a_node_that_was_never_admitted_exits_immediately(nginx, cluster, ports):
     """A node that was never let in ends at once, so that the next one gets its port."""
     nginx.write(CONFIG.replace("%(state)s", "%(dir)s/state-alone").replace("%(join)s", "127.0.0.1:1"))
     nginx.start()
@@ -537,7 +537,7 @@ def config_without_socket(nginx, user=None):
 
 
 @pytest.mark.needs("mounts")  # for a /run of its own
-def test_socket_of_root(nginx, cluster, ports):
+def test_root_creates_the_control_socket_for_unprivileged_processes(nginx, cluster, ports):
     """Its workers and its node have users that may write nothing in /run/hivemind."""
     nginx.write(config_without_socket(nginx, "www-data"))
     # A test of the configuration and a signal make nothing; what a dead process left is replaced.
@@ -584,7 +584,7 @@ def upgrade(nginx):
     until("its node", lambda: node_pid(nginx))
 
 
-def test_stale_socket(nginx, cluster, ports):
+def test_only_a_stale_control_socket_is_replaced(nginx, cluster, ports):
     """What a killed nginx left is replaced; what another one answers on stays its own."""
     nginx.write(CONFIG)
     path = nginx.dir / "node.sock"
@@ -605,7 +605,7 @@ def test_stale_socket(nginx, cluster, ports):
     assert not path.exists()
 
 
-def test_socket_of_a_user(nginx, cluster, ports):
+def test_an_unprivileged_nginx_uses_the_runtime_directory(nginx, cluster, ports):
     """Where /run/hivemind is not for it, it is found in $XDG_RUNTIME_DIR."""
     user = pwd.getpwnam("nobody") if os.geteuid() == 0 else None
     if os.access("/run/hivemind", os.W_OK) and not user:

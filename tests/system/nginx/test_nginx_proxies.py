@@ -82,12 +82,12 @@ def test_scheme_is_the_first_value():
             assert get_scheme(*lines) == "http", lines
 
 
-def test_scheme_defined_by_map():
+def test_a_map_can_define_the_scheme():
     with scheme_server("map $http_x_forwarded_proto $hivemind_scheme { default $scheme; secure https; }") as get_scheme:
         assert (get_scheme(), get_scheme("X-Forwarded-Proto: secure")) == ("http", "https")
 
 
-def test_stream_server_that_hides_the_client():
+def test_a_stream_server_that_hides_the_client_address_is_detected():
     if load_stream_directive() is None:
         pytest.skip("nginx's stream module is not installed")
     wildcard, loopback, proxied, front, middle, other = free_ports(6)

@@ -55,7 +55,7 @@ def stack(cluster):
         yield stack
 
 
-def test_nginx_is_revoked(cluster, stack):
+def test_revoking_an_nginx_replaces_the_certificate_keys(cluster, stack):
     cluster.dir.chmod(0o755)
     control, port = cluster.found("control, host"), start_backend()
     first, away, thief = everyone = [add_nginx(cluster, stack, name) for name in ("first", "away", "thief")]
@@ -129,7 +129,7 @@ def test_no_other_name_of_the_role_gets_its_secret(cluster, stack):
             assert kind == commands.ANSWER and status != 0, role
 
 
-def test_the_thief_deletes_records(cluster, stack):
+def test_revocation_works_although_the_attacker_deleted_records(cluster, stack):
     """That of the secret, and the certificate of a second site, whose next order he sets to the year 5138."""
     cluster.dir.chmod(0o755)
     control, port = cluster.found("control, host"), start_backend()
@@ -149,7 +149,7 @@ def test_the_thief_deletes_records(cluster, stack):
     until("the second one has a certificate", lambda: "PRIVATE KEY" in https(first, "export", SITES[1]), 60)
 
 
-def test_each_one_notices_it(cluster, stack):
+def test_every_nginx_learns_of_a_revocation(cluster, stack):
     """Among so many, some probe no control node."""
     cluster.dir.chmod(0o755)
     control = cluster.found()
@@ -164,7 +164,7 @@ def test_each_one_notices_it(cluster, stack):
 
 
 @pytest.mark.slow
-def test_many_are_newer_than_an_image(cluster, stack):
+def test_nginx_nodes_ahead_of_a_rolled_back_log_are_notified(cluster, stack):
     """They are ahead of the log, so they pull nothing, and some probe no control node."""
     cluster.dir.chmod(0o755)
     control = cluster.found()

@@ -89,7 +89,7 @@ def nginx():
         yield nginx
 
 
-def test_removed(nginx, machines):
+def test_requests_end_on_a_removed_host_but_finish_on_a_withdrawn_host(nginx, machines):
     """One machine is withdrawn and finishes its work, the other falls silent and is removed. Requests to the
     silent one end soon; those to the first are never cut off, however long they take."""
     well, ill = machines
@@ -124,7 +124,7 @@ def test_removed(nginx, machines):
     ill.heal()
 
 
-def test_recovery(nginx, machines):
+def test_requests_return_immediately_to_a_recovered_machine(nginx, machines):
     """The only machine of a site is silent, but not removed. Few wait for it, and when it is back requests go
     there at once, whatever TCP's next attempt waits for."""
     _, ill = machines

@@ -61,7 +61,7 @@ def nginx():
         yield nginx
 
 
-def test_marks(nginx, ports):
+def test_loop_markers_cannot_be_forged_and_end_loops(nginx, ports):
     """Strangers cannot pretend that a request comes back. An application that asks its own site may pass on
     the header; if it does so again and again, that ends, and no cache keeps the answer."""
     expect(nginx.feed(endpoint(ports[0])), "ok")
@@ -74,7 +74,7 @@ def test_marks(nginx, ports):
     expect(nginx.get("/cached/page", "any.example", **{"CDN-Loop": forged}), (200, str(ports[0])))
 
 
-def test_cached_sites(nginx, ports):
+def test_cached_responses_are_separate_for_each_site(nginx, ports):
     """nginx's own key of its cache has the upstream's name, which is the same for all sites."""
     expect(nginx.feed(endpoint(ports[0]), endpoint(ports[1], "wiki"), "vhost shop.example web",
                       "vhost wiki.example wiki"), "ok")
@@ -84,7 +84,7 @@ def test_cached_sites(nginx, ports):
             expect(nginx.get(path, "wiki.example"), (200, str(ports[1])))
 
 
-def test_sites_with_certificates(nginx, ports):
+def test_sites_use_the_client_certificate_settings_of_their_server(nginx, ports):
     """The server "hivemind.sites" wants client certificates, and the default server of the port those of another
     authority."""
     expect(nginx.feed(endpoint(ports[0]), "vhost shop.example web", "vhost wiki.example web"), "ok")

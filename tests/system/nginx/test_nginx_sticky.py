@@ -85,7 +85,7 @@ def nginx():
         yield nginx
 
 
-def test_cookie(nginx, ports):
+def test_the_session_cookie_keeps_a_client_on_one_instance(nginx, ports):
     feed(nginx, ports)
     for path, name in ("/app", "srv"), ("/", "__site-1"), ("/routed", "near"):
         visitors = [Visitor(nginx, path) for _ in range(10)]
@@ -103,7 +103,7 @@ def test_cookie(nginx, ports):
     until("no cookie comes from the cache", lambda: not Visitor(nginx, "/cached").cookie_header)
 
 
-def test_duplicate_cookies(nginx, ports):
+def test_duplicate_cookies_select_a_working_instance(nginx, ports):
     feed(nginx, ports)
     cookies = {visitor.home: visitor.cookie for visitor in crowd(nginx, ports)}
     old, new = cookies[ports[0]], cookies[ports[1]]
@@ -115,7 +115,7 @@ def test_duplicate_cookies(nginx, ports):
             expect((visitor.home, visitor.cookie_header), (ports[1], None), f"{state}: {header}")
 
 
-def test_other_requests(nginx, ports):
+def test_unusual_requests_do_not_crash_the_worker(nginx, ports):
     """A subrequest, one without headers, and other protocols than HTTP: each has ended the worker."""
     feed(nginx, ports)
     assert Visitor(nginx, "/guarded").home in ports
@@ -125,7 +125,7 @@ def test_other_requests(nginx, ports):
             assert client.recv(100).startswith(b"HTTP/1.1 50"), path  # the instances speak HTTP
 
 
-def test_states(nginx, ports):
+def test_sessions_stay_on_draining_and_suspect_instances_only(nginx, ports):
     for state, keeps in ("draining", True), ("suspect", True), ("failing", False), ("braked", False), (None, False):
         feed(nginx, ports)
         visitors = crowd(nginx, ports)
@@ -146,7 +146,7 @@ def test_states(nginx, ports):
         expect((stranger.home, stranger.cookie_header), (502, None))
 
 
-def test_failures(nginx):
+def test_sessions_move_only_when_their_instance_fails(nginx):
     server = BackendServer(("127.0.0.1", 0), Backend)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     ports = [server.server_address[1], start_backend()]
@@ -171,7 +171,7 @@ def test_failures(nginx):
     stay([third] * 10, "the only one that passes refuses connections")
 
 
-def test_addresses(nginx):
+def test_sessions_distinguish_containers_and_survive_an_address_change(nginx):
     """Containers of one host have the same port; a host gets another address."""
     class Named(Backend):
         def do_GET(self):
@@ -197,7 +197,7 @@ def test_addresses(nginx):
     expect(nginx.log().count("connect() failed") - before, 1, "the cookie of 127.0.0.1:1 at host h")
 
 
-def test_fault_scenarios(nginx, ports):
+def test_sessions_survive_drains_reloads_and_upgrades(nginx, ports):
     """No session moves while its instance drains and nginx is reloaded, gets a new cluster key and a new binary, or is
     started again; nor at another nginx."""
     feed(nginx, ports)

@@ -101,7 +101,7 @@ def nginx(stopped_nginx):
     assert "[alert]" not in stopped_nginx.log()
 
 
-def test_refusals(stopped_nginx):
+def test_invalid_stream_directives_are_rejected(stopped_nginx):
     nginx = stopped_nginx
 
     def refused(text, message):
@@ -125,7 +125,7 @@ def test_refusals(stopped_nginx):
         refused(BOTH.replace("%(module)s", "%(dir)s/other.so"), f"build {build.decode()}. does not match ngx_hivemind.so .{message}.: install both")
 
 
-def test_tcp(nginx):
+def test_tcp_sessions_are_balanced_across_instances(nginx):
     one, two = Server(), Server()
     expect(Session(nginx, "plain").port(), None, "no instance")
     assert 'hivemind: service "db" has no available instance' in nginx.log()
@@ -145,7 +145,7 @@ def test_tcp(nginx):
     assert 15 <= [session.port() for session in sessions].count(dead[0]) <= 45 and first.is_open()
 
 
-def test_udp(nginx):
+def test_udp_sessions_avoid_refusing_instances(nginx):
     one, two = Server(), Server()
     dead, = free_ports(1)
     nginx.feed(db(dead), db(one.port))
@@ -172,7 +172,7 @@ def test_udp(nginx):
     until("a client that never pauses comes to the other one", moved)
 
 
-def test_syslog(nginx):
+def test_the_documented_syslog_server_handles_many_source_ports(nginx):
     """The manual's server, for senders that take a new port for each line, as `logger` does."""
     port, = free_ports(1)
     nginx.feed(db(port))
@@ -194,7 +194,7 @@ def connect_with_sni(nginx, name, source="127.0.0.1"):
     return None
 
 
-def test_tls(nginx):
+def test_tls_sessions_are_routed_by_server_name(nginx):
     one = Server()
     port = TlsServer(nginx.dir).server_address[1]
     nginx.feed(db(port), endpoint(one.port), "vhost mail.example db", "vhost shop.example web")
@@ -208,7 +208,7 @@ def test_tls(nginx):
     assert '"mail.example" denies access to 127.0.0.1' in nginx.log() and '"db" denies access to 127.0.0.1' in nginx.log()
 
 
-def test_close(nginx):
+def test_sessions_close_when_their_instance_or_name_is_removed(nginx):
     one, two = Server(), Server()
     def begin(first="passing"):
         """Sessions at the first instance: those that close=failing ends, and those without it."""

@@ -32,7 +32,7 @@ def announce(node, arguments):
     return run(node, f"announce {arguments} --check none")
 
 
-def test_versions_that_disagree_on_https(node):
+def test_versions_that_disagree_on_https_cause_a_warning(node):
     warning = "'v2' of service web has --backend-https, but 'v1' does not"
     assert warning not in announce(node, "web 8082 --tag v2 --backend-https")
     assert warning in run(node, "split web v1=100 v2=0", code=1)
@@ -45,7 +45,7 @@ def test_versions_that_disagree_on_https(node):
     assert node.json("split", "web", "--clear")["mixed_protocols"] is True
 
 
-def test_settings_that_affect_the_live_version(node):
+def test_settings_that_affect_the_live_version_cause_a_warning(node):
     assert "affects the live version" not in announce(node, "web 8082 --tag v2 --sticky")
     run(node, "split web v1=100 v2=0")
     assert "sticky also affects the live version 'v1'" in announce(node, "web 8082 --tag v2 --sticky")
@@ -62,7 +62,7 @@ def test_announce_describes_the_rules_of_its_names(node):
     assert "not declared" not in output
 
 
-def test_a_port_of_a_public_and_a_restricted_service(node):
+def test_a_port_shared_by_public_and_restricted_services_causes_a_warning(node):
     warning = "the public service web shares 127.0.0.1:8081 with the restricted service wiki"
     force(node, site("wiki.corp.internal", "wiki", allow=["private"]))
     assert "shares" not in announce(node, "wiki 8082")

@@ -65,14 +65,14 @@ def call_api(sites, token, method, path, body=None):
     (EXAMPLE, "", "the key 'sites' is missing"),
     (EXAMPLE, "sites:\n", "the key 'sites' has no value"),
 ], ids=itertools.count())
-def test_invalid_file(tmp_path, old, new, error):
+def test_an_invalid_file_is_reported_with_its_line(tmp_path, old, new, error):
     """The command reports the line before it contacts a node."""
     (tmp_path / "sites.yaml").write_text(EXAMPLE.replace(old, new))
     done = hivemind("site", "apply", tmp_path / "sites.yaml", "--socket", tmp_path / "none")
     assert done.returncode != 0 and re.search(error, done.stderr) and "nothing was changed" in done.stderr, done
 
 
-def test_schema():
+def test_the_schema_lists_the_required_fields():
     schema = json.loads(hivemind("site", "schema").stdout)
     site = schema["properties"]["sites"]["allOf"][0]["anyOf"][0]["items"]
     assert site["required"] == ["name", "service", "allow"]
@@ -86,7 +86,7 @@ def test_file_from_standard_input_is_checked(tmp_path):
 
 
 @pytest.mark.namespaces("net")
-def test_apply_and_delete():
+def test_apply_and_delete_work_as_documented():
     page = (ROOT / "docs" / "how-to" / "declared-sites.md").read_text().replace("home.arpa", "corp.internal")
     shop = textwrap.dedent(re.search(r"```yaml\n(.*?) *```", page, re.S)[1])
     printed, listed = (textwrap.dedent(re.search(rf"\$ hivemind site {command}\n(.*?\n)\n", page, re.S)[1])
@@ -143,7 +143,7 @@ def test_apply_and_delete():
 
 
 @pytest.mark.namespaces("net")
-def test_refusals_print_a_cure_that_works():
+def test_refusals_print_a_fix_that_works():
     store, api = "store.corp.internal", "api.corp.internal"
     guard = "{prefix: /admin, allow: [private]}"
     with Sites() as sites:
@@ -203,7 +203,7 @@ def test_list_shows_the_clients_that_nginx_admits():
 
 
 @pytest.mark.namespaces("net")
-def test_warnings_of_a_hidden_record_and_a_hidden_site():
+def test_hidden_records_and_hidden_sites_cause_warnings():
     def declare(name):
         return apply_text(sites, json.dumps({"sites": [{"name": name, "service": "shop", "allow": "any"}]}))
 
@@ -223,7 +223,7 @@ def test_warnings_of_a_hidden_record_and_a_hidden_site():
 
 
 @pytest.mark.namespaces("net")
-def test_warning_of_a_bypassed_login():
+def test_a_bypassed_login_causes_a_warning():
     login = re.search(r"```nginx\n(.*?) *```", (ROOT / "docs/how-to/customize-nginx.md").read_text(), re.S)[1]
     with Sites() as sites:
         for proxy in sites.proxies:
@@ -234,7 +234,7 @@ def test_warning_of_a_bypassed_login():
 
 
 @pytest.mark.namespaces("net")
-def test_http_api():
+def test_the_http_api_applies_sites_within_the_token_scope():
     shop = {"name": SHOP, "service": "shop", "allow": "any"}
     wiki = {"name": WIKI, "service": "wiki", "allow": ["private"], "routes": [{"prefix": "/x", "allow": "none"}]}
     with Sites(tokens={ADMIN_TOKEN: "write", TEAM_TOKEN: f"write shop {SHOP} {WIKI} {DB}", READ_TOKEN: "read"}) as sites:

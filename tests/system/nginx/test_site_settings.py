@@ -30,7 +30,7 @@ SHOP, WIKI = "shop.corp.internal", "wiki.corp.internal"
 
 
 @pytest.mark.namespaces("net")
-def test_sticky_sessions():
+def test_the_sticky_setting_enables_session_cookies():
     with Sites() as sites:
         first, second = sites.proxies
         ports = [start_application(name) for name in "ab"]
@@ -81,7 +81,7 @@ def test_readiness_follows_a_drain():
         sites.expect("200 ready", "hivemind.localhost", "/ready")
 
 
-def test_backend_https():
+def test_the_backend_https_setting_connects_with_tls():
     with Sites() as sites:
         host, proxy, names = sites.hosts[0], sites.proxies[0], set()
         port = start_application("tls", proxy.dir / "tls.pem", names)
@@ -121,7 +121,7 @@ def test_backend_https():
 
 
 @pytest.mark.namespaces("net")
-def test_path_routes():
+def test_path_routes_select_their_service():
     with Sites() as sites:
         (one, two), proxy = sites.hosts, sites.proxies[0]
         shop, api = start_application("shop"), start_application("api")
@@ -144,7 +144,7 @@ def test_path_routes():
 
 
 @pytest.mark.namespaces("net")
-def test_route_spellings():
+def test_allowlists_apply_to_every_spelling_of_a_route():
     """The unit test ngx_paths has more spellings."""
     with Sites() as sites:
         host, proxy, port = sites.hosts[0], sites.proxies[0], start_application("app")
@@ -179,7 +179,7 @@ def test_route_spellings():
 
 
 @pytest.mark.namespaces("net")
-def test_forwarded_host():
+def test_clients_cannot_forge_the_forwarded_host():
     """An application that serves several sites may select the site by a forwarding header."""
     with Sites() as sites:
         host, proxy, port = sites.hosts[0], sites.proxies[0], start_application("app")
@@ -213,7 +213,7 @@ class ConnectionLogin(Application):
 
 
 @pytest.mark.namespaces("net")
-def test_connection_authentication():
+def test_authenticated_backend_connections_are_not_shared():
     with Sites() as sites:
         host, proxy = sites.hosts[0], sites.proxies[0]
         announce(host, "shop", start_application("shop", handler=ConnectionLogin), "--vhost", SHOP)
@@ -245,7 +245,7 @@ def test_connection_authentication():
 
 
 @pytest.mark.namespaces("net")
-def test_conflicts():
+def test_conflicting_settings_are_reported():
     with Sites() as sites:
         (one, two), proxy = sites.hosts, sites.proxies[0]
         ports = [start_application("shop") for _ in sites.hosts]
@@ -263,7 +263,7 @@ def test_conflicts():
         assert conflicts() == {"h1": "sticky=x"} and proxy.cookie(SHOP).startswith("x="), "the value decides, not the host"
 
 
-def test_invalid_values():
+def test_invalid_setting_values_are_rejected():
     """`announce --label` is also the parser of container labels."""
     for options, reason in [
             (["--sticky="], "cookie name"), (["--sticky=a;b"], "cookie name"), (["--sticky=a,secure"], "followed only by"),
@@ -280,7 +280,7 @@ def test_invalid_values():
 
 
 @pytest.mark.namespaces("net")
-def test_yaml_keys_and_udp():
+def test_yaml_keys_configure_site_settings_and_udp():
     with Sites(f"""services:
   - {{name: shop, port: 1, vhosts: [{SHOP}], sticky: true, sticky_cookie: "srv,path=/a", backend_https: true}}
   - {{name: sip, port: 5060, udp: true, sticky: false}}
@@ -301,7 +301,7 @@ def test_yaml_keys_and_udp():
 
 
 @pytest.mark.namespaces("net")
-def test_http2_syntax():
+def test_http2_syntax_matches_the_nginx_version():
     with tempfile.TemporaryDirectory() as directory:
         def find_http2(*nginx, file=SITES):
             return set(re.findall(r"(?:\d+ ssl |\d+ |if \(\$)?http2[^;]*", generate_files(Path(directory), *nginx)[file]))
@@ -335,7 +335,7 @@ def test_http2_requires_tls():
 
 
 @pytest.mark.namespaces("net")
-def test_http2_and_websocket_timeout():
+def test_http2_and_the_websocket_timeout_work_together():
     with Sites() as sites:
         proxy = sites.proxies[0]
         announce(sites.hosts[0], "shop", start_application("shop"), "--vhost", SHOP)
@@ -369,7 +369,7 @@ def serve_shop_over_tls():
 
 
 @pytest.mark.namespaces("net")
-def test_upgrade_headers():
+def test_upgrade_headers_are_forwarded_except_h2c():
     with serve_shop_over_tls() as (proxy, request):
         response = proxy.curl("--http2", "-D", "-", *request("/apache")).lower()
         assert response.startswith("http/2 200") and "upgrade" not in response, response
@@ -381,7 +381,7 @@ def test_upgrade_headers():
 
 
 @pytest.mark.namespaces("net")
-def test_replaced_header():
+def test_a_proxy_header_can_be_replaced():
     """Follows docs/how-to/customize-nginx.md."""
     headers = re.search(r"proxy_set_header Host \$http_host;\n(.+\n)+", (ROOT / "docs/how-to/customize-nginx.md").read_text())[0]
     with serve_shop_over_tls() as (proxy, _):
@@ -391,7 +391,7 @@ def test_replaced_header():
 
 
 @pytest.mark.namespaces("net")
-def test_allowlists_after_prefix_removal():
+def test_allowlists_apply_after_prefix_removal():
     class RawPath(Application):
         def do_GET(self):
             self.path = self.requestline.split()[1]  # Python merges the leading slashes
@@ -414,7 +414,7 @@ def test_allowlists_after_prefix_removal():
 
 
 @pytest.mark.namespaces("net")
-def test_file_server_below_prefix(tmp_path):
+def test_a_file_server_works_below_a_prefix(tmp_path):
     """Follows docs/how-to/declared-sites.md."""
     server = re.search(r"```nginx\n(.*?) *```", (ROOT / "docs/how-to/declared-sites.md").read_text(), re.S)[1]
     (tmp_path / "docs").mkdir()
@@ -432,7 +432,7 @@ def test_file_server_below_prefix(tmp_path):
 
 
 @pytest.mark.namespaces("net")
-def test_regular_expression_in_later_file():
+def test_a_regex_server_name_in_a_later_file_takes_effect():
     with Sites() as sites:
         proxy = sites.proxies[0]
         announce(sites.hosts[0], "shop", start_application("shop"), "--vhost", SHOP, "--vhost", WIKI)
@@ -441,7 +441,7 @@ def test_regular_expression_in_later_file():
 
 
 @pytest.mark.namespaces("net")
-def test_server_sent_events():
+def test_server_sent_events_are_not_buffered():
     with serve_shop_over_tls() as (_, request):
         for version in "--http1.1", "--http2":
             command = ["curl", "-skN", "--noproxy", "*", "--max-time", str(system.DEADLINE_S), version, *request("/events")]
@@ -452,7 +452,7 @@ def test_server_sent_events():
 
 
 @pytest.mark.namespaces("net")
-def test_login_and_local_files():
+def test_login_and_local_files_work_as_documented():
     """Follows docs/how-to/customize-nginx.md."""
     manual = (ROOT / "docs/how-to/customize-nginx.md").read_text()
     files = {"conf.d/wiki.conf": textwrap.dedent(re.search(r"```nginx\n(.*?) *```", manual, re.S)[1]),
@@ -499,7 +499,7 @@ def test_login_and_local_files():
 
 
 @pytest.mark.namespaces("net")
-def test_login_with_cache():
+def test_a_cached_login_does_not_admit_other_clients():
     """The login in the manual of release 1.1 did not disable the cache for its subrequest."""
     login = re.search(r"```nginx\n(.*?) *```", (ROOT / "docs/how-to/customize-nginx.md").read_text(), re.S)[1]
     with Sites() as sites:
@@ -517,7 +517,7 @@ def test_login_with_cache():
 
 
 @pytest.mark.namespaces("net")
-def test_login_with_forged_headers():
+def test_forged_headers_do_not_reach_the_login_service():
     """Follows docs/how-to/customize-nginx.md."""
     received = {}
 
@@ -547,7 +547,7 @@ def test_login_with_forged_headers():
 
 
 @pytest.mark.namespaces("net")
-def test_site_list():
+def test_site_list_matches_the_reference():
     """GET /nginx/sites and /nginx/certificates, which the web UI displays, return what the API reference shows."""
     with Sites() as sites:
         cluster = sites.control.cluster

@@ -61,7 +61,7 @@ class Sites(contextlib.ExitStack):
             until(f"{request} {more} is answered {wanted}", lambda proxy=proxy: proxy.get(*request, **more) == wanted)
 
 
-def test_redirect():
+def test_redirect_names_redirect_to_their_site():
     with Sites() as sites:
         one, two = sites.hosts
         shop, other = start_application("shop"), start_application("other")
@@ -93,7 +93,7 @@ def test_redirect():
         sites.answer(f"308 http://{SHOP}/", WWW)
 
 
-def test_internal_clients():
+def test_only_allowed_clients_reach_an_internal_site():
     with Sites() as sites:
         one = sites.hosts[0]
         intra, proxy = start_application("intra"), sites.proxies[0]
@@ -181,7 +181,7 @@ def test_rules_cannot_be_bypassed():
             assert proxy.get(SHOP, path, VISITOR) == "502", path
 
 
-def test_fault_scenarios():
+def test_an_internal_site_stays_closed_during_faults():
     """A visitor asks both nginx all the while, and gets no page."""
     with Sites() as sites:
         (one, two), (first, second) = sites.hosts, sites.proxies
@@ -262,7 +262,7 @@ def test_restricted_pages_do_not_outlast_their_route():
         assert sites.proxies[0].get(SHOP, "/cached", VISITOR) == "200 shop"
 
 
-def test_previews_below_a_private_wildcard():
+def test_previews_inherit_the_allowlist_of_a_private_wildcard():
     with Sites() as sites:
         (one, two), preview = sites.hosts, "a.lab.example"
         announce(one, "intra", start_application("production"), "--vhost", INTRA)
@@ -280,7 +280,7 @@ def test_previews_below_a_private_wildcard():
         sites.answer("200 preview", preview, "/api", source=VISITOR)
 
 
-def test_sessions():
+def test_sessions_survive_drains_and_follow_the_primary():
     """Cookies hold at both nginx over a drain and a reload. TCP sessions follow a primary as that of Patroni."""
     with Sites() as sites:
         ports = [start_application(name) for name in ("0", "1")]

@@ -39,7 +39,7 @@ def follow_errors(cluster, node):
     return process, lambda: [json.loads(line) for line in path.read_text().splitlines()]
 
 
-def test_failing_canary():
+def test_a_failing_canary_is_reported():
     with TrafficCluster() as cluster:
         cluster.run("announce", "idle", free_ports(1)[0])
         assert "the cluster has no nginx node" in cluster.run("traffic")
@@ -95,7 +95,7 @@ def test_retries_do_not_hide_a_broken_instance():
         assert "service_errors" not in [one["kind"] for one in cluster.get("/problems")]
 
 
-def test_errors_without_an_error_status():
+def test_errors_without_an_error_status_are_counted():
     with TrafficCluster() as cluster, concurrent.futures.ThreadPoolExecutor(24) as pool:
         grpc, = free_ports(1)
         proxy = cluster.add_proxy("n1", f"""access_log off;
@@ -152,7 +152,7 @@ def test_readers_of_many_services_wait_for_their_turn():
 
 
 @pytest.mark.full
-def test_limit_of_splits():
+def test_traffic_is_reported_at_the_limit_of_splits():
     with TrafficCluster() as cluster, concurrent.futures.ThreadPoolExecutor(4) as pool:
         names, port = [f"s{i}" for i in range(1024)], free_ports(1)[0]
         cluster.add_node("h1", "host", "services:\n" + "".join(f"  - {{name: {name}, port: {port}, tags: [v1, v2], check: {{none: true}}}}\n" for name in names))
@@ -189,7 +189,7 @@ def test_alert_survives_restarts_and_ends():
         assert [event["kind"] for event in list_events()] == ["service_errors", "service_errors_cleared"] * 2
 
 
-def test_reasons_in_the_documented_log_format():
+def test_error_reasons_appear_in_the_documented_log_format():
     manual = (ROOT / "docs/how-to/troubleshooting.md").read_text()
     with TrafficCluster() as cluster:
         proxy = cluster.add_proxy("n1", re.search(r"```nginx\n(log_format.*?)```", manual, re.S)[1])

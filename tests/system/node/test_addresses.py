@@ -40,7 +40,7 @@ def address_of(control, name):
     return {m["name"]: m["addr"].rsplit(":", 1)[0] for m in report["members"]}.get(name) if report else None
 
 
-def test_it_comes_late():
+def test_a_node_waits_for_an_address_that_is_assigned_late():
     """At the first start and at later ones, with and without others to join, as DHCP does at a boot."""
     with machines(2) as (cluster, stack, net, add):
         one, other = net.namespaces
@@ -73,7 +73,7 @@ def test_it_comes_late():
               and control.members() == ["c1", "h1"])
 
 
-def test_names():
+def test_join_names_resolve_to_a_reachable_address():
     """Its own name means loopback, as Debian has it, and the other's has two addresses, of which one
     is answered at. There is no router."""
     with machines(2) as (cluster, stack, net, add):
@@ -91,7 +91,7 @@ def test_names():
         assert address_of(control, "h1") == other.address
 
 
-def test_ipv6_alone():
+def test_a_control_node_is_reached_at_its_advertised_ipv6_address():
     """A control node that has IPv4, too, is reached at its IPv6 address as soon as it advertises that."""
     with machines(3) as (cluster, stack, net, add):
         for number, netns in enumerate(net.namespaces, 1):
@@ -120,7 +120,7 @@ def test_ipv6_alone():
         until("its own name leads there", own.is_healthy, 40)
 
 
-def test_its_successor():
+def test_a_new_machine_can_reuse_the_address_of_a_failed_machine():
     """A machine loses its power, so that no stream ends, and another one gets its address."""
     with machines(3) as (cluster, stack, net, add):
         one, old, new = net.namespaces
@@ -139,7 +139,7 @@ def test_its_successor():
         until("the second is in", after.is_healthy, 15)
 
 
-def test_a_voter_at_the_address_of_a_dead_one():
+def test_a_voter_can_reuse_the_address_of_a_dead_voter():
     """Both lost their power, and DHCP gives the address of the one that stays away to the other."""
     with machines(3) as (cluster, stack, net, add):
         join = "join: [" + ", ".join(netns.address for netns in net.namespaces) + "]\n"
@@ -176,7 +176,7 @@ def is_intact(control, members):
     return has_all(control, members) and not re.search("member_(failed|stopped)", control.cli("events").stdout)
 
 
-def test_the_control_plane_moves():
+def test_control_nodes_find_each_other_after_all_addresses_change():
     """No control node knows the new address of another one. All know a host, which stays where it is."""
     with machines(4) as (cluster, stack, net, add):
         *controls, home = net.namespaces
@@ -197,7 +197,7 @@ def test_the_control_plane_moves():
               lambda: has_all(first, {node.name: netns.address for node, netns in zip((*nodes, host), net.namespaces)}))
 
 
-def test_a_control_node_moves_back():
+def test_a_control_node_is_found_after_it_moves_back():
     """All are at other addresses for a while, and then one is where it was before. The others must not look for it
     where it was meanwhile."""
     with machines(3) as (cluster, stack, net, add):
@@ -221,7 +221,7 @@ def test_a_control_node_moves_back():
         until("it hears the leader", last.is_healthy)
 
 
-def test_the_voters_of_a_named_log_move():
+def test_voters_of_a_named_log_find_each_other_after_a_move():
     """The control plane has a quorum with one of the two, so that nobody notes the new address of the other one."""
     with machines(3) as (cluster, stack, net, add):
         first = add("c1", net.namespaces[0], "control, names", "control: {bootstrap: true}\n").start()
@@ -246,7 +246,7 @@ def test_the_voters_of_a_named_log_move():
         until("the names answer", lambda: third.cli("names check", "printer").stdout == "alice\n", 20)
 
 
-def test_a_member_that_knows_no_node():
+def test_a_restarted_host_finds_a_control_node_that_has_moved():
     """A host starts again while the only control node has another address than under join: there."""
     with machines(2) as (cluster, stack, net, add):
         one, other = net.namespaces
@@ -261,7 +261,7 @@ def test_a_member_that_knows_no_node():
         assert is_intact(control, {"c1": one.address, "h1": other.address})
 
 
-def test_all_follow():
+def test_nginx_and_lite_clients_follow_an_address_change():
     """Here nginx and a camera; the daemon does it in test_partition.py."""
     with machines(3) as (cluster, stack, net, add):
         one, camera, proxy = net.namespaces

@@ -50,7 +50,7 @@ def list_kinds(node, host):
 
 
 @pytest.mark.full
-def test_webhook():
+def test_the_webhook_guide_works_on_a_plain_host():
     """Follows the guide on a plain host, which has no service catalog."""
     with Cluster() as cluster, http.server.HTTPServer(("127.0.0.1", 0), Webhook) as server:
         server.received = []
@@ -480,7 +480,7 @@ def test_a_restore_that_lists_a_failed_host_ends_no_alert():
         until("the recovery is reported", lambda: has_delivered("service web is down", "ended: service web is down"), 60)
 
 
-def test_kind_filter():
+def test_events_are_filtered_by_kind():
     with Cluster() as cluster:
         node = Observer(cluster).node
         assert node.cli("emit", "deploy").returncode == 0
@@ -521,7 +521,7 @@ def test_graceful_stop_is_not_a_failure():
 
 @pytest.mark.long
 @pytest.mark.plain
-def test_200_observations_of_host_failures():
+def test_ten_observers_see_every_host_failure_despite_restarts():
     """Ten nodes watch 20 failures. During each outage, one of these nodes restarts: at first gracefully, and then after a crash."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         observer = Observer(cluster)

@@ -176,7 +176,7 @@ def test_draining_the_last_resort_is_a_loss(shop):
     assert shop.change("withdraw web") == {}
 
 
-def test_losses_in_the_http_api(shop):
+def test_the_http_api_reports_losses(shop):
     apply(shop.node, site(BETA, "web", route("/api", "api")))
     assert shop.request("POST", "/services", name="web", port=shop.ports[0], vhosts=[SHOP, BETA]) == {}
     assert shop.request("POST", "/services", name="api", port=shop.ports[1]) == {}

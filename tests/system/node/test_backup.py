@@ -63,7 +63,7 @@ def restore(node, file, *arguments):
     return hivemind("control", "restore", file, "-c", node.file, *arguments)
 
 
-def test_a_lost_control_plane_returns():
+def test_a_lost_control_plane_is_restored_from_a_backup():
     with Cluster() as cluster:
         nodes, join, dns, host, server = start(cluster, "control, names")
         file = cluster.dir / "backup"
@@ -173,7 +173,7 @@ def backup_behind(node, file, write):
               lambda: node.cli("control backup", file).returncode == 0, 60)
 
 
-def test_a_backup_misses_nothing():
+def test_a_backup_is_complete_and_validated():
     with Cluster() as cluster:
         nodes, _, _, host, _ = start(cluster, "control, names")
         file = cluster.dir / "backup"
@@ -338,7 +338,7 @@ def doctor(node):
                           check=False).stdout
 
 
-def test_restored_on_another_machine():
+def test_a_restore_on_another_machine_fences_old_control_nodes():
     """A control node that comes back later knows nobody there, and hears that it was left behind. A host that kept
     running follows the restored node by its control certificate."""
     with Cluster() as cluster:
@@ -361,7 +361,7 @@ def test_restored_on_another_machine():
         until("it has joined", lambda: nodes[0].is_healthy() and nodes[0].facts()["epoch"] == str(1 + EPOCH), 30)
 
 
-def test_a_node_that_does_all_has_its_services_back():
+def test_a_node_with_all_roles_regains_its_services():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, host",
                            "control: {bootstrap: true}\nservices: [{name: db, port: 5432}]\n").start()
@@ -476,7 +476,7 @@ def test_an_offline_machine_regains_its_services():
         until("its service is back", lambda: host.json("services"))
 
 
-def test_a_host_brings_the_cluster_back():
+def test_a_host_can_restore_the_cluster():
     """It has its data still, and what it announced."""
     with Cluster() as cluster:
         control, own = free_ports(2)
@@ -535,7 +535,7 @@ exit 124
 
 
 @pytest.mark.needs("mounts")
-def test_what_is_around_the_daily_backup():
+def test_the_daily_backup_handles_foreign_clusters_and_disk_faults():
     """Other clusters, places without their disk, full disks, and datasets that only a liar has."""
     with Cluster() as cluster:
         here = cluster.dir
@@ -634,7 +634,7 @@ def set_key(api, key, value=b""):
     assert api.send("PUT", f"/v1/kv/{key}", value)[0] == 200
 
 
-def test_what_is_newer_than_the_backup():
+def test_a_restore_handles_replicas_and_datasets_newer_than_the_backup():
     """A host outlives the control node. It got a replica and a dataset after the backup, and a client there waits for a key."""
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
@@ -676,7 +676,7 @@ def test_what_is_newer_than_the_backup():
         assert "dataset blog: a leftover file" in doctor(host)
 
 
-def test_a_replica_that_starts_just_after_a_restore():
+def test_a_replica_started_after_a_restore_does_not_wait_for_a_dead_peer():
     """It is newer than the backup, whose only replica is dead, but still a member. It would wait for a copy for ever."""
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
@@ -699,7 +699,7 @@ def test_a_replica_that_starts_just_after_a_restore():
         until("nobody has the dataset", lambda: "replicas are offline" in node.cli("store create", "blog").stderr, 60)
 
 
-def test_a_replica_that_is_added_to_a_corrupt_one():
+def test_a_replica_can_be_added_beside_a_corrupt_replica():
     with Cluster() as cluster:
         ports = free_ports(2)
         a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
@@ -718,7 +718,7 @@ def test_a_replica_that_is_added_to_a_corrupt_one():
         assert "import the backup" in a.facts()["failing dataset blog"]
 
 
-def test_a_replica_that_was_removed_while_it_was_offline():
+def test_rows_of_a_replica_removed_while_offline_are_not_imported():
     """For a minute after its start it waits to return. Its rows are older than the others', and not to be imported."""
     with Cluster() as cluster:
         ports = free_ports(2)
@@ -735,7 +735,7 @@ def test_a_replica_that_was_removed_while_it_was_offline():
 
 
 @pytest.mark.needs("mounts")
-def test_a_dataset_without_its_disk():
+def test_doctor_reports_a_dataset_that_lost_its_disk():
     """The only replica begins anew, and doctor knows that there were rows."""
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()

@@ -56,7 +56,7 @@ def accepts_connections(address, port):
         return client.connect_ex((address, port)) == 0
 
 
-def test_closed_port_with_many_udp_sockets():
+def test_a_closed_port_is_detected_among_many_udp_sockets():
     enter_new_network()
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
@@ -80,7 +80,7 @@ def test_udp_service_ignores_tcp_listener():
         assert has_instance(node, "any", served=True)
 
 
-def test_dns_server_with_many_addresses():
+def test_the_dns_server_listens_on_many_addresses():
     enter_new_network()
     with Cluster() as cluster:
         node = start_node(cluster, "dns", "dns: {threads: 1, zones: [{name: corp.internal}]}\n")
@@ -102,7 +102,7 @@ def test_dns_server_reports_its_address_limit():
         until("the limit is no longer reported", lambda: "dns.listen.limit" not in node.facts())
 
 
-def test_default_gateways_among_many_routes():
+def test_default_gateways_are_found_among_many_routes():
     """The unit test needs a network namespace, so it skips itself in the unit suite, which runs without that privilege."""
     done = subprocess.run([BUILD / "tests/unit/test_default_gateways"], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done
@@ -111,7 +111,7 @@ def test_default_gateways_among_many_routes():
 
 
 @pytest.mark.needs("mounts")
-def test_lite_client_with_unresponsive_dns_server():
+def test_an_unresponsive_dns_server_does_not_block_a_lite_client():
     enter_new_network()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         dns_server, member = (stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(2))

@@ -50,7 +50,7 @@ def services(node):
     return sorted({(i["service"], i["host"]) for i in node.json("services") or []})
 
 
-def test_a_cluster():
+def test_a_cluster_commits_changes_and_survives_a_leader_failure():
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1", "h2"])
         first = committed(nodes["h1"].cli("announce", "web", "8080"))
@@ -97,7 +97,7 @@ def test_a_cluster():
         assert ("web", "h2") not in services(nodes["c1"])
 
 
-def test_without_quorum():
+def test_commands_report_a_lost_quorum():
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1"])
         committed(nodes["h1"].cli("announce", "web", "8080"))
@@ -121,7 +121,7 @@ def test_without_quorum():
         until("it is committed", lambda: ("api", "h1") in services(nodes["c2"]))
 
 
-def test_a_failed_host():
+def test_a_failed_host_is_removed_with_its_services():
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1", "h2"])
         committed(nodes["h2"].cli("announce", "web", "8080"))
@@ -130,7 +130,7 @@ def test_a_failed_host():
         until("and its service", lambda: services(nodes["c1"]) == [])
 
 
-def test_a_refused_virtual_host_costs_none():
+def test_a_refused_virtual_host_does_not_affect_the_others():
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1", "h2"])
         ours, back = nodes["h1"], "vhosts_reserved ours.test deleted"
@@ -151,7 +151,7 @@ def test_a_refused_virtual_host_costs_none():
         until("it has it again", lambda: back in nodes["c1"].cli("events").stdout)
 
 
-def test_a_site_stays_its_services():
+def test_a_site_belongs_to_its_service_until_it_is_released():
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1", "h2"])
         other = nodes["h2"]
@@ -183,7 +183,7 @@ def test_a_site_stays_its_services():
         assert "waits" not in other.cli("services").stdout
 
 
-def test_refused():
+def test_refused_nodes_log_the_reason():
     with Cluster() as cluster, Cluster() as other:
         port, stranger, taken, late, same = free_ports(5)
         join = f'join: ["127.0.0.1:{port}"]\n'
@@ -247,7 +247,7 @@ def test_a_node_that_hangs_is_not_accused_of_another_key():
         until("it is let in", late.is_healthy)
 
 
-def test_few_descriptors_are_left():
+def test_descriptor_exhaustion_is_reported():
     """Then it makes no stream, which otherwise looks like a control plane without a quorum."""
     with Cluster() as cluster:
         ports = free_ports(2)
@@ -261,7 +261,7 @@ def test_few_descriptors_are_left():
 
 
 @pytest.mark.needs("root")
-def test_started_as_root():
+def test_a_node_started_as_root_drops_its_privileges():
     """It becomes `user:`, and of root's rights keeps that to listen at low ports. It needs few others, as
     containers take them away."""
     with Cluster() as cluster:
@@ -291,7 +291,7 @@ def test_started_as_root():
         assert node.wait() == 1 and node.logged("user no-such-user does not exist")
 
 
-def test_sighup():
+def test_sighup_applies_live_settings_and_reports_the_others():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, host",
                            "control: {bootstrap: true}\nservices: [{name: web, port: 80}]\n")
@@ -332,7 +332,7 @@ def test_sighup():
         until("the new roles are committed", lambda: "runs without the control role" in node.cli("status").stdout)
 
 
-def test_a_log_of_long_ago():
+def test_a_stale_log_does_not_prevent_a_host_from_joining():
     """A machine without role control has an old log, and all control nodes have been replaced since."""
     with Cluster() as cluster:
         ports = free_ports(3)
@@ -358,7 +358,7 @@ def test_a_log_of_long_ago():
         until("b is a host again", lambda: host.log.read_text().count("control role removed") == 2 and host.is_healthy())
 
 
-def test_one_after_a_crash():
+def test_a_single_node_keeps_its_commits_after_a_crash():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n")
         node.start()
@@ -373,7 +373,7 @@ def test_one_after_a_crash():
         assert int(node.facts()["index"]) >= last
 
 
-def test_no_reply():
+def test_unreachable_peers_are_reported():
     with Cluster() as cluster:
         port, own, other, alone, closed, last, unused_port = free_ports(7)
         began = time.monotonic()
@@ -404,7 +404,7 @@ def test_no_reply():
               "does not serve joins" in guest.cli("status").stdout)
 
 
-def test_ipv6_and_names():
+def test_nodes_join_by_ipv6_address_and_by_name():
     with Cluster() as cluster:
         one, two, three = free_ports(3)
         first = cluster.add("c1", one, "control", "control: {bootstrap: true}\n")
@@ -444,7 +444,7 @@ def test_a_restart_withdraws_nothing():
         assert [one["service"] for one in control.json("services")] == ["web"]
 
 
-def test_a_restart_grace_of_its_own():
+def test_a_host_sets_its_own_restart_grace():
     """A host that is stopped for good is missed after the time that it said itself."""
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1"])
@@ -460,7 +460,7 @@ def test_a_restart_grace_of_its_own():
         assert time.monotonic() - start > 1
 
 
-def test_moved():
+def test_a_host_keeps_its_identity_at_a_new_address():
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1"])
         before = nodes["c1"].json("members", "--all")["members"]
@@ -489,7 +489,7 @@ def test_moved():
         assert "member_failed" not in kinds and "member_stopped" not in kinds, kinds
 
 
-def test_a_copied_control_node():
+def test_a_cloned_control_node_is_refused():
     """A machine was cloned with its disk, and the original runs on: the copy is refused and says why, also that of
     the leader, to which nobody else can refuse it."""
     with Cluster() as cluster:
@@ -510,7 +510,7 @@ def test_a_copied_control_node():
         assert all(node.is_healthy() for node in (nodes[name] for name in CONTROLS))
 
 
-def test_the_only_control_node_is_copied():
+def test_a_clone_of_the_only_control_node_is_detected():
     """Nobody else can tell which of the two is the copy. It asks at its old address, and stays out while the original
     runs; without that one its machine has got another address, and it goes on."""
     with Cluster() as cluster:
@@ -535,7 +535,7 @@ def test_the_only_control_node_is_copied():
         until("the host finds it", lambda: copy.members() == ["c1", "h1"] and host.is_healthy())
 
 
-def test_all_have_moved():
+def test_the_cluster_recovers_after_all_addresses_change():
     """Another router, other addresses: no control node is where its log has it."""
     with Cluster() as cluster:
         nodes = start_cluster(cluster, ["h1"])
@@ -560,7 +560,7 @@ def test_all_have_moved():
         assert appended.returncode == 0, appended
 
 
-def test_the_service_manager():
+def test_the_service_manager_is_notified_of_the_node_state():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n")
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
@@ -574,7 +574,7 @@ def test_the_service_manager():
             assert node.wait() == 0
 
 
-def test_commands_of_the_benches():
+def test_the_node_accepts_the_messages_of_the_benchmarks():
     """They write their messages themselves, as a client that is not ours would."""
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n")
@@ -588,7 +588,7 @@ def test_commands_of_the_benches():
         client.close()
 
 
-def test_follow():
+def test_events_follow_streams_new_events():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n")
         node.start()
@@ -618,7 +618,7 @@ def test_follow():
             follower.stdout.close()
 
 
-def test_junk_on_the_control_socket():
+def test_junk_on_the_control_socket_is_harmless():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
         until("it is ready", node.is_healthy)
@@ -635,7 +635,7 @@ def test_junk_on_the_control_socket():
         assert node.stop() == 0
 
 
-def test_a_corrupt_journal():
+def test_a_corrupt_journal_is_reported_at_startup():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n")
         node.start()
@@ -658,7 +658,7 @@ def test_a_corrupt_journal():
         assert len(node.json("services")) == 5
 
 
-def test_report_over_a_restart():
+def test_a_change_report_includes_a_restarted_consumer():
     """A consumer that starts again, as nginx's node does at a reload, is asked once more whether it serves a change."""
     with Secure() as cluster:
         cluster.found()

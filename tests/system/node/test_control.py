@@ -27,7 +27,7 @@ def restart_together(nodes):
         until(f"{node.name} is healthy again", node.is_healthy)
 
 
-def test_a_planned_stop_while_the_control_plane_is_restarted():
+def test_a_planned_stop_survives_a_restart_of_the_control_plane():
     """Whoever was started since has not heard that the host means to come back. Others have, or nobody."""
     with Cluster() as cluster:
         nodes, join = control_plane(cluster)
@@ -52,7 +52,7 @@ def test_a_planned_stop_while_the_control_plane_is_restarted():
         until("it is removed long before 30 s", lambda: "h2" not in nodes[0].members(), 10)
 
 
-def test_status():
+def test_control_status_reports_voters_lag_and_disk():
     with Cluster() as cluster:
         nodes, _ = control_plane(cluster)
         report = until("nobody lacks anything", lambda: (lambda t: t if t and all(
@@ -175,7 +175,7 @@ def test_a_learner_alone_serves_its_changes():
         until("it is withdrawn", lambda: not second.json("services", "web"))
 
 
-def test_exit_codes_while_a_dns_server_is_down():
+def test_exit_codes_reflect_a_dns_server_that_is_down():
     """A stopped DNS server remains a member during its restart grace period, and confirms no change."""
     with Cluster() as cluster:
         ports = free_ports(3)
@@ -194,7 +194,7 @@ def test_exit_codes_while_a_dns_server_is_down():
         assert done.returncode == 1 and "shop.home.arpa" in done.stderr, done
 
 
-def test_status_before_bootstrap():
+def test_status_explains_the_wait_for_bootstrap():
     """Who looks at the first node in its first seconds is told what it waits for."""
     with Cluster() as cluster:
         ports = free_ports(3)
@@ -213,7 +213,7 @@ def test_status_before_bootstrap():
             assert expected in result.stdout, result
 
 
-def test_one_file_for_all():
+def test_nodes_with_one_configuration_file_form_one_cluster():
     """Machines are set up one after the other from one file: the first start does not wait for the
     others, no cluster begins without a majority, and all are in one."""
     with Cluster() as cluster:
@@ -236,7 +236,7 @@ def test_one_file_for_all():
         assert attempt.returncode == 1 and "is or was a member" in attempt.stderr, attempt
 
 
-def test_manual_bootstrap():
+def test_a_cluster_can_be_bootstrapped_manually():
     with Cluster() as cluster:
         ports = free_ports(3)
         join = f"join: [{', '.join(f'127.0.0.1:{port}' for port in ports)}]\n"
@@ -249,7 +249,7 @@ def test_manual_bootstrap():
         until("the next one joins", lambda: second.members() == ["c1", "c2"])
 
 
-def test_two_clusters():
+def test_two_empty_clusters_merge_through_join():
     """Each founded one alone. As soon as one names the other under join:, there is one, whichever of
     the two has the higher id."""
     with Cluster() as cluster:

@@ -50,7 +50,7 @@ def resolve_functions(log, signal_name):
 
 
 @pytest.mark.parametrize("linking", ["-pie", "-static-pie"])
-def test_faults(tmp_path, linking):
+def test_fatal_signals_print_a_backtrace(tmp_path, linking):
     program = tmp_path / "hivemind-faults"
     (tmp_path / "faults.c").write_text(FAULTS)
     subprocess.run(["gcc", "-D_GNU_SOURCE", "-fPIE", linking, *INCLUDE_FLAGS, "-o", program, tmp_path / "faults.c",
@@ -61,7 +61,7 @@ def test_faults(tmp_path, linking):
         assert function in resolve_functions(result.stderr, number.name)
 
 
-def test_daemon():
+def test_an_aborted_daemon_prints_a_backtrace():
     """systemd's watchdog ends a hung daemon with SIGABRT."""
     with Cluster() as cluster:
         node = cluster.add("one", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
@@ -73,7 +73,7 @@ def test_daemon():
 
 
 @pytest.mark.needs("nginx_module")
-def test_node_in_nginx():
+def test_a_crashed_nginx_node_prints_a_backtrace():
     with tempfile.TemporaryDirectory(prefix="hm-nginx-") as directory:
         os.chmod(directory, 0o755)
         log = pathlib.Path(directory, "error.log")

@@ -42,7 +42,7 @@ def handler(cluster, name):
     return command, output
 
 
-def test_a_role_of_ones_own_sees_events():
+def test_a_custom_role_receives_events():
     with Cluster() as cluster:
         directory = cluster.dir / "stage"
         directory.mkdir()

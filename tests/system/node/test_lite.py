@@ -55,7 +55,7 @@ class Answering(Cluster):
 HERE = {"127.0.0.1"}
 
 
-def test_registration_and_deregistration():
+def test_a_lite_client_registers_and_deregisters():
     with Answering() as cluster:
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080",
                   "--vhost", f"cam.{ZONE}") as lite:
@@ -91,7 +91,7 @@ def test_registration_and_deregistration():
         assert "lite_kept" in output and "withdrew" in output, output
 
 
-def test_two_of_one_lite_client():
+def test_a_second_process_of_a_lite_client_is_refused():
     """The second is told why it is not kept, and the first is served on; one that takes the place of
     a dead one is kept at once."""
     with Answering() as cluster:
@@ -116,7 +116,7 @@ def test_two_of_one_lite_client():
                 assert not third.logged("rejected by")
 
 
-def test_silence_ends_it():
+def test_a_lease_expires_without_keepalives():
     with Answering() as cluster:
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080") as lite:
             cluster.answers("video", HERE)
@@ -155,7 +155,7 @@ def test_a_lite_client_outlives_its_lease_holder():
             cluster.answers("video", set(), servers=(other,))
 
 
-def test_both_die():
+def test_a_lease_ends_when_the_client_and_its_holder_both_fail():
     """Only the missing keepalives at the next lease holder show that the lite client is gone."""
     with Answering() as cluster:
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080") as lite:
@@ -167,7 +167,7 @@ def test_both_die():
             cluster.answers("video", set(), servers=(other,))
 
 
-def test_the_brake_holds_for_many():
+def test_the_brake_keeps_many_lite_clients_that_fail_together():
     """They lose touch together: it may be the network. One that is heard again is as ever, one that
     says that it goes is gone, the others go when the brake ends."""
     with Answering(", removal_brake: 6s") as cluster:
@@ -212,7 +212,7 @@ def test_deregistration_works_without_a_quorum():
                 assert again.logged("not committed yet")
 
 
-def test_without_quorum_a_new_one_waits():
+def test_a_new_lite_client_waits_for_a_quorum():
     with Answering() as cluster:
         cluster.nodes["c1"].kill()
         with Lite(cluster, "cam", "--join", f"127.0.0.1:{cluster.nodes['d1'].port}", "--service",
@@ -311,7 +311,7 @@ def test_lite_clients_need_authorization():
             await_refusal(fan, "fan", "wind")
 
 
-def test_names_are_looked_up():
+def test_join_names_are_resolved():
     with Answering() as cluster:
         port = cluster.join.rsplit(":", 1)[1]
         with Lite(cluster, "cam", "--join", "member.invalid", "--service", "video:8080",
@@ -323,7 +323,7 @@ def test_names_are_looked_up():
 
 
 @pytest.mark.needs("mounts")
-def test_names_are_looked_up_again():
+def test_join_names_are_resolved_again_until_a_member_responds():
     """Until one of them stands for a member. In a mount namespace of its own, whose /etc/hosts is written here."""
     with Answering() as cluster:
         port = cluster.join.rsplit(":", 1)[1]
@@ -337,7 +337,7 @@ def test_names_are_looked_up_again():
             cluster.answers("bark", HERE)
 
 
-def test_the_command_line():
+def test_invalid_arguments_are_rejected():
     for arguments, expected in (([], "--join HOST[:PORT] is required"),
                                 (["--join", "127.0.0.1"], "--service NAME:PORT is required"),
                                 (["--join", "no where"], "'no where' is not a valid address"),

@@ -8,7 +8,7 @@ import time
 from cluster import DEADLINE_S, Cluster, free_ports, hivemind, until
 
 
-def test_watchdog_notifications():
+def test_the_watchdog_gets_notifications():
     with Cluster() as cluster, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         node = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n")
         manager.bind(str(cluster.dir / "notify"))

@@ -56,7 +56,7 @@ def start(cluster):
     return c1, c2, h1, ("127.0.0.1", ports[4])
 
 
-def test_a_cluster():
+def test_metrics_describe_a_running_cluster():
     with Cluster() as cluster:
         c1, c2, h1, server = start(cluster)
         until("web is served", lambda: dnsquery.lookup(server, "web.corp.internal", dnsquery.A)[0] == 0)
@@ -164,7 +164,7 @@ def get(url):
         return answer.headers["Content-Type"], answer.read().decode()
 
 
-def test_over_http():
+def test_metrics_and_targets_are_served_over_http():
     with Cluster() as cluster:
         _, url = api_of(cluster)
         kind, text = get(url + "/metrics")
@@ -177,7 +177,7 @@ def test_over_http():
         assert len(json.loads(get(url + "/sd/prometheus")[1])) == 2
 
 
-def test_prometheus():
+def test_prometheus_scrapes_the_node_and_alerts_on_a_down_service():
     """The real one, configured as the document says, finds the node, scrapes it, and has one alert: for the
     service that is down."""
     with Cluster() as cluster:
@@ -220,7 +220,7 @@ def expressions(panels):
     return [target["expr"].replace("$job", ".*") for panel in panels for target in panel["targets"]]
 
 
-def test_alerts_and_dashboard():
+def test_alert_rules_and_dashboard_queries_are_valid():
     dashboard = json.loads((MONITORING / "grafana.json").read_text())
     panels = expressions(dashboard["panels"])
     with tempfile.TemporaryDirectory() as directory:

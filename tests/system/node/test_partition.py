@@ -48,7 +48,7 @@ def serving(node):
     return sorted(i["host"] for i in node.json("services", "web") or [])
 
 
-def test_two_sides():
+def test_both_sides_of_a_partition_serve_and_then_converge():
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net = begin(cluster, stack)
         nodes = cluster.nodes
@@ -77,7 +77,7 @@ def test_two_sides():
         print(f"one cluster again after {time.monotonic() - start:.1f} s")
 
 
-def test_a_dns_server_that_is_out_of_date():
+def test_a_partitioned_dns_server_does_not_report_an_edit_as_unchanged():
     """Cut off, it does not know what others have changed, so it cannot say that there is nothing to change."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net = namespaces.Net(3)
@@ -125,7 +125,7 @@ def test_a_dns_server_that_is_out_of_date():
         assert change(other, "remove", "home.arpa", "new") == 3
 
 
-def test_an_address_that_changes():
+def test_a_running_node_follows_an_address_change():
     """Its lease ended while it ran, and the network gave it another address."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net = namespaces.Net(2)
@@ -201,7 +201,7 @@ def hold(address):
 
 # The search for the owner of a port has a budget of CPU time, which the processes of other tests can exhaust.
 @pytest.mark.namespaces("net", "pid")
-def test_dns_at_every_address():
+def test_an_unusable_address_does_not_block_other_dns_addresses():
     """One that cannot be used costs the others nothing, and is used when it can be."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net = namespaces.Net(0)
@@ -251,7 +251,7 @@ def begin_alone(cluster, stack, role, text):
     return netns, node
 
 
-def test_a_lookup_that_outlives_its_node():
+def test_a_lookup_that_outlives_its_node_is_harmless():
     """It ends after the node has started again at another address, and harms nobody there."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         netns, host = begin_alone(cluster, stack, "host", "join: [10.9.0.9, control.example]\n")
@@ -264,7 +264,7 @@ def test_a_lookup_that_outlives_its_node():
         assert host.alive(), host.process.poll()
 
 
-def test_a_lost_address_and_unresponsive_name_servers():
+def test_a_node_recovers_from_a_lost_address_with_unresponsive_name_servers():
     """A node that waits for an address still answers."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         netns, control = begin_alone(cluster, stack, "control",

@@ -10,7 +10,7 @@ from cluster import Cluster, free_ports, hivemind, until, write_token
 from site_file import force, route, site
 
 
-def test_failed_hosts():
+def test_failed_hosts_are_reported_as_problems():
     with Cluster() as cluster:
         observer = Observer(cluster)
         service = f"services: [{{name: shop, port: {free_ports(1)[0]}}}]\n"
@@ -41,7 +41,7 @@ def test_withdrawn_service_is_not_down():
         observer.expect(("node_failed", "h1"))
 
 
-def test_failing_check_on_another_host():
+def test_a_failing_check_on_another_host_is_reported():
     with Cluster() as cluster, socket.create_server(("127.0.0.1", free_ports(1)[0])) as backend:
         observer = Observer(cluster)
         host = observer.add("h1", "host", f"services: [{{name: shop, port: {backend.getsockname()[1]}, check: {{tcp: true, interval: 500ms}}}}]\n")
@@ -68,7 +68,7 @@ def test_returning_host_replaces_no_other_host():
         observer.expect(("node_failed", "h2"))
 
 
-def test_forget_services_of_a_replaced_machine():
+def test_services_of_a_replaced_machine_can_be_forgotten():
     with Cluster() as cluster:
         observer = Observer(cluster)
 
@@ -111,7 +111,7 @@ def test_a_failure_is_reported_after_its_events_are_gone():
         assert list_failures() == set()
 
 
-def test_route_to_an_unknown_service():
+def test_a_route_to_an_unknown_service_is_reported():
     with Cluster() as cluster:
         observer = Observer(cluster)
         host = observer.add("h1", "host", "services: [{name: shop, port: 1}]\n")
@@ -122,7 +122,7 @@ def test_route_to_an_unknown_service():
         observer.expect()
 
 
-def test_expiring_token():
+def test_an_expiring_token_is_reported():
     with Cluster() as cluster:
         observer = Observer(cluster)
         soon = f"{30 * 24 * 3600 + 1}s"  # the token is long-lived, and is due for a warning after one second
@@ -156,7 +156,7 @@ def test_advice_for_a_drained_instance_selects_only_that_instance():
         until("no instance is drained", lambda: "drained" not in str(host.json("doctor")["notes"]))
 
 
-def test_last_dns_server_fails():
+def test_the_loss_of_the_last_dns_server_of_a_zone_is_reported():
     with Cluster() as cluster:
         observer = Observer(cluster)
         first, second = (observer.add(name, "dns", f"dns: {{listen: ['127.0.0.1:{free_ports(1)[0]}'], zones: [{zones}]}}\n")

@@ -44,7 +44,7 @@ def lose_majority(nodes):
     return first, survivor, last
 
 
-def test_a_survivor_continues():
+def test_a_surviving_control_node_recovers_the_cluster():
     with Cluster() as cluster:
         nodes, join, dns, host, server = start(cluster)
         nodes[2].stop()
@@ -184,7 +184,7 @@ def begin_with_a_snapshot(nodes):
     until("all vote", lambda: voters(nodes[0]) == len(nodes))
 
 
-def test_a_voter_without_its_journal_is_another():
+def test_a_voter_without_its_journal_becomes_a_new_node():
     """Who deletes a journal deletes votes: the node comes back, but not as the voter it was."""
     with Cluster() as cluster:
         nodes, _ = control_plane(cluster)
@@ -207,7 +207,7 @@ def test_a_voter_without_its_journal_is_another():
         assert ids(victim) == ids(nodes[0])
 
 
-def test_a_voter_with_an_empty_journal_is_another():
+def test_a_voter_with_an_empty_journal_becomes_a_new_node():
     """A repair of the file system leaves such files. One that is damaged in the middle stops the node, which names the way out."""
     with Cluster() as cluster:
         nodes, _ = control_plane(cluster)
@@ -227,7 +227,7 @@ def test_a_voter_with_an_empty_journal_is_another():
         assert ids(nodes[0])[victim.name] != before and victim.logged("journal is empty")
 
 
-def test_an_image_from_when_it_alone_voted():
+def test_a_disk_image_of_a_former_sole_voter_overwrites_nothing():
     for learners in 0, 1:
         with Cluster() as cluster:
             ports = free_ports(3)
@@ -252,7 +252,7 @@ def test_an_image_from_when_it_alone_voted():
             until("it is one of them", lambda: "later" in first.cli("services").stdout)
 
 
-def test_an_older_copy_of_a_host():
+def test_a_host_rolled_back_to_an_older_disk_image_rejoins():
     """A machine that was rolled back goes on as the node that it was, at once."""
     with Cluster() as cluster:
         _, join = control_plane(cluster)

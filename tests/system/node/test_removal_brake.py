@@ -10,7 +10,7 @@ def addresses(server, name):
     return [data[-1] for kind, _, data in reply[1] if kind == dnsquery.A] if reply else []
 
 
-def test_many_hosts_at_once():
+def test_the_brake_keeps_hosts_that_fail_together():
     with Cluster() as cluster:
         port, at_dns, *at = free_ports(6)
         server = ("127.0.0.1", free_ports(1)[0])

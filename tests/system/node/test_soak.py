@@ -223,7 +223,7 @@ def soak(seed, seconds):
 
 
 @pytest.mark.parametrize("seconds", [pytest.param(60, marks=pytest.mark.full), pytest.param(900, marks=pytest.mark.long)], ids=["short", "long"])
-def test_soak(seconds):
+def test_invariants_hold_during_a_soak(seconds):
     seed = int(os.environ.get("HIVEMIND_SOAK_SEED") or random.SystemRandom().randrange(1, 10**6))
     print(f"seed {seed}", flush=True)
     soak(seed, float(os.environ.get("HIVEMIND_SOAK_SECONDS", seconds)))

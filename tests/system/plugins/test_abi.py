@@ -64,7 +64,7 @@ def frozen(number):
     return [f"-I{number}", f"-I{BUILD}/core/include"]  # status.h only grows
 
 
-def test_nothing_moves():
+def test_struct_layouts_are_unchanged():
     for number in numbers():
         before = layout(number / "hivemind", frozen(number))
         assert len(before) > 150, before
@@ -78,7 +78,7 @@ def test_nothing_moves():
         assert before != layout(number / "hivemind", frozen(directory))
 
 
-def test_functions_stay():
+def test_public_functions_stay_exported():
     exported = subprocess.run(["nm", "-D", "--defined-only", HIVEMIND], stdout=subprocess.PIPE, text=True,
                               check=True).stdout
     exported = {line.split()[-1] for line in exported.splitlines()}

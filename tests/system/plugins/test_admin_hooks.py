@@ -25,7 +25,7 @@ def start_nodes(cluster, modules, settings=""):
     return control, host
 
 
-def test_top_level_command():
+def test_a_module_adds_a_top_level_command():
     with Cluster() as cluster:
         env = {"HIVEMIND_MODULES": str(build_guard(cluster.dir)), "GUARD_TRACE": "1"}
         assert hivemind("greet", "Ann", env=env).stdout == "hello, Ann\n"
@@ -40,7 +40,7 @@ def test_top_level_command():
             assert done.returncode == 0 and "hello" not in done.stdout and "guard is loaded" not in done.stderr, done
 
 
-def test_doctor_checks():
+def test_a_module_adds_doctor_checks():
     with Cluster() as cluster:
         modules = build_guard(cluster.dir)
         file, secret = cluster.dir / "a file", cluster.dir / "secret"
@@ -98,7 +98,7 @@ def test_hooks_of_release_1_0_have_no_extension():
         assert "configuration" in json.loads(result.stdout)["passed"], result
 
 
-def test_check_before_leave():
+def test_a_module_can_veto_a_leave():
     with Cluster() as cluster:
         modules = build_guard(cluster.dir)
         newer = build_guard(cluster.dir / "newer", "-DADMIN_ABI=99")

@@ -40,7 +40,7 @@ def check_deletion(names, target):
             run(tree, "tests/python.sh", "-c", f"import plugin_deletion; plugin_deletion.check_commands({name!r})")
 
 
-def test_module_selection():
+def test_module_selection_is_validated():
     tree = scratch_tree()
 
     def configure(modules):
@@ -58,11 +58,11 @@ def test_module_selection():
         assert configure("all").returncode == 0
 
 
-def test_without_any_optional_module():
+def test_the_product_works_without_any_optional_module():
     check_deletion(OPTIONAL_MODULES, "product")
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", OPTIONAL_MODULES)
-def test_without_module(name):
+def test_the_tree_builds_without_each_module(name):
     check_deletion([name], "all")  # also the tests, the simulator, the benchmarks and the static program

@@ -87,7 +87,7 @@ dns:
 
 
 @pytest.mark.parametrize("target", ["product", pytest.param("all", marks=pytest.mark.long)])
-def test_without_any_plugin(target):
+def test_the_product_works_without_any_plugin(target):
     with build_without(PLUGINS, target) as tree:
         check_settings_are_refused(tree, PLUGINS)
         check_mixed_cluster(tree)
@@ -98,7 +98,7 @@ def test_without_any_plugin(target):
 
 
 @pytest.mark.long
-def test_without_each_plugin():
+def test_the_product_works_without_each_plugin():
     for name in PLUGINS:
         print("without", name, flush=True)
         with build_without(with_dependents(name), "all") as tree:

@@ -71,7 +71,7 @@ def runs_without_a_file(directory, modules):
     assert done.returncode == 2 and "nowhere: No such file" in done.stderr, done
 
 
-def test_what_the_document_shows():
+def test_the_documented_example_modules_work():
     with Cluster() as cluster:
         modules = build(cluster.dir)
         runs_without_a_file(cluster.dir, modules)
@@ -113,7 +113,7 @@ def test_what_the_document_shows():
         assert show(nodes[0], "web2", "--timeout", "1s").returncode != 0
 
 
-def test_a_role_with_records():
+def test_a_role_implements_leases_with_records():
     """role_lease.c: locks that outlive the leader, and end with their host or their time."""
     with Cluster() as cluster:
         modules = cluster.dir / "modules"
@@ -167,7 +167,7 @@ def test_a_role_with_records():
               (held(hosts[0]) or {}).items())
 
 
-def test_a_role_with_a_machine():
+def test_a_role_runs_its_own_replicated_state_machine():
     """A replicated log of a role's own, which is asked from a node that does not carry it."""
     source = r'''#include <hivemind/command.h>
         #include <hivemind/module.h>
@@ -255,7 +255,7 @@ def test_a_role_with_a_machine():
         until("it is kept", lambda: run(host).stdout == "5 at 3\n")
 
 
-def test_a_module_with_faults():
+def test_faults_of_a_module_are_reported():
     """What role http cannot use is said by check-config, and a role that takes no messages is named as the reason."""
     source = '''#include <hivemind/http.h>
         #include <hivemind/module.h>
@@ -289,7 +289,7 @@ def test_a_module_with_faults():
         assert "### `GET /bad/one`" in done.stdout and left_out in done.stderr, done
 
 
-def test_a_role_that_lies_to_doctor():
+def test_doctor_is_safe_against_forged_role_answers():
     """Any host may say that it has a role. What it answers ends no `hivemind doctor`, and is no command there."""
     source = '''#include <hivemind/module.h>
         static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
@@ -343,7 +343,7 @@ def test_a_control_node_skips_invalid_control_sides():
         assert re.search("module skipped.*future.*ABI", log) and re.search("module skipped.*dotless.*ROLE.NAME", log), log
 
 
-def test_exports_with_an_unsupported_abi():
+def test_exports_with_an_unsupported_abi_are_rejected():
     source = """#include <hivemind/admin.h>
         #include <hivemind/command.h>
         #include <hivemind/module.h>
@@ -382,7 +382,7 @@ def test_no_libraries_of_other_roles_are_loaded():
         assert "module skipped" not in control.log.read_text()
 
 
-def test_a_role_that_forges_records():
+def test_forged_record_keys_become_neither_paths_nor_commands():
     """Any host may say that it has a role. The keys of its records become neither paths nor commands on others."""
     with Cluster() as cluster:
         build_forger(cluster)
@@ -436,7 +436,7 @@ def test_forged_sessions_leave_the_leader_time():
         assert all(int(ms) < 3000 for ms in re.findall(r"event loop stalled.* ms=(\d+)", node.log.read_text()))
 
 
-def test_a_dns_filter():
+def test_the_example_dns_filter_blocks_names():
     """docs/examples/dns_blocklist.c."""
     with Cluster() as cluster:
         library = cluster.dir / "blocklist.so"
@@ -463,7 +463,7 @@ def test_a_dns_filter():
         assert lookup(server, "ads.example", A)[0] == NOERROR
 
 
-def test_a_dns_backend():
+def test_the_example_dns_backend_answers_queries():
     """docs/examples/dns_whoami.c."""
     with Cluster() as cluster:
         library = cluster.dir / "whoami.so"

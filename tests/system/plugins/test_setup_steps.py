@@ -11,7 +11,7 @@ from plugin_builds import build_guard
 pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.machines]
 
 
-def test_setup_steps():
+def test_a_module_adds_setup_steps():
     with Cluster() as cluster, machine.Machine("one", "10.9.0.1") as one:
         installed.install(one)
         directory = one.run("dirname $(dirname $(command -v hivemind))").stdout.strip() + "/lib/hivemind/modules"

@@ -117,7 +117,7 @@ def test_roles_need_allow_or_the_root_key():
         until("it has role control", lambda: "control" in roles_of(c1, "h1") and host.leader() == "c1", 40)
 
 
-def test_revoke():
+def test_revoke_removes_a_node_and_its_services():
     with Secure() as cluster:
         c1 = cluster.found()
         dns, host = cluster.admit("d1", "dns"), cluster.admit("h1", "host", WEB)

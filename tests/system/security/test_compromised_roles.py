@@ -39,7 +39,7 @@ def test_role_vip_cannot_redirect_virtual_hosts():
         assert "127.0.0.1" in until("it is answered", lambda: run_ok(node, "dns list", "home.arpa").partition("shop")[2])
 
 
-def test_the_order_of_a_pool_is_deleted():
+def test_a_pool_keeps_working_after_its_order_is_deleted():
     with Secure() as cluster:
         start, log = cluster.dir / "start", cluster.dir / "started"
         start.write_text(f"#!/bin/sh\necho $HIVEMIND_ORDER >>{log}\n")
@@ -68,7 +68,7 @@ def records_of(node, domain, kind=dnsquery.A):
     return [data for _, _, data in dnsquery.lookup(("127.0.0.1", node.dns_port), domain, kind, tcp=True)[1]]
 
 
-def test_blocks_of_a_zone_file_are_forged():
+def test_forged_zone_file_blocks_are_repaired():
     with Secure() as cluster:
         file, true, false = cluster.dir / "zone", bytes([192, 0, 2, 1]), bytes([203, 0, 113, 66])
         file.write_text("bank 60 A 192.0.2.1\nmail 60 A 192.0.2.1\n" + "".join(f"z{i} 60 A 192.0.2.2\n" for i in range(5000)))
@@ -88,7 +88,7 @@ def test_blocks_of_a_zone_file_are_forged():
         until("it agrees", lambda: node.facts()["dns.file.home.arpa"].endswith(": committed"))
 
 
-def test_forged_blocks_fill_a_write():
+def test_forged_blocks_that_fill_a_write_are_repaired():
     """The write that mended them had no option, so the servers did not read them again."""
     with Secure() as cluster:
         file, true, false = cluster.dir / "zone", bytes([192, 0, 2, 1]), bytes([203, 0, 113, 66])
@@ -122,7 +122,7 @@ def updates(cluster):
     return node, attacker, put_out
 
 
-def test_signatures_of_updates_are_cut_short():
+def test_truncated_update_signatures_are_tolerated():
     with Secure() as cluster:
         node, attacker, put_out = updates(cluster)
         for second in range(int(time.time()), int(time.time()) + 120):
@@ -134,7 +134,7 @@ def test_signatures_of_updates_are_cut_short():
 
 
 @pytest.mark.large
-def test_signatures_of_the_future_push_none_out():
+def test_future_dated_signatures_evict_no_others():
     with Secure() as cluster:
         node, attacker, put_out = updates(cluster)
         for i in range(4096):
@@ -148,7 +148,7 @@ def test_signatures_of_the_future_push_none_out():
         assert not records_of(node, "pc.home.arpa"), "an update was done twice"
 
 
-def test_a_second_key_without_a_record():
+def test_dns_rollover_does_not_trust_a_forged_second_key():
     """`dns rollover` would print the DS record of a key that he alone has."""
     with Secure() as cluster:
         node, attacker = found_dns(cluster, "dnssec: {}")
@@ -162,7 +162,7 @@ def test_a_second_key_without_a_record():
 
 
 @pytest.mark.large
-def test_vhosts_allow_is_forged():
+def test_dns_commit_repairs_a_forged_vhosts_allow_record():
     """The settings of the zone agreed all the while, so `dns commit` wrote nothing."""
     for key, value in ("home.arpa home.arpa", ""), ("home.arpa example", "example"), ("home.arpa home.arpa", "example"), ("", "example"):
         with Secure() as cluster:

@@ -64,7 +64,7 @@ def set_two_of_three_back(cluster, restarts):
     return c1, *older
 
 
-def test_the_newest_image_starts_last():
+def test_histories_do_not_mix_when_the_newest_image_starts_last():
     """After an election both histories could have entries of the same index and term."""
     for restarts in [], ["c1"]:
         with Secure() as cluster:
@@ -105,7 +105,7 @@ def test_an_image_of_the_only_voter_overwrites_nothing():
         until("nothing is lost", lambda: "new" in c2.cli("log read a").stdout)
 
 
-def test_images_of_different_ages_start_together():
+def test_rolled_back_nodes_that_start_together_keep_the_log_working():
     with Secure() as cluster:
         nodes = set_two_of_three_back(cluster, ["c2", "c3"])
         for node in nodes:

@@ -46,7 +46,7 @@ def test_a_host_lists_instances_when_queried_why_its_check_fails():
 
 
 @pytest.mark.large
-def test_pages_of_zones_without_an_end():
+def test_endless_pages_of_zones_are_cut_off():
     with Secure() as cluster:
         cluster.found()
         admit_forger(cluster, "dns")
@@ -54,7 +54,7 @@ def test_pages_of_zones_without_an_end():
         assert status == 502 and "exceeds the size limit" in text, (status, text[:200])
 
 
-def test_answers_of_a_store():
+def test_forged_store_answers_are_bounded():
     with Secure() as cluster:
         control = cluster.found()
         admit_forger(cluster, "store")

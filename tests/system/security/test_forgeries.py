@@ -255,7 +255,7 @@ def one_round(victims, chance, scopes, true, history):
 
 
 @pytest.mark.parametrize("rounds", [pytest.param(60, marks=pytest.mark.full), pytest.param(300, marks=pytest.mark.long)], ids=["short", "long"])
-def test_forged_records(rounds):
+def test_nodes_survive_forged_records(rounds):
     seed = int(os.environ.get("HIVEMIND_FORGERIES_SEED", "1"))
     rounds = int(os.environ.get("HIVEMIND_FORGERIES_ROUNDS", rounds))
     scopes = os.environ.get("HIVEMIND_FORGERIES_SCOPES", "").split() or list(ROLE_OF)

@@ -196,7 +196,7 @@ def round_of_everything(draw, node, ports, frames, streams):
             system.until("it answers", lambda over=tcp: answers(dns, over))
 
 
-def test_hostile():
+def test_a_node_survives_hostile_traffic_on_every_port():
     draw = random.Random(9610)
     with system.Cluster() as cluster:
         port, dns, web, proxy = system.free_ports(4)
@@ -227,7 +227,7 @@ dns:
         assert node.wait() == 0
 
 
-def test_torn_tail():
+def test_a_torn_journal_tail_is_truncated_and_logged():
     """A write that power cut short is cut off, said so, and nothing before it is lost."""
     with system.Cluster() as cluster:
         port, = system.free_ports(1)

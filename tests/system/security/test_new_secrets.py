@@ -59,7 +59,7 @@ def secrets(server):
     return re.findall(".{64}", (server.data / "dns-keys").read_bytes().hex())
 
 
-def test_what_no_node_reads_ends_with_the_revocation():
+def test_unreadable_records_are_deleted_at_a_revocation():
     with Servers() as cluster:
         server, = cluster.begin(1)
         control, old = cluster.control, keys(server)
@@ -77,7 +77,7 @@ def test_what_no_node_reads_ends_with_the_revocation():
 
 
 @pytest.mark.needs("unbound")
-def test_dns_server_is_revoked():
+def test_revoking_a_dns_server_replaces_its_secrets():
     with Servers() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         first, away, thief = cluster.begin(3)
         control, stolen, old = cluster.control, secrets(thief), keys(first)
@@ -147,7 +147,7 @@ def test_a_server_with_pending_requests_declares_no_key_lost():
         until("it has the keys", lambda: cluster.knows(second, "office"))
 
 
-def test_new_secret_is_lost():
+def test_a_lost_new_secret_is_replaced():
     """No DNS server runs at the revocation. The first one to return draws a secret, and is lost with it."""
     with Servers() as cluster:
         lost, last, thief = cluster.begin(3)
@@ -251,7 +251,7 @@ def test_secrets_are_replaced_without_a_machine():
         until("the zone gets another key", lambda: keys(server) != old)
 
 
-def test_restore_from_before_the_revocation():
+def test_a_new_server_gets_the_keys_after_a_restore_of_an_older_backup():
     """The backup names a secret that the DNS server has replaced since. A new server gets the keys all the same."""
     with Servers() as cluster:
         server, thief = cluster.begin(2)

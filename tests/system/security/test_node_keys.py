@@ -21,7 +21,7 @@ WEB = "services: [{name: web, port: 8080}]\n"
 
 
 @pytest.mark.large
-def test_many_writes_of_a_host_at_once():
+def test_concurrent_writes_of_a_host_all_commit():
     """The log remembers 64 requests of a node. Those that the leader puts off must not fall behind by more."""
     with Secure() as cluster:
         c1 = cluster.found()
@@ -96,7 +96,7 @@ def test_a_revoked_voter_registers_no_name():
         assert "has not admitted node c2" in run_refused(c2, "names register", "b", "--owner", "x")
 
 
-def test_a_node_with_a_named_token_loses_its_key():
+def test_a_node_with_a_named_token_recovers_from_a_lost_key():
     """A node id is derived from the node key, so the node joins again under a new id."""
     with Secure() as cluster:
         c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
@@ -154,7 +154,7 @@ def test_a_voter_that_a_log_needs_keeps_its_data_without_its_key():
         until("the log goes on", lambda: c1.cli("log append a second").returncode == 0)
 
 
-def test_key_files():
+def test_lost_and_damaged_key_files_are_handled_safely():
     with Secure() as cluster:
         c1 = cluster.found()
 
@@ -204,7 +204,7 @@ def test_a_restore_that_failed_is_repeated():
         assert not restore(c1, "prlimit", "--fsize=1000") and restore(c1) and is_followed()
 
 
-def test_without_control_nodes():
+def test_a_consumer_readmits_nodes_without_control_nodes():
     """A consumer that came later lets the others in again, also in a cluster that was once restored."""
     with Secure() as cluster:
         c1 = cluster.found()
@@ -306,7 +306,7 @@ def test_nodes_that_a_recovered_voter_never_knew_return_by_their_tokens():
         until("they are in", lambda: {"h1", "h2"} <= set(c3.members()) and all(host.is_healthy() for host in late), 60)
 
 
-def test_restores_over_a_cluster_that_runs():
+def test_a_restore_replaces_a_running_cluster():
     """The steps of the recipe after a break-in, twice. The backup is of another control node than the restored one."""
     with Secure() as cluster:
         c1 = cluster.found()
@@ -366,7 +366,7 @@ def test_a_voter_gives_up_its_role_while_a_log_has_no_other_candidate():
         until("it is a host", lambda: c3.is_healthy() and "\nc3 " not in run_ok(c1, "log members", "a"))
 
 
-def test_voters_go_one_after_the_other():
+def test_voters_leave_one_at_a_time():
     with Secure() as cluster:
         nodes = [cluster.found()] + [cluster.admit(name, "control") for name in ("c2", "c3")]
         until("all vote", lambda: voters(nodes[0]) == ["c1", "c2", "c3"])
@@ -423,7 +423,7 @@ def test_a_host_queries_the_first_node_of_a_role_without_a_control_node():
         run_ok(host, "store set", "blog", "one", "a=1")
 
 
-def test_control_certificates():
+def test_a_returning_host_trusts_only_certified_control_nodes():
     """A host is off while all control nodes are replaced; then a stranger has the address under `join`."""
     with Secure() as cluster:
         c1 = cluster.found()

@@ -46,7 +46,7 @@ def test_revoke_moves_votes_or_refuses():
             assert "before" in run_ok(first, "log read", log, "--raw")
 
 
-def test_forced_revocation_of_an_offline_voter():
+def test_an_offline_voter_can_be_revoked_by_force():
     with Secure() as cluster:
         first, target, third = start_control_nodes(cluster)
         create_log(first, "audit", target, [third])

@@ -22,7 +22,7 @@ def has_root_key(node):
     return node.root.exists() and node.facts().get("root_key") == "present"
 
 
-def test_key_file_errors():
+def test_key_file_errors_name_the_cause():
     with Machines() as cluster:
         other = generate(cluster.dir / "other")
         before = (other / "root.key").read_text()
@@ -40,7 +40,7 @@ def test_key_file_errors():
         assert result.returncode != 0 and "plain key" in result.stderr, result
 
 
-def test_promotion_and_demotion():
+def test_the_root_key_follows_promotion_and_demotion():
     with Machines() as cluster:
         first = cluster.init()
         second, third = (cluster.join(name, "control,host", first) for name in ("c2", "c3"))
@@ -144,7 +144,7 @@ def rotate_keys(control, host):
 
 
 @pytest.mark.needs("mounts")
-def test_backups_from_before_key_rotations():
+def test_backups_from_before_key_rotations_can_be_restored():
     with Machines() as cluster:
         control = cluster.init()
         host = cluster.join("h1", "host", control)
@@ -175,7 +175,7 @@ def test_backups_from_before_key_rotations():
 
 
 @pytest.mark.slow
-def test_compromised_control_node():
+def test_the_compromised_control_node_procedure_keeps_dns_serving():
     """Runs the commands of both pages while one of two DNS servers, the one that is not restarting, is queried."""
     assert len(re.findall(r"^\d+\. ", (PAGES / "compromised-control-node.md").read_text(), re.M)) <= 10
     recovery, rotation = read_commands("compromised-control-node.md"), read_commands("rotate-cluster-key.md")

@@ -21,7 +21,7 @@ def describe_file(path):
 
 
 @pytest.mark.needs("root")
-def test_rounds_of_a_key_file():
+def test_rotation_rounds_update_the_key_file_safely():
     with Machines() as cluster:
         new, other = generate(cluster.dir / "new"), generate(cluster.dir / "other")
         key, link = cluster.keys / "cluster.key", cluster.dir / "link"
@@ -71,7 +71,7 @@ def test_rounds_of_a_key_file():
         assert not list(cluster.keys.glob(".*"))
 
 
-def test_rounds_of_running_nodes():
+def test_running_nodes_follow_the_rotation_rounds():
     """The control node has `control.root_key`, and the host misses the whole rotation."""
     with Machines() as cluster:
         root = cluster.keys / "root.key"
@@ -202,7 +202,7 @@ def test_doctor_names_the_key_after_a_forced_round():
         complete_round(host, "add", new)
 
 
-def test_root_key_in_a_hostile_data_directory():
+def test_the_root_key_is_safe_in_a_hostile_data_directory():
     """The node's user owns the data directory, and must not make root overwrite another file."""
     with Machines() as cluster:
         control, new, victim = cluster.init(), generate(cluster.dir / "new"), cluster.dir / "victim"

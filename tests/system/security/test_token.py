@@ -68,7 +68,7 @@ def refused(netns, token, name, why):
 
 
 @pytest.mark.namespaces("net")
-def test_any_member_gives_the_key():
+def test_any_member_can_enroll_a_machine():
     with network() as environment:
         if not environment:
             return
@@ -152,7 +152,7 @@ def test_join_reports_a_replaced_machine():
 
 
 @pytest.mark.needs("root")
-def test_token_is_typed():
+def test_a_typed_token_is_not_echoed():
     """`join -` asks for the token on a terminal, and shows nothing of it, but what comes after an interruption."""
     ours, theirs = pty.openpty()
     with subprocess.Popen([HIVEMIND, "join", "-"], env=ENVIRONMENT, stdin=theirs, stderr=theirs) as joins:
@@ -175,7 +175,7 @@ def test_token_is_typed():
 
 
 @pytest.mark.namespaces("net")
-def test_only_its_owner_makes_one():
+def test_only_the_node_owner_can_create_a_token():
     with network() as environment:
         if not environment:
             return
@@ -226,7 +226,7 @@ class Relay(threading.Thread):
 
 
 @pytest.mark.namespaces("net")
-def test_man_in_the_middle():
+def test_a_man_in_the_middle_cannot_replay_an_enrollment():
     with network() as environment:
         if not environment:
             return
@@ -261,7 +261,7 @@ def test_man_in_the_middle():
 
 
 @pytest.mark.namespaces("net")
-def test_no_reply():
+def test_join_reports_why_no_member_replied():
     with network() as environment:
         if not environment:
             return
@@ -330,7 +330,7 @@ def test_like_copies_the_services():
         assert "different cluster key" not in done.stderr
 
 
-def test_like_a_machine_that_ran_quietly():
+def test_like_copies_services_whose_events_have_expired():
     """The events of a machine are gone when others have changed enough. A member's services are in the state."""
     with Cluster() as cluster:
         ports = free_ports(3)
